@@ -9,7 +9,9 @@
 #include <sys/param.h>
 
 #include "node/bucket_delete.h"
+#include "node/bucket_segments.h"
 #include "node/key_tool.h"
+#include "proto/bucket/key_text.h"
 #include "raft/bucket/read/backup_verify.h"
 #include "raft/env/azure/azure.h"
 #include "raft/env/env_uv.h"
@@ -26,6 +28,7 @@ static const char help[] =
     "No command needs a cluster, and only delete --no-dry-run changes the bucket.\n"
     "\n"
     "  --quick                  verify: check that all objects exist, without reading their records\n"
+    "  --point N                verify: check only this restore point\n"
     "  --cluster ID             whose backup, if the bucket has those of several clusters\n"
     "  --no-dry-run             delete: without it, the command only shows what it would delete\n"
     "  --force                  delete: even if another cluster at this URL may need the folder\n"
@@ -50,6 +53,8 @@ struct tool {
     const char *credentials_file;
     struct keyring_params keyring_params;
     struct keyring_file keys;
+    struct bucket_segments segments;
+    int segments_error;
     bool allows_plaintext;
     bool as_json;
     json_t *points;
@@ -62,8 +67,30 @@ struct tool {
 
 static int refuse(const char *text)
 {
-    (void)fprintf(stderr, "cairnd bucket: %s\n", text);
+    char shown[4 * BUCKET_ERRMSG_SIZE];
+
+    (void)snprintf(shown, sizeof shown, "%s", text);
+    key_text_hide(shown);
+    (void)fprintf(stderr, "cairnd bucket: %s\n", shown);
     return NOT_CHECKED;
+}
+
+static int on_object(struct backup_verify *v, const struct source_read *read)
+{
+    struct tool *t = container_of(v, struct tool, verify);
+
+    if (t->segments_error != 0) {
+        return t->segments_error;
+    }
+    return read != NULL ? bucket_segments_add(&t->segments, read) : bucket_segments_finish(&t->segments);
+}
+
+static const struct segment_ref *find_committed(const struct committed_segments *c, uint64_t group,
+                                                const struct segment_name *name)
+{
+    const struct tool *t = container_of((void *)(uintptr_t)c, struct tool, verify.committed);
+
+    return bucket_segments_find(&t->segments, group, name);
 }
 
 static void on_point(struct backup_verify *v, const struct point *point)
@@ -84,6 +111,9 @@ static void on_point(struct backup_verify *v, const struct point *point)
     }
     for (size_t i = 0; i < SHA256_SIZE; i++) {
         (void)snprintf(hash + 2 * i, 3, "%02x", point->self.footer_sha256[i]);
+    }
+    if (v->object != NULL && t->segments_error == 0) {
+        t->segments_error = bucket_segments_want(&t->segments, point);
     }
     t->complete_points += point->complete;
     json_array_append_new(t->points,
@@ -164,6 +194,14 @@ static json_t *borrowed_folders(const struct tool *t)
     return folders;
 }
 
+static const char *authentication_text(const struct backup_verify *v)
+{
+    if (v->source->keyring == NULL) {
+        return "add --keys-file to detect forgeries too";
+    }
+    return v->depth == VERIFY_BLOCKS ? "checked with the keyring" : "with --quick, forged records are not detected";
+}
+
 static void print_summary(const struct tool *t)
 {
     const struct backup_verify *v = &t->verify;
@@ -180,8 +218,11 @@ static void print_summary(const struct tool *t)
     printf("Checked:        %" PRIu64 " objects of %" PRIu64 " bytes%s\n", v->objects, v->bytes,
            v->depth == VERIFY_BLOCKS ? "" : ", without their records");
     if (t->encrypted_points > 0) {
-        printf("Encrypted:      %zu of the points; %s\n", t->encrypted_points,
-               v->source->keyring != NULL ? "checked with the keyring" : "add --keys-file to detect forgeries too");
+        printf("Encrypted:      %zu of the points; %s\n", t->encrypted_points, authentication_text(v));
+    }
+    if (v->object != NULL && v->unauthenticated > 0) {
+        printf("Only checksums: %" PRIu64 " plaintext segments of partitions that have no intact backup\n",
+               v->unauthenticated);
     }
     for (const struct verified_origin *o = v->borrowed.origins; o != NULL; o = o->next) {
         char cluster[UUID_TEXT_SIZE];
@@ -206,12 +247,19 @@ static void on_done(struct backup_verify *v, int status, const char *errmsg)
     env_loop_stop(t->env);
     if (status != 0) {
         t->status = refuse(errmsg);
+        if (status == ERR_CONFIG && v->number == 0 && v->depth != VERIFY_POINTS && json_array_size(t->points) > 0) {
+            (void)fprintf(stderr, "If only older points need that key, check the newest one with --point %lld\n",
+                          number_of(json_array_get(t->points, 0), "point"));
+        }
     } else if (t->as_json) {
         json_t *out =
             json_pack("{s:b, s:I, s:I, s:O, s:O}", "intact", t->status == INTACT, "objects", (json_int_t)v->objects,
                       "bytes", (json_int_t)v->bytes, "damage", t->damage, "points", t->points);
         json_object_set_new(out, "borrowed", borrowed_folders(t));
         json_object_set_new(out, "checked_with_keys", json_boolean(v->source->keyring != NULL));
+        if (v->object != NULL) {
+            json_object_set_new(out, "unauthenticated_segments", json_integer((json_int_t)v->unauthenticated));
+        }
         (void)json_dumpf(out, stdout, 0);
         printf("\n");
         json_decref(out);
@@ -227,9 +275,14 @@ static void verify(struct tool *t, struct source *source)
     t->points = json_array();
     t->first_packs = json_array();
     t->damage = json_array();
+    if (source->keyring != NULL && t->verify.depth == VERIFY_BLOCKS) {
+        t->verify.object = on_object;
+        t->verify.committed.find = find_committed;
+    }
     backup_verify_start(&t->verify, source);
     env_uv_run(t->env);
     backup_verify_close(&t->verify);
+    bucket_segments_free(&t->segments);
     json_decref(t->points);
     json_decref(t->first_packs);
     json_decref(t->damage);
@@ -270,6 +323,7 @@ int bucket_tool_main(int argc, char **argv)
 {
     static const struct option options[] = {{"quick", no_argument, NULL, 'q'},
                                             {"cluster", required_argument, NULL, 'c'},
+                                            {"point", required_argument, NULL, 'n'},
                                             {"endpoint", required_argument, NULL, 'e'},
                                             {"region", required_argument, NULL, 'r'},
                                             {"credentials-file", required_argument, NULL, 'f'},
@@ -304,6 +358,12 @@ int bucket_tool_main(int argc, char **argv)
             break;
         case 'c':
             t.verify.cluster = optarg;
+            break;
+        case 'n':
+            t.verify.number = strtoull(optarg, &end, 10);
+            if (*end != '\0' || t.verify.number == 0 || t.verify.number > INT64_MAX) {
+                return refuse("--point needs the number of a restore point, as \"cairnd bucket ls\" shows it");
+            }
             break;
         case 'e':
             t.params.endpoint = optarg;
@@ -361,6 +421,9 @@ int bucket_tool_main(int argc, char **argv)
     }
     if (has_delete_option && !deletes) {
         return refuse("--no-dry-run, --force and --idle-hours are options of \"delete\"");
+    }
+    if (t.verify.number != 0 && strcmp(verb, "verify") != 0) {
+        return refuse("--point is an option of \"verify\"");
     }
     if (strcmp(verb, "ls") == 0) {
         t.verify.depth = VERIFY_POINTS;

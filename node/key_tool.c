@@ -10,6 +10,7 @@
 
 #include "proto/base/base64.h"
 #include "proto/base/text.h"
+#include "proto/bucket/key_text.h"
 #include "raft/env/env_uv.h"
 
 enum { DONE = 0, FAILED = 1, USAGE = 2 };
@@ -59,7 +60,10 @@ int key_tool_check_params(const struct keyring_params *params, char *errmsg)
     bool has_vault = params->vault_url[0] != '\0';
     const char *problem = NULL;
 
-    if (has_vault && (!env_download_url_valid(params->vault_url) || strstr(params->vault_url, "/decrypt/") == NULL)) {
+    if (key_text_has_key(params->file) && strchr(params->file, '=') != NULL) {
+        problem = "bucket.keys.file and --keys-file are the path of a file, and this is the key itself";
+    } else if (has_vault &&
+               (!env_download_url_valid(params->vault_url) || strstr(params->vault_url, "/decrypt/") == NULL)) {
         problem = "bucket.keys.vault.url must have the form https://HOST:PORT/v1/MOUNT/decrypt/KEY";
     } else if (has_vault && (params->file[0] == '\0' || params->vault_token_file[0] == '\0')) {
         problem = "bucket.keys.vault.url needs bucket.keys.file and bucket.keys.vault.token.file";

@@ -29,6 +29,7 @@
 #include "node/safety.h"
 #include "node/shard/partition/replay.h"
 #include "proto/base/address.h"
+#include "proto/bucket/key_text.h"
 #include "proto/record/codec.h"
 #include "raft/core/core.h"
 #include "raft/env/azure/azure.h"
@@ -73,7 +74,11 @@ struct program {
 
 static int complain(const char *text, int status)
 {
-    fprintf(stderr, "cairnd: %s\n", text);
+    char shown[2 * CONFIG_ERRMSG_SIZE];
+
+    snprintf(shown, sizeof shown, "%s", text);
+    key_text_hide(shown);
+    fprintf(stderr, "cairnd: %s\n", shown);
     return status;
 }
 

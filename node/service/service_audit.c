@@ -8,6 +8,7 @@
 
 #include "node/service/service_guard.h"
 #include "proto/auth/host.h"
+#include "proto/bucket/key_text.h"
 
 /* All that makes two events equal. Unused bytes are zero. */
 struct event {
@@ -108,15 +109,19 @@ void service_audit(struct service *s, const struct service_context *ctx, const c
                    bool effective)
 {
     const char *outcome = error != NULL ? error : effective ? "done" : "unchanged";
+    bool has_key = error != NULL && key_text_has_key(detail); /* what was accepted is a name, and stays readable */
     char *hidden = NULL;
     struct event e;
 
-    if (strstr(detail, "sig=") != NULL) {
+    if (has_key || strstr(detail, "sig=") != NULL) {
         hidden = strdup(detail);
         detail = hidden != NULL ? hidden : "";
     }
     if (hidden != NULL) {
         hide_signatures(hidden);
+    }
+    if (hidden != NULL && has_key) {
+        key_text_hide(hidden);
     }
     if (!effective || (ctx->call->flags & SERVICE_COUNTED) != 0) {
         audit_repeated(s, ctx, ctx->who->principal, outcome, detail);

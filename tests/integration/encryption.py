@@ -114,7 +114,7 @@ def check_no_secret(cairn, folder, secrets):
     told += "".join(node.log() + scrape(node) for node in cairn.cluster.running())
     everything = told.encode() + gzip.decompress(report.read_bytes()) + contents(folder)
     for secret in secrets:
-        forms = secret, base64.b64encode(secret), secret.hex().encode()
+        forms = secret, base64.b64encode(secret).rstrip(b"="), secret.hex().encode()
         check(not any(form in everything for form in forms), "a secret has left its file")
 
 
@@ -129,7 +129,8 @@ def forged(path, change):
     trailer = intact[-TRAILER_BYTES:]
     footer_offset = len(intact) - TRAILER_BYTES - int.from_bytes(trailer[32:36], "little")
     blocks, footer = change(intact[:footer_offset], intact[footer_offset:-TRAILER_BYTES])
-    path.write_bytes(blocks + footer + hashlib.sha256(footer).digest() + trailer[32:])
+    size = len(footer).to_bytes(4, "little")
+    path.write_bytes(blocks + footer + hashlib.sha256(footer).digest() + size + trailer[36:])
     yield
     path.write_bytes(intact)
 
@@ -142,6 +143,45 @@ def with_last_byte_changed(blocks, footer):
     block = native.decode(native.decode(footer)[SEGMENT_BLOCKS][-1])
     blocks = blocks[:-1] + bytes([blocks[-1] ^ 1])
     return blocks, footer.replace(block[BLOCK_SHA256][0], hashlib.sha256(blocks[-block[BLOCK_SIZE][0] :]).digest())
+
+
+@contextlib.contextmanager
+def renamed(path):
+    """The same segment under another id, which a forger is free to choose."""
+    other = path.with_name(path.name[:-1] + ("0" if path.name[-1] != "0" else "1"))
+    old_id, new_id = (bytes.fromhex(p.name[-16:])[::-1] for p in (path, other))
+    with forged(path, lambda blocks, footer: (blocks, footer.replace(old_id, new_id))):
+        path.rename(other)
+        yield
+        other.rename(path)
+
+
+def with_unknown_field(blocks, footer):
+    """Any change that the segment's own hashes do not notice."""
+    return blocks, footer + b"\x78\x01"
+
+
+def verify_mixed(folder, keys):
+    """The tiered partition has plaintext segments, and an encrypted backup."""
+    verify = "bucket", "verify", folder.as_uri()
+    with_keys = *verify, "--keys-file", keys
+    report = json.loads(cairnd(*with_keys, "--json"))
+    check(report["intact"] and report["unauthenticated_segments"] == 0, report)
+    segment = min(folder.rglob("seg-*"))
+    for forgery, says in (
+        (forged(segment, with_unknown_field), f"{segment.name} is forged"),
+        (renamed(segment), "for offsets 0 to"),
+    ):
+        with forgery:
+            cairnd(*verify, says="add --keys-file to detect forgeries")
+            cairnd(*with_keys, status=1, says=says)
+    pack = max(path for point in report["points"] for path in folder.rglob(f"packs/{point['point']:020}-*"))
+    intact = pack.read_bytes()
+    for at in -40, -16, -1:
+        damaged = bytearray(intact)
+        damaged[at] ^= 1
+        pack.write_bytes(damaged)
+        cairnd(*verify, status=1, says=f"{pack.name} is damaged")
 
 
 def bad_input(home, line):
@@ -158,6 +198,23 @@ def bad_input(home, line):
         write_keys(home / "bad", text)
         done = subprocess.run([CAIRND, *options], capture_output=True, text=True, check=False)
         check(done.returncode != 0 and cause in done.stderr and line.split()[1][:20] not in done.stderr, done)
+    for words in (
+        (*options[:-1], f"--bucket.keys.file={line.strip()}"),
+        ("bucket", "ls", "--keys-file", line, home.as_uri()),
+    ):
+        done = subprocess.run([CAIRND, *words], capture_output=True, text=True, check=False)
+        check(
+            done.returncode != 0 and "the key itself" in done.stderr and line.split()[1][:20] not in done.stderr, done
+        )
+
+
+def paste_key(cairn, line):
+    """check_no_secret() then looks for it."""
+    secret = line.split()[1]
+    for change in f"bucket.key={line.strip()}", f"bucket.key={secret[:-1]}", f"bucket.sse.kms.key.id={secret}", secret:
+        done = cairn.attempt(["config", "alter", change])
+        check(done.returncode == 1 and secret[:-1] not in done.stderr, done)
+    check("value=a ****" in "".join(node.log() for node in cairn.cluster.running()), "the refusal is not audited")
 
 
 def plaintext_then_encrypted(folder, line):
@@ -195,6 +252,8 @@ def lose_and_regain_key(cairn, folder, a):
     append_tiered(cairn, "tiered")
     wait_until("the finding", lambda: "bucket_key_missing" in findings(cairn), LIMIT_S, 0.2)
     cairn.until("bucket keys", status=1, says='the wrong key "a"')
+    cairn.until("config alter bucket.key=a", status=1, says='have another key "a"')
+    cairn.until("cluster check", status=None, says="Unreadable offsets: 0 to ")
     give_keys(nodes, a)
     await_segments(cairn, "tiered", RECORDS)
     check(len(cairn.run("consume tiered").splitlines()) == 2 * RECORDS, "tiered records are missing")
@@ -208,6 +267,7 @@ def lose_and_regain_key(cairn, folder, a):
 def rotate(cairn, a, b):
     give_keys(cairn.cluster.nodes.values(), a, b)
     cairn.until("config alter bucket.key=b")
+    append_tiered(cairn, "tiered")
 
     def only_segments_have_old_key():
         cairn.until("backup now")
@@ -215,6 +275,14 @@ def rotate(cairn, a, b):
 
     wait_until("all partitions are uploaded again", only_segments_have_old_key, LIMIT_S, 0.2)
     check(key_states(cairn) == {"a": "needed", "b": "current"}, key_states(cairn))
+
+
+def spare_key(cairn, a, b):
+    """A node that is down may have the only replica of a partition with that key."""
+    give_keys(cairn.cluster.nodes.values(), a, b, cairnd("key", "new", "c"))
+    wait_until("the key is unused", lambda: key_states(cairn).get("c") == "unused", LIMIT_S, 0.2)
+    cairn.cluster.nodes[3].kill()
+    wait_until("its use is unknown", lambda: key_states(cairn)["c"] == "unknown", LIMIT_S, 0.2)
 
 
 def verify_offline(folder, keys, a, b):
@@ -225,6 +293,9 @@ def verify_offline(folder, keys, a, b):
     check("damaged" not in cairnd(*with_keys, status=2, says='lacks key "a"'), "a missing key counts as damage")
     write_keys(keys, a, b)
     cairnd(*with_keys, says="The backup is intact")
+    number = json.loads(cairnd("bucket", "ls", folder.as_uri(), "--json"))["points"][0]["point"]
+    cairnd(*with_keys, "--point", str(number), says="Restore points: 1,")
+    cairnd(*with_keys, "--point", str(number + 1), status=2, says="no restore point")
     newest = folder / json.loads(cairnd("bucket", "ls", folder.as_uri(), "--json"))["points"][0]["name"]
     for path, change in (newest, with_other_hmac), (min(folder.rglob("seg-*")), with_last_byte_changed):
         with forged(path, change):
@@ -239,17 +310,41 @@ def restore_cluster(folder, own, records, a, b):
         cairn.run(restore, status=1, says='lacks key "b"')
         give_keys(cairn.cluster.nodes.values(), b)
         cairn.until(f"{restore} --dry-run", status=1, says='lacks key "a"')
-        cairn.run(f"{restore} --skip-damaged --open-early", status=1, says='Topic "tiered" needs it')
+        cairn.run(f"{restore} --allow-partial --open-early", status=1, says='Topic "tiered" needs it')
         give_keys(cairn.cluster.nodes.values(), a, b)
         cairn.until(f"{restore} --dry-run", status=1, says="bucket.key=b")
         cairn.until("config alter bucket.key=b")
         cairn.run(restore)
         cairn.run("restore finish")
+        check(key_states(cairn)["a"] == "needed", "a restored key is not needed before the next point")
         for topic, expected in records.items():
             check(cairn.run(f"consume {topic}") == expected, f"{topic} differs from the original")
         cairn.until("backup now")
         check(key_states(cairn)["a"] == "needed", "the restored cluster does not list the key of its segments")
+        keys = cairn.cluster.nodes[1].config["bucket.keys.file"]
+        cairnd("bucket", "verify", own.as_uri(), "--keys-file", keys, says="is intact")  # a snapshot lists the segments
         check(not markers_in(own), f"the restored cluster's bucket has {markers_in(own)}")
+
+
+def restore_without_key(folder, own, records, b):
+    """Key "a" is lost. The first segments have it, and the last records do not."""
+    restore = f"restore --from {folder.as_uri()} --topic tiered"
+    with cluster_with(1, b) as cairn:
+        cairn.until("config alter bucket.key=b")
+        use_bucket(cairn, own)
+        cairn.run(restore, status=1, says="If the key is lost, --skip-damaged")
+        cairn.run(f"{restore} --skip-damaged --dry-run", says="count as lost")
+        cairn.run(f"{restore} --skip-damaged")
+        (loss,) = cairn.json("restore lost")["lost"]
+        check(loss["first_offset"] == 0 and loss["last_offset"] + 1 >= RECORDS, loss)
+        cairn.run("restore accept-loss --yes")
+        rest = records.splitlines()[loss["last_offset"] + 1 :]
+        check(cairn.run("consume tiered").splitlines() == rest, "the other records are not restored")
+        cairn.run("restore finish")
+        cairn.until("backup now")
+        newest = cairn.json("backup describe")["newest_complete"]["number"]
+        keys = cairn.cluster.nodes[1].config["bucket.keys.file"]
+        cairnd("bucket", "verify", own.as_uri(), "--keys-file", keys, "--point", str(newest), says="is intact")
 
 
 def main():
@@ -259,19 +354,24 @@ def main():
         folder = home / "encrypted"
         bad_input(home, a)
         plaintext_then_encrypted(home / "plaintext", a)
+        write_keys(home / "keys", a)
+        verify_mixed(home / "plaintext", home / "keys")
         say("a plaintext bucket has all markers, and stays readable")
         with cluster_with(3, a) as cairn:
             choose_key(cairn, a)
+            paste_key(cairn, a)
             fill(cairn, folder)
             lose_and_regain_key(cairn, folder, a)
             rotate(cairn, a, b)
             records = {topic: cairn.run(f"consume {topic}") for topic in ("tiered", MARKERS["topic"])}
             check_no_secret(cairn, folder, [base64.b64decode(line.split()[1]) for line in (a, b)])
+            spare_key(cairn, a, b)
         check(not markers_in(folder), f"an encrypted bucket has {markers_in(folder)}")
         say("an encrypted bucket has no marker")
         verify_offline(folder, home / "keys", a, b)
         restore_cluster(folder, home / "restored", records, a, b)
         say("the backup is restored with both keys")
+        restore_without_key(folder, home / "partial", records["tiered"], b)
 
 
 if __name__ == "__main__":

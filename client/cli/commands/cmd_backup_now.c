@@ -59,6 +59,12 @@ static int report(const struct cli *cli, const Status *status)
                   "cairn: restore point %" PRIu64 " is incomplete: partitions have no leader, or their upload has not "
                   "ended (%" PRIu32 "). To list them: cairn backup describe\n",
                   point->number, status->stale_groups);
+    for (size_t i = 0; i < status->n_nodes; i++) {
+        const Cairn__Native__BackupNode *node = status->nodes[i];
+        if (node->last_error_ms > (status->newest_complete != NULL ? status->newest_complete->time_ms : 0)) {
+            (void)fprintf(stderr, "cairn: on node %" PRIu32 ": %s\n", node->node, escaped(node->last_error));
+        }
+    }
     return EXIT_FAILED;
 }
 

@@ -18,13 +18,21 @@ static const char *state_of(const Status *s, const Key *key)
     if (key->is_current) {
         return "current";
     }
-    if (s->newest == NULL) {
+    if (key->segments > 0) {
+        return "needed";
+    }
+    if (s->newest == NULL || key->needed_by_point > s->newest->number) {
         return "unknown";
     }
     if (key->needed_by_point == 0) {
         return "unused";
     }
     return key->needed_by_point == s->newest->number ? "needed" : "expiring";
+}
+
+static bool is_in_use(const Status *s, const Key *key)
+{
+    return strcmp(state_of(s, key), "unused") != 0 && strcmp(state_of(s, key), "unknown") != 0;
 }
 
 static const char *list_nodes(const Key *key, char out[NODES_TEXT_SIZE])
@@ -99,7 +107,7 @@ static int run_keys(struct cli *cli, const struct command *command, int argc, ch
     (void)fflush(stdout);
     rv = EXIT_OK;
     for (size_t i = 0; i < s->n_keys; i++) {
-        if (s->keys[i]->n_missing_on > 0 && (s->keys[i]->is_current || s->keys[i]->needed_by_point != 0)) {
+        if (s->keys[i]->n_missing_on > 0 && is_in_use(s, s->keys[i])) {
             (void)fprintf(stderr, "cairn: %s\n", escaped(s->keys[i]->problem));
             rv = EXIT_FAILED;
         }
@@ -113,7 +121,8 @@ const struct command command_bucket_keys = {
     .summary = "Show what each encryption key, and plaintext, still covers in the bucket",
     .examples = "  cairn bucket keys\n",
     .notes = "New objects get the current key. The newest restore point or a tiered topic uses a needed key, and only "
-             "older points use an expiring one. Only an unused key may be removed from the keyring. PARTITIONS counts "
+             "older points use an expiring one. Only an unused key may be removed from the keyring. While a node is "
+             "down or a restore is running, such a key is unknown instead. PARTITIONS counts "
              "those, including internal ones, whose backup may have the key. Nodes that are down are not asked. The "
              "exit code is 1 if a node lacks a key that is in use.",
     .run = run_keys,

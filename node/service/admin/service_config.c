@@ -8,12 +8,14 @@
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
+#include "proto/bucket/key_text.h"
 #include "proto/tls/tls_name.h"
 
 #define READ_TIMEOUT_MS 2000u /* longest wait for current values */
 
 static void finish(struct service_config *c, int error)
 {
+    key_text_hide(c->text);
     c->error = error;
     c->done(c);
 }
@@ -134,7 +136,9 @@ static int veto_bucket_key(struct service_config *c, const char *value)
 {
     const char *problem = NULL;
 
-    if (value[0] != '\0' && !key_name_is_valid(value)) {
+    if (key_text_has_key(value)) {
+        problem = "bucket.key is the name of a key, and this is the key itself. Keep that only in bucket.keys.file";
+    } else if (value[0] != '\0' && !key_name_is_valid(value)) {
         problem = "bucket.key is the name of a key in bucket.keys.file, and " KEY_NAME_RULE;
     } else if (value[0] == '\0' && !c->force &&
                cluster_config_bucket_key(service_metadata(c->service)).fingerprint != 0) {
@@ -143,6 +147,16 @@ static int veto_bucket_key(struct service_config *c, const char *value)
         return 0;
     }
     snprintf(c->text, sizeof c->text, "%s", problem);
+    return ERR_INVALID_CONFIG;
+}
+
+static int veto_kms_key(struct service_config *c, const char *value)
+{
+    if (!key_text_has_key(value) || strchr(value, '=') == NULL) { /* no alias has base64's padding */
+        return 0;
+    }
+    snprintf(c->text, sizeof c->text,
+             "bucket.sse.kms.key.id names a key in AWS KMS. A key of \"cairnd key new\" belongs in bucket.keys.file");
     return ERR_INVALID_CONFIG;
 }
 
@@ -174,6 +188,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
         return veto_group(c, change, name);
     case CLUSTER_CONFIG_BUCKET_KEY:
         return veto_bucket_key(c, change->value);
+    case CLUSTER_CONFIG_BUCKET_KMS_KEY_ID:
+        return veto_kms_key(c, change->value);
     case CLUSTER_CONFIG_OFFSETS_PARTITIONS:
         return veto_coordinators(c, change->value);
     default:

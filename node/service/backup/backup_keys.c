@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/key_survey.h"
 #include "proto/base/mutant.h"
@@ -119,6 +120,7 @@ static void describe_key(const struct point *base, const struct key_id *id, stru
                          struct described_key *out)
 {
     const struct key_use *use = base != NULL ? key_uses_find(&base->keys, id->fingerprint) : NULL;
+    struct key_use now = key_survey_segments(survey, id);
     Cairn__Native__BucketKey *m = &out->message;
     char later[ERRMSG_SIZE];
 
@@ -133,6 +135,10 @@ static void describe_key(const struct point *base, const struct key_id *id, stru
         m->partitions = count_rows(base, use);
         m->segments = use->segments;
         m->segment_bytes = use->segment_bytes;
+    }
+    if (now.segments > m->segments) { /* they were restored or uploaded after the point */
+        m->segments = now.segments;
+        m->segment_bytes = now.segment_bytes;
     }
     for (size_t i = 0; i < survey->n && id->fingerprint != 0; i++) {
         (void)snprintf(out->fingerprint, sizeof out->fingerprint, "%016" PRIx64, id->fingerprint);
@@ -159,6 +165,17 @@ static bool list_keys(const struct point *base, const struct key_id *current, co
     return ok;
 }
 
+/* Whether the next point can need a key that neither the newest one nor the survey shows. */
+static bool may_be_needed(const struct backup_leader *l, const struct key_survey *survey, const struct key_id *id)
+{
+    const struct metadata_fsm *m = service_metadata(l->service);
+    const struct restore_job *job = metadata_fsm_restore_job(m);
+
+    return !key_survey_is_complete(survey, m) ||
+           (job != NULL && job->phase != RESTORE_READY && job->phase != RESTORE_FILLING) ||
+           (l->run != NULL && l->run->cipher.encryption.key.fingerprint == id->fingerprint);
+}
+
 void backup_keys_describe(struct task *t, const struct backup_leader *l, struct key_survey *survey,
                           Cairn__Native__BackupResponse *status)
 {
@@ -171,6 +188,9 @@ void backup_keys_describe(struct task *t, const struct backup_leader *l, struct 
     for (size_t i = 0; status->keys != NULL && i < all.n; i++) {
         describe_key(base, &all.items[i].key, survey, &keys[i]);
         keys[i].message.is_current = keys[i].id.fingerprint == current.fingerprint;
+        if (base != NULL && keys[i].message.needed_by_point == 0 && may_be_needed(l, survey, &keys[i].id)) {
+            keys[i].message.needed_by_point = base->self.name.point + 1;
+        }
         status->keys[status->n_keys++] = &keys[i].message;
     }
     free(all.items);

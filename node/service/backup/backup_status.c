@@ -308,6 +308,6 @@ void service_backup(struct service *s, const struct service_context *ctx, struct
         call->done(call, 0, "", &off);
     } else {
         call->done(call, ERR_INVALID_CONFIG,
-                   "backups are off: choose a bucket with \"cairn config set bucket.url=URL\"", NULL);
+                   "backups are off: choose a bucket with \"cairn config alter bucket.url=URL\"", NULL);
     }
 }

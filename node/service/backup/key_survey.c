@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "node/shard/tier/tier_keys.h"
 
 #define UNWRAP_WAIT_MS 1000 /* for a wrapped key that was just added to the file */
 
@@ -13,12 +14,18 @@
 
 static void respond_with_keys(struct task *t, void *data)
 {
+    const struct tier_keys_op *stored = data;
     struct keyring *ring = service_keyring(t->service);
     BackupResponse response = CAIRN__BACKUP__ANSWER__INIT;
-    struct key_uses keys = {task_alloc(t, ring->n + 1, sizeof *keys.items), ring->n};
+    struct key_uses keys = {.n = ring->n + stored->uses.n};
 
-    for (size_t i = 0; keys.items != NULL && i < ring->n; i++) {
-        keys.items[i].key = ring->keys[i].id;
+    if (stored->error != 0) {
+        peer_respond_error(t, stored->error);
+        return;
+    }
+    keys.items = task_alloc(t, keys.n + 1, sizeof *keys.items);
+    for (size_t i = 0; keys.items != NULL && i < keys.n; i++) {
+        keys.items[i] = i < ring->n ? (struct key_use){.key = ring->keys[i].id} : stored->uses.items[i - ring->n];
     }
     response.keys =
         keys.items != NULL ? (Cairn__Bucket__KeyUse **)task_own(t, (void *)key_uses_encode(&keys), free) : NULL;
@@ -29,9 +36,24 @@ static void respond_with_keys(struct task *t, void *data)
     }
 }
 
+static void release_uses(void *op)
+{
+    free(((struct tier_keys_op *)op)->uses.items);
+}
+
+static void count_segments(struct task *t, void *data)
+{
+    struct tier_keys_op *op = task_own(t, task_alloc(t, 1, sizeof *op), release_uses);
+
+    if (op != NULL) {
+        op->op.run = tier_keys_run;
+        task_on_each_shard(t, &op->op, NULL, respond_with_keys);
+    }
+}
+
 void key_survey_handle_request(struct task *t, void *data)
 {
-    task_sleep(t, service_keyring_refresh(t->service) ? UNWRAP_WAIT_MS : 0, respond_with_keys, NULL);
+    task_sleep(t, service_keyring_refresh(t->service) ? UNWRAP_WAIT_MS : 0, count_segments, NULL);
 }
 
 /* ---- collecting ---- */
@@ -91,7 +113,7 @@ bool key_survey_has(struct key_survey *survey, size_t i, const struct key_id *id
         return false;
     }
     ring->n = 0;
-    for (size_t k = 0; k < response->n_keys && k < KEYRING_KEYS_MAX; k++) {
+    for (size_t k = 0; k < response->n_keys && k < KEYRING_KEYS_MAX && response->keys[k]->segments == 0; k++) {
         ring->n += key_id_decode(response->keys[k]->name, response->keys[k]->fingerprint, &ring->keys[ring->n].id);
     }
     (void)snprintf(ring->problem, sizeof ring->problem, "%s", response->text);
@@ -112,6 +134,45 @@ bool key_survey_all_have(struct key_survey *survey, const struct key_id *id, cha
     return i == survey->n;
 }
 
+bool key_survey_is_lost(struct key_survey *survey, const struct key_id *id)
+{
+    char errmsg[ERRMSG_SIZE];
+
+    for (size_t i = 0; i < survey->n; i++) {
+        const BackupResponse *response = survey->nodes[i].response;
+        if (response == NULL || response->text[0] != '\0' || key_survey_has(survey, i, id, errmsg)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct key_use key_survey_segments(const struct key_survey *survey, const struct key_id *id)
+{
+    struct key_use most = {.key = *id};
+
+    for (const struct node_keys *node = survey->nodes; node < survey->nodes + survey->n; node++) {
+        for (size_t i = 0; node->response != NULL && i < node->response->n_keys; i++) {
+            const Cairn__Bucket__KeyUse *key = node->response->keys[i];
+            if (key->fingerprint == id->fingerprint && key->segments > most.segments) {
+                most.segments = key->segments;
+                most.segment_bytes = key->segment_bytes;
+            }
+        }
+    }
+    return most;
+}
+
+bool key_survey_is_complete(const struct key_survey *survey, const struct metadata_fsm *m)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < survey->n; i++) {
+        n += survey->nodes[i].response != NULL;
+    }
+    return n >= metadata_fsm_nodes(m);
+}
+
 /* ---- a new value of bucket.key ---- */
 
 struct key_check {
@@ -125,12 +186,38 @@ static bool find_named(const struct key_survey *survey, const char *name, struct
     for (const struct node_keys *node = survey->nodes; node < survey->nodes + survey->n; node++) {
         for (size_t i = 0; node->response != NULL && i < node->response->n_keys; i++) {
             const Cairn__Bucket__KeyUse *key = node->response->keys[i];
-            if (strcmp(key->name, name) == 0) {
+            if (key->segments == 0 && strcmp(key->name, name) == 0) {
                 return key_id_decode(key->name, key->fingerprint, out);
             }
         }
     }
     return false;
+}
+
+static bool lacks_key(const struct service *s, uint64_t fingerprint)
+{
+    char errmsg[ERRMSG_SIZE];
+
+    return keyring_find(service_keyring(s), &(struct key_id){.fingerprint = fingerprint}, NULL, errmsg) != 0;
+}
+
+/* The fingerprint of a missing key that has the name of @id, and is bucket.key or has segments. 0: there is none. */
+static uint64_t find_namesake(const struct service *s, const struct key_survey *survey, const struct key_id *id)
+{
+    struct key_id current = cluster_config_bucket_key(service_metadata(s));
+
+    if (strcmp(current.name, id->name) == 0) {
+        return lacks_key(s, current.fingerprint) ? current.fingerprint : 0;
+    }
+    for (const struct node_keys *node = survey->nodes; node < survey->nodes + survey->n; node++) {
+        for (size_t i = 0; node->response != NULL && i < node->response->n_keys; i++) {
+            const Cairn__Bucket__KeyUse *key = node->response->keys[i];
+            if (key->segments > 0 && strcmp(key->name, id->name) == 0 && lacks_key(s, key->fingerprint)) {
+                return key->fingerprint;
+            }
+        }
+    }
+    return 0;
 }
 
 /* 0: all nodes are up. */
@@ -165,7 +252,14 @@ static void key_surveyed(struct task *t, struct key_survey *survey)
                        "node %" PRIu32
                        " is down, and may lack key \"%s\". Start it, or use --force to go on without it",
                        down, id.name);
-    } else if (key_survey_all_have(survey, &id, request->text)) {
+    } else if (!key_survey_all_have(survey, &id, request->text)) {
+        rv = ERR_INVALID_CONFIG;
+    } else if (!request->force && find_namesake(t->service, survey, &id) != 0) {
+        (void)snprintf(request->text, ERRMSG_SIZE,
+                       "the bucket's objects have another key \"%s\" (fingerprint %016" PRIx64
+                       "). Put that one back in the keyrings or, if it is lost, give the new key a new name",
+                       id.name, find_namesake(t->service, survey, &id));
+    } else {
         (void)snprintf(request->fingerprint, sizeof request->fingerprint, "%016" PRIx64, id.fingerprint);
         rv = 0;
     }

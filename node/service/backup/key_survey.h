@@ -1,4 +1,5 @@
-/* Asks all live nodes which encryption keys they have. Only names and fingerprints travel. Hub thread. */
+/* Asks all live nodes which encryption keys they have. Only names and fingerprints travel. A response lists first the
+ * keyring, without segments, and then the keys that the segments of the node's replicas have. Hub thread. */
 #ifndef CAIRN_SERVICE_KEY_SURVEY_H
 #define CAIRN_SERVICE_KEY_SURVEY_H
 
@@ -25,6 +26,11 @@ void key_survey_start(struct task *t, key_survey_cb *done); /* an operation of @
 /* Whether the @i-th node has the key @id. If not, @errmsg (ERRMSG_SIZE) names the node and the key. */
 bool key_survey_has(struct key_survey *survey, size_t i, const struct key_id *id, char *errmsg);
 bool key_survey_all_have(struct key_survey *survey, const struct key_id *id, char *errmsg);
+/* Whether no node has the key, although each has loaded its whole keyring. */
+bool key_survey_is_lost(struct key_survey *survey, const struct key_id *id);
+/* The segments with the key @id on the node that has most of them. */
+struct key_use key_survey_segments(const struct key_survey *survey, const struct key_id *id);
+bool key_survey_is_complete(const struct key_survey *survey, const struct metadata_fsm *m); /* all nodes responded */
 task_cb key_survey_handle_request;
 
 #endif

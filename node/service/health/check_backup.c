@@ -109,6 +109,14 @@ void check_backup(struct check *c)
     free(status);
 }
 
+const char *check_missing_key_fix(const struct check *c)
+{
+    if (service_keyring_error(c->service)[0] != '\0') {
+        return "correct bucket.keys.file, or the node's access to Vault";
+    }
+    return "copy the key's line from another node to bucket.keys.file, and check with: cairn bucket keys";
+}
+
 void check_bucket_keys(struct check *c)
 {
     const char *error = service_keyring_error(c->service);
@@ -116,15 +124,15 @@ void check_bucket_keys(struct check *c)
     char errmsg[ERRMSG_SIZE];
 
     if (error[0] != '\0') {
-        check_add(c, CHECK_WARNING, "bucket_keys_not_loaded", "correct bucket.keys.file, or the node's access to Vault",
+        check_add(c, CHECK_WARNING, "bucket_keys_not_loaded", check_missing_key_fix(c),
                   "Node %u cannot load its keyring, and keeps the keys that it has: %s", node, error);
     }
     if (service_bucket_key(c->service, NULL, errmsg) != 0) {
-        check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY, "Node %u uploads nothing to the bucket: %s",
-                  node, errmsg);
+        check_add(c, CHECK_WARNING, "bucket_key_missing", check_missing_key_fix(c),
+                  "Node %u uploads nothing to the bucket: %s", node, errmsg);
     } else if (service_backup_lacks_key(c->service, errmsg)) {
-        check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY, "Node %u could not restore the backup: %s",
-                  node, errmsg);
+        check_add(c, CHECK_WARNING, "bucket_key_missing", check_missing_key_fix(c),
+                  "Node %u lacks a key that the backup needs: %s", node, errmsg);
     }
 }
 
@@ -135,7 +143,8 @@ static void check_origin(struct check *c, const struct restore_job *job)
 
     if (job->lost_segments > 0) {
         check_add(c, CHECK_WARNING, "restore_segments_lost", "cairn restore lost",
-                  "Segments of restored topics are missing or corrupt (%" PRIu64 "), and consumers wait at them",
+                  "Segments of restored topics are missing, corrupt or without their key (%" PRIu64
+                  "), and consumers wait at them",
                   job->lost_segments);
     }
     if (job->copy_state == RESTORE_COPY_PENDING && job->phase != RESTORE_COPYING) {

@@ -16,7 +16,7 @@ static struct check_finding *add_finding(struct check *c, const struct tier_prob
         return check_add(c, CHECK_WARNING, "tier_upload_failing", "check the bucket and this node's credentials",
                          "Node %u cannot upload the segments of tiered topics: %s", node, problem->text);
     case TIER_LACKS_KEY:
-        return check_add(c, CHECK_WARNING, "bucket_key_missing", CHECK_COPY_KEY,
+        return check_add(c, CHECK_WARNING, "bucket_key_missing", check_missing_key_fix(c),
                          "Node %u cannot read some tiered records: %s", node, problem->text);
     case TIER_REFUSES_RECORDS:
         return check_add(c, CHECK_ERROR, "tier_records_refused", "check the bucket, or add disk space",

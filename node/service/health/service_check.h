@@ -9,7 +9,6 @@
 /* The fix for a Raft group without a leader whose replicas are running. */
 #define CHECK_AWAIT_ELECTION                                                                                           \
     "wait for the election; if this lasts, check the CPU, disks and network of the nodes: cairn node list"
-#define CHECK_COPY_KEY "copy the key's line from another node to bucket.keys.file, and check with: cairn bucket keys"
 
 /* Wire values. */
 enum check_severity {
@@ -55,6 +54,7 @@ void service_check(const struct service_survey *survey, bool whole, struct check
 /* check_backup.c */
 void check_backup(struct check *c);
 void check_bucket_keys(struct check *c);
+const char *check_missing_key_fix(const struct check *c);
 void check_restore(struct check *c);
 /* check_damage.c */
 void check_damage(struct check *c);

@@ -192,7 +192,7 @@ static int want_segments(struct segment_verify *v, const struct point *point, co
         const struct point_row *row = point_row(point, t->partitions[i].group);
         if (tier != NULL && tier->last_id != 0 && row != NULL && row->index > 0) {
             rv = segment_verify_want_range(
-                v, (struct offset_range){tier->group, tier->log_start, tier->stored_end, false, false});
+                v, (struct offset_range){.group = tier->group, .begin = tier->log_start, .end = tier->stored_end});
         }
     }
     return rv;

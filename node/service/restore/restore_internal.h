@@ -182,7 +182,8 @@ restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *respon
 
 struct key_survey;
 bool restore_uses_keys(const struct point *point);
-/* @survey is NULL unless the point uses keys. Errors, with @text (RESTORE_TEXT_SIZE): ERR_REFUSED. */
+/* @survey is NULL unless the point uses keys. @text (RESTORE_TEXT_SIZE) gets a warning, or is empty.
+ * Errors, with @text: ERR_REFUSED. */
 int restore_check_keys(const struct service *s, const struct restore_saved *saved,
                        const Cairn__Native__RestoreSpec *spec, struct key_survey *survey, char *text) MUST_USE;
 /* NULL: the operator need not be warned of plaintext. */

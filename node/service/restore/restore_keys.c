@@ -1,5 +1,6 @@
 /* Segments are copied without being decrypted, so a missing key would show only when a consumer gets to one. A restore
- * therefore starts only if every live node has all keys that its topics need. */
+ * therefore starts only if every live node has all keys that its topics need. With --skip-damaged, segments whose key
+ * no node has count as lost instead. */
 #include <stdio.h>
 
 #include "node/fsm/metadata/cluster_config.h"
@@ -44,6 +45,7 @@ int restore_check_keys(const struct service *s, const struct restore_saved *save
     const struct point *point = saved->point;
     char why[ERRMSG_SIZE];
 
+    text[0] = '\0';
     for (size_t i = 0; survey != NULL && i < point->keys.n; i++) {
         const struct key_use *use = &point->keys.items[i];
         if (use->key.fingerprint == 0 || key_survey_all_have(survey, &use->key, why)) {
@@ -54,12 +56,22 @@ int restore_check_keys(const struct service *s, const struct restore_saved *save
             (void)snprintf(text, RESTORE_TEXT_SIZE, "%s. The restore point needs it: add it to bucket.keys.file", why);
             return ERR_REFUSED;
         }
-        if (t != NULL) {
+        if (t == NULL) {
+            continue;
+        }
+        /* Without its packs and full copy, not even the list of a partition's segments is known. */
+        bool may_skip = key_survey_is_lost(survey, &use->key) &&
+                        topic_needing(saved, spec, &(struct key_use){.written = use->written}) == NULL;
+        if (!may_skip || !spec->skips_damaged) {
             (void)snprintf(text, RESTORE_TEXT_SIZE,
-                           "%s. Topic \"%.249s\" needs it: add it to bucket.keys.file, or leave that topic out", why,
-                           t->name);
+                           "%s. Topic \"%.249s\" needs it: add it to bucket.keys.file, or leave that topic out%s", why,
+                           t->name, may_skip ? ". If the key is lost, --skip-damaged restores the other records" : "");
             return ERR_REFUSED;
         }
+        (void)snprintf(text, RESTORE_TEXT_SIZE,
+                       "%s. The segments that have it, as in topic \"%.249s\", count as lost: \"cairn restore lost\" "
+                       "will list their offsets",
+                       why, t->name);
     }
     if (encryption_is_on(&point->encryption) && cluster_config_bucket_key(service_metadata(s)).fingerprint == 0) {
         (void)snprintf(text, RESTORE_TEXT_SIZE,

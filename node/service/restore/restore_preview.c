@@ -212,7 +212,7 @@ static void check_cluster(struct restore_preview *p)
     if (p->tiered != NULL && cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0') {
         refuse(p, ERR_REFUSED,
                "topic \"%s\" uses tiered storage, and this cluster has no bucket to copy its segments to: set one with "
-               "\"cairn config set bucket.url=URL\"",
+               "\"cairn config alter bucket.url=URL\"",
                p->tiered);
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
@@ -249,6 +249,8 @@ static void check_keys(struct restore_preview *p)
 
     if (restore_check_keys(p->task->service, &p->saved, &p->spec, p->keys, text) != 0) {
         refuse(p, ERR_REFUSED, "%s", text);
+    } else if (text[0] != '\0') {
+        restore_warn(&p->notes, &p->response, "%s", text);
     }
     if (warning != NULL) {
         restore_warn(&p->notes, &p->response, "%s", warning);

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "node/service/backup/segment_inventory.h"
+#include "node/service/keyring/service_keyring.h"
 #include "node/service/restore/restore_copy.h"
 #include "node/shard/shard_bucket.h"
 
@@ -186,12 +187,19 @@ static bool begin_transfer(struct task *t, const struct tier_segment *segment)
         .size_bytes = segment_size(&segment->ref),
         .is_loss_accepted = restore_job_accepts_loss(job, r->inventory.group, &segment->ref.name),
     };
+    const struct keyring *ring = service_keyring(t->service);
+    char errmsg[ERRMSG_SIZE];
+    bool lacks_key = job->spec->skips_damaged && keyring_find(ring, &segment->key, NULL, errmsg) != 0;
 
-    if (job->spec->without_origin && !segment->lost && !order.is_loss_accepted) {
+    if (lacks_key && ring->problem[0] != '\0') { /* it may be loaded later */
+        note_failure(t, errmsg);
+        return true;
+    }
+    if ((job->spec->without_origin || lacks_key) && !segment->lost && !order.is_loss_accepted) {
         note_lost(t, order.group, segment, "");
         return true;
     }
-    order.method = choose_method(t, &order);
+    order.method = lacks_key ? TRANSFER_PLACEHOLDER : choose_method(t, &order);
     (void)restore_job_origin_groups(job, order.group, order.origin_groups);
     if (!has_room(t, &order) || !restore_transfer_start(t, &order, transfer_ended)) {
         return false;

@@ -8,6 +8,9 @@
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "node/shard/tier/tier.h"
+#include "node/shard/tier/tier_keys.h"
+
+#define OFFSETS_NAMED 16 /* partitions of a node. Each is a finding of its own, and must not crowd out the others */
 
 static bool is_tiered(const struct partition *p)
 {
@@ -51,11 +54,11 @@ static void add_problem(struct tier_report *r, const struct partition *p, enum t
     snprintf(problem->text, sizeof problem->text, "%s", text);
 }
 
-static void find_problems(const struct partition *p, struct tier_report *r)
+static void find_problems(const struct partition *p, struct tier_report *r, uint32_t *named)
 {
     const struct segment_cache *cache = shard_segment_cache(p->replica.shard);
     const char *damage = r->reads.errors == 0 ? NULL : segment_cache_damage(cache, p->replica.id);
-    char errmsg[ERRMSG_SIZE];
+    char errmsg[TIER_PROBLEM_SIZE];
     struct tier_status status;
 
     tier_status(p, &status);
@@ -66,6 +69,10 @@ static void find_problems(const struct partition *p, struct tier_report *r)
         add_problem(r, p, TIER_REFUSES_RECORDS, "");
     }
     if (tier_lacks_key(p, errmsg)) {
+        if (p->replica.ready && *named < MAX(1, OFFSETS_NAMED / p->replica.shard->set->count)) {
+            tier_keys_append_offsets(p, errmsg, sizeof errmsg);
+            (*named)++;
+        }
         add_problem(r, p, TIER_LACKS_KEY, errmsg);
     }
     if (damage != NULL) {
@@ -76,6 +83,7 @@ static void find_problems(const struct partition *p, struct tier_report *r)
 void tier_report(struct shard *shard, struct tier_report *out)
 {
     const struct bucket_stats *uploads = tier_upload_stats(shard);
+    uint32_t named = 0;
 
     *out = (struct tier_report){.reads = segment_cache_stats(shard_segment_cache(shard))};
     if (uploads != NULL) {
@@ -85,7 +93,7 @@ void tier_report(struct shard *shard, struct tier_report *out)
     }
     partitions_for_each (p, shard) {
         if (is_tiered(p)) {
-            find_problems(p, out);
+            find_problems(p, out, &named);
         }
     }
 }

@@ -23,6 +23,7 @@ static bool is_damage(int status)
 static void failed(struct backup_verify *v, int status, const char *errmsg)
 {
     if (is_damage(status)) {
+        v->committed.is_complete = false;
         v->damage(v, errmsg);
     } else {
         end(v, status, errmsg);
@@ -58,12 +59,16 @@ static void on_borrowed_damage(struct origin_verify *borrowed, const char *text)
 
 static void on_borrowed_done(struct origin_verify *borrowed, int status, const char *errmsg)
 {
-    end(container_of(borrowed, struct backup_verify, borrowed), status, errmsg);
+    struct backup_verify *v = container_of(borrowed, struct backup_verify, borrowed);
+
+    v->unauthenticated += borrowed->unauthenticated;
+    end(v, status, errmsg);
 }
 
 static void read_borrowed(struct backup_verify *v)
 {
     v->borrowed.reads_blocks = v->depth == VERIFY_BLOCKS;
+    v->borrowed.committed = v->segments.committed;
     v->borrowed.damage = on_borrowed_damage;
     v->borrowed.done = on_borrowed_done;
     origin_verify_start(&v->borrowed, v->source);
@@ -89,6 +94,7 @@ static void on_segments_done(struct segment_verify *segments, int status, const 
 
     v->objects += segments->objects;
     v->bytes += segments->bytes;
+    v->unauthenticated += segments->unauthenticated;
     if (status == 0) {
         read_borrowed(v);
     } else {
@@ -98,6 +104,12 @@ static void on_segments_done(struct segment_verify *segments, int status, const 
 
 static void read_segments(struct backup_verify *v)
 {
+    int rv = v->object != NULL ? v->object(v, NULL) : 0;
+
+    if (rv != 0) {
+        end(v, rv, err_text(rv));
+        return;
+    }
     v->segments.reads_blocks = v->depth == VERIFY_BLOCKS;
     v->segments.gap = on_segment_gap;
     v->segments.damage = on_segment_damage;
@@ -136,6 +148,10 @@ static void on_object(struct source_read *read, int status)
     struct verify_read *r = container_of(read, struct verify_read, read);
     struct backup_verify *v = r->verify;
 
+    if (status == 0 && v->object != NULL) {
+        status = v->object(v, read);
+        source_describe(v->source, &r->ref.name, "has entries that cannot be decoded", read->req.errmsg);
+    }
     if (status == 0) {
         v->objects++;
         v->bytes += object_size(&r->ref);
@@ -315,7 +331,7 @@ static void take_point(struct backup_verify *v, struct source_read *read, int st
     source_cancel(read);
     v->objects++;
     v->bytes += object_size(&point->self);
-    v->oldest = v->newer == NULL ? point->oldest : v->oldest;
+    v->oldest = v->newer == NULL ? MAX(point->oldest, v->number) : v->oldest;
     if (point->self.name.point >= v->oldest) {
         take_rows(v, point);
         v->point(v, point);
@@ -338,11 +354,15 @@ static void take_point(struct backup_verify *v, struct source_read *read, int st
 static void on_searched(struct point_search *search, int status)
 {
     struct backup_verify *v = container_of(search, struct backup_verify, search);
+    bool is_listed = false;
 
-    if (status != 0 && (!is_damage(status) || search->chain.n_listed == 0)) {
+    for (size_t i = 0; i < search->chain.n_listed; i++) {
+        is_listed = is_listed || v->number == 0 || search->chain.listed[i].name.point == v->number;
+    }
+    if (status != 0 && (!is_damage(status) || !is_listed)) {
         end(v, status, search->errmsg);
     } else {
-        read_listed_before(v, UINT64_MAX);
+        read_listed_before(v, v->number != 0 ? v->number + 1 : UINT64_MAX);
     }
 }
 
@@ -350,7 +370,11 @@ void backup_verify_start(struct backup_verify *v, struct source *source)
 {
     v->source = source;
     v->first_needed = UINT64_MAX;
+    v->oldest = v->number;
+    v->committed.is_complete = true;
+    v->segments.committed = v->object != NULL ? &v->committed : NULL;
     v->search.cluster = v->cluster;
+    v->search.number = v->number;
     v->search.time_ms = INT64_MAX;
     v->search.done = on_searched;
     point_search_start(&v->search, source);

@@ -35,14 +35,20 @@ struct verify_prefetch {
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct backup_verify {
     const char *cluster; /* as in struct point_search */
+    uint64_t number;     /* only this point is checked; 0: all */
     enum verify_depth depth;
     void (*point)(struct backup_verify *v, const struct point *point); /* each unexpired one, newest first */
     void (*damage)(struct backup_verify *v, const char *text);         /* an object is missing or corrupt */
     /* Damage is no error. Errors, with @errmsg: the bucket cannot be read, or has no backup. */
     void (*done)(struct backup_verify *v, int status, const char *errmsg);
+    /* Optional, with VERIFY_BLOCKS: @object gets each intact pack and part of a full copy, and then NULL. From then on,
+     * committed.find must know the segments that they name. An error ends the check. */
+    int (*object)(struct backup_verify *v, const struct source_read *read);
+    struct committed_segments committed;
 
     uint64_t objects; /* that are intact */
     uint64_t bytes;
+    uint64_t unauthenticated;      /* as in struct segment_verify */
     uint64_t damaged_point;        /* inside @damage: the number of the object, if it is a point; otherwise 0 */
     struct origin_verify borrowed; /* call origin_verify_free() at the very end */
 

@@ -17,6 +17,7 @@ struct borrower {
 /* One origin's segment_verify, which is too large to embed. */
 struct origin_pass {
     struct segment_verify segments;
+    struct committed_segments committed; /* by the origin's group ids */
     struct origin_verify *verify;
 };
 
@@ -93,7 +94,9 @@ void origin_verify_want(struct origin_verify *v, struct offset_range *gap)
     const struct borrower *b = find_borrower(v, gap->group, NULL);
 
     if (b != NULL && gap->begin < b->end) {
-        add_range(v, &v->missing, (struct offset_range){gap->group, gap->begin, MIN(gap->end, b->end), false, false});
+        add_range(
+            v, &v->missing,
+            (struct offset_range){gap->group, gap->begin, MIN(gap->end, b->end), .is_unlisted = gap->is_unlisted});
         gap->begin = MIN(gap->end, b->end);
     }
 }
@@ -116,6 +119,20 @@ static void on_damage(struct segment_verify *segments, const char *text)
     verify_of(segments)->damage(verify_of(segments), text);
 }
 
+static const struct segment_ref *find_committed(const struct committed_segments *c, uint64_t origin_group,
+                                                const struct segment_name *name)
+{
+    const struct origin_verify *v = container_of((void *)(uintptr_t)c, struct origin_pass, committed)->verify;
+    const struct segment_ref *ref = NULL;
+
+    for (size_t i = 0; i < v->n_borrowers && ref == NULL; i++) {
+        if (v->borrowers[i].origin == v->present && v->borrowers[i].origin_group == origin_group) {
+            ref = v->committed->find(v->committed, v->borrowers[i].group, name);
+        }
+    }
+    return ref;
+}
+
 /* What is still missing is what this origin lacks too. */
 static void keep_gaps(struct origin_verify *v)
 {
@@ -129,7 +146,8 @@ static void keep_gaps(struct origin_verify *v)
         }
         for (size_t i = 0; b != NULL && i < v->gaps.n; i++) {
             const struct offset_range *gap = &v->gaps.items[i];
-            struct offset_range both = {m->group, MAX(m->begin, gap->begin), MIN(m->end, gap->end), false, false};
+            struct offset_range both = {m->group, MAX(m->begin, gap->begin), MIN(m->end, gap->end),
+                                        .is_unlisted = m->is_unlisted};
             if (gap->group == b->origin_group && both.begin < both.end) {
                 add_range(v, &v->missing, both);
             }
@@ -144,6 +162,7 @@ static void on_pass_done(struct segment_verify *segments, int status, const char
 
     v->present->objects = segments->objects;
     v->present->bytes = segments->bytes;
+    v->unauthenticated += segments->unauthenticated;
     if (status == 0) {
         keep_gaps(v);
     } else {
@@ -177,14 +196,19 @@ static bool start_pass(struct origin_verify *v)
     pass->verify = v;
     v->segments = &pass->segments;
     v->segments->reads_blocks = v->reads_blocks;
+    if (v->committed != NULL) {
+        pass->committed = (struct committed_segments){find_committed, v->committed->is_complete};
+        v->segments->committed = &pass->committed;
+    }
     v->segments->gap = on_gap;
     v->segments->damage = on_damage;
     v->segments->done = on_pass_done;
     v->gaps.n = 0;
     for (const struct offset_range *m = v->missing.items; m < v->missing.items + v->missing.n; m++) {
         const struct borrower *b = find_borrower(v, m->group, origin);
-        if (b != NULL && segment_verify_want_range(v->segments, (struct offset_range){b->origin_group, m->begin, m->end,
-                                                                                      false, false}) != 0) {
+        if (b != NULL &&
+            segment_verify_want_range(v->segments, (struct offset_range){b->origin_group, m->begin, m->end,
+                                                                         .is_unlisted = m->is_unlisted}) != 0) {
             v->error = ERR_NOMEM;
         }
     }

@@ -13,11 +13,13 @@ struct range_list {
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct origin_verify {
     bool reads_blocks;
+    const struct committed_segments *committed; /* optional, as in struct segment_verify */
     /* Optional, in place of source_open(). */
     int (*open)(struct origin_verify *v, struct point_origin *place, struct source *source, char *errmsg);
     void (*damage)(struct origin_verify *v, const char *text);
     void (*done)(struct origin_verify *v, int status, const char *errmsg); /* damage is no error */
 
+    uint64_t unauthenticated; /* as in struct segment_verify */
     struct verified_origin {
         struct point_origin place;
         uint64_t objects; /* that are intact there, and that the backup's own folder lacks */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #define READING_BYTES (128u << 20) /* no further segment is requested while so much is under way */
@@ -17,6 +18,9 @@ static int compare_ranges(const void *left, const void *right)
     if (a->group != b->group) {
         return a->group < b->group ? -1 : 1;
     }
+    if (a->is_unlisted != b->is_unlisted) {
+        return a->is_unlisted ? 1 : -1;
+    }
     return (a->begin > b->begin) - (a->begin < b->begin);
 }
 
@@ -28,7 +32,8 @@ static void merge_ranges(struct segment_verify *v)
         qsort(v->ranges, v->n_ranges, sizeof *v->ranges, compare_ranges);
     }
     for (size_t i = 0; i < v->n_ranges; i++) {
-        if (n > 0 && v->ranges[n - 1].group == v->ranges[i].group && v->ranges[n - 1].end >= v->ranges[i].begin) {
+        if (n > 0 && v->ranges[n - 1].group == v->ranges[i].group &&
+            v->ranges[n - 1].is_unlisted == v->ranges[i].is_unlisted && v->ranges[n - 1].end >= v->ranges[i].begin) {
             v->ranges[n - 1].end = MAX(v->ranges[n - 1].end, v->ranges[i].end);
             v->ranges[n - 1].is_encrypted &= v->ranges[i].is_encrypted;
             v->ranges[n - 1].is_own &= v->ranges[i].is_own;
@@ -66,7 +71,8 @@ int segment_verify_want(struct segment_verify *v, const struct uuid *cluster, co
             bool is_own =
                 tier->homes[1] == 0 && (tier->homes[0] == 0 || tier->homes[0] == segment_home(cluster, tier->group));
             rv = segment_verify_want_range(v, (struct offset_range){tier->group, tier->log_start, tier->stored_end,
-                                                                    (tier->keys & key_bit(0)) == 0, is_own});
+                                                                    (tier->keys & key_bit(0)) == 0, is_own,
+                                                                    row == NULL && v->committed != NULL});
         }
     }
     return rv;
@@ -86,7 +92,8 @@ static void end(struct segment_verify *v, int status, const char *errmsg)
 
 static void expect_segment_at(struct segment_verify *v, const struct offset_range *range, int64_t offset)
 {
-    struct offset_range gap = {.group = range->group, .begin = range->begin, .end = offset};
+    struct offset_range gap = {
+        .group = range->group, .begin = range->begin, .end = offset, .is_unlisted = range->is_unlisted};
     char prefix[SEGMENT_NAME_SIZE];
     char text[BUCKET_ERRMSG_SIZE];
 
@@ -106,6 +113,10 @@ static const char *why_foreign(const struct segment_verify_read *r)
 {
     const struct segment_footer *footer = r->read.segment_footer;
 
+    if (r->committed != NULL) {
+        bool is_same = memcmp(r->committed->footer_sha256, r->read.segment.footer_sha256, SHA256_SIZE) == 0;
+        return is_same ? NULL : "is forged: it is not the segment that its partition has stored";
+    }
     if (!encryption_is_on(&footer->encryption)) {
         return r->range->is_encrypted ? "is not encrypted, although its partition has only encrypted segments" : NULL;
     }
@@ -126,6 +137,7 @@ static void on_read(struct source_read *read, int status)
     if (status == 0) {
         v->objects++;
         v->bytes += r->size;
+        v->unauthenticated += r->committed == NULL && !encryption_is_on(&read->segment_footer->encryption);
     } else if (status == ERR_NOT_FOUND || status == ERR_CORRUPT) {
         v->damage(v, read->req.errmsg);
     } else {
@@ -135,6 +147,19 @@ static void on_read(struct source_read *read, int status)
     v->reading_bytes -= r->size;
     r->size = 0;
     go_on(v);
+}
+
+static const struct segment_ref *find_committed(const struct segment_verify *v, uint64_t group,
+                                                const struct segment_name *name)
+{
+    return v->committed != NULL ? v->committed->find(v->committed, group, name) : NULL;
+}
+
+/* An upload that was never committed, or a forgery. No restore reads it, so it does not stand in for a segment. */
+static bool is_stray(const struct segment_verify *v, const struct offset_range *range, const struct segment_name *name)
+{
+    return v->committed != NULL && v->committed->is_complete && !range->is_unlisted &&
+           find_committed(v, range->group, name) == NULL;
 }
 
 static void on_listed(struct source_read *read, int status)
@@ -155,7 +180,7 @@ static void on_listed(struct source_read *read, int status)
         struct uuid cluster;
         uint64_t group;
         if (!segment_name_parse(req->objects[i].name, &cluster, &group, &name) || name.end <= l->begin ||
-            name.begin >= range->end || req->objects[i].size == 0) {
+            name.begin >= range->end || req->objects[i].size == 0 || is_stray(v, range, &name)) {
             continue;
         }
         expect_segment_at(v, range, name.begin);
@@ -191,6 +216,7 @@ static void read_page(struct segment_verify *v, struct segment_verify_listing *l
             r->verify = v;
             r->size = listed->size;
             r->range = l->range;
+            r->committed = find_committed(v, l->range->group, &listed->name);
             r->read.done = on_read;
             v->reading_bytes += r->size;
             source_read_segment(v->source, &r->read, l->range->group, &(struct segment_ref){.name = listed->name},

@@ -1,5 +1,6 @@
 /* Checks that the bucket has intact segments for all offsets that restore points have there. A point names offsets and
- * not objects, so each listed segment that overlaps them is verified against its own trailer. */
+ * not objects, so each listed segment that overlaps them is verified against its own trailer, and against the
+ * partition's reference if the caller knows that. */
 #ifndef CAIRN_BUCKET_SEGMENT_VERIFY_H
 #define CAIRN_BUCKET_SEGMENT_VERIFY_H
 
@@ -15,6 +16,15 @@ struct segment_verify_read {
     struct segment_verify *verify;
     uint64_t size; /* 0: it is free */
     const struct offset_range *range;
+    const struct segment_ref *committed; /* NULL: it is not known */
+};
+
+/* The segments that the partitions in a backup have committed. */
+struct committed_segments {
+    /* NULL: @group has none of this name. */
+    const struct segment_ref *(*find)(const struct committed_segments *c, uint64_t group,
+                                      const struct segment_name *name);
+    bool is_complete; /* otherwise damage hides some */
 };
 
 /* The offsets of one partition that the points need. */
@@ -24,6 +34,7 @@ struct offset_range {
     int64_t end;
     bool is_encrypted; /* all its segments are, ... */
     bool is_own;       /* ... and no restore has brought any of those that are */
+    bool is_unlisted;  /* the partition is not backed up, so its committed segments are not known */
 };
 
 struct segment_verify_listing {
@@ -44,6 +55,8 @@ struct segment_verify_listing {
 /* The caller embeds it, zeroed, and fills in the first part. */
 struct segment_verify {
     bool reads_blocks; /* otherwise the segments are only listed */
+    /* Optional, and set before any range is wanted. Only these segments count, and only with the right footer. */
+    const struct committed_segments *committed;
     /* Optional: the bucket lacks the offsets of @gap. What is left of it afterwards is damage. */
     void (*gap)(struct segment_verify *v, struct offset_range *gap);
     void (*damage)(struct segment_verify *v, const char *text);
@@ -51,6 +64,7 @@ struct segment_verify {
 
     uint64_t objects; /* that are intact */
     uint64_t bytes;
+    uint64_t unauthenticated; /* of these, the plaintext ones that are not among @committed */
 
     /* private */
     struct source *source;

@@ -367,10 +367,19 @@ static void check_segment(struct source_read *read)
 static void check_object(struct source_read *read)
 {
     const uint8_t *footer = read->bytes->data + read->ref.footer_offset;
-    int rv = object_footer_read(&read->source->cluster, &read->ref, footer, &read->footer);
+    struct object_ref found;
+    int rv = object_trailer_read(footer + read->ref.footer_size, read->size, &read->ref.name, &found);
 
+    /* Only the trailer leads to the footer of an object that is found by listing. */
+    if (rv == 0 && (found.footer_size != read->ref.footer_size ||
+                    memcmp(found.footer_sha256, read->ref.footer_sha256, SHA256_SIZE) != 0)) {
+        rv = ERR_CORRUPT;
+    }
+    if (rv == 0) {
+        rv = object_footer_read(&read->source->cluster, &read->ref, footer, &read->footer);
+    }
     if (rv != 0) {
-        checked(read, rv);
+        checked(read, rv == ERR_VERSION ? ERR_MALFORMED : rv); /* its point is of a known version */
         return;
     }
     read->blocks = read->footer->blocks;
@@ -534,7 +543,7 @@ void source_read_object(struct source *s, struct source_read *read, const struct
 {
     read->kind = READ_OBJECT;
     read->ref = *ref;
-    get(s, read, &ref->name, 0, (uint64_t)ref->footer_offset + ref->footer_size);
+    get(s, read, &ref->name, 0, object_size(ref));
 }
 
 static void get_segment(struct source *s, struct source_read *read, uint64_t group, const struct segment_ref *ref,

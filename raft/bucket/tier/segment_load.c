@@ -244,6 +244,7 @@ static void got(struct bucket_request *request, int status)
 {
     struct item_load *load = container_of(request, struct item_load, request);
     struct segment_cache *c = load->item->cache;
+    char why[ERRMSG_SIZE];
 
     if (status != 0) {
         place_failed(load, status, request->errmsg);
@@ -251,11 +252,13 @@ static void got(struct bucket_request *request, int status)
     }
     load->buf = request->result;
     if (!item_is_footer(load->item) && encryption_is_on(&load->item->batches.footer->encryption)) {
-        status = cipher_find(c->keyring, &load->item->batches.footer->encryption, &load->cipher, request->errmsg);
+        status = cipher_find(c->keyring, &load->item->batches.footer->encryption, &load->cipher, why);
     }
     if (status != 0) {
+        char text[BUCKET_ERRMSG_SIZE];
+        (void)snprintf(text, sizeof text, "%s: %s", request->name, why);
         c->stats.errors++;
-        place_failed(load, status, request->errmsg);
+        place_failed(load, status, text);
         return;
     }
     load->work = (struct env_work){.run = check, .done = checked};
