@@ -45,6 +45,7 @@ foreach(name cluster_configs monitoring group_status zipf_load hot_key rebalance
              cross_rack_bytes follower_fails failure_detection mirror_readiness
              client_certificates jwks_url jwks_https client_addresses listener_addresses name_servers
              backup_directory backup_clone queues mirror_commands mirror_credentials mirror_reverse mirror_reverse_keeps_history
+             mirror_reverse_schedules
              restore tiered_readers
              restore_settings
              kill_leader kill_leader_two_shards give_back kill_follower power_cut pause_leader slow_follower terminate

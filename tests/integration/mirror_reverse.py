@@ -331,4 +331,60 @@ def diverged_records_are_gone(primary, standby):
     same("the result", [result[key] for key in ("reversed", "incomplete", "saved_records")], [True, True, 1])
 
 
-TESTS = {test.__name__: test for test in (mirror_reverse, mirror_reverse_keeps_history)}
+def write_timers(side, delay, **values):
+    lines = [json.dumps({"key": key, "value": value}) + "\n" for key, value in values.items()]
+    side.run("produce timers --json" + (f" --deliver-after {delay}" if delay else ""), stdin="".join(lines))
+
+
+def deliver(side, pending):
+    def drained():
+        status = side.json("schedule describe timers")
+        return status["pending"] == pending and not any(p["moving"] for p in status["partitions"])
+
+    side.run("schedule resume timers")
+    wait_until(f"{pending} timers are left", drained, LIMIT_S, 0.1)
+
+
+def mirror_reverse_schedules(env):
+    """Both clusters go on with the same timers. Pauses, not clocks, decide what is cancelled in time."""
+    with (
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as one,
+        Cluster.started(env.build_dir, nodes=1, config=CONFIG) as other,
+    ):
+        east, west = Cairn(one), Cairn(other)
+        for side in east, west:
+            side.until("cluster upgrade", says="version 9")
+        east.run("topic create due --partitions 1")
+        east.run("schedule create timers --target due --config schedule.paused=true")
+        east.run("produce due", stdin="plain\n")
+        write_timers(east, "0s", both="both", paid="paid", again="old")
+        write_timers(east, "1d", dropped="dropped")
+        west.run(f"mirror create east --from {one.kafka_bootstrap()}")
+        wait_equal(east, west, "timers", "due")
+        west.until("schedule list", says="standby")
+        west.run("mirror promote east --force")
+
+        write_timers(east, "0s", cancelled="cancelled", east="east")
+        write_timers(east, None, cancelled=None, dropped=None)
+        write_timers(east, "1d", later="later", newest="old")
+        deliver(east, 2)
+        west.until("schedule show timers paid")
+        write_timers(west, None, paid=None)
+        write_timers(west, "1d", again="new")
+        deliver(west, 2)
+        saved = Path(one.dir, "saved")
+        east.run(f"{reverse_line('west', west)} --save {saved}")
+        write_timers(west, "1d", newest="new")
+
+        west.run("produce --replay", 1, "were not reached", saved.read_text().splitlines()[-1] + "\nbroken\n")
+        for _ in range(2):
+            west.run(f"produce --replay {saved}", says='Skipped key "paid" in due')
+            deliver(west, 3)
+            same("the deliveries", [value for _, _, value in records(west, "due")], ["plain", "both", "east"])
+            for key, value in {"again": "new", "newest": "new", "later": "later"}.items():
+                same(key, west.json(f"schedule show timers {key}")["record"]["content"]["value"], value)
+        west.run("schedule show timers dropped", 1, "no pending record")
+        check("cancelled" not in [value for _, _, value in records(west, "timers")], "a cancelled record is replayed")
+
+
+TESTS = {test.__name__: test for test in (mirror_reverse, mirror_reverse_keeps_history, mirror_reverse_schedules)}

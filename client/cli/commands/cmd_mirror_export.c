@@ -148,6 +148,7 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
     }
     source = (struct cli){
         .bootstrap = a.source, .profile = a.source_profile, .timeout_ms = cli->timeout_ms, .command = command};
+    e.mirror = all->mirrors[0];
     e.from_source = a.source != NULL || a.source_profile != NULL;
     if (e.from_source) {
         e.reader = &source;

@@ -90,21 +90,10 @@ static const MirrorStatus *new_mirror(const struct reversal *r)
     return NULL;
 }
 
-static int compare_name(const void *name, const void *topic)
-{
-    return strcmp(name, (*(MirrorTopic *const *)topic)->name);
-}
-
 /* NULL: the new mirror has no such topic. */
 static const MirrorTopic *new_topic(const struct reversal *r, const char *name)
 {
-    const MirrorStatus *m = new_mirror(r);
-    MirrorTopic **found = NULL;
-
-    if (m != NULL && m->n_topics > 0) {
-        found = (MirrorTopic **)bsearch(name, (void *)m->topics, m->n_topics, sizeof(MirrorTopic *), compare_name);
-    }
-    return found != NULL ? *found : NULL;
+    return mirrors_find_topic(new_mirror(r), name);
 }
 
 static bool has_topics_in(const struct reversal *r, const char *promotion)
@@ -400,7 +389,7 @@ static int check_protection(const struct reversal *r)
 
 static int save_diverged(struct reversal *r)
 {
-    struct exporter e = {.reader = r->cli, .from_source = true};
+    struct exporter e = {.reader = r->cli, .from_source = true, .mirror = r->old};
     struct save_file file;
     int rv = save_file_open(&file, r->path);
 

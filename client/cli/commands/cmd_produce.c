@@ -16,6 +16,7 @@
 #include "client/cli/records/lines.h"
 #include "client/cli/records/record_print.h"
 #include "client/cli/records/record_read.h"
+#include "client/cli/schedules/schedule_replay.h"
 #include "proto/base/list.h"
 
 #define LOOK_EVERY 1024    /* how many records are sent before signals and progress are checked */
@@ -109,6 +110,7 @@ struct produce {
     struct coded *coded; /* NULL: values are written as they are */
     struct progress progress;
     struct record_origins origins;
+    struct schedule_replay schedules;
     FILE *ack_log;
     uint64_t bytes;   /* read */
     _Atomic uint64_t records; /* taken by the producer */
@@ -263,17 +265,22 @@ static bool line_is_filler(const struct produce *p, const char *line, size_t siz
     return (p->json && !p->json_assumed) || p->args->schema != NULL || (p->delimiter_size > 0 && !p->args->key_optional);
 }
 
-static bool json_send(struct produce *p, const struct record_read *record, struct cairn_message *m)
+static bool json_send(struct produce *p, const char *line, size_t size, const struct record_read *record,
+                      struct cairn_message *m)
 {
+    bool send = true;
+
     if (!p->args->replay) {
         record_origins_warn(&p->origins, record, m);
     } else if (record->topic == NULL || record->partition < 0) {
         return line_refuse(p, "--replay needs a \"topic\" and a \"partition\" in each record");
+    } else if (schedule_replay_take(&p->schedules, line, size, record, m, &send) != EXIT_OK) {
+        return line_refuse(p, "the record could not be compared with its schedule topic");
     } else {
         m->topic = record->topic;
         m->partition = record->partition;
     }
-    return message_send(p, m);
+    return !send || message_send(p, m);
 }
 
 static bool record_send(struct produce *p, const char *line, size_t size)
@@ -285,9 +292,17 @@ static bool record_send(struct produce *p, const char *line, size_t size)
     if (!p->json) {
         return line_split(p, line, size, &m) && message_send(p, &m);
     }
-    ok = record_read_json(&record, line, size, &m) ? json_send(p, &record, &m) : line_refuse(p, record.error);
+    ok = record_read_json(&record, line, size, &m) ? json_send(p, line, size, &record, &m)
+                                                  : line_refuse(p, record.error);
     record_read_close(&record);
     return ok;
+}
+
+static bool scheduled_send(void *data, const char *line, size_t size)
+{
+    struct produce *p = data;
+
+    return !cli_interrupted(p->cli) && record_send(p, line, size);
 }
 
 static bool line_hold(struct produce *p, const char *line, size_t size)
@@ -649,7 +664,7 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
     if (rv >= 0) {
         return rv;
     }
-    p = (struct produce){.cli = cli, .args = &a};
+    p = (struct produce){.cli = cli, .args = &a, .schedules.cli = cli};
     if (a.replay && a.topic == argv[operands - 1] && strcmp(argv[operands - 2], "--topic") != 0 &&
         strcmp(argv[operands - 2], "-t") != 0) { /* the parser has taken the first file for the topic */
         a.topic = NULL;
@@ -685,6 +700,8 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
     if (!list_empty(&p.held)) { /* the input has nothing else, or it was cut short */
         ok = format_decide(&p, !ok || cli_interrupted(cli)) && ok;
     }
+    ok = ok && schedule_replay_flush(&p.schedules, scheduled_send, &p);
+    schedule_replay_close(&p.schedules);
     rv = produce_end(&p, ok);
     coded_free(p.coded);
     headers_free(&p);
@@ -706,7 +723,8 @@ const struct command command_produce = {
     .notes =
         "Exits with 1 if a record was not acknowledged. A record with an unknown outcome may be in the topic or not. "
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
-        "is missing or 0 means now. "
+        "is missing or 0 means now. Of an exported schedule topic, --replay writes each key's last record, and skips "
+        "the keys that the promoted cluster has changed since. "
         "Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. Blank "
         "lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key delimiter.",
     .args = produce_table,

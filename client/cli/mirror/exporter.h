@@ -8,14 +8,16 @@
 
 /* Set the members before @consumer, and zero the others. */
 struct exporter {
-    struct cli *reader; /* the cluster whose records are written */
-    bool from_source;   /* that is the mirror's source, and not the cluster that has the mirror */
+    struct cli *reader;         /* the cluster whose records are written */
+    bool from_source;           /* that is the mirror's source, and not the cluster that has the mirror */
+    const MirrorStatus *mirror; /* NULL: scheduled records are written like others */
     FILE *out;
     bool quiet;                                                    /* it prints only errors */
     bool (*wanted)(void *data, const struct cairn_record *record); /* NULL: all records are written */
     void *data;
     struct cairn_consumer *consumer;
     struct missing_transactions missing;
+    json_t *targets; /* of the topics that were described; null: it is not a schedule topic */
     unsigned long long records;
     bool incomplete; /* retention has deleted some of the records */
     bool ended;      /* @out has an error, or its reader has left */
@@ -26,6 +28,7 @@ struct exporter {
 int exporter_partition(struct exporter *e, const char *topic, int32_t partition, const MirrorPartition *p);
 void exporter_close(struct exporter *e);
 
+const MirrorTopic *mirrors_find_topic(const MirrorStatus *m, const char *name); /* NULL: none, or @m is NULL */
 bool mirrors_is_promoted(const MirrorTopic *topic);
 int mirrors_cluster_id(struct cli *cli, char id[37]);
 

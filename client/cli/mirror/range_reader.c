@@ -13,7 +13,9 @@ static bool take_poll(const struct read_range *range, struct cairn_records *reco
     const uint8_t *bytes = admin_polled_batches(records, &left);
 
     for (; record_batch_peek(bytes, left, &h) == 0 && h.base_offset < range->end; bytes += h.size, left -= h.size) {
-        range->batch(range->data, &h, bytes);
+        if (range->batch != NULL) {
+            range->batch(range->data, &h, bytes);
+        }
     }
     while (cairn_records_next(records, &record)) {
         if (range->record != NULL && record.offset < range->end &&
@@ -68,5 +70,22 @@ int range_read(const struct cli *cli, struct cairn_consumer *consumer, const str
     }
     rv = read_assigned(cli, consumer, range);
     (void)cairn_consumer_unassign(consumer, range->topic, range->partition);
+    return rv;
+}
+
+int range_read_stored(const struct cli *cli, struct read_range range)
+{
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_offsets offsets;
+    struct cairn_error error;
+
+    if (cairn_admin_offsets(cli->client, range.topic, range.partition, cli->timeout_ms, &offsets, &error) != 0 ||
+        cairn_consumer_open(cli->client, NULL, &consumer, &error) != 0) {
+        return cli_fail(&error);
+    }
+    range.begin = range.begin > offsets.log_start ? range.begin : offsets.log_start;
+    range.end = range.end >= 0 ? range.end : offsets.high_watermark;
+    int rv = range_read(cli, consumer, &range);
+    (void)cairn_consumer_close(consumer);
     return rv;
 }

@@ -11,7 +11,7 @@ struct read_range {
     int64_t begin;
     int64_t end;
     void *data;
-    /* Each batch, also a transaction marker, some time before its records. */
+    /* May be NULL. Each batch, also a transaction marker, some time before its records. */
     void (*batch)(void *data, const struct record_batch_header *h, const uint8_t *bytes);
     /* May be NULL. @producer is -1 outside transactions. False: stop reading. */
     bool (*record)(void *data, const struct cairn_record *record, int64_t producer);
@@ -20,5 +20,7 @@ struct read_range {
 /* Waits for open transactions, so that none is left out silently. Returns EXIT_OK, or the exit code after it has
  * printed the error. */
 int range_read(const struct cli *cli, struct cairn_consumer *consumer, const struct read_range *range);
+/* The same with a consumer of its own, from the log's start at the earliest. An end of -1 is that of the partition. */
+int range_read_stored(const struct cli *cli, struct read_range range);
 
 #endif

@@ -185,32 +185,6 @@ static bool is_unreplayed_and_new(void *data, const struct cairn_record *record)
     return take_one(data, record) && is_new(data, record);
 }
 
-static void ignore_batch(void *data, const struct record_batch_header *h, const uint8_t *bytes)
-{
-}
-
-/* Up to @a's end, or with -1 to that of the partition. */
-static int read_records(struct addition *a, struct cli *reader)
-{
-    struct cairn_consumer *consumer = NULL;
-    struct cairn_offsets offsets;
-    struct cairn_error error;
-    int rv;
-
-    if (cairn_admin_offsets(reader->client, a->range.topic, a->range.partition, reader->timeout_ms, &offsets, &error) !=
-            0 ||
-        cairn_consumer_open(reader->client, NULL, &consumer, &error) != 0) {
-        return cli_fail(&error);
-    }
-    a->range.begin = a->range.begin > offsets.log_start ? a->range.begin : offsets.log_start;
-    a->range.end = a->range.end >= 0 ? a->range.end : offsets.high_watermark;
-    a->range.data = a;
-    a->range.batch = ignore_batch;
-    rv = range_read(reader, consumer, &a->range);
-    (void)cairn_consumer_close(consumer);
-    return rv;
-}
-
 int save_file_add_diverged(struct save_file *f, struct exporter *e, struct cli *promoted, const char *topic,
                            int32_t partition, const MirrorPartition *copy)
 {
@@ -231,7 +205,8 @@ int save_file_add_diverged(struct save_file *f, struct exporter *e, struct cli *
         rv = cannot_save(f, "out of memory");
     }
     if (rv == EXIT_OK && json_object_size(f->unreplayed) > 0) {
-        rv = read_records(&a, promoted);
+        a.range.data = &a;
+        rv = range_read_stored(promoted, a.range);
     }
     e->out = f->out;
     e->wanted = is_unreplayed_and_new;
@@ -258,5 +233,6 @@ int save_file_add_range(struct save_file *f, struct cli *reader, const char *top
         .file = f,
         .range = {.topic = topic, .partition = partition, .begin = begin, .end = end, .record = write_record}};
 
-    return read_records(&a, reader);
+    a.range.data = &a;
+    return range_read_stored(reader, a.range);
 }

@@ -108,7 +108,8 @@ static bool headers_get(struct record_read *r, const json_t *headers, struct cai
 static bool fields_check(struct record_read *r, json_t *object)
 {
     static const char *const known[] = {"topic",      "partition", "offset",       "timestamp_ms", "key",
-                                        "key_base64", "value",     "value_base64", "headers",      NULL};
+                                        "key_base64", "value",     "value_base64", "headers",      "schedule",
+                                        NULL};
 
     if (!names_check(r, object, known)) {
         return false;
