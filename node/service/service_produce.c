@@ -172,7 +172,7 @@ static void part_done(struct shard_op *op)
 static int apply_target(struct service *s, const struct service_context *ctx, const struct metadata_topic *t,
                         struct partition_produce *op)
 {
-    const struct metadata_topic *target = schedule_target_of(service_metadata(s), t);
+    const struct metadata_topic *target = schedule_rules_of_target(service_metadata(s), t);
     const char *name = metadata_topic_config(t, "schedule.target");
     int64_t room = strtoll(metadata_topic_config(target != NULL ? target : t, "max.message.bytes"), NULL, 10) -
                    (int64_t)(RECORD_BATCH_HEADER_SIZE + SCHEDULE_OVERHEAD_BYTES + strlen(t->name));

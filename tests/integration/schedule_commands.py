@@ -153,6 +153,34 @@ def overdue_cancellation(cairn):
     same(cairn.json("schedule cancel o a", 1), [{"key": "a", "outcome": "overdue"}])
 
 
+def undelete_beside_or_over(cairn):
+    new_pair(cairn, "u")
+    cairn.run("topic delete u")
+    cairn.run("topic undelete u")
+    same(cairn.json("schedule describe u")["paused"], False)
+    cairn.run("topic delete u")
+    for name in "u.due", "orders":
+        cairn.run(f"topic undelete u --as {name} --replace", 1, "a target's name")
+    cairn.run("topic undelete u --as u.old", says="cairn schedule resume u.old")
+    cairn.run("schedule resume u.old")
+    cairn.run("topic delete u.old")
+    cairn.run("schedule create u.old --target u.due")
+    cairn.run("topic undelete u.old --replace", says="cairn schedule resume u.old")
+
+    cairn.run("topic create u.crc -p 1 --once-by key --partitioner crc32")
+    cairn.run("topic delete u.crc u.due")
+    cairn.run("topic undelete u.crc --as u.due", 1, "the same partitioner")
+    cairn.run("topic create u.due -p 1")
+    cairn.run("topic undelete u.due --replace", says="is not delivered again")
+    cairn.run("topic delete u.old u.due --purge")
+
+
+def size_limit_of_the_target(cairn):
+    cairn.run("topic create big.due -p 1 -c max.message.bytes=3000000")
+    cairn.run("schedule create big --target big.due")
+    same(cairn.json("topic describe big")["configs"]["max.message.bytes"], "3000000")
+
+
 def nearly_full(cairn):
     new_pair(cairn, "f", "-p 1 -c schedule.max.pending=10")
     cairn.run("produce f -K : --deliver-after 1d", stdin="".join(f"{i}:v\n" for i in range(9)))
@@ -186,7 +214,13 @@ def late(cairn):
 
 def main(build, only=None):
     cases = [creation, other_topics_are_left_alone, bad_input, show_reschedule_cancel, pause_and_resume]
-    cases += [overdue_cancellation, nearly_full, partition_without_leader]
+    cases += [
+        overdue_cancellation,
+        undelete_beside_or_over,
+        size_limit_of_the_target,
+        nearly_full,
+        partition_without_leader,
+    ]
     with Cluster.started(build, shards=2, config={"http.listen": "127.0.0.1:0"}) as cluster:
         for case in [late] if only == "late" else cases:
             case(Cairn(cluster))

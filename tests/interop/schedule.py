@@ -91,6 +91,30 @@ def refusals(cairn):
     check(send(cluster, "few", "a", None, {}) is None, "a full partition refuses a cancellation")
 
 
+def deleted_topics(cairn):
+    def deleted(topic):
+        client = producer(cairn.cluster, **{"allow.auto.create.topics": True})
+        return client.list_topics(topic, LIMIT_S).topics[topic].error
+
+    for topic in "few", "typed":
+        cairn.run(f"topic delete {topic}")
+        wait_until(f"{topic} is gone", lambda topic=topic: deleted(topic), LIMIT_S, 0.2)
+        if topic == "typed":
+            check(send(cairn.cluster, "few", "a", "v", PAST) == "INVALID_RECORD", "a deleted target has no schema")
+        cairn.run(f"topic undelete {topic}")  # It fails if the client has created a topic of this name.
+
+
+def open_transaction(cairn):
+    client = producer(cairn.cluster, **{"transactional.id": "slow", "transaction.timeout.ms": 600000})
+    client.init_transactions(LIMIT_S)
+    client.begin_transaction()
+    client.produce("few", None, "a")
+    check(client.flush(LIMIT_S) == 0, "the record gets no answer")
+    cairn.until("schedule describe few", says="Pending: unknown")
+    client.abort_transaction(LIMIT_S)
+    cairn.until("schedule describe few", says="Pending: 0")
+
+
 def permissions(cairn):
     cairn.run("acl allow ANONYMOUS --write topic:few --write topic:timers --write topic:orders --create topic:other")
     cairn.run("config alter authentication=optional authorization=enforce --force")
@@ -119,6 +143,8 @@ def main(build):
             arrived = transactions(cairn)
             say("only committed schedules that were not cancelled have arrived")
             refusals(cairn)
+            deleted_topics(cairn)
+            open_transaction(cairn)
             back_up(cairn, url)
             cairn.run(f"restore --from {url} --topic timers --as copy", says="restored paused")
             cairn.run("restore finish")
@@ -126,6 +152,7 @@ def main(build):
             permissions(cairn)
         with Cluster.started(build, nodes=1) as cluster:
             cairn = Cairn(cluster)
+            cairn.run(f"restore --from {url} --topic orders --dry-run", says="restored without them")
             cairn.run(f"restore --from {url} --topic timers --topic orders")
             cairn.run("restore finish")
             check(send(cluster, "timers", "k0", "v", PAST) is None, "a restored record cannot be rescheduled")

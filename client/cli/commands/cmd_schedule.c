@@ -39,16 +39,34 @@ static const struct arg create_table[] = {
 };
 
 /* NULL: the user may not see the topic's configs. */
-static const char *partitioner_of(const struct cairn_topic_info *info)
+static const char *config_of(const struct cairn_topic_info *info, const char *key)
 {
     const Cairn__Native__TopicInfo *topic = ((Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic;
 
     for (size_t i = 0; i < topic->n_effective_configs; i++) {
-        if (strcmp(topic->effective_configs[i]->key, "once.partitioner") == 0) {
+        if (strcmp(topic->effective_configs[i]->key, key) == 0) {
             return topic->effective_configs[i]->value;
         }
     }
     return NULL;
+}
+
+/* Adds the target's own max.message.bytes, unless @settings have one. */
+static void copy_size_limit(const struct cairn_topic_info *target, struct cairn_setting *settings, size_t *count)
+{
+    const char *key = "max.message.bytes";
+
+    for (size_t i = 0; i < *count; i++) {
+        if (strcmp(settings[i].name, key) == 0) {
+            return;
+        }
+    }
+    for (size_t i = 0; i < target->config_count; i++) {
+        if (strcmp(target->configs[i].name, key) == 0) {
+            settings[(*count)++] = (struct cairn_setting){key, target->configs[i].value};
+            return;
+        }
+    }
 }
 
 static int confirm_existing(struct cli *cli, const char *name, const char *target)
@@ -99,7 +117,7 @@ static int create(struct cli *cli, const struct create_args *a, const struct cai
 static int run_create(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct create_args a = {0};
-    struct cairn_setting settings[ARG_LIST_MAX + 2];
+    struct cairn_setting settings[ARG_LIST_MAX + 3];
     char names[ARG_LIST_MAX][TOPIC_CONFIG_NAME_SIZE];
     struct cairn_topic_spec spec = {.configs = settings};
     struct cairn_topic_info *target;
@@ -123,10 +141,11 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     if (cairn_admin_describe_topic(cli->client, a.target, cli_left_ms(cli), &target, &error) != 0) {
         return cli_fail(&error);
     }
-    const char *partitioner = a.partitioner != NULL ? a.partitioner : partitioner_of(target);
+    const char *partitioner = a.partitioner != NULL ? a.partitioner : config_of(target, "once.partitioner");
     settings[a.configs.count] = (struct cairn_setting){"schedule.target", a.target};
     settings[a.configs.count + 1] = (struct cairn_setting){"once.partitioner", partitioner};
     spec.config_count = a.configs.count + 2;
+    copy_size_limit(target, settings, &spec.config_count);
     spec.partitions = a.partitions != 0 ? a.partitions : target->partition_count;
     spec.replication = a.replication != 0 ? a.replication : target->replication;
     spec.validate_only = a.dry_run;
@@ -237,7 +256,13 @@ static int run_pause_or_resume(struct cli *cli, const struct command *command, i
     if (schedules_describe(cli, name, NULL, cli_left_ms(cli), &m, &error) != 0) { /* is it a schedule topic? */
         return cli_fail(&error);
     }
+    bool is_standby = strcmp(m->schedules[0]->wait_name, "standby") == 0;
+    bool is_paused = m->schedules[0]->paused;
     message_free(m);
+    if (is_standby && !paused && !is_paused) {
+        (void)fprintf(stderr, "cairn: topic %s follows a mirror, and delivers nothing until it is promoted\n", name);
+        return EXIT_FAILED;
+    }
     cli_answered(cli);
     rv = a.dry_run ? cairn_admin_check_topic_change(cli->client, name, &change, 1, 0, cli_left_ms(cli), &error)
                    : cairn_admin_alter_topic(cli->client, name, &change, 1, cli_left_ms(cli), &error);

@@ -136,6 +136,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     if (!purge && (answer->replaced || !answer->name_tracked)) {
         undelete_warn(cli, name, answer->name_tracked);
     }
+    if (!purge && (answer->replaced || strcmp(name, request.name) != 0)) {
+        undelete_warn_of_schedules(cli, name, answer->replaced);
+    }
     message_free(answer);
     return rv;
 }

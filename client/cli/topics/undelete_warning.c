@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "client/cli/output/escape.h"
+#include "client/cli/schedules/schedules.h"
+#include "proto/native/merge.h"
 
 #define TIMEOUT_MS 10000
 
@@ -103,4 +105,32 @@ void undelete_warn_renamed(const char *old_name, const char *name)
                   "Warning: the topic keeps its id. Restart franz-go clients of \"%s\" that have been running since "
                   "before the deletion: they may still have that id, and would now use \"%s\".\n",
                   old_name, name);
+}
+
+void undelete_warn_of_schedules(struct cli *cli, const char *topic, bool replaced)
+{
+    Cairn__Native__DescribeSchedulesResponse *all;
+    struct cairn_error error;
+
+    cli_limit(0);
+    (void)fflush(stdout);
+    if (schedules_describe(cli, NULL, NULL, TIMEOUT_MS, &all, &error) != 0) {
+        return; /* older clusters have none, and "cairn cluster check" also names paused ones */
+    }
+    for (size_t i = 0; i < all->n_schedules; i++) {
+        const Cairn__Native__ScheduleTopic *s = all->schedules[i];
+
+        if (s->paused && strcmp(s->name, topic) == 0) {
+            (void)fprintf(stderr,
+                          "Warning: the schedule topic is paused, because another topic may have got cancellations of "
+                          "its records. Check that, and run \"cairn schedule resume %s\".\n",
+                          topic);
+        } else if (replaced && strcmp(s->target, topic) == 0) {
+            (void)fprintf(stderr,
+                          "Warning: what schedule topic \"%s\" has delivered to the other topic of this name is not "
+                          "delivered again. To get those records, undelete that topic with --as.\n",
+                          escaped(s->name));
+        }
+    }
+    message_free(all);
 }

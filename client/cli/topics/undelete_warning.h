@@ -11,4 +11,8 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced);
 /* Prints to standard error that a topic has kept its id under a new name. */
 void undelete_warn_renamed(const char *old_name, const char *name);
 
+/* After an undelete under a new name, or with @replaced: prints to standard error what that means for scheduled
+ * records. */
+void undelete_warn_of_schedules(struct cli *cli, const char *topic, bool replaced);
+
 #endif

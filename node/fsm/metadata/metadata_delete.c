@@ -158,6 +158,23 @@ int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__Me
     return metadata_link_restorable(m, item);
 }
 
+/* If @t comes back beside another topic or in its place, the cancellations since its deletion went to that one. */
+static int pause_outdated_schedule(const struct metadata_fsm *m, struct metadata_topic *t, const char *name)
+{
+    const struct uuid *last = name_history_last_topic(m, name);
+    bool continues = strcmp(t->name, name) == 0 && (last == NULL || memcmp(last, &t->id, sizeof t->id) == 0);
+    Cairn__Command__Setting paused = CAIRN__COMMAND__SETTING__INIT;
+    Cairn__Command__Setting *settings[] = {&paused};
+
+    if (!t->rules.schedule.enabled || metadata_fsm_version(m) < SCHEDULE_VERSION || continues ||
+        (t->n_configs == METADATA_CONFIGS_MAX && metadata_topic_config_set(t, "schedule.paused") == NULL)) {
+        return 0;
+    }
+    paused.key = (char *)(uintptr_t)"schedule.paused";
+    paused.value = (char *)(uintptr_t)"true";
+    return metadata_restore_configs(t, settings, 1);
+}
+
 int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
                                   uint64_t index, struct metadata_reply *reply)
 {
@@ -171,6 +188,9 @@ int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__
     }
     if (!metadata_topic_fits(m, c->name, command->version, reply)) {
         return 0;
+    }
+    if (pause_outdated_schedule(m, &item->topic, c->name) != 0) {
+        return ERR_NOMEM;
     }
     unlink_restorable(m, item);
     item->topic.deleted_ms = 0;

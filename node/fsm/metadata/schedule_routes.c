@@ -34,6 +34,23 @@ const struct metadata_topic *schedule_target_of(const struct metadata_fsm *m, co
     return target != NULL && !target->rules.schedule.enabled ? target : NULL;
 }
 
+const struct metadata_topic *schedule_rules_of_target(const struct metadata_fsm *m, const struct metadata_topic *t)
+{
+    const char *name = metadata_topic_config(t, "schedule.target");
+    const struct metadata_topic *newest = NULL;
+
+    if (metadata_fsm_topic_named(m, name) != NULL) {
+        return schedule_target_of(m, t);
+    }
+    list_for_each (pos, metadata_fsm_restorable_topics(m)) {
+        const struct metadata_topic *deleted = list_entry(pos, struct metadata_topic, link);
+        if (strcmp(deleted->name, name) == 0 && !deleted->rules.schedule.enabled) {
+            newest = deleted;
+        }
+    }
+    return newest;
+}
+
 const struct metadata_topic *schedule_source_after(const struct metadata_fsm *m, const char *target,
                                                    const struct metadata_topic *after)
 {

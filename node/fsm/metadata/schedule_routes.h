@@ -29,6 +29,8 @@ struct schedule_routes {
 size_t schedule_count_partitions(const struct metadata_fsm *m); /* of all schedule topics */
 /* The target of the schedule topic @t. NULL: it does not exist, or is a schedule topic itself. */
 const struct metadata_topic *schedule_target_of(const struct metadata_fsm *m, const struct metadata_topic *t);
+/* The topic whose rules new records of @t must meet: its target, even while that is deleted but restorable. */
+const struct metadata_topic *schedule_rules_of_target(const struct metadata_fsm *m, const struct metadata_topic *t);
 /* The next schedule topic after @after (NULL: the first) whose target has the name @target. NULL: there is none. */
 const struct metadata_topic *schedule_source_after(const struct metadata_fsm *m, const char *target,
                                                    const struct metadata_topic *after);

@@ -343,6 +343,11 @@ static void create_known(struct cluster_barrier *barrier, int error)
     if (rv == 0 && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL) {
         rv = mirror_check_new_name(service_metadata(s), t->name, t->automatic, t->text);
     }
+    /* A topic with the default configs would swallow schedules or deliveries. Clients keep asking after this error. */
+    if (rv == 0 && t->automatic && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL &&
+        service_schedule_awaits_undelete(service_metadata(s), t->name)) {
+        rv = ERR_READ_ONLY;
+    }
     if (rv == 0) {
         rv = control_place_topic(s->control, t->name, t->partitions, t->replication, &command, t->text);
     }

@@ -123,3 +123,50 @@ int service_topic_check_schedule(struct service_topic *t, const struct metadata_
     int rv = check_own_configs(t, old);
     return rv != 0 || old != NULL ? rv : check_target(t, target);
 }
+
+static bool partitioners_conflict(const struct metadata_topic *source, const struct metadata_topic *target)
+{
+    return target->rules.once.window_ms != 0 && strcmp(metadata_topic_config(source, "once.partitioner"),
+                                                       metadata_topic_config(target, "once.partitioner")) != 0;
+}
+
+int service_topic_check_schedule_undelete(struct service_topic *t, const struct metadata_topic *deleted,
+                                          const char *name)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *source = schedule_source_after(m, name, NULL);
+
+    if (deleted->rules.schedule.enabled) {
+        const struct metadata_topic *target = schedule_target_of(m, deleted);
+
+        if (source != NULL || strcmp(name, metadata_topic_config(deleted, "schedule.target")) == 0) {
+            return refuse(t, "\"%.100s\" is a target's name, which no schedule topic can have: choose another (--as)",
+                          name);
+        }
+        return target != NULL && partitioners_conflict(deleted, target) ? refuse_partitioners(t, target) : 0;
+    }
+    for (; source != NULL; source = schedule_source_after(m, name, source)) {
+        if (partitioners_conflict(source, deleted)) {
+            return refuse_partitioners(t, source);
+        }
+    }
+    return 0;
+}
+
+bool service_schedule_awaits_undelete(const struct metadata_fsm *m, const char *name)
+{
+    bool is_kept = false;
+    bool is_target = false;
+
+    list_for_each (pos, metadata_fsm_restorable_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        bool has_name = strcmp(t->name, name) == 0;
+
+        if (t->rules.schedule.enabled && has_name) {
+            return true;
+        }
+        is_kept |= has_name;
+        is_target |= t->rules.schedule.enabled && strcmp(metadata_topic_config(t, "schedule.target"), name) == 0;
+    }
+    return is_kept && (is_target || schedule_source_after(m, name, NULL) != NULL);
+}

@@ -21,8 +21,8 @@ static bool is_chosen(const struct service_undelete *u, const struct metadata_to
     return strcmp(t->name, u->topic.name) == 0 && (u->id[0] == '\0' || strcasecmp(uuid_format(&t->id, id), u->id) == 0);
 }
 
-/* *@id points into the metadata. */
-static int choose(struct service_undelete *u, ProtobufCBinaryData *id)
+/* *@id points into *@chosen, which is in the metadata. */
+static int choose(struct service_undelete *u, const struct metadata_topic **chosen, ProtobufCBinaryData *id)
 {
     const struct metadata_fsm *m = service_metadata(u->topic.service);
     int rv = metadata_fsm_require(m, METADATA_UNDELETE_VERSION, "restorable topics", u->topic.text);
@@ -36,6 +36,7 @@ static int choose(struct service_undelete *u, ProtobufCBinaryData *id)
 
         if (is_chosen(u, t)) {
             *id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+            *chosen = t;
             n++;
         }
     }
@@ -79,7 +80,7 @@ static void begin(struct service *s, const struct service_context *ctx, struct s
 /* ---- undelete -----------------------------------------------------------------------------------------------------
  */
 
-static int check_name(struct service_undelete *u, const char *name)
+static int check_name(struct service_undelete *u, const struct metadata_topic *deleted, const char *name)
 {
     struct service_topic *t = &u->topic;
     const struct metadata_fsm *m = service_metadata(t->service);
@@ -90,6 +91,9 @@ static int check_name(struct service_undelete *u, const char *name)
     }
     if (rv == 0) { /* first, because --replace deletes the topic after ERR_TOPIC_EXISTS */
         rv = mirror_check_new_name(m, name, false, t->text);
+    }
+    if (rv == 0) {
+        rv = service_topic_check_schedule_undelete(t, deleted, name);
     }
     if (rv == 0 && (metadata_fsm_topic_named(m, name) != NULL || offsets_topic_owns_name(m, name))) {
         snprintf(
@@ -113,13 +117,14 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__UndeleteTopic body = CAIRN__COMMAND__UNDELETE_TOPIC__INIT;
+    const struct metadata_topic *deleted = NULL;
 
     body.name = (char *)(uintptr_t)(u->new_name[0] != '\0' ? u->new_name : u->topic.name);
     if (error == 0) {
-        error = choose(u, &body.topic_id);
+        error = choose(u, &deleted, &body.topic_id);
     }
     if (error == 0) {
-        error = check_name(u, body.name);
+        error = check_name(u, deleted, body.name);
     }
     if (error == 0) {
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
@@ -146,10 +151,11 @@ static void purge_known(struct cluster_barrier *barrier, int error)
     struct service_undelete *u = container_of(barrier, struct service_undelete, topic.barrier);
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__PurgeTopics body = CAIRN__COMMAND__PURGE_TOPICS__INIT;
+    const struct metadata_topic *deleted;
     ProtobufCBinaryData id;
 
     if (error == 0) {
-        error = choose(u, &id);
+        error = choose(u, &deleted, &id);
     }
     if (error == 0) {
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_PURGE_TOPICS;

@@ -21,10 +21,17 @@ static void check_lateness(struct check *c, const struct metadata_partition *p, 
         check_concerns(check_add(c, CHECK_NOTE, "schedule_paused", fix, "Schedule topic \"%s\" is paused", name), p);
         return;
     }
+    (void)snprintf(fix, sizeof fix, "cairn schedule describe %s", name);
     if (status->late_ms < SCHEDULE_LATE_MS && status->wait != SCHEDULE_WAIT_UNREADABLE) {
+        if (status->blocked_ms >= SCHEDULE_LATE_MS) {
+            check_concerns(check_add(c, CHECK_WARNING, "schedule_late", "cairn txn list",
+                                     "Schedule topic \"%s\" may be late: an open transaction has held up all later "
+                                     "records for over a minute",
+                                     name),
+                           p);
+        }
         return;
     }
-    (void)snprintf(fix, sizeof fix, "cairn schedule describe %s", name);
     check_concerns(check_add(c, CHECK_WARNING, "schedule_late", fix, "Schedule topic \"%s\" is late: %s", name,
                              status->wait != SCHEDULE_WAIT_NONE ? schedule_wait_text(status->wait)
                                                                 : "more records are due than it can deliver"),

@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/metadata/queue_rules.h"
+#include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/restore/restore_internal.h"
 #include "raft/bucket/read/point_search.h"
 
@@ -212,12 +213,23 @@ static void warn_about_schedules(const struct restore_saved *saved, const Cairn_
                                  struct restore_notes *notes, Cairn__Native__RestoreResponse *response)
 {
     char names[RESTORE_TEXT_SIZE] = "";
+    char left_out[RESTORE_TEXT_SIZE] = "";
 
     list_for_each (pos, metadata_fsm_topics(saved->metadata)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const struct metadata_topic *target = t->rules.schedule.enabled ? schedule_target_of(saved->metadata, t) : NULL;
         if (restore_pauses_schedule(saved, spec, t) && restore_selects(saved, spec, t)) {
             append_name(names, restore_name(spec, t));
+        } else if (target != NULL && spec->new_name[0] == '\0' && restore_selects(saved, spec, target) &&
+                   !restore_selects(saved, spec, t)) {
+            append_name(left_out, t->name);
         }
+    }
+    if (left_out[0] != '\0') {
+        restore_warn(notes, response,
+                     "the targets of these schedule topics are restored without them, so what they have delivered "
+                     "since the restore point is not delivered again: %s",
+                     left_out);
     }
     if (names[0] != '\0') {
         restore_warn(notes, response,

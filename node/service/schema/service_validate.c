@@ -134,7 +134,7 @@ static int service_validation_begin(struct service *s, struct service_produce_pa
     uint8_t levels[SIDES] = {part->op.rules.key_validation, part->op.rules.value_validation};
     const struct metadata_fsm *m = service_metadata(s);
     const struct metadata_topic *target =
-        part->op.rules.schedule.enabled ? schedule_target_of(m, metadata_fsm_topic(m, &part->topic_id)) : NULL;
+        part->op.rules.schedule.enabled ? schedule_rules_of_target(m, metadata_fsm_topic(m, &part->topic_id)) : NULL;
     char subject[METADATA_NAME_MAX + sizeof "-value"];
     struct service_validation *v;
 
@@ -221,8 +221,9 @@ static bool service_validation_doubts(struct service *s, struct service_produce_
 
 static void service_validation_free(struct service_validation *v)
 {
-    contract_release(v->contracts[KEY]);
-    contract_release(v->contracts[VALUE]);
+    for (int side = 0; side < SIDES; side++) {
+        contract_release(v->contracts[side]);
+    }
     buf_release(v->buf);
     free(v);
 }

@@ -263,13 +263,14 @@ static int on_accept(const struct partition *p, struct partition_produce *produc
     uint64_t pending = added + (s == NULL ? 0 : s->index.n + (s->move.left_index ? s->move.keys.n : 0));
     if (pending > produce->rules.schedule.pending_max) {
         (void)snprintf(produce->text, ERRMSG_SIZE,
-                       "the partition would have %" PRIu64 " pending records, and schedule.max.pending is %" PRIu32
-                       ": raise it, or wait for deliveries. Tombstones are still accepted",
+                       "the partition would have up to %" PRIu64
+                       " pending records, and schedule.max.pending is %" PRIu32
+                       ": raise it, or wait for deliveries. Batches of only tombstones are accepted",
                        pending, produce->rules.schedule.pending_max);
-    } else if ((s != NULL && s->slice_bits > 0) || schedule_memory_is_full(p->replica.shard, added)) {
+    } else if ((s != NULL && s->slice_bits > 0) || schedule_memory_is_full(p)) {
         (void)snprintf(produce->text, ERRMSG_SIZE,
                        "pending scheduled records fill their third of memory.max.bytes on node %" PRIu32
-                       ": raise it, or wait for deliveries. Tombstones are still accepted",
+                       ": raise it, or wait for deliveries. Batches of only tombstones are accepted",
                        p->replica.shard->set->node);
     } else {
         return 0;

@@ -150,8 +150,10 @@ void schedule_batch_free(struct schedule_batch *b);
 void schedule_scan(struct schedule *s);
 void schedule_count_memory(struct schedule *s); /* after a change of the index */
 bool schedule_is_in_slice(const struct schedule *s, struct schedule_key key);
-/* Whether the node's indexes have no room for @records more. Cancellations and deliveries do not ask. */
-bool schedule_memory_is_full(const struct shard *shard, uint64_t records);
+uint64_t schedule_memory_limit(const struct shard *shard); /* of the node's indexes, for producers; 0: none */
+/* Whether @p refuses new records for lack of memory. Cancellations and deliveries do not ask. It does not depend on the
+ * size of a batch, so that operators see what producers get; the last batch may exceed the limit. */
+bool schedule_memory_is_full(const struct partition *p);
 
 /* ---- schedule_plan.c, schedule_move.c */
 

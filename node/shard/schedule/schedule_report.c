@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/schedule/schedule_internal.h"
 
 static int by_group(const void *a, const void *b)
 {
@@ -17,7 +18,7 @@ void schedule_report(struct shard *shard, struct schedule_report *out)
     struct schedule_status status;
 
     *out = (struct schedule_report){.node_bytes = shard->set->schedule_bytes,
-                                    .node_max_bytes = shard->set->schedule_max_bytes};
+                                    .node_max_bytes = schedule_memory_limit(shard)};
     partitions_for_each (p, shard) {
         if (!p->settings.schedule.enabled || schedule_status(p, &status) != 0) {
             continue;

@@ -23,12 +23,18 @@ void schedule_count_memory(struct schedule *s)
     s->counted_bytes = bytes;
 }
 
-bool schedule_memory_is_full(const struct shard *shard, uint64_t records)
+uint64_t schedule_memory_limit(const struct shard *shard)
 {
-    uint64_t used = atomic_load_explicit(&shard->set->schedule_bytes, memory_order_relaxed);
+    return shard->set->schedule_max_bytes / 3 * 2;
+}
 
-    return shard->set->schedule_max_bytes != 0 &&
-           used + records * SCHEDULE_INDEX_RECORD_BYTES > shard->set->schedule_max_bytes / 3 * 2;
+bool schedule_memory_is_full(const struct partition *p)
+{
+    const struct schedule *s = schedule_of(p);
+    uint64_t limit = schedule_memory_limit(p->replica.shard);
+    uint64_t used = atomic_load_explicit(&p->replica.shard->set->schedule_bytes, memory_order_relaxed);
+
+    return limit != 0 && used + (s == NULL ? 0 : s->unscanned) * SCHEDULE_INDEX_RECORD_BYTES >= limit;
 }
 
 /* Whether the index may keep the chunk that it has just got. */

@@ -41,7 +41,7 @@ static enum schedule_wait wait_for_target(int error)
     case ERR_UNKNOWN_TOPIC:
         return SCHEDULE_WAIT_TARGET_MISSING;
     case ERR_TRANSACTION_BUSY: /* once.by: the same id is in an open transaction */
-        return SCHEDULE_WAIT_TRANSACTION;
+        return SCHEDULE_WAIT_TARGET_TRANSACTION;
     case ERR_NOT_LEADER:
     case ERR_LEADER_NOT_READY:
     case ERR_UNKNOWN_OUTCOME:
@@ -65,7 +65,7 @@ static enum schedule_wait find_failure(const struct schedule *s, int *error)
         return SCHEDULE_WAIT_UNREADABLE;
     }
     if (m->error != 0 && m->error != ERR_NOT_FOUND && m->error != ERR_BUSY) { /* busy: many moves take turns */
-        *error = m->error;
+        *error = m->error != ERR_TRANSACTION_BUSY ? m->error : 0;
         return wait_for_target(m->error);
     }
     return m->awaits_transaction ? SCHEDULE_WAIT_TRANSACTION : SCHEDULE_WAIT_NONE;
@@ -112,7 +112,8 @@ static void describe_index(const struct schedule *s, struct schedule_status *out
 
     out->pending = s->is_loaded ? s->index.n + (s->move.left_index ? s->move.keys.n : 0) : 0;
     out->index_bytes = s->counted_bytes;
-    out->complete = s->is_loaded && !s->must_reload && s->slice_bits == 0;
+    out->blocked_ms = s->blocked_ms != 0 ? env_now_ms(s->shard->env) - s->blocked_ms : 0;
+    out->complete = s->is_loaded && !s->must_reload && s->slice_bits == 0 && out->blocked_ms < BLOCKED_MS;
     if (waiting == NULL || (moving != NULL && moving->due_ms < waiting->due_ms)) {
         waiting = moving;
     }
@@ -136,7 +137,7 @@ int schedule_status(const struct partition *p, struct schedule_status *out)
         .delivered = q == NULL ? 0 : q->dead,
         .moving = (q != NULL && q->move != 0) || (s != NULL && s->n_proposals > 0),
         .paused = p->settings.schedule.paused,
-        .memory_full = schedule_memory_is_full(p->replica.shard, 1) || (s != NULL && s->lacks_memory),
+        .memory_full = schedule_memory_is_full(p) || (s != NULL && s->lacks_memory),
         .wait = SCHEDULE_WAIT_LOADING,
     };
     if (queue_check_writer(p) == ERR_READ_ONLY) {

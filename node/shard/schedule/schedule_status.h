@@ -21,7 +21,8 @@
     X(STANDBY, "standby", "the topic follows a mirror, and delivers nothing until it is promoted")                     \
     X(RESTORING, "restoring", "the topic is being restored")                                                           \
     X(MEMORY, "memory", "the index does not fit in memory.max.bytes, so records are delivered late, a part at a time") \
-    X(UNREADABLE, "unreadable", "the partition's log cannot be read")
+    X(UNREADABLE, "unreadable", "the partition's log cannot be read")                                                  \
+    X(TARGET_TRANSACTION, "target_transaction", "an open transaction in the target has a due record's once.by value")
 
 enum schedule_wait {
 #define X(name, word, text) SCHEDULE_WAIT_##name,
@@ -38,7 +39,9 @@ struct schedule_status {
     int64_t next_due_ms; /* 0: no pending record is known */
     int64_t late_ms;     /* how long the earliest pending record has been due */
     uint64_t delivered;  /* since the topic was created; it survives changes of the leader */
-    bool complete;       /* the index has all pending records: not on a standby, while loading, or without memory */
+    uint64_t blocked_ms; /* how long an open transaction has hidden the records after it, which may be due */
+    bool complete;       /* the index has all pending records: not on a standby, while loading, without memory, or
+                            behind a transaction that stays open */
     bool moving;         /* a delivery is under way, or proposed */
     bool paused;         /* this leader knows of schedule.paused. With !@moving, nothing more will be delivered */
     bool memory_full;    /* this node refuses new schedules, because its indexes fill their memory */

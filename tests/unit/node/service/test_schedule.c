@@ -11,7 +11,7 @@
 
 #include "node/service/service_view.h"
 #include "node/shard/partition/partition_internal.h"
-#include "node/shard/schedule/schedule_status.h"
+#include "node/shard/schedule/schedule_report.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -193,6 +193,23 @@ static void a_full_index_refuses_only_new_schedules(void **state)
     assert_int_equal(schedule(3000, 1, MINUTE_MS), 0);
 }
 
+static void the_reported_memory_limit_is_the_one_that_refuses(void **state)
+{
+    struct schedule_report report;
+    uint32_t n = 0;
+
+    limit_memory(600000);
+    for (; !status().memory_full; n += 1000) {
+        assert_int_equal(schedule(n, 1000, 60 * MINUTE_MS), 0);
+        door_run(&d, 1000);
+    }
+    assert_int_equal(schedule(n, 1, MINUTE_MS), ERR_QUEUE_FULL);
+    schedule_report(leader_partition(&timers)->replica.shard, &report);
+    free(report.items);
+    assert_int_equal(report.node_max_bytes, 400000);
+    assert_true(report.node_bytes >= report.node_max_bytes);
+}
+
 static void deleted_topics_hold_deliveries_back(void **state)
 {
     assert_int_equal(schedule(0, 3, SETTLE_MS), 0);
@@ -239,6 +256,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(configs_that_would_break_a_schedule_are_refused, set_up, teardown),
         cmocka_unit_test_setup_teardown(records_are_checked_when_they_are_scheduled, set_up, teardown),
         cmocka_unit_test_setup_teardown(a_full_index_refuses_only_new_schedules, set_up, teardown),
+        cmocka_unit_test_setup_teardown(the_reported_memory_limit_is_the_one_that_refuses, set_up, teardown),
         cmocka_unit_test_setup_teardown(deleted_topics_hold_deliveries_back, set_up, teardown),
         cmocka_unit_test_setup_teardown(a_delivery_under_way_goes_to_a_new_target, set_up, teardown),
         cmocka_unit_test_setup_teardown(clocks_that_jump_ahead_deliver_nothing, set_up, teardown),
