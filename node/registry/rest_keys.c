@@ -181,6 +181,24 @@ static bool check_not_mirrored(struct rest *r, const char *subject)
     return true;
 }
 
+/* Consumers of the target would try to decrypt the delivered records with the target's key. */
+static bool check_not_schedule(struct rest *r, const char *subject)
+{
+    char name[METADATA_NAME_MAX + 1];
+    const struct metadata_topic *topic = registry_topic_of(subject, name, sizeof name) != NULL
+                                             ? metadata_fsm_topic_named(service_metadata(r->service), name)
+                                             : NULL;
+
+    if (topic != NULL && topic->rules.schedule.enabled) {
+        rest_fail(r, REST_NOT_PERMITTED,
+                  "\"%s\" is a schedule topic, and consumers of its target could not decrypt with its key: give the "
+                  "serializer the target's name, \"%s\"",
+                  name, metadata_topic_config(topic, "schedule.target"));
+        return false;
+    }
+    return true;
+}
+
 /* A key that brings its time "ts" is an import, which can be repeated. */
 static void register_key(struct rest *r)
 {
@@ -202,7 +220,7 @@ static void register_key(struct rest *r)
         refuse_existing(r, key);
     } else if (!r->imports_key && !service_schema_may_register(r->service)) {
         rest_fail(r, REST_TOO_MANY, "more registrations than schema.registrations.per.second allows, try again");
-    } else if (r->imports_key || check_not_mirrored(r, key->subject)) {
+    } else if (r->imports_key || (check_not_mirrored(r, key->subject) && check_not_schedule(r, key->subject))) {
         key->created_ms = r->imports_key ? key->created_ms : service_wall_ms(r->service);
         command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_KEY;
         command.register_key = key;

@@ -268,6 +268,26 @@ static void export_schemas(struct export *e)
     }
 }
 
+/* A file cannot declare keys, and producers would create others under the same names. */
+static void leave_out_keys(struct export *e)
+{
+    const json_t *keks = live_registry(&e->live, "GET", NULL, "/dek-registry/v1/keks"); /* older nodes: 404 */
+
+    for (size_t i = 0; i < json_array_size(keks); i++) {
+        const char *kek = json_string_value(json_array_get(keks, i));
+        const json_t *subjects = live_registry(&e->live, "GET", NULL, "/dek-registry/v1/keks/%s/deks", kek);
+        leave_out(e, false,
+                  apply_format("KEK %s of encrypted fields; before producers start, copy it and its DEKs with \"cairn "
+                               "schema export\" and \"cairn schema import\"",
+                               kek));
+        for (size_t k = 0; k < json_array_size(subjects); k++) {
+            leave_out(e, false,
+                      apply_format("the DEKs of subject %s under KEK %s",
+                                   json_string_value(json_array_get(subjects, k)), kek));
+        }
+    }
+}
+
 int export_read(struct export *e)
 {
     static const struct {
@@ -290,6 +310,9 @@ int export_read(struct export *e)
         } else {
             leave_out(e, true, parts[i].denied);
         }
+    }
+    if (e->live.status == EXIT_OK) {
+        leave_out_keys(e);
     }
     if (e->live.status == EXIT_OK && !own_rights_unlimited(e->live.cli, e->live.cli->timeout_ms)) {
         leave_out(e, false, "any topics and subjects that ACLs hide from you");

@@ -3,6 +3,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/exporter.h"
+#include "client/cli/mirror/field_keys.h"
 #include "proto/native/merge.h"
 
 struct export_args {
@@ -153,6 +154,9 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
     if (e.from_source) {
         e.reader = &source;
         rv = open_source(&source, all->mirrors[0]);
+    }
+    if (rv == EXIT_OK && e.from_source && all->mirrors[0]->registry[0] != '\0') {
+        field_keys_warn(&source, cli);
     }
     if (rv == EXIT_OK) {
         rv = export_topics(cli, &e, all->mirrors[0], &a.topics);

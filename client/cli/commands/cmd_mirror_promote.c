@@ -359,6 +359,10 @@ static void print_result(const struct promotion *p)
     if (done && p->args->force) {
         print_losses(missing, aborted);
     }
+    if (done && p->args->force && m->registry[0] != '\0') {
+        printf("Neither were its newest schemas and keys of encrypted fields. If its registry survives, copy them with "
+               "\"cairn schema export\" and \"cairn schema import\" before producers create conflicting keys.\n");
+    }
     print_summary(p, json_array_size(topics), done);
     json_decref(document);
 }

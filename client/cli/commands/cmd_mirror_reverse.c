@@ -10,6 +10,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/connection.h"
+#include "client/cli/mirror/field_keys.h"
 #include "client/cli/mirror/save_file.h"
 #include "client/cli/mirror/schemas.h"
 #include "client/cli/output/json.h"
@@ -24,6 +25,7 @@ struct reverse_args {
     struct connection_args connection;
     const char *source;
     const char *source_profile;
+    bool keep_both_keys;
     const char *save;
 };
 
@@ -38,6 +40,8 @@ static const struct arg reverse_table[] = {
      "a Kafka client's .properties file for them: addresses, TLS and SASL"},
     {"registry", 0, ARG_TEXT, offsetof(struct reverse_args, connection.registry), "URL",
      "its schema registry, which is its HTTP port; needed if the promoted mirror copied schemas"},
+    {"keep-both-keys", 0, ARG_FLAG, offsetof(struct reverse_args, keep_both_keys), NULL,
+     "if the clusters' keys of encrypted fields conflict, copy them to new subjects and go on"},
     {"save", 0, ARG_TEXT, offsetof(struct reverse_args, save), "FILE",
      "a file for the records that only this cluster has (NAME-diverged-TIME.jsonl)"},
     {0},
@@ -565,6 +569,27 @@ static int choose_files(struct reversal *r)
     return EXIT_OK;
 }
 
+/* The first step that changes something. Registries that no mirror connects may differ. */
+static int ensure_mirror_and_keys(struct reversal *r)
+{
+    bool has_registry = r->old->registry[0] != '\0' || r->args.connection.registry != NULL ||
+                        (new_mirror(r) != NULL && new_mirror(r)->registry[0] != '\0');
+    struct field_keys keys = {0};
+    int rv = has_registry ? field_keys_compare(&keys, r->cli, &r->source) : EXIT_OK;
+
+    if (rv == EXIT_OK) {
+        rv = field_keys_check(&keys, r->args.keep_both_keys);
+    }
+    if (rv == EXIT_OK) {
+        rv = ensure_mirror(r);
+    }
+    if (rv == EXIT_OK) {
+        rv = field_keys_copy(&keys);
+    }
+    field_keys_free(&keys);
+    return rv;
+}
+
 static int reverse(struct reversal *r)
 {
     json_t *left_out = json_array();
@@ -573,7 +598,7 @@ static int reverse(struct reversal *r)
     if (rv == EXIT_OK && r->old != NULL) {
         rv = choose_files(r);
         rv = rv == EXIT_OK ? list_topics(r) : rv;
-        rv = rv == EXIT_OK ? ensure_mirror(r) : rv;
+        rv = rv == EXIT_OK ? ensure_mirror_and_keys(r) : rv;
     }
     if (rv == EXIT_OK && r->old != NULL) {
         rv = mirrors_warn_of_source_topics(

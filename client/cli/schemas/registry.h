@@ -47,6 +47,7 @@ struct registry_import {
 int registry_import(struct cli *cli, char *records, struct registry_import *result);
 
 /* The DEK registry (registry_keys.c). @keys: the values of its records, each KEK before its DEKs. */
+int registry_list_keys(struct cli *cli, json_t **keys); /* free *@keys even after an error */
 int registry_export_keys(struct cli *cli);
 int registry_import_keys(struct cli *cli, const json_t *keys, struct registry_import *result);
 

@@ -4,6 +4,9 @@
   restores    single topics, into the same and into another running cluster; a whole cluster
   conflicts   a restore or an import meets another key under the same name
   mirrors     a source that fails and has shared KEKs; promotion; reversal
+  failover    keys that a forced promotion has missed, with the manual's recipe
+  moves       schedule topics, retries and dead letters, with the manual's recipe
+  export      cairn export names the keys, and its advice works
 
 Each serializer and deserializer is new, so it has no cached key."""
 
@@ -11,6 +14,8 @@ import functools
 import http.server
 import json
 import os
+import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -147,7 +152,7 @@ def write(side, topic, *values):
     same("the results in " + topic, produce(side, topic, *values), [None] * len(values))
 
 
-def read(side, topic, count, original=None):
+def fetch(side, topic, count):
     consumer = Consumer(
         {
             "bootstrap.servers": side.cluster.kafka_bootstrap(),
@@ -157,8 +162,14 @@ def read(side, topic, count, original=None):
         }
     )
     consumer.assign([TopicPartition(topic, 0, 0)])
-    values = [message.value() for message in consumer.consume(count, LIMIT_S)]
+    messages = consumer.consume(count, LIMIT_S)
     consumer.close()
+    same("the records in " + topic, len(messages), count)
+    return messages
+
+
+def read(side, topic, count, original=None):
+    values = [message.value() for message in fetch(side, topic, count)]
     kind = TOPICS[original or topic][0]
     same("the cards in " + topic, [Application(side).decode(topic, kind, value) for value in values], [CARD] * count)
 
@@ -327,7 +338,7 @@ def mirrors(build_dir, source, _bucket):
         for side, material in (source, "AAAA"), (standby, "BBBB"):
             call(side, KEKS + "/cards/deks/both", {"encryptedKeyMaterial": material})
         places = f"--source {standby.cluster.bootstrap()} --from {standby.cluster.kafka_bootstrap()}"
-        source.run(f"mirror reverse east {places} --registry {registry_url(standby)}")
+        source.run(f"mirror reverse east {places} --registry {registry_url(standby)} --keep-both-keys")
         path = KEKS + "/cards/deks/rotated-value/versions/4"
         wait_until("the new key is copied back", lambda: call(source, path) == call(standby, path), LIMIT_S, 0.2)
         read(source, "rotated", 6)
@@ -335,7 +346,110 @@ def mirrors(build_dir, source, _bucket):
         source.until("mirror describe east", "blocked")
 
 
-PARTS = {"restores": restores, "conflicts": conflicts, "mirrors": mirrors}
+def recipe(side, page):
+    """The names that the last Python block of the manual's @page defines."""
+    options = Application(side).options
+    latest = {"auto.register.schemas": False, "use.latest.version": True}
+    names = {
+        "serialize": avro.AvroSerializer(schema_str=None, conf=latest, **options),
+        "deserialize": avro.AvroDeserializer(schema_str=None, **options),
+    }
+    text = pathlib.Path(HERE, "../../../deploy/site", page).read_text()
+    exec(re.findall(r"```python\n(.*?)```", text, re.DOTALL)[-1], names)
+    return names
+
+
+def create_avro(side, topic):
+    TOPICS[topic] = TOPICS["avro"]
+    create(side, topic)
+
+
+def moves(build_dir, _source, _bucket):
+    with cluster(build_dir) as side, mock.patch.dict(TOPICS):
+        side.until("cluster upgrade", "version 9")
+        create_avro(side, "cards")
+        side.run("schedule create cards.timers --target cards")
+        call(side, KEKS, {"name": "cards", "kmsType": "local-kms", "kmsKeyId": "key"})
+        refusal = call(side, KEKS + "/cards/deks/cards.timers-value", {"encryptedKeyMaterial": "AAAA"})
+        check(refusal[0] == 422 and 'target\'s name, "cards"' in refusal[1]["message"], refusal)
+        manual, producer = recipe(side, "protect/field-encryption.md"), producer_of(side)
+        manual["schedule"](producer, "order-7", {"shop": SHOP, "card": CARD}, int(time.time() * 1000))
+        write(side, "cards", Application(side).encode("cards"))
+        read(side, "cards", 2)
+
+        side.run("group retries charging on")
+        side.run("config alter group.charging.retry.backoff.ms=100")
+        message = fetch(side, "cards", 1)[0]
+        for topic, count, final in ("charging.retry", 1, []), ("charging.retry", 2, []), ("dlq.charging", 1, ["1"]):
+            same("the card", manual["decrypt"](message)["card"], CARD)
+            headers = [*(message.headers() or []), ("failed_at", f"{message.topic()}/0/{message.offset()}")]
+            headers += [("failure_final", value) for value in final]
+            producer.produce("charging.failed", message.value(), message.key(), headers=headers)
+            producer.flush(LIMIT_S)
+            message = fetch(side, topic, count)[-1]
+        same("the dead letter's card", manual["decrypt"](message)["card"], CARD)
+
+
+def export(build_dir, source, _bucket):
+    document = source.run("export")
+    for text in "KEK cards of encrypted fields", *(f"the DEKs of subject {t}-value under KEK cards" for t in TOPICS):
+        check("# Left out: " + text in document, document)
+    with cluster(build_dir) as target:
+        target.until("cluster upgrade", "version 9")
+        check("KEK" not in target.run("export"), "it names keys that do not exist")
+        path = pathlib.Path(target.cluster.dir, "schemas.yaml")
+        path.write_text(document[document.index("\nschemas:") :])
+        target.run(f"apply {path}")
+        target.run("schema import", stdin=source.run("schema export"))
+        same("the card", Application(target).decode("avro", "AVRO", Application(source).encode("avro")), CARD)
+
+
+def failover(build_dir, _source, _bucket):
+    with cluster(build_dir) as old, cluster(build_dir) as new, mock.patch.dict(TOPICS):
+        for side in old, new:
+            side.until("cluster upgrade", "version 9")
+        for topic in "late", "missed":
+            create_avro(old, topic)
+        new.run(f"mirror create east --from {old.cluster.kafka_bootstrap()} --registry {registry_url(old)}")
+        new.until("mirror describe east", "east, following")
+        for topic in "late", "missed":
+            new.until("schema list", topic + "-value")
+            new.until("topic list", topic)
+        new.run("mirror promote east --force", says="keys of encrypted fields")
+        for side, topic in (old, "late"), (old, "missed"), (new, "late"):
+            write(side, topic, Application(side).encode(topic))
+
+        conflict = 'DEK 1 of subject "late-value" (KEK "cards", AES256_GCM) differs'
+        for text in conflict, "Do not replay", 'lacks DEK 1 of subject "missed-value"':
+            new.run("mirror export east --source " + old.cluster.bootstrap(), says=text)
+        saved = os.path.join(old.cluster.dir, "saved.jsonl")
+        places = f"--source {new.cluster.bootstrap()} --from {new.cluster.kafka_bootstrap()}"
+        reverse = f"mirror reverse west {places} --registry {registry_url(new)} --save {saved}"
+        old.run(reverse, status=1, says=conflict)
+        check("west" not in old.run("mirror list") and not os.path.exists(saved), "the refusal has changed something")
+        same("the subjects with keys", call(new, KEKS + "/cards/deks"), (200, ["late-value"]))
+        read(old, "late", 1)
+
+        status, _, errors = old.attempt(reverse + " --keep-both-keys")
+        check(status == 0 and "Do not replay" in errors, errors)
+        old_name, new_name = re.findall(r'in both clusters as "(late\.\w{8})-value"', errors)
+        recipe(new, "reference/mirrors.md")["encrypt_again"](saved, "late", old_name)
+        new.run(f"produce --replay {saved}.new")
+        read(new, "late", 2)
+        for side in old, new:
+            read(side, "missed", 1)
+        cards = [Application(old).decode(new_name, "AVRO", message.value()) for message in fetch(old, "late", 2)]
+        same("the cards on the old primary", cards, [CARD] * 2)
+
+        old.run("mirror promote west --force")
+        for side in old, new:  # In the other direction, with a KEK that no new subject can settle.
+            call(side, KEKS, {"name": "other", "kmsType": "local-kms", "kmsKeyId": side.cluster.dir})
+        places = f"--source {old.cluster.bootstrap()} --from {old.cluster.kafka_bootstrap()}"
+        reverse = f"mirror reverse east {places} --registry {registry_url(old)} --keep-both-keys"
+        new.run(reverse, status=1, says='KEK "other" differs')
+
+
+PARTS = {part.__name__: part for part in (restores, conflicts, export, mirrors, failover, moves)}
 
 
 def main(build_dir, *parts):
