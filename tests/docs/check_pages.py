@@ -17,6 +17,7 @@ SITE = ROOT / "deploy/site"
 KINDS = {"sh", "sh foreground", "c", "c part", "text", "text example", "json", "yaml", "properties", "java", "js", "python", "go"}
 KINDS_OF_PAGE = {"index.md": {"sh build", "sh root"}, "install-and-configure.md": {"sh root"}, "operate.md": {"sh root"},
                  "kubernetes.md": {"sh image", "sh engine"},
+                 "encryption.md": {"sh vault", "sh luks"},  # integration_encryption_vault; the page says that no test runs LUKS
                  "c-client.md": {"cmake"}, "testing.md": {"sh suite", "sh engine"}}  # tests/packages and integration_trial
 
 

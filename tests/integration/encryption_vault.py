@@ -33,6 +33,7 @@ from encryption import (
 )
 
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cairn-vault"
+PAGE = Path(__file__).resolve().parents[2] / "deploy/site/protect/encryption.md"
 ROOT_TOKEN = "not-a-real-token"
 POLICY = 'path "transit/decrypt/cairn" { capabilities = ["update"] }'
 
@@ -80,6 +81,13 @@ class Vault:
         done = self.attempt(line, stdin)
         check(done.returncode == 0, done)
         return done.stdout.strip()
+
+    def follow_manual(self):
+        script = PAGE.read_text().split("```sh vault\n")[1].split("```")[0]
+        home = Path(self.environment["HOME"])
+        environment = self.environment | {"PATH": f"{program().parent}:{os.defpath}"}
+        subprocess.run(["sh", "-ec", script], cwd=home, env=environment, check=True)
+        check((home / "keys").read_text().startswith("2027b vault:v1:"), "the manual's keyring has no wrapped key")
 
     def new_key(self, name):
         return f"{name} {self.run('write -f -field=ciphertext transit/datakey/wrapped/cairn')}\n"
@@ -134,8 +142,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="cairn-vault-") as name, contextlib.closing(Vault(Path(name))) as vault:
         folder, keys, token_file = (Path(name, part) for part in ("bucket", "keys", "token"))
         wait_until("Vault is ready", lambda: vault.attempt("token lookup").returncode == 0, LIMIT_S, 0.5)
-        vault.run("secrets enable transit")
-        vault.run("write -f transit/keys/cairn")
+        vault.follow_manual()
         vault.run("policy write cairn -", POLICY)
         token = vault.run("token create -policy=cairn -field=token")
         write_keys(token_file, token, "\n")
