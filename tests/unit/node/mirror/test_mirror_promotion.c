@@ -23,6 +23,7 @@
 #define STEP_MS 200
 #define WORK_STEPS 150
 #define PROMOTION_STEPS 100 /* with faults; then they end */
+#define SOURCE_FAULT_STEPS 75 /* after 20 s without progress, offsets stop waiting for a partition (offsets_wait.c) */
 #define APP "app"
 #define MOVED "moved"
 #define MOVED_OFFSET 1 /* lower than at the source, so that stored_offset() shows an import */
@@ -41,6 +42,7 @@ static struct run {
     int64_t most_output[PARTITIONS]; /* that was seen; a replica that has just restarted shows less */
     unsigned victim;                 /* the node that is down or cut off; 0: none */
     int32_t dead_broker;
+    unsigned unhealed_steps; /* of the source */
 } run;
 
 static uint64_t first_seed = 1;
@@ -142,6 +144,7 @@ static void heal_source(void)
         source_start(&source, run.dead_broker);
     }
     run.dead_broker = 0;
+    run.unhealed_steps = 0;
     for (int32_t i = 0; i < PARTITIONS; i++) {
         output->partitions[i]->withheld = false;
     }
@@ -206,6 +209,9 @@ static void check(void)
 
 static void step(void)
 {
+    if (++run.unhealed_steps == SOURCE_FAULT_STEPS) {
+        heal_source();
+    }
     door_run(&d, STEP_MS);
     check();
 }
