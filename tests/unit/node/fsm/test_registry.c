@@ -423,6 +423,8 @@ static void keys_have_limits(void **state)
     }
     assert_int_equal(add_key(w, "k", "t", 1, "x"), ERR_TOO_BIG);
     assert_int_equal(add_key(w, "k", "s", 1, "x"), 0);
+    metadata_fsm_free(w->fsm); /* too large for the teardown, as above */
+    w->fsm = metadata_fsm_new();
 }
 
 int main(void)
