@@ -77,14 +77,22 @@ static int open_origins(struct shard *shard, struct tier_locate *locate)
     return rv;
 }
 
+static bool is_same_address(const struct tier_address *a, const struct tier_address *b)
+{
+    return strcmp(a->url, b->url) == 0 && strcmp(a->endpoint, b->endpoint) == 0 && strcmp(a->region, b->region) == 0 &&
+           strcmp(a->storage_class, b->storage_class) == 0 && strcmp(a->sse, b->sse) == 0 &&
+           strcmp(a->kms_key_id, b->kms_key_id) == 0 && uuid_equal(&a->cluster, &b->cluster) &&
+           a->key.fingerprint == b->key.fingerprint && strcmp(a->key.name, b->key.name) == 0 &&
+           a->is_confirmed == b->is_confirmed;
+}
+
 void tier_locate_run(struct shard *shard, struct shard_op *op)
 {
     struct tier_locate *locate = container_of(op, struct tier_locate, op);
     struct tier_shard *s = tier_shard_of(shard);
     struct segment_cache *cache = shard_segment_cache(shard);
 
-    if (memcmp(&s->address, &locate->address, sizeof s->address) != 0 ||
-        s->keyring.revision != locate->keyring.revision) {
+    if (!is_same_address(&s->address, &locate->address) || s->keyring.revision != locate->keyring.revision) {
         close_bucket(s);
     }
     s->address = locate->address;

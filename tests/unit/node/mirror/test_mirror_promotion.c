@@ -22,7 +22,7 @@
 
 #define STEP_MS 200
 #define WORK_STEPS 150
-#define PROMOTION_STEPS 100 /* with faults; then they end */
+#define PROMOTION_STEPS 100   /* with faults; then they end */
 #define SOURCE_FAULT_STEPS 75 /* after 20 s without progress, offsets stop waiting for a partition (offsets_wait.c) */
 #define APP "app"
 #define MOVED "moved"
