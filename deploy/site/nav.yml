@@ -16,6 +16,7 @@
   - Deduplication: build/once.md
   - Scheduled delivery: build/schedule.md
   - Schema registry: build/schemas.md
+  - Kafka Connect and Apache Iceberg: build/warehouse.md
   - Retention and compaction: build/retention.md
   - A broker for your tests: build/testing.md
   - The C client: build/c-client.md

@@ -16,3 +16,7 @@ endforeach()
 example_test(payments ${CMAKE_SOURCE_DIR}/deploy/payments --payments 400 --rate 150 --outage 1 --python)
 example_test(orders ${CMAKE_SOURCE_DIR}/deploy/orders --orders 50 --compare 1)
 example_test(outbox ${CMAKE_SOURCE_DIR}/deploy/outbox --seconds 2)
+
+example_test(warehouse ${CMAKE_SOURCE_DIR}/deploy/warehouse --rounds 1)
+example_test(warehouse_mistakes Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/warehouse_mistakes.py)
+set_tests_properties(examples_warehouse examples_warehouse_mistakes PROPERTIES LABELS "slow;full" TIMEOUT 1800)

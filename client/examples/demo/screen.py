@@ -4,6 +4,9 @@ import json
 import shutil
 import sys
 import time
+from collections.abc import Callable, Iterable
+
+from stage import Stage
 
 
 def percentile(values, percent):
@@ -55,11 +58,11 @@ class Lags:
 class Screen:
     """On a terminal it is drawn anew every second. Elsewhere it is printed every 10 s, and each fault at once."""
 
-    def __init__(self, stage, content):
+    def __init__(self, stage: Stage, content: Callable[[], Iterable[str]]) -> None:
         self.stage, self.content = stage, content
         self.due, self.frames, self.notes_shown = 0, 0, 0
 
-    def draw(self, last=False):
+    def draw(self, last: bool = False) -> None:
         if time.monotonic() < self.due and not last:
             return
         self.due = max(self.due + 1, time.monotonic() + 0.5)
@@ -73,5 +76,5 @@ class Screen:
             print(line)
         self.notes_shown = len(notes)
 
-    def until(self, condition, what, seconds):
+    def until(self, condition: Callable[[], object], what: str, seconds: float) -> None:
         self.stage.until(lambda: self.draw() or condition(), what, seconds)

@@ -14,6 +14,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from typing import Any
 
 EXAMPLES = pathlib.Path(__file__).resolve().parent.parent
 PYTHON = "/usr/bin/python3"  # Debian's, which has confluent-kafka
@@ -52,18 +54,18 @@ class Stage:
         else:
             shutil.rmtree(self.dir)
 
-    def address(self, name):
+    def address(self, name: str) -> str:
         return "%s:%d" % (self.host, self.ports.setdefault(name, 18000 + len(self.ports)))
 
-    def url(self, name):
+    def url(self, name: str) -> str:
         return "http://" + self.address(name)
 
-    def note(self, text):
+    def note(self, text: str) -> None:
         self.notes.append("%5.1f s  %s" % (time.monotonic() - self.begin, text))
 
     # ---- processes
 
-    def start(self, name, *command, once=False, **options):
+    def start(self, name: str, *command: Any, once: bool = False, **options: Any) -> None:
         """Without a command, it starts the last one of this name again. Further options replace earlier ones."""
         self.commands[name] = [*(command or self.commands[name]),
                                *(f"--{k.replace('_', '-')}={v}" for k, v in options.items())]
@@ -79,7 +81,7 @@ class Stage:
         self.start(name, *command, listen=self.address(name), **options)
         self.until(lambda: self.http(name, "/status")[0], f"{name} listens")
 
-    def kill(self, name):
+    def kill(self, name: str) -> None:
         process = self.processes.pop(name)
         # On SIGQUIT, PostgreSQL ends all its processes at once, and recovers as after a crash.
         process.send_signal(signal.SIGQUIT if name == "postgres" else signal.SIGKILL)
@@ -95,7 +97,7 @@ class Stage:
         if name not in self.processes:
             self.start(name)
 
-    def after(self, seconds, action, *arguments):
+    def after(self, seconds: float, action: Callable[..., object], *arguments: Any) -> None:
         self.timers.append((time.monotonic() + seconds, action, arguments))
         self.timers.sort(key=lambda timer: timer[0])
 
@@ -116,7 +118,7 @@ class Stage:
             _, action, arguments = self.timers.pop(0)
             action(*arguments)
 
-    def until(self, condition, what, seconds=120):
+    def until(self, condition: Callable[[], Any], what: str, seconds: float = 120) -> Any:
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             self.supervise()
@@ -125,11 +127,11 @@ class Stage:
             time.sleep(0.1)
         raise Failure(f"waited {seconds:.0f} s in vain until {what}")
 
-    def attempt(self, *command, text=""):
+    def attempt(self, *command: Any, text: str = "") -> subprocess.CompletedProcess[str]:
         return subprocess.run(command, cwd=self.dir, env=self.env, input=text, capture_output=True, text=True,
                               timeout=600)
 
-    def run(self, *command, text=""):
+    def run(self, *command: Any, text: str = "") -> str:
         done = self.attempt(*command, text=text)
         if done.returncode != 0:
             raise Failure(f"{' '.join(map(str, command))}:\n{done.stdout}{done.stderr}")
@@ -138,7 +140,7 @@ class Stage:
     def cairn(self, *arguments, text=""):
         return self.run("cairn", *arguments, "--timeout=60s", text=text)
 
-    def http(self, name, path, body=None, headers=None, seconds=30):
+    def http(self, name: str, path: str, body: Any = None, headers: Any = None, seconds: float = 30) -> tuple[int, Any]:
         """Returns the status and the body; 0 and None if there is no answer."""
         connection = http.client.HTTPConnection(self.address(name), timeout=seconds)
         try:
@@ -146,7 +148,7 @@ class Stage:
                                headers or {})
             answer = connection.getresponse()
             text = answer.read().decode()
-            return answer.status, json.loads(text) if "json" in answer.headers["Content-Type"] else text
+            return answer.status, json.loads(text) if "json" in answer.headers.get("Content-Type", "") else text
         except (OSError, http.client.HTTPException):
             return 0, None
         finally:
@@ -158,7 +160,7 @@ class Stage:
     def log(self, name):
         return (self.dir / f"{name}.log").read_text(errors="replace")
 
-    def lines(self, name):
+    def lines(self, name: str) -> list[Any]:
         """The whole lines of a file of JSON lines."""
         path = self.dir / name
         return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
@@ -170,7 +172,7 @@ class Stage:
 
     # ---- servers
 
-    def start_cluster(self, topics, nodes=3):
+    def start_cluster(self, topics: dict[str, int], nodes: int = 3) -> None:
         """@topics: name -> partitions."""
         ids = range(1, nodes + 1)
         self.env.update(CAIRN_BOOTSTRAP=",".join(self.address(f"node{i}") for i in ids),
@@ -213,7 +215,8 @@ class Stage:
         return self.run("psql", "-XAtc", statement, self.env["CAIRN_POSTGRES"]).strip()
 
     def keep(self):
-        values = {k: v for k, v in self.env.items() if k.startswith("CAIRN") or k in ("PATH", "no_proxy")}
+        values = {k: v for k, v in self.env.items()
+                  if k.startswith("CAIRN") or k in ("PATH", "no_proxy", "AWS_EC2_METADATA_DISABLED")}
         values.update({name.upper().replace("-", "_"): self.url(name) for name in self.ports
                        if not name.startswith(("node", "peer", "kafka"))}, EXAMPLES=str(EXAMPLES))
         (self.dir / "env").write_text("".join(f"export {k}={shlex.quote(v)}\n" for k, v in values.items()))
@@ -227,7 +230,7 @@ def positive(text):
     return int(text)
 
 
-def parser_for(system, description):
+def parser_for(system: str, description: str) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog=f"deploy/{system}", description=description,
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--build-dir", help="use the programs of this build, and install and build nothing")
@@ -237,9 +240,9 @@ def parser_for(system, description):
     return parser
 
 
-def build():
+def build(dependencies):
     root = EXAMPLES.parent.parent
-    for command in (["deploy/install-deps", "--examples"],
+    for command in (["deploy/install-deps", dependencies],
                     ["cmake", "--preset=release", "-Bbuild/examples", "--log-level=WARNING", "-DCAIRN_TESTS=OFF",
                      "-DCAIRN_WERROR=OFF", "-DCAIRN_EXAMPLES=ON"],
                     ["ninja", "-Cbuild/examples", "cairnd", "cairn_cli", "example_systems"]):
@@ -248,13 +251,14 @@ def build():
     return root / "build/examples"
 
 
-def main(parser, show):
-    """Calls show(stage, arguments) for each run, and exits."""
+def main(parser: argparse.ArgumentParser, show: Callable[[Stage, argparse.Namespace], None],
+         dependencies: str = "--examples") -> None:
+    """Calls show(stage, arguments) for each run, and exits. @dependencies: the option of deploy/install-deps."""
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     sys.stdout.reconfigure(line_buffering=True)
     try:
-        programs = arguments.build_dir or build()
+        programs = arguments.build_dir or build(dependencies)
         if not os.path.isdir(f"{programs}/client/examples/bin"):
             raise Failure(f"{programs} has no example systems: configure it with -DCAIRN_EXAMPLES=ON")
         for _ in range(arguments.runs):
