@@ -10,6 +10,7 @@
   - Releases: start/releases.md
 - Build applications:
   - Python, Java, Go and Node.js: build/clients.md
+  - Produce over HTTP: build/http.md
   - Consumer groups: build/groups.md
   - Transactions: build/transactions.md
   - Retries, dead letters and queues: build/queues.md

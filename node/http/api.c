@@ -9,6 +9,7 @@
 #include "proto/api/search_outcome.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
+#include "proto/api/json_scan.h"
 #include "proto/api/record_json.h"
 
 #define NAME_SIZE 32
@@ -151,11 +152,48 @@ static void read_path(struct api_call *c, char *path)
     }
 }
 
+/* A record's "value" may be a JSON object or array. Jansson would change its numbers. So this blanks it in @body, which
+ * is a copy of @original, and returns its text as a string. NULL: there is none. */
+static json_t *take_json_value(char *body, const char *original, size_t size)
+{
+    struct json_scan s = json_scan_begin((struct json_span){body, size});
+    struct json_span name;
+    json_t *text = NULL;
+    bool in_object = json_scan_enter(&s, '{');
+    char *begin = NULL;
+
+    while (in_object && text == NULL && json_scan_member(&s, &name)) {
+        bool wanted = json_span_equals(name, "value") && (json_scan_peek(&s) == '{' || json_scan_peek(&s) == '[');
+        struct json_span value = json_scan_value(&s);
+
+        begin = value.data;
+        text = wanted && begin != NULL ? json_stringn_nocheck(value.data, value.size) : NULL;
+    }
+    memcpy(body, original, size);
+    if (text != NULL) {
+        memset(begin, ' ', (size_t)(s.at - begin));
+        begin[0] = '0';
+    }
+    return text;
+}
+
+static json_t *load_body(const struct api_call *c, const char *body, size_t size, json_error_t *error)
+{
+    char *copy = c->route->ask == api_ask_produce ? malloc(size) : NULL;
+    json_t *value = copy != NULL ? take_json_value(memcpy(copy, body, size), body, size) : NULL;
+    json_t *object = json_loadb(copy != NULL ? copy : body, size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, error);
+
+    if (value != NULL) {
+        json_object_set_new(object, "value", value); /* the member exists, so this needs no memory */
+    }
+    free(copy);
+    return object;
+}
+
 static void read_body(struct api_call *c, const char *body, size_t size)
 {
     json_error_t error = {.text = "it has more than 1 MiB"};
-    json_t *object =
-        size <= API_BODY_MAX_BYTES ? json_loadb(body, size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error) : NULL;
+    json_t *object = size <= API_BODY_MAX_BYTES ? load_body(c, body, size, &error) : NULL;
     const char *name;
     json_t *value;
 

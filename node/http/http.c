@@ -10,10 +10,12 @@
 #include "node/http/files.h"
 #include "node/http/http_internal.h"
 #include "node/http/origin.h"
+#include "node/http/upload.h"
 
 static const char text_method[] = "use GET or HEAD\n";
 static const char text_parameters[] = "the only parameter is partitions=TOPIC or partitions=*, given once\n";
 static const char text_too_large[] = "the request is too large: a schema may have 1 MiB\n";
+static const char text_too_many[] = "the request is larger than 4 MiB: send fewer records at a time";
 static const char text_unavailable[] = "this node cannot answer now\n";
 
 /* ---- the library's thread --------------------------------------------------------------------------------------- */
@@ -47,7 +49,7 @@ static enum MHD_Result respond(struct MHD_Connection *connection, unsigned statu
         return MHD_NO;
     }
     if (protect(response) && MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type) == MHD_YES &&
-        (status != MHD_HTTP_UNAUTHORIZED ||
+        (status != MHD_HTTP_UNAUTHORIZED || MHD_get_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE) != NULL ||
          MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, scheme) == MHD_YES) &&
         (status != MHD_HTTP_METHOD_NOT_ALLOWED ||
          MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, "GET, HEAD") == MHD_YES)) {
@@ -64,6 +66,31 @@ static enum MHD_Result respond_text(struct MHD_Connection *connection, unsigned 
     return respond(connection, status, response, "text/plain; charset=utf-8");
 }
 
+static const char *header_of(const struct http_request *r, const char *name)
+{
+    return MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name);
+}
+
+static const char *proxy_type(const struct http_request *r)
+{
+    const char *accept = header_of(r, MHD_HTTP_HEADER_ACCEPT);
+    bool plain = strncmp(r->target, "/v3", strlen("/v3")) == 0 ||
+                 (accept != NULL && strstr(accept, "application/json") != NULL && strstr(accept, "vnd.kafka") == NULL);
+
+    return plain ? "application/json" : "application/vnd.kafka.v2+json";
+}
+
+/* An error in the form of the REST Proxy. */
+static enum MHD_Result refuse_proxy(struct http_request *r, unsigned status, unsigned code, const char *text)
+{
+    char *json = proxy_error(code, text);
+    struct MHD_Response *response =
+        json != NULL ? MHD_create_response_from_buffer(strlen(json), json, MHD_RESPMEM_MUST_COPY) : NULL;
+
+    free(json);
+    return respond(r->connection, status, response, proxy_type(r));
+}
+
 static enum MHD_Result respond_metrics(struct http_request *r)
 {
     struct metrics_text *t = &r->text;
@@ -78,7 +105,9 @@ static enum MHD_Result respond_call(struct http_request *r)
 {
     struct rest_call *call = &r->call;
     struct MHD_Response *response;
-    if (r->http->body_bytes + call->answer_size > HTTP_BODIES_MAX_BYTES) {
+    /* The results of records are always sent, because a refusal would hide that they are stored (I4). */
+    bool produced = r->about == HTTP_PROXY && r->body_size > 0;
+    if (!produced && r->http->body_bytes + call->answer_size > HTTP_BODIES_MAX_BYTES) {
         return respond_text(r->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                             text_unavailable); /* clients read too slowly */
     }
@@ -87,6 +116,12 @@ static enum MHD_Result respond_call(struct http_request *r)
     response = MHD_create_response_from_buffer(call->answer_size, call->answer, MHD_RESPMEM_MUST_FREE);
     if (response != NULL) {
         call->answer = NULL;
+    }
+    if (r->about == HTTP_PROXY) {
+        if (response != NULL && call->status == MHD_HTTP_UNAUTHORIZED) {
+            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"");
+        }
+        return respond(r->connection, call->status, response, proxy_type(r));
     }
     return respond(r->connection, call->status, response,
                    r->gate.console             ? "application/json"
@@ -231,6 +266,9 @@ static enum http_topic topic_of(const char *target)
             return t;
         }
     }
+    if (proxy_serves(target)) {
+        return HTTP_PROXY;
+    }
     return is_below(target, API_PREFIX) && !is_below(target, API_REGISTRY_PREFIX "/") ? HTTP_API : HTTP_REGISTRY;
 }
 
@@ -255,8 +293,36 @@ static bool metrics_parameters_are_known(struct MHD_Connection *connection)
     return n == 1 && (strcmp(topic, "*") == 0 || topic[strspn(topic, name_characters)] == '\0');
 }
 
+static enum MHD_Result receive_for_proxy(struct http_request *r, const char *version)
+{
+    const char *coding = header_of(r, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+    const char *expect = header_of(r, MHD_HTTP_HEADER_EXPECT);
+
+    r->proxy.content_type = header_of(r, MHD_HTTP_HEADER_CONTENT_TYPE);
+    r->proxy.host = header_of(r, MHD_HTTP_HEADER_HOST);
+    r->uploads = coding != NULL && strcasecmp(coding, "chunked") == 0 && strcmp(version, MHD_HTTP_VERSION_1_1) == 0 &&
+                 proxy_is_stream(r->call.method, r->target);
+    if (!r->uploads) {
+        return MHD_YES;
+    }
+    r->expects_continue = expect != NULL && strcasecmp(expect, "100-continue") == 0;
+    MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT, UPLOAD_IDLE_TIMEOUT_S);
+    return send_to_hub(r) ? MHD_YES : MHD_NO;
+}
+
+/* The library calls once more without data after the hub has opened the stream, then with each piece of the body, and
+ * last without data. The hub writes the response, so MHD_NO at the end only closes the library's side. */
+static enum MHD_Result continue_upload(struct http_request *r, const char *data, size_t *size)
+{
+    bool ok = r->complete && (*size > 0 ? upload_post(r, data, *size) : !r->streams);
+
+    r->streams = true;
+    *size = 0;
+    return ok ? MHD_YES : MHD_NO;
+}
+
 /* The headers are there. An answer now spares the client from sending the rest. */
-static enum MHD_Result receive(struct http_request *r, const char *method)
+static enum MHD_Result receive(struct http_request *r, const char *method, const char *version)
 {
     const char *length = MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
     bool reads = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
@@ -269,20 +335,25 @@ static enum MHD_Result receive(struct http_request *r, const char *method)
                          r->file != NULL   ? ORIGIN_FILE
                          : r->gate.console ? ORIGIN_API
                                            : ORIGIN_OTHER);
+    if (why != NULL && r->about == HTTP_PROXY) {
+        return refuse_proxy(r, MHD_HTTP_FORBIDDEN, MHD_HTTP_FORBIDDEN * 100 + 1, why);
+    }
     if (why != NULL) {
         struct api_answer a = api_refusal(ERR_FORBIDDEN, why);
         r->piece.text = a.text;
         return respond(r->connection, a.status, MHD_create_response_from_buffer(a.size, a.text, MHD_RESPMEM_MUST_COPY),
                        a.type);
     }
-    if (r->about != HTTP_REGISTRY && r->about != HTTP_API && !reads) {
+    if (r->about != HTTP_REGISTRY && r->about != HTTP_API && r->about != HTTP_PROXY && !reads) {
         return respond_text(r->connection, MHD_HTTP_METHOD_NOT_ALLOWED, text_method);
     }
     if (r->about == HTTP_METRICS && !metrics_parameters_are_known(r->connection)) {
         return respond_text(r->connection, MHD_HTTP_BAD_REQUEST, text_parameters);
     }
     if (length != NULL && strtoull(length, NULL, 10) > REST_BODY_MAX_BYTES) {
-        return respond_text(r->connection, MHD_HTTP_CONTENT_TOO_LARGE, text_too_large);
+        return r->about == HTTP_PROXY
+                   ? refuse_proxy(r, MHD_HTTP_CONTENT_TOO_LARGE, MHD_HTTP_CONTENT_TOO_LARGE, text_too_many)
+                   : respond_text(r->connection, MHD_HTTP_CONTENT_TOO_LARGE, text_too_large);
     }
     /* These strings live as long as the library. */
     r->call.method = reads                                         ? MHD_HTTP_METHOD_GET
@@ -290,7 +361,19 @@ static enum MHD_Result receive(struct http_request *r, const char *method)
                      : strcmp(method, MHD_HTTP_METHOD_PUT) == 0    ? MHD_HTTP_METHOD_PUT
                      : strcmp(method, MHD_HTTP_METHOD_DELETE) == 0 ? MHD_HTTP_METHOD_DELETE
                                                                    : "";
-    return MHD_YES;
+    return r->about == HTTP_PROXY ? receive_for_proxy(r, version) : MHD_YES;
+}
+
+/* In the middle of a request, the library cannot answer. The REST Proxy's clients get their error after the body. */
+static enum MHD_Result receive_body(struct http_request *r, const char *data, size_t *size)
+{
+    r->overflows = r->overflows || !reserve(r, *size);
+    if (!r->overflows) {
+        memcpy(r->body + r->body_size, data, *size);
+    }
+    r->body_size += *size;
+    *size = 0;
+    return !r->overflows || (r->about == HTTP_PROXY && r->body_size < HTTP_BODIES_MAX_BYTES) ? MHD_YES : MHD_NO;
 }
 
 static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, const char *url, const char *method,
@@ -302,16 +385,18 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
         return MHD_NO; /* out of memory */
     }
     if (!r->received) {
-        return receive(r, method);
+        return receive(r, method, version);
+    }
+    if (r->uploads) {
+        return continue_upload(r, upload_data, upload_data_size);
     }
     if (*upload_data_size > 0) {
-        if (!reserve(r, *upload_data_size)) {
-            return MHD_NO; /* in the middle of a request, the library cannot answer */
-        }
-        memcpy(r->body + r->body_size, upload_data, *upload_data_size);
-        r->body_size += *upload_data_size;
-        *upload_data_size = 0;
-        return MHD_YES;
+        return receive_body(r, upload_data, upload_data_size);
+    }
+    if (r->overflows) {
+        unsigned status = r->body_size > REST_BODY_MAX_BYTES ? MHD_HTTP_CONTENT_TOO_LARGE : MHD_HTTP_TOO_MANY_REQUESTS;
+        return refuse_proxy(r, status, status,
+                            status == MHD_HTTP_CONTENT_TOO_LARGE ? text_too_many : "requests take too much memory: try again");
     }
     if (r->file != NULL) {
         unsigned status;
@@ -322,6 +407,9 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
         return begin(r);
     }
     /* The hub has finished, and the connection was resumed. */
+    if (!r->complete && r->about == HTTP_PROXY) {
+        return MHD_NO; /* records may be stored, so it must not look refused (I4) */
+    }
     if (!r->complete) {
         return respond_text(connection, MHD_HTTP_SERVICE_UNAVAILABLE, text_unavailable);
     }
@@ -336,6 +424,9 @@ static void on_completed(void *cls, struct MHD_Connection *connection, void **co
 {
     struct http_request *r = *con_cls;
     if (r != NULL) {
+        if (r->uploads) {
+            (void)upload_post(r, NULL, 0);
+        }
         metrics_text_close(&r->text);
         r->http->body_bytes -= r->body_capacity + r->answer_bytes;
         api_free(r->api);
@@ -370,6 +461,7 @@ int http_open(const struct http_params *params, struct http **out, char *errmsg)
         snprintf(h->hosts + at, sizeof h->hosts - at, ",%s", params->listeners[i].address);
     }
     list_init(&h->collecting);
+    list_init(&h->uploads);
     snprintf(h->address, sizeof h->address, "%s", env_listener_address(params->env, h->listener));
     *out = h;
     return 0;

@@ -5,8 +5,10 @@
 
 #include "node/http/http_internal.h"
 #include "node/http/metrics.h"
+#include "node/http/upload.h"
 #include "node/service/console/service_console.h"
 #include "node/service/admin/service_drain.h"
+#include "node/service/service_listeners.h"
 #include "node/service/service_view.h"
 
 #define READY_TIMEOUT_MS 2000u
@@ -42,12 +44,18 @@ static void on_relays_closed(struct relays *relays)
 
 static void close_if_answered(struct http *h)
 {
-    if (!h->closing || h->answered < h->awaited) {
+    if (!h->closing || h->answered < h->awaited || h->calling > 0 || !list_empty(&h->uploads)) {
         return;
     }
     env_listener_close(h->params.env, h->listener);
     MHD_stop_daemon(h->daemon); /* waits for the library's thread, which never waits for the hub */
     relays_close(&h->relays, on_relays_closed);
+}
+
+void http_leave(struct http *h)
+{
+    h->calling--;
+    close_if_answered(h);
 }
 
 static void on_collected(struct metrics *m)
@@ -98,6 +106,23 @@ static void answer_text(struct http_request *r, unsigned status, char *text)
     close_if_answered(h);
 }
 
+static void on_proxied(struct proxy_call *call)
+{
+    answer_text(container_of(call, struct http_request, proxy), call->status, call->answer);
+}
+
+static void ask_proxy(struct http_request *r)
+{
+    r->proxy.method = r->call.method;
+    r->proxy.target = r->target;
+    r->proxy.body = r->body;
+    r->proxy.body_size = r->body_size;
+    r->proxy.records_under_way = &r->http->records_under_way;
+    r->proxy.done = on_proxied;
+    r->body = NULL;
+    proxy_serve(r->http->service, &r->ctx, &r->proxy);
+}
+
 static void on_checked(struct service_drain *d)
 {
     struct http_check *check = container_of(d, struct http_check, drain);
@@ -130,8 +155,7 @@ static void check_ready(struct http_request *r)
     service_drain(r->http->service, &r->ctx, &check->drain);
 }
 
-/* Copy what the connection knows of its client, because the request may outlive it. False: it has ended. */
-static bool identify(struct http_request *r)
+bool http_identify(struct http_request *r)
 {
     const struct service_context *ctx = relay_begin_request(&r->http->relays, r->relay);
     if (ctx == NULL) {
@@ -194,6 +218,9 @@ static void serve(struct http_request *r)
         case HTTP_READY:
             check_ready(r);
             return;
+        case HTTP_PROXY:
+            ask_proxy(r);
+            return;
         default:
             ask_registry(r);
             return;
@@ -231,12 +258,30 @@ static void on_gate(struct http_gate *gate, unsigned status, const char *text)
                           : status == MHD_HTTP_FORBIDDEN  ? ERR_FORBIDDEN
                                                           : ERR_LEADER_NOT_READY),
                  text);
-    } else if (r->about == HTTP_REGISTRY) {
+    } else if (r->about == HTTP_REGISTRY || r->about == HTTP_PROXY) {
         snprintf(line, sizeof line, "{\"error_code\":%u01,\"message\":\"%s\"}", status, text);
     } else {
         snprintf(line, sizeof line, "%s\n", text);
     }
     answer_text(r, status, strdup(line));
+}
+
+void http_pass_gate(struct http_request *r, void (*done)(struct http_gate *gate, unsigned status, const char *text))
+{
+    static const struct service_call *const calls[] = {
+        [HTTP_REGISTRY] = &service_call_registry, [HTTP_METRICS] = &service_call_metrics,
+        [HTTP_HEALTH] = &service_call_health,     [HTTP_READY] = &service_call_health,
+        [HTTP_API] = &service_call_console,       [HTTP_PROXY] = &service_call_produce};
+
+    r->ctx.call = calls[r->about];
+    if (r->about == HTTP_PROXY) { /* a port that was left open for Prometheus must not be a way around the others */
+        r->ctx.listener = service_strictest_listener(r->http->service, r->ctx.listener);
+    }
+    r->gate.service = r->http->service;
+    r->gate.ctx = &r->ctx;
+    r->gate.who = &r->who;
+    r->gate.done = done;
+    http_gate_pass(&r->gate);
 }
 
 void http_on_hub(struct env_message *message)
@@ -247,23 +292,16 @@ void http_on_hub(struct env_message *message)
         run_api(r);
         return;
     }
-    if (!identify(r)) {
+    if (!http_identify(r)) {
         answer_text(r, 0, NULL);
-        return;
-    }
-    r->ctx.call = r->about == HTTP_REGISTRY  ? &service_call_registry
-                  : r->about == HTTP_METRICS ? &service_call_metrics
-                  : r->about == HTTP_API     ? &service_call_console
-                                             : &service_call_health;
-    if (r->http->closing) {
+    } else if (r->http->closing) {
         serve(r);
-        return;
+    } else if (r->uploads) {
+        r->complete = upload_open(r);
+        answer(r);
+    } else {
+        http_pass_gate(r, on_gate);
     }
-    r->gate.service = r->http->service;
-    r->gate.ctx = &r->ctx;
-    r->gate.who = &r->who;
-    r->gate.done = on_gate;
-    http_gate_pass(&r->gate);
 }
 
 void http_close(struct http *h, void (*closed)(void *data), void *data)
@@ -272,6 +310,7 @@ void http_close(struct http *h, void (*closed)(void *data), void *data)
     h->closed = closed;
     h->closed_data = data;
     h->closing = true;
+    h->calling++;
     h->awaited = atomic_fetch_or(&h->accepted, STOPPING);
     while ((pos = list_pop_front(&h->collecting)) != NULL) {
         struct http_collection *c = list_entry(pos, struct http_collection, link);
@@ -279,5 +318,6 @@ void http_close(struct http *h, void (*closed)(void *data), void *data)
         answer(c->request);
         c->request = NULL;
     }
-    close_if_answered(h);
+    uploads_end(h);
+    http_leave(h);
 }

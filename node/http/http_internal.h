@@ -8,6 +8,7 @@
 #include "node/http/gate.h"
 #include "node/http/http.h"
 #include "node/http/relay.h"
+#include "node/proxy/proxy.h"
 #include "node/registry/rest.h"
 
 #define STOPPING (UINT64_C(1) << 63) /* a bit of http.accepted */
@@ -28,12 +29,16 @@ struct http {
     uint64_t answered;
     uint64_t awaited; /* value of @answered when all requests are answered; set only while closing */
     bool closing;
+    unsigned calling;       /* functions on the stack that still use this struct; each ends with http_leave() */
     struct list collecting; /* struct http_collection */
+    struct list uploads;    /* upload.c */
+    size_t upload_bytes;    /* of their input */
+    uint32_t records_under_way;
     void (*closed)(void *data);
     void *closed_data;
 };
 
-enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_HEALTH, HTTP_READY, HTTP_API };
+enum http_topic { HTTP_REGISTRY, HTTP_METRICS, HTTP_HEALTH, HTTP_READY, HTTP_API, HTTP_PROXY };
 
 /* One request. The library's thread allocates and frees it. The hub owns it from the message until
  * MHD_resume_connection(). */
@@ -65,8 +70,16 @@ struct http_request {
     struct MHD_Response *stream; /* that sends the pieces */
     bool streams;          /* its first lines are on their way */
     struct rest_call call; /* to the schema registry; the answers of HTTP_HEALTH and HTTP_READY stand there, too */
+    struct proxy_call proxy;
+    bool uploads;          /* it is a stream of records (upload.h) */
+    bool expects_continue; /* ... whose client waits for "100 Continue" */
+    bool overflows;        /* its body is dropped, because there is no room for it */
 };
 
 void http_on_hub(struct env_message *message); /* that of a request */
+/* Copy what the connection knows of its client, because the request may outlive it. False: it has ended. */
+bool http_identify(struct http_request *r);
+void http_pass_gate(struct http_request *r, void (*done)(struct http_gate *gate, unsigned status, const char *text));
+void http_leave(struct http *h); /* may free @h, if the node is closing */
 
 #endif

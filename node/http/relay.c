@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "node/http/http.h"
@@ -18,6 +19,13 @@ struct way {
     bool busy;
     uint64_t since_ms;
     uint8_t bytes[RELAY_BUFFER_BYTES];
+};
+
+/* Who writes the response. */
+enum writer {
+    WRITER_LIBRARY,
+    WRITER_HUB,
+    WRITER_NONE /* the hub has written all of it */
 };
 
 struct relay {
@@ -35,6 +43,9 @@ struct relay {
     uint64_t active_ms;
     bool inner_ended;
     bool outer_ended;
+    enum writer writer;
+    bool paused;
+    size_t queued_bytes; /* of relay_send() */
     unsigned closing; /* sockets that are not closed yet; 0: the relay is open */
     struct service_client entry;
     struct service_identity who;
@@ -102,7 +113,10 @@ static void way_alloc(struct way *way, uint8_t **base, size_t *len)
 
 static void outer_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t *len)
 {
-    way_alloc(&((struct relay *)data)->request, base, len);
+    struct relay *r = data;
+
+    way_alloc(&r->request, base, len);
+    *len = r->paused ? 0 : *len;
 }
 
 static void outer_read(struct env_conn *socket, void *data, ssize_t n)
@@ -147,12 +161,21 @@ static void send_answer(struct relay *r, size_t size)
     stream_write(&r->outer, &r->answer.write, &iov, 1);
 }
 
+static void close_if_sent(struct relay *r)
+{
+    if (r->writer == WRITER_NONE && r->inner_ended && r->queued_bytes == 0 && !r->answer.busy) {
+        relay_close(r);
+    }
+}
+
 static void inner_read(struct env_conn *socket, void *data, ssize_t n)
 {
     struct relay *r = data;
 
     r->inner_ended = n <= 0;
-    if (n > 0) {
+    if (r->writer != WRITER_LIBRARY) {
+        close_if_sent(r);
+    } else if (n > 0) {
         note_activity(r, false);
         send_answer(r, (size_t)n);
     } else if (!r->answer.busy) {
@@ -165,7 +188,7 @@ static void answer_written(struct env_write *write, int status)
     struct relay *r = container_of(write, struct relay, answer.write);
 
     r->answer.busy = false;
-    if (status != 0 || r->inner == NULL || r->inner_ended) {
+    if (status != 0 || r->inner == NULL || (r->inner_ended && r->writer == WRITER_LIBRARY)) {
         relay_close(r);
     } else if (r->closing == 0) {
         env_conn_read_start(r->all->env, r->inner, &inner_callbacks, r);
@@ -232,6 +255,92 @@ bool relay_listens(struct relays *all, uint64_t id)
 
     return r != NULL && !r->outer_ended;
 }
+
+/* ---- responses that the hub writes ---- */
+
+struct queued {
+    struct env_write write;
+    struct relay *relay;
+    size_t size;
+    char bytes[];
+};
+
+bool relay_take(struct relays *all, uint64_t id)
+{
+    struct relay *r = find(all, id);
+    int unread = 0;
+
+    if (r == NULL || ioctl(r->inner_fd, FIONREAD, &unread) != 0 || unread > 0) {
+        return false;
+    }
+    r->writer = WRITER_HUB;
+    return true;
+}
+
+static void queued_written(struct env_write *write, int status)
+{
+    struct queued *q = container_of(write, struct queued, write);
+    struct relay *r = q->relay;
+
+    r->queued_bytes -= q->size;
+    r->all->queued_bytes -= q->size;
+    r->answer.since_ms = env_now_ms(r->all->env);
+    free(q);
+    if (status != 0) {
+        relay_close(r);
+    }
+    close_if_sent(r);
+}
+
+void relay_send(struct relays *all, uint64_t id, const char *const *texts)
+{
+    struct relay *r = find(all, id);
+    size_t size = 0;
+
+    if (r == NULL) {
+        return;
+    }
+    for (const char *const *text = texts; *text != NULL; text++) {
+        size += strlen(*text);
+    }
+    bool behind = r->queued_bytes > RELAY_QUEUE_MAX_BYTES || (r->queued_bytes > 0 && all->queued_bytes > HTTP_BODIES_MAX_BYTES);
+    struct queued *q = behind ? NULL : malloc(sizeof *q + size + 1);
+    if (q == NULL) {
+        relay_close(r);
+        return;
+    }
+    *q = (struct queued){.write.done = queued_written, .relay = r, .size = sizeof *q + size};
+    for (char *at = q->bytes; *texts != NULL; texts++) {
+        at = stpcpy(at, *texts);
+    }
+    r->queued_bytes += q->size;
+    all->queued_bytes += q->size;
+    r->asked_ms = r->answer.since_ms = env_now_ms(all->env);
+    stream_write(&r->outer, &q->write, &(struct iovec){q->bytes, size}, 1);
+}
+
+void relay_pause(struct relays *all, uint64_t id, bool paused)
+{
+    struct relay *r = find(all, id);
+
+    if (r != NULL && r->paused != paused) {
+        r->paused = paused;
+        stream_resume(&r->outer);
+    }
+}
+
+void relay_release(struct relays *all, uint64_t id)
+{
+    struct relay *r = find(all, id);
+
+    if (r != NULL) {
+        r->writer = WRITER_NONE;
+        r->answer.since_ms = env_now_ms(all->env);
+        close_if_sent(r);
+    }
+}
+
+/* ---- accepting ---- */
 
 static const struct tls_context *outer_context(void *data)
 {
@@ -354,7 +463,7 @@ static void sweep(struct timer *timer)
 
     list_for_each_safe (pos, &all->open) {
         struct relay *r = list_entry(pos, struct relay, link);
-        bool waits = r->inner == NULL || r->answer.busy;
+        bool waits = r->inner == NULL || r->answer.busy || r->writer == WRITER_NONE;
         if (waits ? env_now_ms(all->env) - r->answer.since_ms > HTTP_IDLE_TIMEOUT_S * 1000
                   : !service_client_stays(all->service, &r->entry, reason)) {
             relay_close(r);

@@ -11,6 +11,7 @@
 #include "raft/stream/stream.h"
 
 #define RELAY_BUFFER_BYTES (32u << 10) /* in each direction */
+#define RELAY_QUEUE_MAX_BYTES (16u << 20) /* that wait for one client after relay_send() */
 #define RELAY_HANDSHAKES_PER_SECOND 200
 
 struct relays {
@@ -20,6 +21,7 @@ struct relays {
     struct streams streams;
     struct list open; /* the least recently active first */
     uint32_t count;   /* with those that are closing */
+    size_t queued_bytes;
     uint64_t last_id;
     struct timer sweep;
     void (*closed)(struct relays *all);
@@ -33,5 +35,14 @@ uint64_t relay_id(struct MHD_Connection *connection); /* on the library's thread
 /* Notes that a whole request has come on this connection. Returns who is at its other end, or NULL if it has ended. */
 const struct service_context *relay_begin_request(struct relays *all, uint64_t id);
 bool relay_listens(struct relays *all, uint64_t id); /* its client has not closed its side */
+
+/* For a response that the hub writes itself. From relay_take() on, the library's output is dropped, and the connection
+ * stays until relay_release(). False: it has ended, or an earlier response is still on its way. */
+bool relay_take(struct relays *all, uint64_t id);
+/* Copies @texts, which end with NULL. The connection is closed if its client is too far behind. */
+void relay_send(struct relays *all, uint64_t id, const char *const *texts);
+void relay_pause(struct relays *all, uint64_t id, bool paused); /* reading from the client */
+/* It is closed when the client has its response and the request has ended, or a few seconds later. */
+void relay_release(struct relays *all, uint64_t id);
 
 #endif

@@ -1,29 +1,12 @@
 /* Encodes JSON with a registered schema, as "cairn produce --schema" does. Confluent's API has no such request. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/registry/rest_internal.h"
 #include "proto/base/base64.h"
 #include "proto/schema/encrypt_rules.h"
+#include "proto/schema/schema_id.h"
 
-#define PREFIX_SIZE 5 /* a zero byte, and the schema id in network order */
 #define JSON_MAX_BYTES (1u << 20)
-
-/* Returns the record with its prefix in base64, which the caller frees. NULL: out of memory. */
-static char *frame(uint32_t id, const char *encoded, size_t size)
-{
-    const uint8_t prefix[PREFIX_SIZE] = {0, (uint8_t)(id >> 24), (uint8_t)(id >> 16), (uint8_t)(id >> 8), (uint8_t)id};
-    uint8_t *record = malloc(PREFIX_SIZE + size);
-    char *text = record != NULL ? malloc(BASE64_SIZE(PREFIX_SIZE + size)) : NULL;
-
-    if (text != NULL) {
-        memcpy(record, prefix, PREFIX_SIZE);
-        memcpy(record + PREFIX_SIZE, encoded, size);
-        base64_encode(BASE64_PADDED, record, PREFIX_SIZE + size, text);
-    }
-    free(record);
-    return text;
-}
 
 static int write_encoded(struct rest *r, struct schema *schema)
 {
@@ -31,12 +14,16 @@ static int write_encoded(struct rest *r, struct schema *schema)
     char *encoded;
     char *text;
     size_t size;
-    int rv = schema_encode(schema, r->call->body, r->call->body_size, &encoded, &size, r->work_errmsg);
+    int rv = schema_payload_encode(schema, SCHEMA_VIEW_READABLE, item->schema->id, r->call->body, r->call->body_size,
+                                   &encoded, &size, r->work_errmsg);
 
     if (rv != 0) {
         return rv;
     }
-    text = frame(item->schema->id, encoded, size);
+    text = malloc(BASE64_SIZE(size));
+    if (text != NULL) {
+        base64_encode(BASE64_PADDED, encoded, size, text);
+    }
     free(encoded);
     if (text == NULL) {
         return ERR_NOMEM;
@@ -71,16 +58,6 @@ static void encoded(struct rest *r)
     }
 }
 
-static bool has_encryption_rule(const struct registry_schema *schema)
-{
-    json_t *extras = json_exact_load(schema->extras, strlen(schema->extras), JSON_ALLOW_NUL, NULL);
-    bool found =
-        schema->extras[0] != '\0' && (extras == NULL || encrypt_rules_exist(json_object_get(extras, "ruleSet")));
-
-    json_decref(extras);
-    return found;
-}
-
 void rest_encode(struct rest *r)
 {
     const struct registry_version *v = rest_find_version(r);
@@ -89,7 +66,7 @@ void rest_encode(struct rest *r)
     if (v == NULL || !rest_add_version(r, NULL, v)) {
         return;
     }
-    if (has_encryption_rule(v->schema)) {
+    if (encrypt_rules_in_contract(v->schema->extras)) {
         rest_fail(r, REST_NOT_PERMITTED, ENCRYPT_RULES_REFUSAL);
         return;
     }

@@ -26,3 +26,25 @@ bool service_enforces_acls(const struct service *s, const char *listener)
 {
     return guard_authorization(s, listener) == AUTHORIZATION_ENFORCE;
 }
+
+static int strictness(const struct service *s, const char *listener)
+{
+    return 2 * (guard_authentication(s, listener) == AUTHENTICATION_REQUIRED) + service_enforces_acls(s, listener);
+}
+
+const char *service_strictest_listener(const struct service *s, const char *listener)
+{
+    uint32_t n = 0;
+    const struct cluster_listener *listeners = cluster_listeners(s->cluster, &n);
+    int own = strictness(s, listener);
+
+    for (uint32_t i = 0; i < n; i++) {
+        int other = strictness(s, listeners[i].name);
+
+        if (other > own && (other & own) == own) {
+            listener = listeners[i].name;
+            own = other;
+        }
+    }
+    return listener;
+}

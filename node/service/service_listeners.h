@@ -1,4 +1,4 @@
-/* This node's Kafka listeners and what they require of clients, for tools that read a broker's configs.
+/* This node's listeners and what they require of clients, for tools that read a broker's configs, and for HTTP.
  *
  * Hub thread. */
 #ifndef CAIRN_SERVICE_LISTENERS_H
@@ -17,5 +17,8 @@ struct service_listener {
 /* Returns how many there are. The texts live as long as the node. */
 uint32_t service_kafka_listeners(const struct service *s, struct service_listener out[METADATA_LISTENERS_MAX]);
 bool service_enforces_acls(const struct service *s, const char *listener);
+/* @listener, unless another one of this node requires a login or enforces ACLs where @listener does not. Any protocol
+ * counts. The name lives as long as the node. */
+const char *service_strictest_listener(const struct service *s, const char *listener);
 
 #endif

@@ -236,6 +236,11 @@ const struct json_validator *json_schema_validator(struct json_schema *s)
     return s->validator;
 }
 
+const char *json_schema_title(const struct json_schema *s)
+{
+    return json_string_value(json_object_get(s->root, "title"));
+}
+
 int json_schema_print(const struct json_schema *s, bool normalize, char **out, size_t *size)
 {
     struct json_printer p;

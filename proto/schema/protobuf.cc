@@ -419,6 +419,11 @@ void protobuf_free(struct protobuf *p)
     delete p;
 }
 
+const char *protobuf_message_name(const struct protobuf *p)
+{
+    return p->file->message_type_count() > 0 ? p->file->message_type(0)->full_name().data() : nullptr;
+}
+
 bool protobuf_is_edition(const struct protobuf *p)
 {
     return p->edition != 0;

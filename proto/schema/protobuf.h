@@ -13,6 +13,7 @@ struct protobuf;
 int protobuf_parse(const struct schema_source *sources, uint32_t n, bool strict, struct protobuf **out,
                    char *errmsg) MUST_USE;
 void protobuf_free(struct protobuf *p);
+const char *protobuf_message_name(const struct protobuf *p); /* of the first one; NULL: there is none */
 bool protobuf_is_edition(const struct protobuf *p);
 int protobuf_print(const struct protobuf *p, bool normalize, char **out, size_t *size) MUST_USE;
 int protobuf_compare(const struct protobuf *reader, const struct protobuf *writer, bool reader_is_new,

@@ -108,6 +108,14 @@ int schema_set_contract(struct schema *s, const char *contract)
     return 0;
 }
 
+const char *schema_record_name(const struct schema *s)
+{
+    if (s->format == SCHEMA_AVRO) {
+        return s->avro->root->name;
+    }
+    return s->format == SCHEMA_PROTOBUF ? protobuf_message_name(s->protobuf) : json_schema_title(s->json);
+}
+
 bool schema_is_edition(const struct schema *s)
 {
     return s->format == SCHEMA_PROTOBUF && protobuf_is_edition(s->protobuf);

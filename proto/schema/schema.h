@@ -48,6 +48,8 @@ void schema_free(struct schema *s); /* NULL is allowed */
  * Call it at most once, before the first check. Errors: ERR_NOMEM. */
 int schema_set_contract(struct schema *s, const char *contract) MUST_USE;
 
+/* The full name of an Avro record or of the first Protobuf message, or the title of a JSON Schema. NULL: it has none. */
+const char *schema_record_name(const struct schema *s);
 bool schema_is_edition(const struct schema *s); /* Protobuf with "edition" in place of "syntax" */
 
 enum schema_form {

@@ -82,6 +82,28 @@ int schema_payload_decode(struct schema *s, enum schema_view view, const struct 
     return rv;
 }
 
+int schema_payload_encode(struct schema *s, enum schema_view view, uint32_t id, const char *text, size_t size,
+                          char **out, size_t *out_size, char *errmsg)
+{
+    const uint8_t prefix[] = {MAGIC_ID, (uint8_t)(id >> 24), (uint8_t)(id >> 16), (uint8_t)(id >> 8), (uint8_t)id};
+    char *encoded = NULL;
+    size_t encoded_size = 0;
+    int rv = schema_encode_as(s, view, text, size, &encoded, &encoded_size, errmsg);
+
+    if (rv != 0) {
+        return rv;
+    }
+    *out = realloc(encoded, sizeof prefix + encoded_size);
+    if (*out == NULL) {
+        free(encoded);
+        return ERR_NOMEM;
+    }
+    memmove(*out + sizeof prefix, *out, encoded_size);
+    memcpy(*out, prefix, sizeof prefix);
+    *out_size = sizeof prefix + encoded_size;
+    return 0;
+}
+
 const char *schema_id_format(const struct schema_id *id, char out[SCHEMA_ID_TEXT_SIZE])
 {
     char *at = out;

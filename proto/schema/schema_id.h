@@ -28,6 +28,9 @@ bool schema_payload_read(const void *bytes, size_t size, const void *header, siz
 /* As schema_decode_as(). */
 int schema_payload_decode(struct schema *s, enum schema_view view, const struct schema_payload *p, char **out,
                           size_t *size) MUST_USE;
+/* As schema_encode_as(), with the schema's @id in front. */
+int schema_payload_encode(struct schema *s, enum schema_view view, uint32_t id, const char *text, size_t size,
+                          char **out, size_t *out_size, char *errmsg) MUST_USE;
 
 const char *schema_id_format(const struct schema_id *id, char out[SCHEMA_ID_TEXT_SIZE]);
 /* Why a key or value was not decoded, in ERRMSG_SIZE bytes. @error: ERR_NOT_FOUND, ERR_INVALID the schema cannot be

@@ -42,7 +42,7 @@ def produce_rejects_bad_records(s):
         ({}, "missing"),
         ({"value": "a", "value_base64": "YQ=="}, "not both"),
         ({"value_base64": "?"}, "base64"),
-        ({"value": {"a": 1}}, "wrong type"),
+        ({"key": {"a": 1}, "value": "a"}, "wrong type"),
         ({"value": "a", "partition": 5}, "no partition 5"),
         ({"value": "a", "headers": [{"value": "b"}]}, "header"),
         ({"value": "a", "timestamp_ms": -5}, "timestamp_ms"),

@@ -30,6 +30,7 @@ foreach(name confluent-kafka-python confluent-kafka-2 kafka-python kcat kafkajs 
 endforeach()
 interop_test(once /usr/bin/python3 ${here}/once.py ${build} rules files)
 interop_test(schedule /usr/bin/python3 ${here}/schedule.py ${CMAKE_BINARY_DIR})
+interop_test(rest_proxy /usr/bin/python3 ${here}/rest_proxy.py ${CMAKE_BINARY_DIR})
 interop_test(security Python3::Interpreter ${here}/security.py ${build} librdkafka)
 interop_test(transactions Python3::Interpreter ${here}/transactions.py ${build} --only assign)
 interop_test(kafkajs_aborts Python3::Interpreter ${here}/kafkajs_transactions.py ${build})

@@ -48,9 +48,10 @@ ARROWS = {
     "node/control": CONTROL,
     "node/mirror": CLUSTER,
     "node/registry": VERBS | SCHEMA,
+    "node/proxy": VERBS | SCHEMA | API | {"node/registry"},
     "node/native": VERBS - {"proto/kafka"} | {"node/registry"},
     "node/kafka": VERBS - {"proto/native"},
-    "node/http": VERBS | API | {"node/registry"},
+    "node/http": VERBS | API | {"node/registry", "node/proxy"},
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
     "node": SERVICE | DOORS | {"node/conn", "node/config", "node/registry"},  # main.c, node.c

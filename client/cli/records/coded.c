@@ -1,6 +1,5 @@
 #include "client/cli/records/coded.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +11,6 @@
 #include "proto/schema/encrypt_rules.h"
 #include "proto/schema/schema_id.h"
 
-#define PREFIX_SIZE 5 /* zero byte, id in network order */
 #define SUBJECT_SIZE 264
 
 struct known {
@@ -289,12 +287,11 @@ bool coded_write(struct coded *c, enum coded_part part, const void **bytes, size
     char errmsg[ERRMSG_SIZE] = "";
     char *encoded;
     size_t encoded_size;
-    char *whole;
 
     if (used == NULL || *bytes == NULL) {
         return true;
     }
-    if (schema_encode_as(used->schema, c->view, *bytes, *size, &encoded, &encoded_size, errmsg) != 0) {
+    if (schema_payload_encode(used->schema, c->view, used->id.number, *bytes, *size, &encoded, &encoded_size, errmsg) != 0) {
         snprintf(why, CODED_WHY_SIZE, "the %s does not fit schema %u: %s", part == CODED_KEY ? "key" : "value",
                  used->id.number, escaped(errmsg));
         return false;
@@ -303,19 +300,9 @@ bool coded_write(struct coded *c, enum coded_part part, const void **bytes, size
         fprintf(stderr, "cairn: warning: schema %u is only partly checked: %s\n", used->id.number, escaped(errmsg));
         c->warned = true;
     }
-    whole = malloc(PREFIX_SIZE + encoded_size);
-    if (whole == NULL) {
-        snprintf(why, CODED_WHY_SIZE, "out of memory");
-    } else {
-        uint32_t id = htonl(used->id.number);
-        whole[0] = 0;
-        memcpy(whole + 1, &id, sizeof id);
-        memcpy(whole + PREFIX_SIZE, encoded, encoded_size);
-        free(c->texts[part]);
-        c->texts[part] = whole;
-        *bytes = whole;
-        *size = PREFIX_SIZE + encoded_size;
-    }
-    free(encoded);
-    return whole != NULL;
+    free(c->texts[part]);
+    c->texts[part] = encoded;
+    *bytes = encoded;
+    *size = encoded_size;
+    return true;
 }

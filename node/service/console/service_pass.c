@@ -11,7 +11,7 @@
 #include "proto/native/frame.h"
 
 #define PIECE_BYTES (16u << 10)
-#define REQUEST_MAX_BYTES (512u << 10)
+#define REQUEST_MAX_BYTES (FRAME_MESSAGE_MAX - (16u << 10)) /* with the client's identity, it fits into a frame */
 #define LINK_MAX_BYTES                                                                                                 \
     (TRANSPORT_URGENT_MAX_BYTES / 4) /* under way to or from one node; a full queue closes the link */
 #define HELD_MAX_BYTES (128u << 20)

@@ -1,0 +1,318 @@
+/* Finds or registers each schema that a request names, and encodes its records on a worker. One schema is parsed at a
+ * time, because a parsed one may be large. */
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/proxy/proxy_internal.h"
+#include "node/registry/rest.h"
+#include "node/service/service_rights.h"
+#include "proto/schema/encrypt_rules.h"
+#include "proto/schema/schema_id.h"
+
+/* A request to the registry, with the client's permissions. */
+struct registration {
+    struct rest_call call;
+    struct proxy *proxy;
+    struct task_op op;
+    bool registers; /* false: it only looks the schema up, which needs no permission to write */
+    char target[(size_t)3 * REGISTRY_SUBJECT_MAX + sizeof "/subjects//versions"];
+};
+
+static struct proxy_schema *current(const struct proxy *p)
+{
+    return p->schemas[p->next_schema];
+}
+
+static void next_schema(struct task *t, void *data)
+{
+    ((struct proxy *)data)->next_schema++;
+    proxy_encode(t, data);
+}
+
+/* The current schema cannot be used. */
+static __attribute__((format(printf, 3, 4))) void fail_schema(struct proxy *p, enum proxy_code code, const char *format,
+                                                              ...)
+{
+    struct proxy_schema *schema = current(p);
+    char text[sizeof p->text];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (!p->v3) {
+        proxy_fail(p, code, "%s", text);
+    }
+    for (uint32_t i = 0; p->v3 && i < p->n_records; i++) {
+        if (p->records[i].data[schema->asked.part].schema == schema) {
+            proxy_fail_record(p, &p->records[i], code, "%s", text);
+        }
+    }
+}
+
+/* ---- on a worker ---- */
+
+/* Confluent's proxy takes Avro's own JSON encoding, in which logical types appear as their underlying types. */
+static void encode_record(struct proxy *p, struct schema *parsed, struct proxy_record *r)
+{
+    const struct proxy_schema *schema = current(p);
+    struct json_span *bytes = &r->data[schema->asked.part].bytes;
+    char errmsg[ERRMSG_SIZE] = "";
+    char *encoded = NULL;
+    size_t size = 0;
+    int rv =
+        schema_payload_encode(parsed, SCHEMA_VIEW_RAW, schema->id, bytes->data, bytes->size, &encoded, &size, errmsg);
+
+    if (rv == 0) {
+        char *copy = proxy_alloc(p, size);
+
+        *bytes = (struct json_span){copy != NULL ? memcpy(copy, encoded, size) : NULL, size};
+        free(encoded);
+    } else if (rv == ERR_NOMEM) {
+        proxy_fail(p, PROXY_RETRIABLE, "%s", err_text(rv));
+    } else {
+        proxy_fail_record(p, r, PROXY_BAD_REQUEST, "the %s does not match schema %u: %s",
+                          schema->asked.part == PROXY_KEY ? "key" : "value", schema->id, errmsg);
+        if (!p->v3) {
+            proxy_fail(p, PROXY_NOT_ENCODED, "records[%td]: %s", r - p->records, r->text);
+        }
+    }
+}
+
+static void encode_records(void *data)
+{
+    struct proxy *p = data;
+    struct proxy_schema *schema = current(p);
+    char errmsg[ERRMSG_SIZE] = "out of memory";
+    struct schema *parsed = NULL;
+
+    if (encrypt_rules_in_contract(schema->stored->extras)) {
+        fail_schema(p, PROXY_BAD_SCHEMA, ENCRYPT_RULES_REFUSAL);
+        return;
+    }
+    if (schema_sources_parse_stored(&schema->sources, schema->stored, &parsed, errmsg) != 0) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: %s", errmsg);
+        return;
+    }
+    for (struct proxy_record *r = p->records; p->error == 0 && r < p->records + p->n_records; r++) {
+        const struct proxy_data *d = &r->data[schema->asked.part];
+
+        if (r->error == 0 && d->schema == schema && d->bytes.data != NULL) {
+            encode_record(p, parsed, r);
+        }
+    }
+    schema_free(parsed);
+}
+
+/* The subject stays empty after a failure. */
+static void name_subject_by_record(void *data)
+{
+    struct proxy *p = data;
+    struct proxy_schema *schema = current(p);
+    const struct schema_source source = {"", schema->asked.text, strlen(schema->asked.text)};
+    bool with_topic = schema->asked.strategy == PROXY_TOPIC_RECORD_NAME;
+    char errmsg[ERRMSG_SIZE] = "out of memory";
+    struct schema *parsed = NULL;
+
+    if (schema_parse((enum schema_format)schema->asked.format, &source, 1, true, &parsed, errmsg) != 0) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: %s", errmsg);
+        return;
+    }
+    const char *name = schema_record_name(parsed);
+    if (name == NULL || snprintf(schema->subject, sizeof schema->subject, "%s%s%s", with_topic ? p->topic : "",
+                                 with_topic ? "-" : "", name) >= (int)sizeof schema->subject) {
+        schema->subject[0] = '\0';
+    }
+    if (schema->subject[0] == '\0') {
+        fail_schema(p, PROXY_BAD_REQUEST, "the schema has no record name or title that can be used as a subject");
+    }
+    schema_free(parsed);
+}
+
+/* ---- registered schemas ---- */
+
+/* A version of the current subject that has the id. Unless the request names its subject, that of another subject will
+ * do, as it does for a consumer. */
+static const struct registry_version *find_by_id(struct proxy *p, const struct registry *all)
+{
+    struct proxy_schema *schema = current(p);
+    const struct registry_schema *stored = registry_schema_of(all, schema->id, schema->subject);
+    const struct registry_use *found = NULL;
+
+    stored = stored != NULL ? stored : schema_find_in_any_context(all, schema->id, schema->subject);
+    for (const struct registry_use *use = stored != NULL ? stored->users : NULL; use != NULL; use = use->next) {
+        if (strcmp(use->subject->name, schema->subject) == 0) {
+            return registry_version_of(use->subject, use->version);
+        }
+        if (schema->asked.subject == NULL &&
+            service_may(p->task->service, &p->ctx, ACL_READ, ACL_SUBJECT, use->subject->name)) {
+            found = use;
+        }
+    }
+    if (found == NULL) {
+        return NULL;
+    }
+    (void)snprintf(schema->subject, sizeof schema->subject, "%s", found->subject->name);
+    return registry_version_of(found->subject, found->version);
+}
+
+/* False: it has failed. */
+static bool use_version(struct proxy *p, const struct registry *all, const struct registry_version *v)
+{
+    struct proxy_schema *schema = current(p);
+
+    if (service_authorize_as(p->task->service, &p->ctx, ACL_READ, ACL_SUBJECT, schema->subject) != 0) {
+        fail_schema(p, PROXY_FORBIDDEN, "user %s is not authorized for \"read\" on subject \"%s\"", p->who.principal,
+                    schema->subject);
+    } else if (v == NULL && schema->id != 0) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: subject \"%s\" has no schema with id %u", schema->subject,
+                    schema->id);
+    } else if (v == NULL || (v->deleted && schema->id == 0)) {
+        fail_schema(p, PROXY_BAD_REQUEST, "Schema does not exist: subject \"%s\" has %s", schema->subject,
+                    schema->asked.version != 0 ? "no such version"
+                                               : "no version; for data without a schema, give a \"type\"");
+    } else if (schema->asked.format != PROXY_UNTYPED && (uint32_t)schema->asked.format != v->schema->format) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: schema %u has the format %s, not %s", v->schema->id,
+                    proxy_format_names[v->schema->format], proxy_format_names[schema->asked.format]);
+    } else if (schema_sources_add_references(&schema->sources, all, v->schema) != 0) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: the references of schema %u cannot be loaded", v->schema->id);
+    } else {
+        schema->stored = registry_schema_acquire(v->schema);
+        schema->id = v->schema->id;
+        schema->version = v->version;
+    }
+    return schema->stored != NULL;
+}
+
+static void look_up(struct task *t, void *data)
+{
+    struct proxy *p = data;
+    const struct proxy_schema *schema = current(p);
+    const struct registry *all = service_registry(t->service);
+    const struct registry_version *v =
+        schema->id != 0 ? find_by_id(p, all)
+                        : registry_version_of(registry_subject_named(all, schema->subject), schema->asked.version);
+
+    if (!p->confirmed && (v == NULL || schema->id == 0)) { /* only the meaning of an id never changes */
+        proxy_confirm(p, look_up);
+    } else if (use_version(p, all, v)) {
+        task_on_worker(t, encode_records, next_schema, p);
+    } else {
+        next_schema(t, p);
+    }
+}
+
+/* ---- schemas that come with the request ---- */
+
+static void ask_registry(struct registration *r);
+
+static enum proxy_code code_of_status(unsigned status)
+{
+    switch (status) {
+    case 403:
+        return PROXY_FORBIDDEN;
+    case 429:
+        return PROXY_THROTTLED;
+    default:
+        return status >= 500 ? PROXY_RETRIABLE : PROXY_BAD_SCHEMA;
+    }
+}
+
+static void registry_done(struct rest_call *call)
+{
+    struct registration *r = container_of(call, struct registration, call);
+    struct proxy *p = r->proxy;
+    json_t *answer = call->answer != NULL ? json_exact_load(call->answer, call->answer_size, 0, NULL) : NULL;
+    const char *message = json_string_value(json_object_get(answer, "message"));
+    json_int_t id = json_integer_value(json_object_get(answer, "id"));
+
+    rest_close(call);
+    if (!task_op_end(&r->op)) {
+        json_decref(answer);
+        return;
+    }
+    if (call->status == 200 && id > 0) {
+        current(p)->id = (uint32_t)id;
+        p->confirmed = false; /* the new version may not be applied here yet */
+        task_sleep(p->task, 0, look_up, p);
+    } else if (call->status == 404 && !r->registers) {
+        r->registers = true;
+        ask_registry(r);
+    } else {
+        fail_schema(p, message != NULL ? code_of_status(call->status) : PROXY_RETRIABLE, "subject \"%.100s\": %s",
+                    current(p)->subject, message != NULL ? message : err_text(ERR_NOMEM));
+        task_sleep(p->task, 0, next_schema, p);
+    }
+    json_decref(answer);
+}
+
+static void ask_registry(struct registration *r)
+{
+    struct proxy *p = r->proxy;
+    char *at = stpcpy(r->target, "/subjects/");
+
+    for (const char *c = current(p)->subject; *c != '\0'; c++) {
+        at += snprintf(at, sizeof "%00", "%%%02X", (uint8_t)*c);
+    }
+    stpcpy(at, r->registers ? "/versions" : "");
+    task_op_begin(p->task, &r->op, NULL);
+    rest_serve(p->task->service, &p->ctx, &r->call);
+}
+
+static void register_schema(struct task *t, void *data)
+{
+    struct proxy *p = data;
+    const struct proxy_schema *schema = current(p);
+
+    if (schema->subject[0] == '\0') {
+        next_schema(t, p);
+        return;
+    }
+    json_t *json =
+        json_pack("{s:s, s:s}", "schemaType", schema_format_name(schema->asked.format), "schema", schema->asked.text);
+    const char *body = task_own(t, json_dumps(json, JSON_COMPACT), free);
+    struct registration *r = body != NULL ? task_alloc(t, 1, sizeof *r) : NULL;
+
+    json_decref(json);
+    if (r != NULL) {
+        r->proxy = p;
+        r->call = (struct rest_call){
+            .method = "POST", .target = r->target, .body = body, .body_size = strlen(body), .done = registry_done};
+        ask_registry(r);
+    }
+}
+
+void proxy_encode(struct task *t, void *data)
+{
+    struct proxy *p = data;
+
+    if (p->error != 0) {
+        proxy_respond(p);
+        return;
+    }
+    if (p->next_schema == p->n_schemas) {
+        proxy_send(p);
+        return;
+    }
+    struct proxy_schema *schema = current(p);
+    const struct proxy_selector *a = &schema->asked;
+
+    schema->id = a->id;
+    if (a->subject != NULL && (a->subject[0] == '\0' || strlen(a->subject) > REGISTRY_SUBJECT_MAX)) {
+        fail_schema(p, PROXY_BAD_REQUEST, "a subject has 1 to %u bytes", REGISTRY_SUBJECT_MAX);
+        next_schema(t, p);
+        return;
+    }
+    if (a->text != NULL && a->strategy != PROXY_TOPIC_NAME) {
+        task_on_worker(t, name_subject_by_record, register_schema, p);
+        return;
+    }
+    if (a->subject != NULL) {
+        memcpy(schema->subject, a->subject, strlen(a->subject) + 1);
+    } else {
+        (void)snprintf(schema->subject, sizeof schema->subject, "%s-%s", p->topic,
+                       a->part == PROXY_KEY ? "key" : "value");
+    }
+    (a->id == 0 && a->text != NULL ? register_schema : look_up)(t, p);
+}

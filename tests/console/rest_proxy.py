@@ -1,0 +1,331 @@
+#!/usr/bin/env python3
+"""The REST Proxy's produce API on three nodes: rest_proxy.py BUILD_DIR"""
+
+import base64
+import http.client
+import json
+import socket
+import sys
+
+from scene import AVRO, PASSWORD, Scene, b64, check, same, say, wait_until
+
+PROTOBUF = 'syntax = "proto3"; package shop; message Payment { string id = 1; int32 amount = 2; }'
+JSON_SCHEMA = '{"title":"Payment","type":"object","properties":{"amount":{"type":"integer"}}}'
+PAYMENT = {"id": "p1", "amount": 5}
+
+
+def v2(s, path, body, kind="json", status=200, headers=(), node=1):
+    headers = {"Content-Type": f"application/vnd.kafka.{kind}.v2+json", **dict(headers)}
+    body = {"records": body} if isinstance(body, list) else body
+    return s.api("/topics/" + path, "POST", body, headers=headers, status=status, node=node)
+
+
+def records_path(s, topic):
+    return f"/v3/clusters/{s.cluster_id}/topics/{topic}/records"
+
+
+def v3(s, topic, *records, **how):
+    text = s.text(records_path(s, topic), "POST", "".join(map(json.dumps, records)), **how)
+    return [json.loads(line) for line in text.split("\r\n")[:-1]]
+
+
+def string(text):
+    return {"type": "STRING", "data": text}
+
+
+def codes(results):
+    return [result["error_code"] for result in results]
+
+
+def values(s, topic, options=""):
+    return [r["value"] for r in s.read(topic, options)]
+
+
+class Stream:
+    """A chunked request whose response is read while its body goes on."""
+
+    def __init__(self, s, topic, headers="", node=1):
+        self.socket = socket.create_connection(("127.0.0.1", s.port(node)), timeout=120)
+        self.socket.sendall(
+            f"POST {records_path(s, topic)} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+            f"Transfer-Encoding: chunked\r\n{headers}\r\n".encode()
+        )
+        self.response = http.client.HTTPResponse(self.socket)
+        self.response.begin()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.response.close()
+        self.socket.close()
+
+    def send(self, *texts):
+        self.socket.sendall(b"".join(b"%x\r\n%s\r\n" % (len(text.encode()), text.encode()) for text in texts))
+
+    def report(self):
+        return json.loads(self.response.readline())
+
+    def end(self):
+        self.send("")
+        return [json.loads(line) for line in self.response.read().splitlines()]
+
+
+def describes_the_cluster(s):
+    s.run("topic create plain --partitions 5 --config retention.ms=86400000")
+    s.cluster_id = s.api("/v3/clusters")["data"][0]["cluster_id"]
+    cluster = "/v3/clusters/" + s.cluster_id
+    wait_until("the topic is listed", lambda: s.api("/topics") == ["plain"])
+    wait_until("all brokers are listed", lambda: s.api("/brokers") == {"brokers": [1, 2, 3]})
+    topic = s.api("/topics/plain", node=2)
+    same("the topic", (topic["name"], topic["configs"]["retention.ms"]), ("plain", "86400000"))
+    same("partitions", [p["partition"] for p in s.api("/topics/plain/partitions")], list(range(5)))
+    same("replicas", {r["broker"] for r in s.api("/topics/plain/partitions/4")["replicas"]}, {1, 2, 3})
+    topic = s.api(cluster + "/topics")["data"][0]
+    same("in v3", (topic["kind"], topic["partitions_count"], topic["replication_factor"]), ("KafkaTopic", 5, 3))
+    partition = s.api(topic["partitions"]["related"].split(str(s.port()), 1)[1])["data"][2]
+    same("a name", partition["metadata"]["resource_name"], f"crn:///kafka={s.cluster_id}/topic=plain/partition=2")
+    same("a broker", s.api(cluster + "/brokers/2")["rack"], "b")
+    for path, status, code in [
+        ("/topics/none", 404, 40401),
+        ("/topics/plain/partitions/5", 404, 40402),
+        ("/topics/%ff%22", 404, 40401),
+        ("/v3/clusters/other/topics", 404, 404),
+        (cluster + "/brokers/9", 404, 404),
+        (cluster + "/topics/plain/records", 405, 405),
+    ]:
+        same(path, s.api(path, status=status)["error_code"], code)
+    check("consumer API" in s.api("/consumers/group", "POST", {}, status=501)["message"], "consumers are refused")
+
+
+def keys_go_where_java_puts_them(s):
+    keys = [f"key{i}" for i in range(20)]
+    s.write("plain", [{"key": key, "value": "cli"} for key in keys])
+    wanted = {r["key"]: r["partition"] for r in s.read("plain")}
+    for node in s.nodes:
+        records = [{"key": b64(key.encode()), "value": b64(f"{key}/{node}".encode()).rstrip("=")} for key in keys]
+        offsets = v2(s, "plain", records, "binary", node=node)["offsets"]
+        stored = {(r["partition"], r["offset"]): r["value"] for r in s.read("plain")}
+        same("partitions", [o["partition"] for o in offsets], [wanted[key] for key in keys])
+        same("offsets", [stored[o["partition"], o["offset"]] for o in offsets], [f"{key}/{node}" for key in keys])
+    offsets = v2(s, "plain/partitions/3", [{"value": 1}, {"value": 2, "partition": 9}])["offsets"]
+    same("chosen partitions", [(o["partition"], o["error_code"]) for o in offsets], [(3, None), (None, 1)])
+
+
+def json_is_stored_exactly(s):
+    s.run("topic create exact --partitions 1")
+    value = '{ "n": 123456789012345678901234567890, "x": [1.10, "\\u00e9\\/\\u000a\\ud83d\\ude00"] }'
+    stored = '{"n":123456789012345678901234567890,"x":[1.10,"é/\\n😀"]}'
+    body = f'\ufeff{{"records": [{{"key": "k", "value": {value}}}, {{"value": null}}]}}\r\n'
+    answer = v2(s, "exact", body.encode())
+    first = {"partition": 0, "offset": 0, "error_code": None, "error": None}
+    same(
+        "the response",
+        answer,
+        {"offsets": [first, first | {"offset": 1}], "key_schema_id": None, "value_schema_id": None},
+    )
+    s.api("topics/exact/records", "POST", f'{{"key": "\\u006b", "value": {value}, "partition": 0}}')
+    same("records", [(r["key"], r["value"]) for r in s.read("exact")], [('"k"', stored), (None, None), ("k", stored)])
+
+
+def large_requests_keep_their_order(s):
+    s.run("topic create large --partitions 1")
+    texts = [str(i) * size for i, size in enumerate([990000, 600000, 10, 1000001, 600000])]
+    for node in s.nodes:
+        offsets = v2(s, "large", [{"value": text} for text in texts], node=node)["offsets"]
+        same("only one is too large", codes(offsets), [None, None, None, 1, None])
+    same("the order", [v[1] for v in values(s, "large")], list("0124" * 3))
+    same("too many", v2(s, "large", [{}] * 10001, status=413)["error_code"], 413)
+    same("too large in chunks", v2(s, "large", iter([b" " * 1000000] * 5), status=413)["error_code"], 413)
+
+
+def bad_requests_write_nothing(s):
+    s.run("topic create empty --partitions 1")
+    good = {"value": "YQ=="}
+    for body, kind, code, cause in [
+        ("", "json", 422, "empty"),
+        ([], "json", 422, "empty"),
+        ('{"records": [{"value": 1}', "json", 400, "ends too early"),
+        ('{"records": [{"value": 1}]} x', "json", 400, "at byte 28"),
+        ('{"records": [{"value": ' + "[" * 5000, "json", 400, "nested"),
+        (b'{"records": [{"value": "\xff"}]}', "json", 400, "UTF-8"),
+        ([good, {"valeu": 1}], "json", 422, "valeu"),
+        ([good, {"partition": -1}], "json", 422, "partition"),
+        ([good, {"value": "?"}], "binary", 400, "records[1]"),
+        ([good], "xml", 415, "Content-Type"),
+        ([{"key": 1}], "avro", 42201, "key_schema"),
+        ([good], "avro", 42202, "value_schema"),
+        ({"value_schema": "{", "records": [good]}, "avro", 42205, "schema"),
+        ({"value_schema_id": 999, "records": [good]}, "avro", 42205, "999"),
+        ({"value_schema": AVRO, "records": [{"value": PAYMENT}, {"value": {"id": 1}}]}, "avro", 42203, "records[1]"),
+    ]:
+        answer = v2(s, "empty", body, kind, status=int(str(code)[:3]))
+        check(answer["error_code"] == code and cause in answer["message"], f"{body!s:.80}: {answer}")
+    same("no topic", v2(s, "none", [good], status=404)["error_code"], 40401)
+    same("no partition", v2(s, "empty/partitions/1", [good], status=404)["error_code"], 40402)
+    for headers in {"Origin": "http://other.test"}, {"Origin": "http://other.test", "Host": "other.test"}:
+        v2(s, "empty", [good], headers=headers, status=403)
+        v3(s, "empty", {"value": string("a")}, headers=headers, status=403)
+    v2(s, "empty", [good], headers={"Content-Type": "text/plain"}, status=415)
+    v3(s, "empty", {"value": string("a")}, headers={"Content-Type": "text/plain"}, status=415)
+    same("records", s.read("empty"), [])
+
+
+def schemas_encode(s):
+    for kind, schema, name in (
+        ("avro", AVRO, "Payment"),
+        ("protobuf", PROTOBUF, "shop.Payment"),
+        ("jsonschema", JSON_SCHEMA, "Payment"),
+    ):
+        s.run(f"topic create {kind} --partitions 1")
+        records = [{"value": PAYMENT}]
+        number = v2(s, kind, {"value_schema": schema, "records": records}, kind)["value_schema_id"]
+        v2(s, kind, {"value_schema_id": number, "records": records}, kind, node=2)
+        inline = {"type": kind.upper(), "schema": schema}
+        ways = [
+            {},
+            {"schema_id": number},
+            {"schema_version": 1},
+            inline,
+            inline | {"subject_name_strategy": "TOPIC_RECORD_NAME"},
+        ]
+        reports = v3(s, kind, *({"value": way | {"data": PAYMENT}} for way in ways), node=3)
+        got = [(r["value"]["type"], r["value"]["subject"], r["value"]["schema_id"]) for r in reports]
+        same(
+            "reports", got, [(kind.upper(), subject, number) for subject in [kind + "-value"] * 4 + [f"{kind}-{name}"]]
+        )
+        same("decoded", [json.loads(v) for v in values(s, kind, "--schema")], [PAYMENT] * 7)
+        wrong = [{"data": {"amount": "x"}}, {"subject": "none", "data": PAYMENT}, inline | {"schema_id": 1, "data": 1}]
+        same("wrong ones", codes(v3(s, kind, *({"value": value} for value in wrong))), [400] * 3)
+    fields = [{"name": "u", "type": ["null", "string"]}, {"name": "d", "type": {"type": "int", "logicalType": "date"}}]
+    value = {"type": "AVRO", "subject": "u", "schema": json.dumps({"type": "record", "name": "U", "fields": fields})}
+    v3(s, "avro", {"value": value | {"data": {"u": {"string": "a"}, "d": 1}}})
+    same("Avro's JSON encoding", json.loads(values(s, "avro", "--schema")[-1]), {"u": "a", "d": "1970-01-02"})
+
+
+def each_record_has_its_result(s):
+    s.run("topic create checked --partitions 1 --config confluent.value.schema.validation=true")
+    number = v2(s, "checked", {"value_schema": '"long"', "records": [{"value": 0}]}, "avro")["value_schema_id"]
+    valid = [b64(b"\0" + number.to_bytes(4, "big") + bytes([2 * i])) for i in range(3)]
+    for node in s.nodes:
+        offsets = v2(s, "checked", [{"value": v} for v in (valid[1], "YQ==", valid[2])], "binary", node=node)["offsets"]
+        same("the invalid record alone fails", codes(offsets), [None, 1, None])
+    same("the others are stored", values(s, "checked", "--schema"), ["0"] + ["1", "2"] * 3)
+
+
+def a_retry_is_stored_once(s):
+    s.run("topic create hooks --partitions 3 --once-by header:id --window 1h --config once.partitioner=crc32")
+    records = [{"key": string(f"k{i % 4}"), "headers": [{"name": "id", "value": b64(b"%d" % i)}]} for i in range(12)]
+    first, *retries = ([(r["partition_id"], r["offset"]) for r in v3(s, "hooks", *records, node=n)] for n in s.nodes)
+    same("retries get the same offsets", retries, [first, first])
+    same("records", len(s.read("hooks")), 12)
+    same("without the header", codes(v3(s, "hooks", {"key": string("k")}, records[0])), [400, 200])
+
+
+def streams_respond_while_they_go_on(s):
+    s.run("topic create stream --partitions 1")
+    with Stream(s, "stream", "Expect: 100-continue\r\n") as stream:
+        first = json.dumps({"value": string('}"\\'), "timestamp": "2026-03-01T13:00:00.5+01:00"})
+        stream.send(*first)
+        wanted = {"error_code": 200, "cluster_id": s.cluster_id, "topic_name": "stream", "partition_id": 0, "offset": 0}
+        wanted |= {"timestamp": "2026-03-01T12:00:00.500Z", "value": {"type": "STRING", "size": 3}}
+        same("a report", stream.report(), wanted)
+        stream.send('{"value": {"type": "BINARY", "data": "?"}}\n')
+        same("a bad record", stream.report()["error_code"], 400)
+        stream.send(*(json.dumps({"value": string(f"{i:0300}")}) for i in range(15000)), '{"value":')
+        *reports, last = stream.end()
+        same("more than a request may have", [r["offset"] for r in reports], list(range(1, 15001)))
+        check("ends too early" in last["message"], last)
+    with Stream(s, "stream") as stream:
+        stream.send("{} nonsense {}")
+        same("a syntax error ends the stream", codes(stream.end()), [200, 400])
+    with Stream(s, "none") as stream:
+        same("no topic", (stream.response.status, stream.report()["error_code"]), (404, 40401))
+    same("records", len(s.read("stream")), 15002)
+
+
+def quotas_apply(s):
+    s.run("quota set --client * --produce 1000")
+    answer = wait_until("the quota is used", lambda: quota_refusal(s))
+    same("a retriable error", (answer["error_code"], codes(answer["offsets"])), (429, [2]))
+    s.run("quota set --client * --produce none")
+
+
+def quota_refusal(s):
+    headers = {"Content-Type": "application/vnd.kafka.json.v2+json"}
+    with s.open("/topics/large", "POST", {"records": [{"value": "x" * 500000}]}, headers) as response:
+        return response.status == 429 and json.load(response)
+
+
+def logins_and_acls_apply(s):
+    s.cairn("user create hook")
+    s.cairn("acl allow hook --write exact")
+    s.cairn("config set authentication=required authorization=enforce --force")
+    s.cairn("config set listener.http.authentication=off listener.http.authorization=off")
+    same("anonymous", v2(s, "exact", [{}], status=401)["error_code"], 40101)
+    with Stream(s, "exact") as stream:
+        same("an anonymous stream", stream.response.status, 401)
+    s.user = "hook"
+    for node in s.nodes:
+        same("allowed", codes(v2(s, "exact", [{}], node=node)["offsets"]), [None])
+    same("visible topics", s.api("/topics"), ["exact"])
+    for topic in "plain", "none":
+        same("forbidden", v2(s, topic, [{}], status=403)["error_code"], 40301)
+    v2(s, "exact", {"value_schema": AVRO, "records": [{"value": PAYMENT}]}, "avro", status=403)
+    v2(s, "exact", {"value_schema_id": 1, "records": [{"value": PAYMENT}]}, "avro", status=403)
+    with Stream(
+        s, "exact", f"Authorization: Basic {base64.b64encode(f'hook:{PASSWORD}'.encode()).decode()}\r\n"
+    ) as stream:
+        stream.send("{}")
+        same("a stream", stream.report()["error_code"], 200)
+        s.cairn("user delete hook")
+        stream.send("{}")
+        same("its user is gone", codes(stream.end()), [40101])
+    s.user = None
+    s.cairn("config set authentication=off authorization=off --force")
+
+
+def no_success_without_a_majority(s):
+    leader = s.leader("exact", 0)[0]
+    others = [node for node in s.nodes.values() if node is not leader]
+    leader.kill()
+    body = {"records": [{"value": "after the failover"}]}
+    headers = {"Content-Type": "application/vnd.kafka.json.v2+json"}
+
+    def stored():
+        with s.open("/topics/exact", "POST", body, headers, node=others[0].id) as response:
+            return response.status == 200 and codes(json.load(response)["offsets"]) == [None]
+
+    wait_until("the new leader takes records", stored)
+    others[1].kill()
+    answer = v2(s, "exact", body, status=500, node=others[0].id)
+    same("retriable", (answer["error_code"], codes(answer["offsets"])), (50003, [2]))
+    with Stream(s, "exact", node=others[0].id) as stream:
+        stream.send("{}{")
+        same("a node stops with a stream open", others[0].term(), 0)
+
+
+def main():
+    with Scene(sys.argv[1]) as s:
+        s.begin()
+        for test in (
+            describes_the_cluster,
+            keys_go_where_java_puts_them,
+            json_is_stored_exactly,
+            large_requests_keep_their_order,
+            bad_requests_write_nothing,
+            schemas_encode,
+            each_record_has_its_result,
+            a_retry_is_stored_once,
+            streams_respond_while_they_go_on,
+            quotas_apply,
+            logins_and_acls_apply,
+            no_success_without_a_majority,
+        ):
+            say(test.__name__)
+            test(s)
+    say("ok")
+
+
+if __name__ == "__main__":
+    main()
