@@ -74,7 +74,7 @@ static const char *header_of(const struct http_request *r, const char *name)
 static const char *proxy_type(const struct http_request *r)
 {
     const char *accept = header_of(r, MHD_HTTP_HEADER_ACCEPT);
-    bool plain = strncmp(r->target, "/v3", strlen("/v3")) == 0 ||
+    bool plain = proxy_is_v3(r->target) ||
                  (accept != NULL && strstr(accept, "application/json") != NULL && strstr(accept, "vnd.kafka") == NULL);
 
     return plain ? "application/json" : "application/vnd.kafka.v2+json";
@@ -120,6 +120,9 @@ static enum MHD_Result respond_call(struct http_request *r)
     if (r->about == HTTP_PROXY) {
         if (response != NULL && call->status == MHD_HTTP_UNAUTHORIZED) {
             (void)MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"");
+        }
+        if (response != NULL && call->status == MHD_HTTP_TOO_MANY_REQUESTS) {
+            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, "1");
         }
         return respond(r->connection, call->status, response, proxy_type(r));
     }

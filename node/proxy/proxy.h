@@ -1,6 +1,6 @@
 /* The produce API of Confluent's REST Proxy, and its routes that describe topics and the cluster.
  *
- * Hub thread, except proxy_serves() and proxy_is_stream(). */
+ * Hub thread, except for the functions that only look at a target. */
 #ifndef CAIRN_PROXY_H
 #define CAIRN_PROXY_H
 
@@ -31,6 +31,7 @@ struct proxy_call {
 };
 
 bool proxy_serves(const char *target);
+bool proxy_is_v3(const char *target);
 bool proxy_is_stream(const char *method, const char *target); /* its body may go on after the first response */
 void proxy_serve(struct service *s, const struct service_context *ctx, struct proxy_call *call);
 /* An error in the API's form, which the caller frees. NULL: out of memory. Any thread. */

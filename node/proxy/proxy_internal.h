@@ -69,6 +69,7 @@ struct proxy_schema {
     char subject[REGISTRY_SUBJECT_MAX + 1];
     uint32_t id;
     uint32_t version;
+    bool is_new;                          /* the registry would accept its text, and does not have it yet */
     const struct registry_schema *stored; /* acquired */
     struct schema_sources sources;
 };
@@ -126,6 +127,7 @@ struct proxy {
     struct task_op op;
     task_cb *after_barrier;
     uint32_t next_schema;
+    bool registering; /* all schemas are checked, and the new ones are registered */
     struct proxy_record **by_partition;
     uint64_t deadline_ms;
     uint32_t pause_ms; /* before the next round of calls */

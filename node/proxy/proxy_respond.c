@@ -129,7 +129,7 @@ static void print_v2(const struct proxy *p, struct json_printer *out, const stru
         const struct proxy_schema *schema = p->records[0].data[part].schema;
 
         (void)fputs(part == PROXY_KEY ? ",\"key_schema_id\":" : ",\"value_schema_id\":", out->f);
-        if (schema != NULL) {
+        if (schema != NULL && schema->id != 0) {
             (void)fprintf(out->f, "%u", schema->id);
         } else {
             (void)fputs("null", out->f);

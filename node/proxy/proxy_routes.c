@@ -7,8 +7,10 @@
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/proxy/proxy_internal.h"
+#include "node/service/service_listeners.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
+#include "proto/base/address.h"
 
 #define PATH_SIZE 1024
 
@@ -88,6 +90,26 @@ static void get_clusters(struct proxy *p, struct json_printer *out, const struct
     end_list(p, out->f);
 }
 
+/* The broker's address on the first Kafka listener of this node. */
+static void print_address(const struct proxy *p, struct json_printer *out, uint32_t node)
+{
+    struct service_listener listeners[METADATA_LISTENERS_MAX];
+    struct service_context ctx = p->ctx;
+    char host[METADATA_ADDRESS_MAX];
+    char port[8];
+
+    ctx.listener = service_kafka_listeners(p->task->service, listeners) > 0 ? listeners[0].name : NULL;
+    bool known = ctx.listener != NULL &&
+                 address_split(service_address(p->task->service, &ctx, node), host, sizeof host, port, sizeof port);
+    (void)fputs(",\"host\":", out->f);
+    proxy_print_text(out, known ? host : NULL);
+    if (known) {
+        (void)fprintf(out->f, ",\"port\":%ld", strtol(port, NULL, 10));
+    } else {
+        (void)fputs(",\"port\":null", out->f);
+    }
+}
+
 static void print_broker(const struct proxy *p, struct json_printer *out, const struct metadata_node *node)
 {
     char path[PATH_SIZE];
@@ -96,6 +118,7 @@ static void print_broker(const struct proxy *p, struct json_printer *out, const 
     begin_object(p, out->f, "KafkaBroker", path);
     (void)fprintf(out->f, ",\"broker_id\":%u,\"rack\":", node->node);
     proxy_print_text(out, node->rack[0] != '\0' ? node->rack : NULL);
+    print_address(p, out, node->node);
     print_link(p, out->f, "configs", path, "/configs");
     print_link(p, out->f, "partition_replicas", path, "/partition-replicas");
     (void)fputc('}', out->f);
@@ -285,19 +308,32 @@ static bool matches(const char *pattern, const char *path, bool prefix, struct a
     return (prefix && *path == '/') || strcspn(path + (*path == '/'), "?") == 0;
 }
 
+/* Confluent Server and Confluent Cloud serve v3 below /kafka. */
+static const char *without_prefix(const char *target)
+{
+    return strncmp(target, "/kafka/v3", strlen("/kafka/v3")) == 0 ? target + strlen("/kafka") : target;
+}
+
+bool proxy_is_v3(const char *target)
+{
+    struct arguments a;
+
+    return matches("/v3", without_prefix(target), true, &a);
+}
+
 bool proxy_serves(const char *target)
 {
     struct arguments a;
 
-    return matches("/topics", target, true, &a) || matches("/v3", target, true, &a) ||
-           matches("/brokers", target, true, &a) || matches("/consumers", target, true, &a);
+    return matches("/topics", target, true, &a) || proxy_is_v3(target) || matches("/brokers", target, true, &a) ||
+           matches("/consumers", target, true, &a);
 }
 
 bool proxy_is_stream(const char *method, const char *target)
 {
     struct arguments a;
 
-    return strcmp(method, "POST") == 0 && matches("/v3/clusters/C/topics/T/records", target, false, &a);
+    return strcmp(method, "POST") == 0 && matches("/v3/clusters/C/topics/T/records", without_prefix(target), false, &a);
 }
 
 static void use_arguments(struct proxy *p, const struct arguments *a)
@@ -317,7 +353,8 @@ void proxy_find_route(struct proxy *p, const char *method, const char *target)
     bool known = false;
     struct arguments a;
 
-    p->v3 = matches("/v3", target, true, &a);
+    p->v3 = proxy_is_v3(target);
+    target = without_prefix(target);
     for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
         if (!matches(routes[i].path, target, false, &a)) {
             continue;

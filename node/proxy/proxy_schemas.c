@@ -1,5 +1,8 @@
 /* Finds or registers each schema that a request names, and encodes its records on a worker. One schema is parsed at a
- * time, because a parsed one may be large. */
+ * time, because a parsed one may be large.
+ *
+ * A new version changes what other producers write. So new schemas are registered only in a second pass, when the first
+ * has shown that some record will use them. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +10,7 @@
 #include "node/proxy/proxy_internal.h"
 #include "node/registry/rest.h"
 #include "node/service/service_rights.h"
+#include "node/service/service_view.h"
 #include "proto/schema/encrypt_rules.h"
 #include "proto/schema/schema_id.h"
 
@@ -15,7 +19,7 @@ struct registration {
     struct rest_call call;
     struct proxy *proxy;
     struct task_op op;
-    bool registers; /* false: it only looks the schema up, which needs no permission to write */
+    bool as_new; /* false: it only looks the schema up, which needs no permission to write */
     char target[(size_t)3 * REGISTRY_SUBJECT_MAX + sizeof "/subjects//versions"];
 };
 
@@ -53,7 +57,7 @@ static __attribute__((format(printf, 3, 4))) void fail_schema(struct proxy *p, e
 
 /* ---- on a worker ---- */
 
-/* Confluent's proxy takes Avro's own JSON encoding, in which logical types appear as their underlying types. */
+/* A new schema has no id yet, so its records are only checked. */
 static void encode_record(struct proxy *p, struct schema *parsed, struct proxy_record *r)
 {
     const struct proxy_schema *schema = current(p);
@@ -61,44 +65,63 @@ static void encode_record(struct proxy *p, struct schema *parsed, struct proxy_r
     char errmsg[ERRMSG_SIZE] = "";
     char *encoded = NULL;
     size_t size = 0;
-    int rv =
-        schema_payload_encode(parsed, SCHEMA_VIEW_RAW, schema->id, bytes->data, bytes->size, &encoded, &size, errmsg);
+    int rv = schema_payload_encode(parsed, SCHEMA_VIEW_STANDARD, schema->id, bytes->data, bytes->size, &encoded, &size,
+                                   errmsg);
 
-    if (rv == 0) {
+    if (rv == 0 && !schema->is_new) {
         char *copy = proxy_alloc(p, size);
 
         *bytes = (struct json_span){copy != NULL ? memcpy(copy, encoded, size) : NULL, size};
-        free(encoded);
     } else if (rv == ERR_NOMEM) {
         proxy_fail(p, PROXY_RETRIABLE, "%s", err_text(rv));
-    } else {
-        proxy_fail_record(p, r, PROXY_BAD_REQUEST, "the %s does not match schema %u: %s",
-                          schema->asked.part == PROXY_KEY ? "key" : "value", schema->id, errmsg);
+    } else if (rv != 0) {
+        proxy_fail_record(p, r, PROXY_BAD_REQUEST, "the %s does not match its schema: %s",
+                          schema->asked.part == PROXY_KEY ? "key" : "value", errmsg);
         if (!p->v3) {
             proxy_fail(p, PROXY_NOT_ENCODED, "records[%td]: %s", r - p->records, r->text);
         }
     }
+    free(encoded);
+}
+
+/* The registered form of the current schema, or else the request's text. NULL: it has failed. */
+static struct schema *parse_current(struct proxy *p)
+{
+    const struct proxy_schema *schema = current(p);
+    const struct proxy_selector *a = &schema->asked;
+    char errmsg[ERRMSG_SIZE] = "out of memory";
+    struct schema *parsed = NULL;
+    int rv = schema->stored != NULL
+                 ? schema_sources_parse_stored(&schema->sources, schema->stored, &parsed, errmsg)
+                 : schema_sources_parse(&schema->sources, a->format, a->text, strlen(a->text), true, &parsed, errmsg);
+
+    if (rv != 0) {
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: %s", errmsg);
+        return NULL;
+    }
+    return parsed;
+}
+
+static bool needs_current(const struct proxy *p, const struct proxy_record *r)
+{
+    return r->error == 0 && r->data[current(p)->asked.part].schema == current(p);
 }
 
 static void encode_records(void *data)
 {
     struct proxy *p = data;
-    struct proxy_schema *schema = current(p);
-    char errmsg[ERRMSG_SIZE] = "out of memory";
-    struct schema *parsed = NULL;
+    const struct proxy_schema *schema = current(p);
 
-    if (encrypt_rules_in_contract(schema->stored->extras)) {
+    if (!schema->is_new && encrypt_rules_in_contract(schema->stored->extras)) {
         fail_schema(p, PROXY_BAD_SCHEMA, ENCRYPT_RULES_REFUSAL);
         return;
     }
-    if (schema_sources_parse_stored(&schema->sources, schema->stored, &parsed, errmsg) != 0) {
-        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: %s", errmsg);
+    struct schema *parsed = parse_current(p);
+    if (parsed == NULL) {
         return;
     }
     for (struct proxy_record *r = p->records; p->error == 0 && r < p->records + p->n_records; r++) {
-        const struct proxy_data *d = &r->data[schema->asked.part];
-
-        if (r->error == 0 && d->schema == schema && d->bytes.data != NULL) {
+        if (needs_current(p, r) && r->data[schema->asked.part].bytes.data != NULL) {
             encode_record(p, parsed, r);
         }
     }
@@ -110,13 +133,10 @@ static void name_subject_by_record(void *data)
 {
     struct proxy *p = data;
     struct proxy_schema *schema = current(p);
-    const struct schema_source source = {"", schema->asked.text, strlen(schema->asked.text)};
     bool with_topic = schema->asked.strategy == PROXY_TOPIC_RECORD_NAME;
-    char errmsg[ERRMSG_SIZE] = "out of memory";
-    struct schema *parsed = NULL;
+    struct schema *parsed = parse_current(p);
 
-    if (schema_parse((enum schema_format)schema->asked.format, &source, 1, true, &parsed, errmsg) != 0) {
-        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: %s", errmsg);
+    if (parsed == NULL) {
         return;
     }
     const char *name = schema_record_name(parsed);
@@ -166,8 +186,8 @@ static bool use_version(struct proxy *p, const struct registry *all, const struc
         fail_schema(p, PROXY_FORBIDDEN, "user %s is not authorized for \"read\" on subject \"%s\"", p->who.principal,
                     schema->subject);
     } else if (v == NULL && schema->id != 0) {
-        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: subject \"%s\" has no schema with id %u", schema->subject,
-                    schema->id);
+        fail_schema(p, PROXY_BAD_SCHEMA, "Invalid schema: no schema that you may read has the id %u%s", schema->id,
+                    schema->asked.subject != NULL ? " in this subject" : "");
     } else if (v == NULL || (v->deleted && schema->id == 0)) {
         fail_schema(p, PROXY_BAD_REQUEST, "Schema does not exist: subject \"%s\" has %s", schema->subject,
                     schema->asked.version != 0 ? "no such version"
@@ -234,10 +254,14 @@ static void registry_done(struct rest_call *call)
     }
     if (call->status == 200 && id > 0) {
         current(p)->id = (uint32_t)id;
+        current(p)->is_new = false;
         p->confirmed = false; /* the new version may not be applied here yet */
         task_sleep(p->task, 0, look_up, p);
-    } else if (call->status == 404 && !r->registers) {
-        r->registers = true;
+    } else if (call->status == 200 && call->dry_run && answer != NULL) {
+        current(p)->is_new = true;
+        task_on_worker(p->task, encode_records, next_schema, p);
+    } else if (call->status == 404 && !r->as_new) {
+        r->as_new = true;
         ask_registry(r);
     } else {
         fail_schema(p, message != NULL ? code_of_status(call->status) : PROXY_RETRIABLE, "subject \"%.100s\": %s",
@@ -255,7 +279,7 @@ static void ask_registry(struct registration *r)
     for (const char *c = current(p)->subject; *c != '\0'; c++) {
         at += snprintf(at, sizeof "%00", "%%%02X", (uint8_t)*c);
     }
-    stpcpy(at, r->registers ? "/versions" : "");
+    stpcpy(at, r->as_new ? "/versions" : "");
     task_op_begin(p->task, &r->op, NULL);
     rest_serve(p->task->service, &p->ctx, &r->call);
 }
@@ -277,24 +301,51 @@ static void register_schema(struct task *t, void *data)
     json_decref(json);
     if (r != NULL) {
         r->proxy = p;
-        r->call = (struct rest_call){
-            .method = "POST", .target = r->target, .body = body, .body_size = strlen(body), .done = registry_done};
+        r->as_new = p->registering;
+        r->call = (struct rest_call){.method = "POST",
+                                     .target = r->target,
+                                     .body = body,
+                                     .body_size = strlen(body),
+                                     .for_clear_text = true,
+                                     .dry_run = !p->registering,
+                                     .done = registry_done};
         ask_registry(r);
     }
 }
 
-void proxy_encode(struct task *t, void *data)
+/* The leaders would refuse the records, so their schema must not be registered. */
+static void refuse_if_read_only(struct proxy *p)
 {
-    struct proxy *p = data;
+    const struct metadata_fsm *m = service_metadata(p->task->service);
+    const struct metadata_topic *topic = metadata_fsm_topic_named(m, p->topic);
+    enum follow_goal goal = topic != NULL ? metadata_fsm_rules(m, topic).follow_goal : FOLLOW_GOAL_NONE;
+    char text[ERRMSG_SIZE];
 
-    if (p->error != 0) {
-        proxy_respond(p);
+    if (goal != FOLLOW_GOAL_COPY && goal != FOLLOW_GOAL_FENCE) {
         return;
     }
-    if (p->next_schema == p->n_schemas) {
-        proxy_send(p);
-        return;
+    service_explain_read_only(p->task->service, &topic->id, text);
+    for (struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
+        proxy_fail_record(p, r, PROXY_REFUSED, "%s: %s", err_name(ERR_READ_ONLY), text);
     }
+}
+
+static bool must_register(struct proxy *p)
+{
+    if (!current(p)->is_new) {
+        return false;
+    }
+    refuse_if_read_only(p);
+    for (const struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
+        if (needs_current(p, r)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void find_schema(struct task *t, struct proxy *p)
+{
     struct proxy_schema *schema = current(p);
     const struct proxy_selector *a = &schema->asked;
 
@@ -315,4 +366,26 @@ void proxy_encode(struct task *t, void *data)
                        a->part == PROXY_KEY ? "key" : "value");
     }
     (a->id == 0 && a->text != NULL ? register_schema : look_up)(t, p);
+}
+
+void proxy_encode(struct task *t, void *data)
+{
+    struct proxy *p = data;
+
+    if (p->next_schema == p->n_schemas && !p->registering) {
+        p->registering = true;
+        p->next_schema = 0;
+    }
+    while (p->error == 0 && p->registering && p->next_schema < p->n_schemas && !must_register(p)) {
+        p->next_schema++;
+    }
+    if (p->error != 0) {
+        proxy_respond(p);
+    } else if (p->next_schema == p->n_schemas) {
+        proxy_send(p);
+    } else if (p->registering) {
+        register_schema(t, p);
+    } else {
+        find_schema(t, p);
+    }
 }

@@ -10,7 +10,6 @@
 #include "node/service/console/service_console.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
-#include "proto/base/murmur2.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
 #include "proto/record/record_builder.h"
@@ -27,7 +26,8 @@ struct proxy_produce {
     size_t capacity;            /* of pass.payload */
     uint32_t n_batches;
     Cairn__Native__ProducePartition *batches;
-    uint32_t *counts; /* records in each batch */
+    uint32_t *counts;                       /* records in each batch */
+    const struct proxy_record *last_stored; /* in the request's order; NULL: none */
 };
 
 static int32_t length_of(const struct proxy_data *d)
@@ -71,8 +71,10 @@ static bool passes_soon(int error)
 /* @shared: other records were in its batch, and one of them may be the cause. */
 static void note_error(struct proxy *p, struct proxy_record *r, int error, const char *text, bool shared)
 {
+    static const char place[] = "record 0 of the batch: "; /* the client has sent no batch */
     enum proxy_code code = code_of(error);
 
+    text += strncmp(text, place, strlen(place)) == 0 ? strlen(place) : 0;
     if (shared && (code == PROXY_BAD_REQUEST || code == PROXY_TOO_LARGE)) {
         r->alone = true;
     } else if (passes_soon(error) && !is_late(p)) {
@@ -90,7 +92,6 @@ static void note_result(struct proxy_produce *call, struct proxy_record *r)
     const Cairn__Native__ProduceResponse *response = call->pass.answer;
     struct proxy *p = call->proxy;
 
-    r->flight = NULL;
     if (response == NULL) {
         note_error(p, r, call->pass.error, call->pass.text, false);
         return;
@@ -111,6 +112,31 @@ static void note_result(struct proxy_produce *call, struct proxy_record *r)
     note_error(p, r, (int)result->error, result->error_text, call->counts[r->batch] > 1);
 }
 
+static bool same_key(const struct proxy_record *a, const struct proxy_record *b)
+{
+    const struct json_span *x = &a->data[PROXY_KEY].bytes;
+    const struct json_span *y = &b->data[PROXY_KEY].bytes;
+
+    return a->partition == b->partition && length_of(&a->data[PROXY_KEY]) == length_of(&b->data[PROXY_KEY]) &&
+           (x->size == 0 || memcmp(x->data, y->data, x->size) == 0);
+}
+
+/* The leader decides on each batch of a call alone. A record that it has put off must not be stored behind a later one
+ * of its key, while both are reported as successful. */
+static void fail_if_overtaken(const struct proxy_produce *call, struct proxy_record *r)
+{
+    struct proxy *p = call->proxy;
+
+    for (const struct proxy_record *later = r + 1; call->last_stored != NULL && later <= call->last_stored; later++) {
+        if (later->offset >= 0 && same_key(r, later)) {
+            proxy_fail_record(p, r, PROXY_RETRIABLE,
+                              "not stored: the leader could not take the record yet, and has stored a later one with "
+                              "the same key. Sending it again changes their order");
+            return;
+        }
+    }
+}
+
 static void produce_free(struct proxy_produce *call)
 {
     message_free(call->pass.answer);
@@ -124,11 +150,22 @@ static void produce_done(struct service_pass *pass)
     struct proxy_produce *call = container_of(pass, struct proxy_produce, pass);
     struct proxy *p = call->proxy;
 
-    if (task_op_end(&call->op)) {
-        for (uint32_t i = 0; i < p->n_records; i++) {
-            if (p->records[i].flight == call) {
-                note_result(call, &p->records[i]);
-            }
+    if (!task_op_end(&call->op)) {
+        produce_free(call);
+        return;
+    }
+    for (uint32_t i = p->n_records; i-- > 0;) { /* backwards, so that the results of later records are known */
+        struct proxy_record *r = &p->records[i];
+
+        if (r->flight != call) {
+            continue;
+        }
+        r->flight = NULL;
+        note_result(call, r);
+        if (r->offset >= 0 && call->last_stored == NULL) {
+            call->last_stored = r;
+        } else if (proxy_is_pending(r) && call->counts[r->batch] == 1) {
+            fail_if_overtaken(call, r);
         }
     }
     produce_free(call);
@@ -349,6 +386,9 @@ static void prepare_records(struct proxy *p, const struct metadata_topic *t)
     struct metadata_topic_rules rules = metadata_fsm_rules(service_metadata(s), t);
     uint32_t sticky = any_partition(s, t);
     int64_t now_ms = service_wall_ms(s);
+    uint8_t partitioner = rules.schedule.enabled      ? rules.schedule.partitioner
+                          : rules.once.window_ms != 0 ? rules.once.partitioner
+                                                      : ONCE_MURMUR2;
 
     p->append_time = rules.append_time;
     for (struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
@@ -360,8 +400,7 @@ static void prepare_records(struct proxy *p, const struct metadata_topic *t)
         if (r->partition < 0 && key == NULL) {
             r->partition = (int32_t)sticky;
         } else if (r->partition < 0) {
-            r->partition = (int32_t)(r->alone ? once_rule_partition(&rules.once, key, size)
-                                              : murmur2_partition(key, size, t->n_partitions));
+            r->partition = (int32_t)(once_partitioner_hash(partitioner, key, size) % t->n_partitions);
         }
     }
 }

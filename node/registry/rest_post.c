@@ -6,6 +6,7 @@
 
 #include "node/registry/rest_post.h"
 #include "proto/base/mutant.h"
+#include "proto/schema/encrypt_rules.h"
 
 #define PACKED_MAX_BYTES (850u << 10) /* with it, the command fits in a message between nodes */
 
@@ -387,6 +388,11 @@ static void finish_register(struct rest *r)
     } else if (r->post->packed_size > PACKED_MAX_BYTES) {
         rest_fail(r, REST_INVALID_SCHEMA, "Invalid schema: it is larger than %u bytes even when it is compressed",
                   PACKED_MAX_BYTES);
+    } else if (r->call->for_clear_text && r->post->extras_inherited != NULL &&
+               encrypt_rules_in_contract(r->post->extras_inherited)) {
+        rest_fail(r, REST_NOT_PERMITTED, ENCRYPT_RULES_REFUSAL);
+    } else if (r->call->dry_run) {
+        answer_register(r, 0, NULL);
     } else if (r->post->id == 0 && !service_schema_may_register(r->service)) { /* an import is not held up */
         rest_fail(r, REST_TOO_MANY, "more new schemas than schema.registrations.per.second allows, try again");
     } else {

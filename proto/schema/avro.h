@@ -111,6 +111,8 @@ const char *avro_decimal_fault(const struct avro_type *t);
 /* For a type that has one. False: nothing was read or written, and the value must be shown as the underlying type. */
 bool avro_logical_print(const struct avro_type *t, struct cursor *from, FILE *out);
 bool avro_is_decimal(const struct avro_type *t);
+/* Whether @bytes, without their length, are a number of the decimal type @t. */
+bool avro_decimal_holds(const struct avro_type *t, const uint8_t *bytes, size_t size);
 /* False: @value is not what avro_logical_describe() says. */
 bool avro_logical_write(const struct avro_type *t, const json_t *value, FILE *out);
 void avro_logical_describe(const struct avro_type *t, char *out, size_t size);

@@ -9,7 +9,7 @@
 
 #include "proto/schema/avro.h"
 #include "proto/schema/decimal.h"
-#include "proto/schema/json_number.h"
+#include "proto/schema/json_exact.h"
 
 #define PATH_SIZE 80
 #define WHAT_SIZE 112
@@ -24,6 +24,8 @@ struct encoder {
     unsigned attempts; /* above 0: a branch of a union is tried, so a failure needs no message */
     bool exact;        /* in such an attempt: do not round a number, or take a string for one */
     bool raw;          /* values are of the underlying type, not of the logical one, as in a default */
+    bool standard;     /* SCHEMA_VIEW_STANDARD, outside a default */
+    bool ambiguous;    /* a value has two readings, so no other branch may be tried */
     char path[PATH_SIZE];
     char why[ERRMSG_SIZE - PATH_SIZE - 16];
 };
@@ -41,6 +43,15 @@ static bool __attribute__((format(printf, 2, 3))) fail(struct encoder *e, const 
         vsnprintf(e->why, sizeof e->why, format, args);
         va_end(args);
     }
+    return false;
+}
+
+static bool fail_ambiguous(struct encoder *e, const char *why)
+{
+    if (e->why[0] == '\0') {
+        snprintf(e->why, sizeof e->why, "%s", why);
+    }
+    e->ambiguous = true;
     return false;
 }
 
@@ -93,7 +104,9 @@ static bool fail_expected(struct encoder *e, const struct avro_type *t, const js
     if (e->attempts > 0 || e->why[0] != '\0') {
         return false;
     }
-    char *got = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(15));
+    char *got = e->standard && json_big_literal(value) != NULL
+                    ? strdup(json_big_literal(value))
+                    : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(15));
     describe(t, e->raw, what);
     fail(e, "expected %s, got %.*s%s", what, SHOWN_MAX, got != NULL ? got : "",
          got != NULL && strlen(got) > SHOWN_MAX ? "..." : "");
@@ -102,6 +115,12 @@ static bool fail_expected(struct encoder *e, const struct avro_type *t, const js
 }
 
 /* ---- values ---- */
+
+/* The character at @text, which is in UTF-8 and at most U+00FF. */
+static uint8_t byte_at(const uint8_t *text)
+{
+    return (uint8_t)(text[0] < 0x80 ? text[0] : (text[0] & 3) << 6 | (text[1] & 0x3f));
+}
 
 /* Each character is a byte. @size: -1 unless it is a fixed. */
 static bool write_bytes(FILE *out, const json_t *value, int64_t size)
@@ -120,7 +139,7 @@ static bool write_bytes(FILE *out, const json_t *value, int64_t size)
         avro_write_long(out, n);
     }
     for (size_t i = 0; i < length; i++) {
-        putc(text[i] < 0x80 ? text[i] : (text[i] & 3) << 6 | (text[i + 1] & 0x3f), out);
+        putc(byte_at(text + i), out);
         i += text[i] >= 0x80;
     }
     return text != NULL && (size < 0 || n == size);
@@ -151,7 +170,7 @@ static bool write_real(struct encoder *e, const struct avro_type *t, const json_
         if (end == text || *end != '\0' || (!e->raw && strpbrk(text, "0123456789") != NULL)) {
             return false;
         }
-    } else if (!json_exact_is_number(value)) {
+    } else if (!json_exact_is_number(value) || (e->standard && isinf(number))) {
         return false;
     }
     if (t->kind == AVRO_DOUBLE) {
@@ -206,8 +225,45 @@ static size_t count_digits(const char *text)
     return n;
 }
 
+/* Avro's JSON encoding gives a decimal as its bytes, in which "12.34" is 211295286068. Such text is refused, unless it
+ * is so short that ordinary amounts have these bytes. */
+static bool write_decimal_bytes(struct encoder *e, const struct avro_type *t, const json_t *value)
+{
+    const uint8_t *text = (const uint8_t *)json_string_value(value);
+    size_t length = json_string_length(value);
+    size_t numeric = strspn((const char *)text, "0123456789+-., ");
+    uint8_t bytes[DECIMAL_BYTES_MAX + 16]; /* a big-decimal has its length and scale too */
+    size_t n = 0;
+    size_t i = 0;
+
+    if (numeric == length && (length > 3 || (length == 3 && text[1] == '.'))) {
+        return fail_ambiguous(e, "this string could be a decimal's digits or its bytes: send a number without quotes");
+    }
+    for (; i < length && n < sizeof bytes; i += text[i] < 0x80 ? 1 : 2) {
+        bytes[n++] = byte_at(text + i);
+    }
+    return i == length && avro_decimal_holds(t, bytes, n) &&
+           write_bytes(e->out, value, t->kind == AVRO_FIXED ? t->size : -1);
+}
+
+/* For a logical type. A string for bytes or a fixed is its bytes, unless it is too long for that, as a UUID's text is.
+ */
+static bool write_standard(struct encoder *e, const struct avro_type *t, const json_t *value)
+{
+    if (json_exact_string(value) != NULL && avro_is_decimal(t)) {
+        return write_decimal_bytes(e, t, value);
+    }
+    if (json_exact_string(value) != NULL && t->kind == AVRO_FIXED && json_string_length(value) <= 2 * (size_t)t->size) {
+        return write_bytes(e->out, value, t->size);
+    }
+    return avro_logical_write(t, value, e->out);
+}
+
 static bool write_logical(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
+    if (e->standard) {
+        return write_standard(e, t, value);
+    }
     if (json_is_real(value) && avro_is_decimal(t) && was_rounded(e, json_real_value(value))) {
         return fail(e, "a decimal number with more than %d digits must be in quotes", AVRO_EXACT_DIGITS);
     }
@@ -234,13 +290,16 @@ static bool write_plain_bytes(struct encoder *e, const struct avro_type *t, cons
 static bool write_field(struct encoder *e, const struct avro_field *f, const json_t *given)
 {
     bool raw = e->raw;
+    bool standard = e->standard;
 
     if (given == NULL && f->value == NULL) {
         return fail(e, "it is missing, and has no default");
     }
     e->raw |= given == NULL;
+    e->standard &= given != NULL;
     bool ok = write_value(e, f->type, given != NULL ? given : f->value);
     e->raw = raw;
+    e->standard = standard;
     return ok;
 }
 
@@ -340,6 +399,57 @@ static bool try_wrapped(struct encoder *e, const struct avro_type *t, const json
     return false;
 }
 
+/* What @value has inside, if it is wrapped in a way that Avro's JSON encoding lacks: as "null", or in a short name. */
+static const json_t *loosely_wrapped(const struct avro_type *branch, const json_t *value)
+{
+    if (json_object_size(value) != 1 || (branch->name == NULL && branch->kind != AVRO_NULL)) {
+        return NULL;
+    }
+    return json_object_get(value, branch->name != NULL ? branch->name_short : "null");
+}
+
+/* Writes the only reading of @value that fits. A number may take any branch that keeps it a plain number. */
+static bool try_only_reading(struct encoder *e, const struct avro_type *t, const json_t *value)
+{
+    uint32_t chosen = try_bare(e, t, value);
+    unsigned readings = chosen < t->n;
+
+    for (uint32_t i = 0; i < t->n; i++) {
+        const json_t *inner = loosely_wrapped(t->branches[i], value);
+
+        readings += inner != NULL && try_branch(e, t, i, inner, false);
+        if (i > chosen &&
+            (!json_exact_is_number(value) || t->branches[i]->logical != NULL || t->branches[chosen]->logical != NULL)) {
+            readings += try_branch(e, t, i, value, json_is_string(value));
+        }
+    }
+    if (readings > 1) {
+        return fail_ambiguous(e, "the value fits several types of the union: wrap it, as in {\"TYPE\": value}");
+    }
+    return readings == 1;
+}
+
+/* For an optional value, the most useful message is that of its type. */
+static bool fail_optional(struct encoder *e, const struct avro_type *t, const json_t *value)
+{
+    if (e->attempts == 0 && t->n == 2 && (t->branches[0]->kind == AVRO_NULL || t->branches[1]->kind == AVRO_NULL)) {
+        return write_branch(e, t, t->branches[0]->kind == AVRO_NULL, value);
+    }
+    return false;
+}
+
+/* The full name of a branch decides, even if the value inside does not fit. */
+static bool write_standard_union(struct encoder *e, const struct avro_type *t, const json_t *value)
+{
+    for (uint32_t i = 0; json_object_size(value) == 1 && i < t->n; i++) {
+        const json_t *inner = json_object_get(value, avro_name_of(t->branches[i]));
+        if (inner != NULL && t->branches[i]->kind != AVRO_NULL) {
+            return write_branch(e, t, i, inner);
+        }
+    }
+    return try_only_reading(e, t, value) || fail_optional(e, t, value);
+}
+
 static bool write_union(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
     if (try_wrapped(e, t, value) || try_bare(e, t, value) < t->n) {
@@ -358,11 +468,7 @@ static bool write_union(struct encoder *e, const struct avro_type *t, const json
             return write_branch(e, t, i, inner);
         }
     }
-    /* For an optional value, the most useful message is that of its type. */
-    if (e->attempts == 0 && t->n == 2 && (t->branches[0]->kind == AVRO_NULL || t->branches[1]->kind == AVRO_NULL)) {
-        return write_branch(e, t, t->branches[0]->kind == AVRO_NULL, value);
-    }
-    return false;
+    return fail_optional(e, t, value);
 }
 
 static bool write_symbol(struct encoder *e, const struct avro_type *t, const json_t *value)
@@ -404,7 +510,7 @@ static bool write_kind(struct encoder *e, const struct avro_type *t, json_t *val
     case AVRO_ENUM:
         return write_symbol(e, t, value);
     case AVRO_UNION:
-        return write_union(e, t, value);
+        return e->standard ? write_standard_union(e, t, value) : write_union(e, t, value);
     case AVRO_RECORD:
         return json_is_object(value) && write_record(e, t, value);
     case AVRO_ARRAY:
@@ -423,7 +529,7 @@ static bool write_value(struct encoder *e, const struct avro_type *t, const json
     e->depth++;
     bool ok = t->logical != NULL && !e->raw ? write_logical(e, t, value) : write_kind(e, t, (json_t *)(uintptr_t)value);
     e->depth--;
-    return ok || fail_expected(e, t, value);
+    return !e->ambiguous && (ok || fail_expected(e, t, value));
 }
 
 bool avro_needs_wrapping(const struct avro_type *t, uint32_t branch, const char *text, size_t size, size_t *steps)
@@ -452,9 +558,11 @@ bool avro_needs_wrapping(const struct avro_type *t, uint32_t branch, const char 
 int avro_encode(const struct avro *a, const char *text, size_t size, enum schema_view view, char **out,
                 size_t *out_size, char *errmsg)
 {
-    struct encoder e = {.text = text, .size = size, .raw = view == SCHEMA_VIEW_RAW};
+    const size_t flags = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
+    struct encoder e = {
+        .text = text, .size = size, .raw = view == SCHEMA_VIEW_RAW, .standard = view == SCHEMA_VIEW_STANDARD};
     json_error_t error;
-    json_t *value = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    json_t *value = e.standard ? json_exact_load(text, size, flags, &error) : json_loadb(text, size, flags, &error);
 
     if (value == NULL) {
         snprintf(errmsg, ERRMSG_SIZE, "invalid JSON at column %d: %s%s", error.column, error.text,

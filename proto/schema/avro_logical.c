@@ -9,6 +9,7 @@
 #include "proto/schema/avro.h"
 #include "proto/schema/decimal.h"
 #include "proto/schema/iso_time.h"
+#include "proto/schema/json_number.h"
 
 #define NANOS_PER_SECOND 1000000000
 #define UUID_BYTES 16
@@ -98,17 +99,23 @@ static bool print_decimal(const struct avro_type *t, struct cursor *from, FILE *
 }
 
 /* Its bytes contain the unscaled number as Avro bytes, and then the scale as an int. */
+static bool split_big_decimal(struct cursor *all, struct cursor *bytes, int64_t *scale)
+{
+    if (!take_bytes(all, avro_read_long(all), bytes)) {
+        return false;
+    }
+    *scale = avro_read_long(all);
+    return !cursor_failed(all) && cursor_left(all) == 0 && *scale == (int32_t)*scale;
+}
+
 static bool print_big_decimal(const struct avro_type *t, struct cursor *from, FILE *out)
 {
     struct cursor all;
     struct cursor bytes;
+    int64_t scale = 0;
 
     (void)t;
-    if (!take_bytes(from, avro_read_long(from), &all) || !take_bytes(&all, avro_read_long(&all), &bytes)) {
-        return false;
-    }
-    int64_t scale = avro_read_long(&all);
-    return !cursor_failed(&all) && cursor_left(&all) == 0 && scale == (int32_t)scale &&
+    return take_bytes(from, avro_read_long(from), &all) && split_big_decimal(&all, &bytes, &scale) &&
            print_unscaled(&bytes, scale, out);
 }
 
@@ -116,6 +123,9 @@ static bool decimal_of(const json_t *value, struct decimal *d)
 {
     char text[32];
 
+    if (json_big_literal(value) != NULL) {
+        return decimal_parse(json_big_literal(value), d);
+    }
     if (json_is_integer(value)) {
         snprintf(text, sizeof text, "%lld", (long long)json_integer_value(value));
     } else if (json_is_real(value)) {
@@ -358,6 +368,20 @@ bool avro_logical_print(const struct avro_type *t, struct cursor *from, FILE *ou
 bool avro_is_decimal(const struct avro_type *t)
 {
     return t->logical != NULL && (t->logical->write == write_decimal || t->logical->write == write_big_decimal);
+}
+
+bool avro_decimal_holds(const struct avro_type *t, const uint8_t *bytes, size_t size)
+{
+    struct cursor all;
+    struct cursor unscaled;
+    struct decimal d;
+    int64_t scale = 0;
+
+    if (t->logical->write == write_decimal) {
+        return size > 0 && decimal_from_bytes(bytes, size, 0, &d) && (int64_t)d.n <= attribute(t, "precision");
+    }
+    cursor_init(&all, bytes, size);
+    return split_big_decimal(&all, &unscaled, &scale) && cursor_left(&unscaled) > 0;
 }
 
 bool avro_logical_write(const struct avro_type *t, const json_t *value, FILE *out)

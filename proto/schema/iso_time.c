@@ -98,8 +98,9 @@ bool iso_time_format(struct iso_time time, int digits, char out[ISO_TIME_SIZE])
     if ((time.parts & ISO_TIME) != 0) {
         char fraction[16];
         snprintf(fraction, sizeof fraction, "%09u", time.nanos);
-        snprintf(out + n, ISO_TIME_SIZE - (size_t)n, "%s%02d:%02d:%02d.%.*s%s", has_date ? "T" : "", tm.tm_hour,
-                 tm.tm_min, tm.tm_sec, digits, fraction, (time.parts & ISO_ZONE) != 0 ? "Z" : "");
+        snprintf(out + n, ISO_TIME_SIZE - (size_t)n, "%s%02d:%02d:%02d%s%.*s%s", has_date ? "T" : "", tm.tm_hour,
+                 tm.tm_min, tm.tm_sec, digits > 0 ? "." : "", digits, fraction,
+                 (time.parts & ISO_ZONE) != 0 ? "Z" : "");
     }
     return true;
 }

@@ -79,7 +79,10 @@ enum schema_view {
     /* For conditions on fields; it cannot be encoded again. No value of a union is wrapped, decimals are numbers, and a
      * date or time is its number directly followed by its text, as in 19000"2022-01-08". Protobuf includes the
      * fields that have their default value. */
-    SCHEMA_VIEW_SEARCH
+    SCHEMA_VIEW_SEARCH,
+    /* Only for encoding: the JSON encoding of Avro's specification. The readable form is accepted too where it cannot
+     * be mistaken for that, and what could mean two values is refused. */
+    SCHEMA_VIEW_STANDARD
 };
 
 /* Errors: those of schema_decode(). */

@@ -11,6 +11,7 @@ from scene import AVRO, PASSWORD, Scene, b64, check, same, say, wait_until
 
 PROTOBUF = 'syntax = "proto3"; package shop; message Payment { string id = 1; int32 amount = 2; }'
 JSON_SCHEMA = '{"title":"Payment","type":"object","properties":{"amount":{"type":"integer"}}}'
+NOON = "2026-03-01T12:00:00Z"
 PAYMENT = {"id": "p1", "amount": 5}
 
 
@@ -85,7 +86,8 @@ def describes_the_cluster(s):
     same("in v3", (topic["kind"], topic["partitions_count"], topic["replication_factor"]), ("KafkaTopic", 5, 3))
     partition = s.api(topic["partitions"]["related"].split(str(s.port()), 1)[1])["data"][2]
     same("a name", partition["metadata"]["resource_name"], f"crn:///kafka={s.cluster_id}/topic=plain/partition=2")
-    same("a broker", s.api(cluster + "/brokers/2")["rack"], "b")
+    broker = s.api("/kafka" + cluster + "/brokers/2")
+    same("a broker", (broker["rack"], "{host}:{port}".format(**broker)), ("b", s.nodes[2].kafka_address))
     for path, status, code in [
         ("/topics/none", 404, 40401),
         ("/topics/plain/partitions/5", 404, 40402),
@@ -169,6 +171,7 @@ def bad_requests_write_nothing(s):
     v2(s, "empty", [good], headers={"Content-Type": "text/plain"}, status=415)
     v3(s, "empty", {"value": string("a")}, headers={"Content-Type": "text/plain"}, status=415)
     same("records", s.read("empty"), [])
+    same("subjects", s.api("/subjects"), [])
 
 
 def schemas_encode(s):
@@ -197,10 +200,72 @@ def schemas_encode(s):
         same("decoded", [json.loads(v) for v in values(s, kind, "--schema")], [PAYMENT] * 7)
         wrong = [{"data": {"amount": "x"}}, {"subject": "none", "data": PAYMENT}, inline | {"schema_id": 1, "data": 1}]
         same("wrong ones", codes(v3(s, kind, *({"value": value} for value in wrong))), [400] * 3)
-    fields = [{"name": "u", "type": ["null", "string"]}, {"name": "d", "type": {"type": "int", "logicalType": "date"}}]
-    value = {"type": "AVRO", "subject": "u", "schema": json.dumps({"type": "record", "name": "U", "fields": fields})}
-    v3(s, "avro", {"value": value | {"data": {"u": {"string": "a"}, "d": 1}}})
-    same("Avro's JSON encoding", json.loads(values(s, "avro", "--schema")[-1]), {"u": "a", "d": "1970-01-02"})
+
+
+def avro_values_keep_their_meaning(s):
+    """Each row has a type, a value, and the stored bytes in hexadecimal, or None if it must be refused."""
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
+    date, uuid = {"type": "int", "logicalType": "date"}, {"type": "string", "logicalType": "uuid"}
+    strings = {"type": "map", "values": "string"}
+    rows = [
+        (["null", "string"], {"string": "a"}, "020261"),
+        (["null", "string"], "a", "020261"),
+        (["null", strings, "string"], {"string": "a"}, "040261"),
+        (["null", {"type": "map", "values": strings}], {"map": {}}, "0200"),
+        (["null", "long", strings], {"long": "a"}, None),
+        (["string", "bytes"], "a", None),
+        (decimal, "\x04\xd2", "0404d2"),
+        (decimal, "12", "043132"),
+        (decimal, 12.34, "0404d2"),
+        (["null", decimal], {"bytes": 12.34}, "020404d2"),
+        (decimal, "12.34", None),
+        (decimal, "1.5", None),
+        (["null", decimal], "12.34", None),
+        (decimal, 12.345, None),
+        (decimal, "\x7f\xff\xff", None),
+        (date, 1, "02"),
+        (date, "1970-01-02", "02"),
+        (uuid, "nope", None),
+        ("double", 10**20, "408cb5781daf1544"),
+        ("long", 10**20, None),
+    ]
+    s.run("topic create values --partitions 1")
+    records = [
+        {"value": {"type": "AVRO", "subject": f"row{i}", "schema": json.dumps(kind), "data": value}}
+        for i, (kind, value, _) in enumerate(rows)
+    ]
+    reports = v3(s, "values", *records)
+    stored = {r["offset"]: r.get("value_base64") or b64(r["value"].encode()) for r in s.read("values")}
+    for row, report in zip(rows, reports, strict=True):
+        got = base64.b64decode(stored[report["offset"]])[5:].hex() if report["error_code"] == 200 else None
+        same(f"{row}: {report}", (got, report["error_code"]), (row[2], 200 if row[2] else 400))
+    subjects = {subject for subject in s.api("/subjects") if subject.startswith("row")}
+    same("only stored records register their schema", subjects, {f"row{i}" for i, row in enumerate(rows) if row[2]})
+
+
+def refused_records_register_nothing(s):
+    """A version without the tags would make serializers that use the latest one write clear text."""
+    card = {"type": "record", "name": "Card", "fields": [{"name": "number", "type": "string"}]}
+    tagged = card | {"fields": [card["fields"][0] | {"confluent:tags": ["PCI"]}]}
+    params = {"encrypt.kek.name": "cards", "encrypt.kms.type": "local-kms", "encrypt.kms.key.id": "test"}
+    rule = {"name": "pci", "kind": "TRANSFORM", "type": "ENCRYPT", "mode": "WRITEREAD", "tags": ["PCI"]}
+    rules = {"domainRules": [rule | {"params": params}]}
+    s.api("/subjects/cards-value/versions", "POST", {"schema": json.dumps(tagged), "ruleSet": rules})
+    s.run("topic create cards --partitions 1")
+    records = [{"key": "k", "value": {"number": "1"}}]
+    for schema in card, tagged:
+        body = {"key_schema": '"string"', "value_schema": json.dumps(schema), "records": records}
+        check("encryption" in v2(s, "cards", body, "avro", status=422)["message"], "clear text is refused")
+    same("versions", s.api("/subjects/cards-value/versions"), [1])
+    s.api("/subjects/cards-key/versions", status=404)
+    with Scene(sys.argv[1], nodes=1) as source:
+        source.begin()
+        source.run("topic create copied --partitions 1")
+        s.run(f"mirror create copy --from {source.nodes[1].kafka_address}")
+        wait_until("the topic is mirrored", lambda: "copied" in s.api("/topics"))
+        answer = v2(s, "copied", {"value_schema": '"int"', "records": [{"value": 1}]}, "avro")
+        check(answer["value_schema_id"] is None and "read-only" in answer["offsets"][0]["error"], answer)
+        s.api("/subjects/copied-value/versions", status=404)
 
 
 def each_record_has_its_result(s):
@@ -220,6 +285,9 @@ def a_retry_is_stored_once(s):
     same("retries get the same offsets", retries, [first, first])
     same("records", len(s.read("hooks")), 12)
     same("without the header", codes(v3(s, "hooks", {"key": string("k")}, records[0])), [400, 200])
+    s.run("schedule create later --target hooks")
+    due = [r | {"headers": [*r["headers"], {"name": "deliver_at", "value": b64(b"1798506819000")}]} for r in records]
+    same("a schedule topic has its target's partitioner", codes(v3(s, "later", *due)), [200] * 12)
 
 
 def streams_respond_while_they_go_on(s):
@@ -230,6 +298,7 @@ def streams_respond_while_they_go_on(s):
         wanted = {"error_code": 200, "cluster_id": s.cluster_id, "topic_name": "stream", "partition_id": 0, "offset": 0}
         wanted |= {"timestamp": "2026-03-01T12:00:00.500Z", "value": {"type": "STRING", "size": 3}}
         same("a report", stream.report(), wanted)
+        same("whole seconds", v3(s, "plain", {"timestamp": NOON})[0]["timestamp"], NOON)
         stream.send('{"value": {"type": "BINARY", "data": "?"}}\n')
         same("a bad record", stream.report()["error_code"], 400)
         stream.send(*(json.dumps({"value": string(f"{i:0300}")}) for i in range(15000)), '{"value":')
@@ -254,7 +323,7 @@ def quotas_apply(s):
 def quota_refusal(s):
     headers = {"Content-Type": "application/vnd.kafka.json.v2+json"}
     with s.open("/topics/large", "POST", {"records": [{"value": "x" * 500000}]}, headers) as response:
-        return response.status == 429 and json.load(response)
+        return response.status == 429 and response.headers["Retry-After"] and json.load(response)
 
 
 def logins_and_acls_apply(s):
@@ -315,6 +384,8 @@ def main():
             large_requests_keep_their_order,
             bad_requests_write_nothing,
             schemas_encode,
+            avro_values_keep_their_meaning,
+            refused_records_register_nothing,
             each_record_has_its_result,
             a_retry_is_stored_once,
             streams_respond_while_they_go_on,

@@ -11,7 +11,7 @@ import confluent_kafka as kafka
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "console"))
 
-from scene import Scene, same, say, wait_until
+from scene import Scene, b64, same, say, wait_until
 
 # isort: split
 from clients import CACHE, PREPARE_LIMIT_S
@@ -47,6 +47,23 @@ def partitions_of_java(s, keys):
     return [partitions[key] for key in keys]
 
 
+def no_silent_reordering(s):
+    """An open transaction holds the id of the second record, so the leader puts that one off and stores the third."""
+    s.run("topic create held --partitions 1 --once-by header:id --window 1h")
+    producer = kafka.Producer({"bootstrap.servers": s.nodes[1].kafka_address, "transactional.id": "holder"})
+    producer.init_transactions(120)
+    producer.begin_transaction()
+    producer.produce("held", key='"k"', headers={"id": "2"})
+    same("undelivered", producer.flush(120), 0)
+    records = [{"key": "k", "value": i, "headers": [{"name": "id", "value": b64(b"%d" % i)}]} for i in (1, 2, 3)]
+    headers = {"Content-Type": "application/vnd.kafka.json.v2+json"}
+    offsets = s.api("/topics/held", "POST", {"records": records}, headers=headers)["offsets"]
+    same("results", [o["error_code"] for o in offsets], [None, 2, None])
+    same("the reason", "a later one with the same key" in offsets[1]["error"], True)
+    producer.abort_transaction(120)
+    same("stored", [r["value"] for r in s.read("held")], ["1", "3"])
+
+
 def main():
     install()
     with Scene(sys.argv[1]) as s:
@@ -68,6 +85,7 @@ def main():
         same("schema ids", got["ids"], [s.api("/subjects/users-value/versions/1")["id"]] * 2)
         same("Avro", [json.loads(r["value"])["name"] for r in s.read("users", "--schema")], ["Ann", "Bob"])
         same("errors", (got["missing"], got["consumer"]), ([404, 40401], [501, 501]))
+        no_silent_reordering(s)
     say("ok")
 
 
