@@ -92,7 +92,13 @@ static int undelete_replacing(struct cli *cli, Cairn__Native__DeletedTopicsReque
     }
     for (int attempt = 1;; attempt++) {
         int rv = admin_deleted_topics(cli->client, &request, answer, error);
-        if (rv != CAIRN_ERR_TOPIC_EXISTS || attempt == REPLACE_ATTEMPTS) {
+        if (rv != CAIRN_ERR_TOPIC_EXISTS) {
+            return rv;
+        }
+        if (attempt == REPLACE_ATTEMPTS) {
+            (void)snprintf(error->text, sizeof error->text,
+                           "a client keeps creating the topic \"%.100s\": stop that client, and try again with --id %s",
+                           name, request.id);
             return rv;
         }
         rv = delete_replaced(cli, name, error);
