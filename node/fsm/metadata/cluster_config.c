@@ -112,11 +112,14 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
                  key);
         return ERR_INVALID_CONFIG;
     }
-    if (strchr(key, '*') != NULL) {
+    const char *star = strchr(key, '*');
+    bool mutes_prefix = id == CLUSTER_CONFIG_GROUP_LAG_MUTED && star != NULL && star > key + strlen("group.") &&
+                        strcmp(star, "*.lag.muted") == 0;
+    if (star != NULL && !mutes_prefix) {
         snprintf(text, ERRMSG_SIZE, "config %.128s: put a name in place of the '*'", key);
         return ERR_INVALID_CONFIG;
     }
-    rv = metadata_fsm_require(m, cluster_config_rows[id].rule.since, key, text);
+    rv = metadata_fsm_require(m, mutes_prefix ? MUTED_PREFIX_VERSION : cluster_config_rows[id].rule.since, key, text);
     if (rv == 0) {
         rv = metadata_tier_check_cluster(m, key, value, text);
     }

@@ -1,6 +1,7 @@
 /* Feeds the measured lag of a group to the rules, and keeps the result. */
 #include "node/service/consumer/lag_status.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -90,6 +91,14 @@ const struct group_status *service_next_group_status(const struct service *s, co
 bool service_group_is_muted(const struct service *s, const char *group)
 {
     const char *muted = cluster_config_named(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, group);
+    char prefix[CLUSTER_CONFIG_KEY_SIZE];
+
+    (void)snprintf(prefix, sizeof prefix - 1, "%s", group);
+    /* Some applications give their groups a new name at each start. The longest prefix decides. */
+    for (size_t size = strlen(prefix); muted == NULL && size > 0; size--) {
+        memcpy(prefix + size, "*", sizeof "*");
+        muted = cluster_config_named(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, prefix);
+    }
     return muted != NULL && strcmp(muted, "true") == 0;
 }
 

@@ -372,7 +372,14 @@ static void stalled_partition_names_its_member_unless_muted(void **state)
     assert_false(has_finding("group_stalled", "", ""));
     assert_string_equal(lag_of("g")->status->status, "stalled");
     assert_int_equal(lag_of("g")->n_alarms, 0);
+    set_config("group.g*.lag.muted", "true");
+    set_config("group.g.lag.muted", "false");
+    assert_true(has_finding("group_stalled", "", ""));
     set_config("group.g.lag.muted", "");
+    assert_false(has_finding("group_stalled", "", ""));
+    set_config("group.g*.lag.muted", "");
+    set_config("group.gg*.lag.muted", "true");
+    assert_true(has_finding("group_stalled", "", ""));
     commit_as("g", "m", epoch, 100);
     assert_false(warns("group_stalled", ""));
     expect_healthy("g");
