@@ -313,20 +313,24 @@ static void register_schema(struct task *t, void *data)
     }
 }
 
-/* The leaders would refuse the records, so their schema must not be registered. */
-static void refuse_if_read_only(struct proxy *p)
+/* Fail the records that no leader would take, so that their schema is not registered. */
+static void check_destinations(struct proxy *p)
 {
     const struct metadata_fsm *m = service_metadata(p->task->service);
     const struct metadata_topic *topic = metadata_fsm_topic_named(m, p->topic);
-    enum follow_goal goal = topic != NULL ? metadata_fsm_rules(m, topic).follow_goal : FOLLOW_GOAL_NONE;
     char text[ERRMSG_SIZE];
 
-    if (goal != FOLLOW_GOAL_COPY && goal != FOLLOW_GOAL_FENCE) {
+    if (topic == NULL) {
         return;
     }
+    enum follow_goal goal = metadata_fsm_rules(m, topic).follow_goal;
     service_explain_read_only(p->task->service, &topic->id, text);
     for (struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
-        proxy_fail_record(p, r, PROXY_REFUSED, "%s: %s", err_name(ERR_READ_ONLY), text);
+        if (goal == FOLLOW_GOAL_COPY || goal == FOLLOW_GOAL_FENCE) {
+            proxy_fail_record(p, r, PROXY_REFUSED, "%s: %s", err_name(ERR_READ_ONLY), text);
+        } else if (r->partition >= (int32_t)topic->n_partitions) {
+            proxy_fail_record(p, r, PROXY_NO_PARTITION, PROXY_NO_PARTITION_TEXT, r->partition);
+        }
     }
 }
 
@@ -335,7 +339,7 @@ static bool must_register(struct proxy *p)
     if (!current(p)->is_new) {
         return false;
     }
-    refuse_if_read_only(p);
+    check_destinations(p);
     for (const struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
         if (needs_current(p, r)) {
             return true;

@@ -285,8 +285,7 @@ static void add_partition(struct proxy *p, struct round *round, struct proxy_rec
         if (call != NULL) {
             at = add_batch(round, call, at, end);
         } else if (partition == NULL) {
-            proxy_fail_record(p, r, PROXY_NO_PARTITION, "Partition not found: the topic has no partition %d",
-                              r->partition);
+            proxy_fail_record(p, r, PROXY_NO_PARTITION, PROXY_NO_PARTITION_TEXT, r->partition);
         } else {
             note_error(p, r, leader == 0 ? ERR_LEADER_NOT_READY : ERR_NOMEM, "", false);
             at++;

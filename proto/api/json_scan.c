@@ -367,6 +367,15 @@ bool json_span_equals(struct json_span span, const char *text)
     return span.size == strlen(text) && memcmp(span.data, text, span.size) == 0;
 }
 
+/* After a lost brace or quote, an object would never end. But the next one does not fit into it. */
+static bool may_follow(char previous, char c)
+{
+    if (previous == '"') {
+        return c == ':' || c == ',' || c == '}' || c == ']';
+    }
+    return c != '{' || previous == ':' || previous == ',' || previous == '[';
+}
+
 size_t json_frames_next(struct json_frames *f, const char *text, size_t size)
 {
     while (f->seen < size) {
@@ -378,16 +387,20 @@ size_t json_frames_next(struct json_frames *f, const char *text, size_t size)
             if ((uint8_t)c < ' ') {
                 return f->seen;
             }
-        } else if (c == '{') {
-            f->depth++;
-        } else if (f->depth == 0 && !is_blank(c) && (int8_t)c >= 0) {
+            continue;
+        }
+        if (is_blank(c) || (f->depth == 0 && (int8_t)c < 0)) {
+            continue;
+        }
+        if (f->depth > 0 ? !may_follow(f->previous, c) : c != '{') {
             return f->seen;
-        } else if (f->depth > 0) {
-            f->in_string = c == '"';
-            f->depth -= c == '}';
-            if (f->depth == 0) {
-                return f->seen;
-            }
+        }
+        f->previous = c;
+        f->in_string = c == '"';
+        f->depth += c == '{';
+        f->depth -= c == '}';
+        if (f->depth == 0) {
+            return f->seen;
         }
     }
     return 0;

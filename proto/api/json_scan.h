@@ -46,6 +46,7 @@ struct json_frames {
     uint32_t depth;
     bool in_string;
     bool escaped;
+    char previous; /* the last character outside strings, apart from blanks */
 };
 /* Returns the offset after the next object or obvious syntax error, or 0 if more bytes are needed. */
 size_t json_frames_next(struct json_frames *f, const char *text, size_t size);

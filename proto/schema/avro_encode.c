@@ -233,10 +233,12 @@ static bool write_decimal_bytes(struct encoder *e, const struct avro_type *t, co
     size_t length = json_string_length(value);
     size_t numeric = strspn((const char *)text, "0123456789+-., ");
     uint8_t bytes[DECIMAL_BYTES_MAX + 16]; /* a big-decimal has its length and scale too */
+    struct decimal d;
     size_t n = 0;
     size_t i = 0;
 
-    if (numeric == length && (length > 3 || (length == 3 && text[1] == '.'))) {
+    if (length > 2 &&
+        (numeric == length || (strlen((const char *)text) == length && decimal_parse((const char *)text, &d)))) {
         return fail_ambiguous(e, "this string could be a decimal's digits or its bytes: send a number without quotes");
     }
     for (; i < length && n < sizeof bytes; i += text[i] < 0x80 ? 1 : 2) {
@@ -418,8 +420,8 @@ static bool try_only_reading(struct encoder *e, const struct avro_type *t, const
         const json_t *inner = loosely_wrapped(t->branches[i], value);
 
         readings += inner != NULL && try_branch(e, t, i, inner, false);
-        if (i > chosen &&
-            (!json_exact_is_number(value) || t->branches[i]->logical != NULL || t->branches[chosen]->logical != NULL)) {
+        if (i > chosen && (!json_exact_is_number(value) || t->branches[i]->logical != NULL ||
+                           t->branches[chosen]->logical != NULL || t->branches[chosen]->kind == AVRO_FLOAT)) {
             readings += try_branch(e, t, i, value, json_is_string(value));
         }
     }

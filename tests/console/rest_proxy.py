@@ -219,7 +219,10 @@ def avro_values_keep_their_meaning(s):
         (decimal, 12.34, "0404d2"),
         (["null", decimal], {"bytes": 12.34}, "020404d2"),
         (decimal, "12.34", None),
-        (decimal, "1.5", None),
+        (decimal | {"precision": 9}, "1.5", None),
+        (decimal | {"precision": 9}, "100", None),
+        (decimal | {"precision": 9}, "1e2", None),
+        (["float", "double"], 0.1, None),
         (["null", decimal], "12.34", None),
         (decimal, 12.345, None),
         (decimal, "\x7f\xff\xff", None),
@@ -258,6 +261,9 @@ def refused_records_register_nothing(s):
         check("encryption" in v2(s, "cards", body, "avro", status=422)["message"], "clear text is refused")
     same("versions", s.api("/subjects/cards-value/versions"), [1])
     s.api("/subjects/cards-key/versions", status=404)
+    body = {"value_schema": '"int"', "records": [{"value": 1, "partition": 9}]}
+    same("no such partition", codes(v2(s, "plain", body, "avro")["offsets"]), [1])
+    s.api("/subjects/plain-value/versions", status=404)
     with Scene(sys.argv[1], nodes=1) as source:
         source.begin()
         source.run("topic create copied --partitions 1")
@@ -308,6 +314,10 @@ def streams_respond_while_they_go_on(s):
     with Stream(s, "stream") as stream:
         stream.send("{} nonsense {}")
         same("a syntax error ends the stream", codes(stream.end()), [200, 400])
+    for broken in '{"value":{"type":"JSON","data":1}', "{]", '{"value":', '{"value":{"type":"JS':
+        with Stream(s, "stream") as stream:
+            stream.send(broken, *[json.dumps({"value": string("a")})] * 2)
+            same(f"{broken} is refused while the stream is open", stream.report()["error_code"], 400)
     with Stream(s, "none") as stream:
         same("no topic", (stream.response.status, stream.report()["error_code"]), (404, 40401))
     same("records", len(s.read("stream")), 15002)
