@@ -45,6 +45,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "linger.ms", "max.request.size", "max.partition.fetch.bytes", "max.poll.records", "use.latest.version", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
           "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
+          "iceberg.control.topic",  # of Iceberg's sink
           "encrypt.dek.expiry.days",  # of Confluent's serializers
           "json_name", "resources.limits.cpu"}  # names of Kafka's brokers, of Protobuf and of Kubernetes
 # Small files: the test needs little of the disk.
