@@ -9,6 +9,7 @@ FURTHER_CONFIGS = (
     "confluent.*",
     "schema.validation.*",
     "once.*",
+    "schedule.*",
     "retention.hold.*",
     "deletion.protection",
     "managed.by",
@@ -41,7 +42,7 @@ DELIBERATE = {
     "Creating a topic with more than 10,000 partitions fails with `INVALID_PARTITIONS`": [
         "creating_topics: CreateTopics 10,001 *: 44 -> 37"
     ],
-    "for schema validation and deduplication (`once.by`), and two that Kafka 4 removed": [
+    "for schema validation, scheduled delivery and deduplication (`once.by`), and two that Kafka 4 removed": [
         *(f"describing_configs: */configs/{key}: absent -> present" for key in FURTHER_CONFIGS),
         VALUE + "message.timestamp.difference.max.ms=5/*: 40 -> 0",
     ],
@@ -78,6 +79,9 @@ DELIBERATE = {
         "cluster_defaults: DescribeConfigs of overrides when */cleanup.policy/synonyms: *=compact from 1*",
     ],
     "Kafka reports null until it is set": ["describing_configs: */log.retention.ms/value: null -> 604800000"],
+    "`remote.storage.enable` has a default for all topics": [
+        "describing_configs: DescribeConfigs all of a topic/*/remote.storage.enable/synonyms: *"
+    ],
     "Share group configs have no broker-level defaults": [
         "describing_configs: DescribeConfigs of a group/*/share.record.lock.duration.ms/synonyms: *"
     ],

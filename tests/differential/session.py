@@ -125,6 +125,7 @@ class Session:
         self.must("CreateAcls", creations=[{**rule, "resource_type": t, "resource_name": n} for t, n in resources])
         for key_type in 0, 1:
             self.must("FindCoordinator", key_type=key_type, coordinator_keys=["first"])
+        self.close()  # a new coordinator closes the connections that have looked for it
 
     def close(self):
         while self.connections:
