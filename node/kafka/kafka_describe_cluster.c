@@ -23,7 +23,7 @@ static bool fill_brokers(struct kafka_request *r, const struct kafka_describe_cl
             continue;
         }
         out->broker_id = (int32_t)node->node;
-        out->rack = kafka_string(node->rack[0] == '\0' ? NULL : node->rack);
+        out->rack = kafka_rack(r, node->node);
         if (r->version >= 2) {
             out->is_fenced = !usable;
         }

@@ -38,6 +38,7 @@ static bool add_endpoint(struct kafka_request *r, struct kafka_fetch_response *r
     out = &response->node_endpoints[response->node_endpoints_count];
     kafka_fetch_response_node_init(out);
     out->node_id = (int32_t)node;
+    out->rack = kafka_rack(r, node);
     response->node_endpoints_count += kafka_endpoint(r, node, &out->host, &out->port);
     return true;
 }

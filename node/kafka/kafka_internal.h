@@ -115,6 +115,9 @@ const struct metadata_topic *kafka_find_topic(struct kafka_request *r,
 bool kafka_split_address(const char *address, struct kafka_string *host, int32_t *port);
 /* Host and port of @node on the session's listener. False: not known. */
 bool kafka_endpoint(struct kafka_request *r, uint32_t node, struct kafka_string *host, int32_t *port);
+/* Null if @node has none. Every response that has the field must set it: Java's client takes a broker with another rack
+ * for another broker, and then mixes up their fetch sessions. */
+struct kafka_string kafka_rack(struct kafka_request *r, uint32_t node);
 /* Whether clients can be sent to this node: it is alive and has this listener. */
 bool kafka_node_usable(struct kafka_request *r, uint32_t node);
 /* The node that leads the partition, as far as this node knows. 0: none that can be reached. @epoch may be NULL. */

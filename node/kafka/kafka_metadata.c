@@ -60,7 +60,7 @@ static bool fill_brokers(struct kafka_request *r, struct kafka_metadata_response
             continue;
         }
         out->node_id = (int32_t)node->node;
-        out->rack = kafka_string(node->rack[0] == '\0' ? NULL : node->rack);
+        out->rack = kafka_rack(r, node->node);
         response->brokers_count++;
     }
     return true;

@@ -89,6 +89,7 @@ static bool add_endpoint(struct kafka_request *r, struct kafka_produce_response 
     out = &response->node_endpoints[response->node_endpoints_count];
     kafka_produce_response_node_init(out);
     out->node_id = (int32_t)node;
+    out->rack = kafka_rack(r, node);
     response->node_endpoints_count += kafka_endpoint(r, node, &out->host, &out->port);
     return true;
 }

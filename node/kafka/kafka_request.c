@@ -103,6 +103,13 @@ bool kafka_endpoint(struct kafka_request *r, uint32_t node, struct kafka_string 
     return kafka_split_address(service_address(r->service, &r->ctx, node), host, port);
 }
 
+struct kafka_string kafka_rack(struct kafka_request *r, uint32_t node)
+{
+    const struct metadata_node *n = metadata_fsm_node(service_metadata(r->service), node);
+
+    return kafka_string(n == NULL || n->rack[0] == '\0' ? NULL : n->rack);
+}
+
 /* By the software name in ApiVersions, with which session->client begins. Confluent's bindings send their own names. */
 bool kafka_is_librdkafka(const struct kafka_session *session)
 {

@@ -47,6 +47,7 @@ static void name_leader(struct kafka_request *r, const struct partition_where *w
     }
     kafka_share_fetch_response_node_init(node);
     node->node_id = out->leader_id;
+    node->rack = kafka_rack(r, where->leader_node);
     response->node_endpoints_count += kafka_endpoint(r, where->leader_node, &node->host, &node->port);
 }
 

@@ -354,6 +354,19 @@ static void reader_may_come_before_records(void **state)
     assert_string_equal(receive(&at_follower, 50), "0-3+2");
 }
 
+/* The rack must be that of the metadata, or Java's client fetches from one broker as if it were two. */
+static void new_leader_is_named_with_its_rack(void **state)
+{
+    struct kafka_fetch_response m;
+    char wanted[] = {'n', (char)('0' + leader), '\0'};
+
+    at_follower.rack = "";
+    send_fetch(&at_follower, 0, 100);
+    assert_true(kafka_door_wait(&at_follower.at, KAFKA_API_FETCH, VERSION, &m, LONG_MS));
+    assert_int_equal(m.node_endpoints_count, 1);
+    assert_true(kafka_string_equal(m.node_endpoints[0].rack, kafka_string(wanted)));
+}
+
 static void follower_checks_leader_epoch(void **state)
 {
     at_follower.leader_epoch--;
@@ -476,6 +489,7 @@ int main(void)
         TEST(only_leader_says_out_of_range),
         TEST(short_fetches_beyond_end_add_up),
         TEST(reader_may_come_before_records),
+        TEST(new_leader_is_named_with_its_rack),
         TEST(follower_checks_leader_epoch),
         TEST(librdkafka_gets_plain_error),
         TEST(cut_off_follower_sends_readers_away),
