@@ -34,7 +34,7 @@ static void hand_over(struct sim_world *world, void *data)
     struct bank *b = data;
     struct fleet_node *n = &b->fleet.nodes[b->from - 1];
 
-    if (n->node != NULL && !sim_node_paused(n->machine)) {
+    if (n->node != NULL && !n->stopping && !sim_node_paused(n->machine)) {
         struct shards *shards = cluster_shards(node_cluster(n->node));
         struct group *g = group_host_find(shard_host(shards_of_group(shards, b->group)), b->group);
 
