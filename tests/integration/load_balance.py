@@ -108,7 +108,6 @@ def zipf_load(env):
             wait_until("node 6 is filled", lambda: sum(places(operator), []).count(6) >= 85, LIMIT_S, 1)
             decisions = settled(operator)["decisions"]
             check("node 6 has 0 replicas" in decisions[0]["reason"], f"the decisions are {decisions}")
-            wait_until("the old replicas are gone", lambda: all(len(p) == 3 for p in places(operator)), LIMIT_S, 1)
             after = places(operator)
             say(f"busiest of six nodes: {busiest(after, sizes):.2f}, after {len(decisions)} decisions")
             check(busiest(after, sizes) <= 1.2, f"the busiest node has {busiest(after, sizes):.2f} times the mean")

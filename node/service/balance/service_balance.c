@@ -35,6 +35,11 @@ void balance_set_state(struct balance_feature *b, const char *state, const char 
     b->status.state = state;
 }
 
+static void set_moving(struct balance_feature *b)
+{
+    balance_set_state(b, "moving", "partitions are being reassigned");
+}
+
 void balance_record(struct balance_feature *b, const struct balance_decision *decision)
 {
     struct balance_status *status = &b->status;
@@ -48,6 +53,7 @@ void balance_record(struct balance_feature *b, const struct balance_decision *de
               "partitions=%u copies=%u bytes=%" PRIu64 " reason=\"%s\"", decision->partitions, decision->copies,
               decision->bytes, decision->reason);
     b->disturbed_ms = env_now_ms(b->service->env);
+    set_moving(b);
 }
 
 /* NULL: nothing is the matter with @n. */
@@ -86,7 +92,7 @@ static bool is_disturbed(struct balance_feature *b)
     }
     metadata_for_each_partition (p, m) {
         if (p->moves) {
-            balance_set_state(b, "moving", "partitions are being reassigned");
+            set_moving(b);
             return true;
         }
     }

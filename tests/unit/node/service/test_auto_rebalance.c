@@ -69,6 +69,22 @@ static void set_config(const char *key, const char *value)
     assert_int_equal(access_wait(c, access_send_config(c, key, value)), 0);
 }
 
+/* Scripts take "watching" for the end of a rebalance, so it must not outlast a decision even for a moment. */
+static void run_one_second(void)
+{
+    for (unsigned ms = 0; ms < 1000; ms += 50) {
+        door_run(&d, 50);
+        for (unsigned i = 0; i < d.n; i++) {
+            const struct balance_status *status = d.nodes[i].node != NULL ? status_of(i + 1) : NULL;
+
+            if (status != NULL && status->n_decisions > 0 && strcmp(status->state, "watching") == 0) {
+                int64_t decided_ms = status->decisions[status->n_decisions - 1].time_ms;
+                assert_true(cluster_wall_ms(node_cluster(d.nodes[i].node)) - decided_ms > 1000);
+            }
+        }
+    }
+}
+
 static void produce_for(unsigned seconds)
 {
     static uint8_t batch[64 << 10];
@@ -86,7 +102,7 @@ static void produce_for(unsigned seconds)
             size_t size = door_batch(batch, sizeof batch, -1, 0, 0, sizes[i] * (80 + (noise >> 16) % 41) / 100, 1);
             (void)door_send_produce(conns[id], &topic, i, batch, size, 1000);
         }
-        door_run(&d, 1000);
+        run_one_second();
     }
 }
 
@@ -170,6 +186,12 @@ static void load_becomes_even_and_then_nothing_moves(void **state)
     produce_for(8 * COOLDOWN_S);
     assert_int_equal(revisions(), before);
     assert_string_equal(status_of(decider())->state, "watching");
+
+    for (uint32_t i = 0; i < PARTITIONS; i++) { /* the load shifts to one node */
+        sizes[i] = partition(i)->preferred_node == 2 ? 40000 : 100;
+    }
+    produce_for(4 * COOLDOWN_S);
+    assert_int_not_equal(revisions(), before);
 }
 
 static void it_waits_for_failures_upgrades_and_the_cool_down(void **state)
