@@ -26,7 +26,16 @@ static void admit(struct http_gate *gate)
     char text[ERRMSG_SIZE] = "";
 
     gate->who->one_request = true;
-    finish(gate, service_admit(gate->service, gate->ctx, gate->who, text), text);
+    int rv = service_admit(gate->service, gate->ctx, gate->who, text);
+    if (rv == 0) {
+        gate->over_quota = !relay_note_user(gate->relays, gate->relay, gate->ctx, gate->connection_quotas);
+    }
+    if (gate->over_quota) {
+        gate->done(gate, MHD_HTTP_TOO_MANY_REQUESTS,
+                   "a connection quota of this user or address is exceeded: reuse connections, or try again later");
+    } else {
+        finish(gate, rv, text);
+    }
 }
 
 static void logged_in(struct service_login_step *step)
@@ -96,4 +105,9 @@ void http_gate_pass(struct http_gate *gate)
     } else if (!service_await(gate->service, &gate->start, SERVICE_START_TIMEOUT_MS)) {
         started(&gate->start, ERR_SHUTDOWN);
     }
+}
+
+unsigned http_gate_error_code(unsigned status)
+{
+    return status == MHD_HTTP_TOO_MANY_REQUESTS ? status : status * 100 + 1;
 }

@@ -4,6 +4,7 @@
 #ifndef CAIRN_HTTP_GATE_H
 #define CAIRN_HTTP_GATE_H
 
+#include "node/http/relay.h"
 #include "node/service/access/service_login.h"
 #include "node/service/service_rights.h"
 
@@ -14,6 +15,10 @@ struct http_gate {
     struct service_identity *who; /* that of the context */
     const char *authorization;    /* the value of this header; NULL: there is none */
     bool console;                 /* the rules of the console count: it may set another listener in @ctx */
+    struct relays *relays;
+    uint64_t relay;         /* the request's connection */
+    bool connection_quotas; /* they apply to this route */
+    bool over_quota;        /* result: they have refused the connection, which must be closed after the response */
     /* Runs once, perhaps inside the call. @status 0: serve the request. Otherwise answer with it and with @text. */
     void (*done)(struct http_gate *gate, unsigned status, const char *text);
     /* private */
@@ -23,5 +28,7 @@ struct http_gate {
 };
 
 void http_gate_pass(struct http_gate *gate);
+/* The error_code that Confluent's APIs give with a refusal's @status. */
+unsigned http_gate_error_code(unsigned status);
 
 #endif

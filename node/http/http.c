@@ -124,6 +124,9 @@ static enum MHD_Result respond_call(struct http_request *r)
         if (response != NULL && call->status == MHD_HTTP_TOO_MANY_REQUESTS) {
             (void)MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, "1");
         }
+        if (response != NULL && r->gate.over_quota) {
+            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
+        }
         return respond(r->connection, call->status, response, proxy_type(r));
     }
     return respond(r->connection, call->status, response,

@@ -259,7 +259,7 @@ static void on_gate(struct http_gate *gate, unsigned status, const char *text)
                                                           : ERR_LEADER_NOT_READY),
                  text);
     } else if (r->about == HTTP_REGISTRY || r->about == HTTP_PROXY) {
-        snprintf(line, sizeof line, "{\"error_code\":%u01,\"message\":\"%s\"}", status, text);
+        snprintf(line, sizeof line, "{\"error_code\":%u,\"message\":\"%s\"}", http_gate_error_code(status), text);
     } else {
         snprintf(line, sizeof line, "%s\n", text);
     }
@@ -280,6 +280,9 @@ void http_pass_gate(struct http_request *r, void (*done)(struct http_gate *gate,
     r->gate.service = r->http->service;
     r->gate.ctx = &r->ctx;
     r->gate.who = &r->who;
+    r->gate.relays = &r->http->relays;
+    r->gate.relay = r->relay;
+    r->gate.connection_quotas = r->about == HTTP_PROXY;
     r->gate.done = done;
     http_gate_pass(&r->gate);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/http/http.h"
+#include "node/service/service_quota.h"
 #include "raft/env/env_uv.h"
 
 #define SWEEP_MS 1000
@@ -48,7 +49,8 @@ struct relay {
     size_t queued_bytes; /* of relay_send() */
     unsigned closing; /* sockets that are not closed yet; 0: the relay is open */
     struct service_client entry;
-    struct service_identity who;
+    struct service_identity who;       /* what TLS says; each request starts from it */
+    struct service_identity last_user; /* grants nothing: only for connection quotas and the list of clients */
     struct service_context ctx;
     struct way request;
     struct way answer;
@@ -85,6 +87,7 @@ static void relay_close(struct relay *r)
     r->closing = r->inner != NULL ? 2 : 1;
     list_remove(&r->link);
     list_remove(&r->entry.link);
+    service_quota_leave(&r->last_user);
     stream_close(&r->outer, on_closed, r);
     if (r->inner != NULL) {
         env_conn_close(r->all->env, r->inner, on_closed, r);
@@ -128,6 +131,9 @@ static void outer_read(struct env_conn *socket, void *data, ssize_t n)
         relay_close(r);
     } else if (n == 0) {
         r->outer_ended = true;
+        if (!r->asking) { /* the client may connect again before the library has closed its side */
+            service_quota_leave(&r->last_user);
+        }
         shutdown(r->inner_fd, SHUT_WR); /* the client may still wait for its answer */
     } else {
         r->request.busy = true;
@@ -249,6 +255,23 @@ const struct service_context *relay_begin_request(struct relays *all, uint64_t i
     return &r->ctx;
 }
 
+bool relay_note_user(struct relays *all, uint64_t id, const struct service_context *ctx, bool counts)
+{
+    struct relay *r = find(all, id);
+    char text[ERRMSG_SIZE];
+
+    if (r == NULL) {
+        return true;
+    }
+    if (strcmp(r->last_user.principal, ctx->who->principal) != 0) {
+        service_quota_leave(&r->last_user);
+        memcpy(r->last_user.principal, ctx->who->principal, sizeof r->last_user.principal);
+    }
+    r->last_user.proof = ctx->who->proof;
+    r->entry.last_user = &r->last_user;
+    return !counts || service_admit_connection(all->service, ctx, &r->last_user, text) == 0;
+}
+
 bool relay_listens(struct relays *all, uint64_t id)
 {
     const struct relay *r = find(all, id);
@@ -334,6 +357,7 @@ void relay_release(struct relays *all, uint64_t id)
     struct relay *r = find(all, id);
 
     if (r != NULL) {
+        service_quota_leave(&r->last_user);
         r->writer = WRITER_NONE;
         r->answer.since_ms = env_now_ms(all->env);
         close_if_sent(r);

@@ -34,6 +34,9 @@ void relays_close(struct relays *all, void (*closed)(struct relays *all)); /* @c
 uint64_t relay_id(struct MHD_Connection *connection); /* on the library's thread */
 /* Notes that a whole request has come on this connection. Returns who is at its other end, or NULL if it has ended. */
 const struct service_context *relay_begin_request(struct relays *all, uint64_t id);
+/* A request on this connection has been admitted as @ctx. With @counts, the connection counts for the quotas of that
+ * user and address from now on. False: it would exceed one of them. */
+bool relay_note_user(struct relays *all, uint64_t id, const struct service_context *ctx, bool counts) MUST_USE;
 bool relay_listens(struct relays *all, uint64_t id); /* its client has not closed its side */
 
 /* For a response that the hub writes itself. From relay_take() on, the library's output is dropped, and the connection

@@ -70,10 +70,10 @@ static void respond(struct upload *u, unsigned status, char *json, bool last)
     if (json == NULL) {
         u->responding = false;
     } else if (!u->responding && last) {
-        (void)snprintf(head, sizeof head, "HTTP/1.1 %u %s\r\n%s%sContent-Length: %zu\r\n\r\n", status,
+        (void)snprintf(head, sizeof head, "HTTP/1.1 %u %s\r\n%s%s%sContent-Length: %zu\r\n\r\n", status,
                        MHD_get_reason_phrase_for(status), headers,
                        status == MHD_HTTP_UNAUTHORIZED ? "WWW-Authenticate: Basic realm=\"cairn\"\r\n" : "",
-                       strlen(json));
+                       status == MHD_HTTP_TOO_MANY_REQUESTS ? "Retry-After: 1\r\n" : "", strlen(json));
         send_text(u, head, json, "");
     } else if (!u->responding) {
         send_text(u, u->expects_continue ? "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n" : "HTTP/1.1 200 OK\r\n",
@@ -116,7 +116,7 @@ static void gate_done(struct http_gate *gate, unsigned status, const char *text)
     }
     free(r->proxy.body);
     r->proxy.status = status;
-    r->proxy.answer = proxy_error(status * 100 + 1, text);
+    r->proxy.answer = proxy_error(http_gate_error_code(status), text);
     r->proxy.ends_stream = true;
     step_done(&r->proxy);
 }

@@ -13,6 +13,7 @@ struct service_client {
     unsigned port; /* node/cluster/ports.h, or SERVICE_PORT_ADMIN */
     const struct service_context *ctx;
     struct service_identity *who;
+    const struct service_identity *last_user; /* HTTP, where each request logs in: of the last one. Otherwise NULL */
     const char *certificate; /* its name; empty: the client has shown none */
     uint64_t entered_ms;
     struct list link; /* the connection initializes it, and removes it when it ends */

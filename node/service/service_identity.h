@@ -39,7 +39,7 @@ struct service_identity {
     bool needs_sasl; /* it cannot connect to such a listener */
     /* after its first call (service_admit()) */
     bool admitted;
-    bool one_request; /* of HTTP: it counts as no connection */
+    bool one_request; /* of HTTP: its connection is counted elsewhere */
     unsigned n_counted;
     struct quota_bucket *counted[2]; /* the quotas for which it counts as a connection */
     uint64_t counted_revision;       /* of the metadata at that time */

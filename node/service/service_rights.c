@@ -219,6 +219,16 @@ static int turn_away(struct service *s, const struct service_context *ctx, int e
     return error;
 }
 
+int service_admit_connection(struct service *s, const struct service_context *ctx, struct service_identity *who,
+                             char *text)
+{
+    if (!quota_admit(s, ctx, who)) {
+        return turn_away(s, ctx, ERR_CLOSED, "it has more connections than its quota allows", text);
+    }
+    who->admitted = true;
+    return 0;
+}
+
 int service_admit(struct service *s, const struct service_context *ctx, struct service_identity *who, char *text)
 {
     const char *why;
@@ -238,8 +248,9 @@ int service_admit(struct service *s, const struct service_context *ctx, struct s
                          "this listener requires authentication: give a user and a password, a token or a certificate",
                          text);
     }
-    if (!who->one_request && !quota_admit(s, ctx, who)) {
-        return turn_away(s, ctx, ERR_CLOSED, "it has more connections than its quota allows", text);
+    rv = who->one_request ? 0 : service_admit_connection(s, ctx, who, text);
+    if (rv != 0) {
+        return rv;
     }
     who->admitted = true;
     rv = (ctx->call->flags & SERVICE_BY_ITEM) != 0 ? 0 : service_authorize(s, ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);

@@ -47,6 +47,10 @@ struct service_call {
  * closed; ERR_AUTHENTICATION the client must authenticate first; those of service_authorize() for the cluster. */
 int service_admit(struct service *s, const struct service_context *ctx, struct service_identity *who,
                   char *text) MUST_USE;
+/* The part of it that applies the connection quotas of @ctx. The connection counts in @who until service_quota_leave().
+ * Errors, with @text: ERR_CLOSED. */
+int service_admit_connection(struct service *s, const struct service_context *ctx, struct service_identity *who,
+                             char *text) MUST_USE;
 /* Whether this node knows the rules well enough to judge the call. A node that has just started may have old ones, or
  * none. */
 bool service_can_judge(const struct service *s, const struct service_context *ctx);

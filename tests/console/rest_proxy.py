@@ -281,6 +281,7 @@ def each_record_has_its_result(s):
     for node in s.nodes:
         offsets = v2(s, "checked", [{"value": v} for v in (valid[1], "YQ==", valid[2])], "binary", node=node)["offsets"]
         same("the invalid record alone fails", codes(offsets), [None, 1, None])
+        check("batch" not in offsets[1]["error"], f"the client has sent no batch: {offsets[1]}")
     same("the others are stored", values(s, "checked", "--schema"), ["0"] + ["1", "2"] * 3)
 
 
@@ -336,6 +337,55 @@ def quota_refusal(s):
         return response.status == 429 and response.headers["Retry-After"] and json.load(response)
 
 
+def basic(user):
+    return "Basic " + base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
+
+
+def post_as(connection, user):
+    headers = {"Content-Type": "application/vnd.kafka.json.v2+json"} | ({"Authorization": basic(user)} if user else {})
+    connection.request("POST", "/topics/counted", '{"records": [{}]}', headers)
+    with connection.getresponse() as response:
+        return response.status, json.load(response).get("error_code"), response.will_close
+
+
+def connection_quotas_apply(s):
+    stored, refused = (200, None, False), (429, 429, True)
+    s.run("topic create counted --partitions 1")
+    s.cairn("user create ann")
+    s.cairn("user create bob")
+    s.cairn("quota set --user ann --connections 1")
+    s.cairn("config set authentication=required --force")
+    connection = http.client.HTTPConnection("127.0.0.1", s.port(1), timeout=120)
+    with Stream(s, "counted", f"Authorization: {basic('ann')}\r\n") as stream:
+        check("ann" in str(s.cairn("client list")).split(), "the list of clients does not have the stream's user")
+        same("another user", post_as(connection, "bob"), stored)
+        same("a login lasts for one request", post_as(connection, None)[0], 401)
+        same("a second connection", post_as(connection, "ann"), refused)
+        with Stream(s, "counted", f"Authorization: {basic('ann')}\r\n") as second:
+            same("a second stream", (second.response.status, second.response.headers["Retry-After"]), (429, "1"))
+        s.api("/subjects", headers={"Authorization": basic("ann")})  # the registry has no connection quotas
+        stream.send("{}")
+        same("the first stream goes on", codes(stream.end()), [200])
+    for _ in range(5):
+        same("one connection at a time", [post_as(connection, "ann") for _ in range(2)], [stored] * 2)
+        connection.close()
+    s.cairn("config set authentication=off --force")
+    same("refused requests store nothing", len(s.read("counted")), 12)
+
+    s.cairn("quota set --address 127.0.0.1 --new-connections 1")
+    same("one connection, many requests", {post_as(connection, None) for _ in range(30)}, {stored})
+
+    def is_refused():
+        for _ in range(30):
+            connection.close()
+            if post_as(connection, None) == refused:
+                return True
+        return False
+
+    wait_until("new connections are refused", is_refused)
+    s.cairn("quota set --address 127.0.0.1 --new-connections none")
+
+
 def logins_and_acls_apply(s):
     s.cairn("user create hook")
     s.cairn("acl allow hook --write exact")
@@ -352,9 +402,7 @@ def logins_and_acls_apply(s):
         same("forbidden", v2(s, topic, [{}], status=403)["error_code"], 40301)
     v2(s, "exact", {"value_schema": AVRO, "records": [{"value": PAYMENT}]}, "avro", status=403)
     v2(s, "exact", {"value_schema_id": 1, "records": [{"value": PAYMENT}]}, "avro", status=403)
-    with Stream(
-        s, "exact", f"Authorization: Basic {base64.b64encode(f'hook:{PASSWORD}'.encode()).decode()}\r\n"
-    ) as stream:
+    with Stream(s, "exact", f"Authorization: {basic('hook')}\r\n") as stream:
         stream.send("{}")
         same("a stream", stream.report()["error_code"], 200)
         s.cairn("user delete hook")
@@ -400,6 +448,7 @@ def main():
             a_retry_is_stored_once,
             streams_respond_while_they_go_on,
             quotas_apply,
+            connection_quotas_apply,
             logins_and_acls_apply,
             no_success_without_a_majority,
         ):

@@ -27,14 +27,15 @@ static char *borrow(const char *text)
 static void describe(struct row *row, const struct service_client *from, uint64_t now_ms)
 {
     const char *port = strrchr(from->ctx->address, ':');
+    const struct service_identity *user = from->last_user != NULL ? from->last_user : from->who;
 
     cairn__native__connected_client__init(&row->client);
     snprintf(row->host, sizeof row->host, "%.*s", port != NULL ? (int)(port - from->ctx->address) : 0, from->ctx->address);
     row->client.host = row->host;
     row->client.listener = borrow(from->ctx->listener);
     row->client.client_id = borrow(from->ctx->client);
-    row->client.principal = from->who->principal;
-    row->client.proof = borrow(service_proof_name(from->who->proof));
+    row->client.principal = borrow(user->principal);
+    row->client.proof = borrow(service_proof_name(user->proof));
     row->client.encrypted = from->who->encrypted;
     row->client.connections = 1;
     row->client.age_ms = now_ms - from->entered_ms;
