@@ -80,9 +80,11 @@ static void list_name_changes(const struct control *c, struct forget_op *op)
     while (change != NULL && change->index > topics->names_index) {
         change = name_history_before(c->metadata, change);
     }
-    for (change = name_history_after(c->metadata, change);
-         change != NULL && change->index <= op->names_end && topics->n_changes < NAME_CHANGES_MAX;
+    for (change = name_history_after(c->metadata, change); change != NULL && change->index <= op->names_end;
          change = name_history_after(c->metadata, change)) {
+        if (change->index != topics->names_index && topics->n_changes + 2 > NAME_CHANGES_MAX) {
+            break; /* a command has up to two entries, and the next list begins after its index */
+        }
         topics->names_index = change->index;
         if (topics->n > 0 && bsearch(&change->topic, topics->topics, topics->n, sizeof change->topic, by_id) != NULL) {
             struct coordinator_name_change *out = &topics->changes[topics->n_changes++];

@@ -20,7 +20,8 @@ static void changed(struct service_topic *topic)
         native_fail(&r->request, topic->error, topic->text);
     } else {
         response.name_tracked = metadata_fsm_version(service_metadata(topic->service)) >= NAME_HISTORY_VERSION;
-        response.replaced = r->undelete.replaces;
+        response.replaced = r->undelete.follows_other;
+        response.deleted_other = r->undelete.deleted_other;
         native_answer(&r->request, 0, &response.base, NULL);
     }
 }
@@ -68,8 +69,8 @@ int native_deleted_topics(struct native_session *session, struct native_call *ca
     }
     native_request_keep(&r->request, call);
     native_limit(&r->request, m->timeout_ms);
-    r->undelete =
-        (struct service_undelete){.topic = {.name = m->name, .done = changed}, .id = m->id, .new_name = m->new_name};
+    r->undelete = (struct service_undelete){
+        .topic = {.name = m->name, .done = changed}, .id = m->id, .new_name = m->new_name, .replace = m->replace};
     switch (m->action) {
     case DELETED_TOPICS_LIST:
         r->request.long_answer = m->long_answer;

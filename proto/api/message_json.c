@@ -54,6 +54,7 @@ static const struct shape shapes[] = {
     {OF(backup_response), "runs_ended", NULL, HIDDEN},
     {OF(backup_response), "keys", NULL, HIDDEN},
     {OF(deleted_topic), "topic_id", "id", PLAIN},
+    {OF(deleted_topics_response), "deleted_other", NULL, HIDDEN},
     {OF(deleted_topics_response), "name_tracked", NULL, HIDDEN},
     {OF(deleted_topics_response), "replaced", NULL, HIDDEN},
     {OF(partition_info), "leader_node", "leader", PLAIN},

@@ -89,6 +89,8 @@
     X(TOMBSTONE_GOES_EARLY, "tombstones go although a replica has not cleaned past them")                              \
     X(HOLE_IS_COMPACTION, "a replica that lacks old records takes that for compaction, and does not copy them")        \
     X(HOLD_NEEDS_ANSWER, "retention waits for a group only while its coordinator answers")                             \
+    X(REPLACE_IGNORES_PROTECTION, "an undelete replaces a topic that has deletion protection")                         \
+    X(REPLACE_PURGES_TOPIC, "the topic that an undelete has replaced cannot be undeleted")                             \
     X(DELETED_TOPIC_KEEPS_SPACE, "a deleted topic stays restorable although the log needs its space")                  \
     X(DELETE_TOO_MUCH, "the part of the log with which it exceeds retention.bytes is deleted as a whole")              \
     X(DEFAULT_SKIPS_OLD_TOPICS, "topics that exist already keep their rules when the cluster's default changes")       \

@@ -28,85 +28,7 @@ static const struct arg purge_table[] = {
     {0},
 };
 
-#define REPLACE_ATTEMPTS 10
 #define ID_TEXT_SIZE 37
-
-/* Counts the deleted topics that have @name, and sets @id to that of the newest. */
-static int count_deleted(struct cli *cli, const char *name, size_t *n, char id[ID_TEXT_SIZE], struct cairn_error *error)
-{
-    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
-    Cairn__Native__DeletedTopicsResponse *answer;
-
-    request.long_answer = true;
-    request.timeout_ms = cli_left_ms(cli);
-    int rv = admin_deleted_topics(cli->client, &request, &answer, error);
-    if (rv != 0) {
-        return rv;
-    }
-    *n = 0;
-    id[0] = '\0';
-    for (size_t i = 0; i < answer->n_topics; i++) {
-        if (strcmp(answer->topics[i]->name, name) == 0 && answer->topics[i]->topic_id.len == CAIRN_ID_SIZE) {
-            id_text(answer->topics[i]->topic_id.data, id);
-            ++*n;
-        }
-    }
-    message_free(answer);
-    return 0;
-}
-
-/* Deletes the topic that has @name, and says whether it can be undeleted: a mirrored one, for example, cannot. */
-static int delete_replaced(struct cli *cli, const char *name, struct cairn_error *error)
-{
-    char before[ID_TEXT_SIZE];
-    char after[ID_TEXT_SIZE];
-    size_t n;
-    int rv = count_deleted(cli, name, &n, before, error);
-
-    rv = rv != 0 ? rv : admin_delete_topic(cli->client, name, false, cli_left_ms(cli), error);
-    if (rv != 0) {
-        return rv;
-    }
-    bool known = count_deleted(cli, name, &n, after, error) == 0;
-    bool kept = !known || (n > 0 && strcmp(before, after) != 0);
-    (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; %s.\n", name,
-                  kept ? "see \"cairn topic list --deleted\"" : "it was purged, and cannot be undeleted");
-    return 0;
-}
-
-/* Running clients may create the topic again as soon as it is deleted, so this takes several attempts. The topics that
- * it deletes have the same name, so the choice is fixed by id first. */
-static int undelete_replacing(struct cli *cli, Cairn__Native__DeletedTopicsRequest request,
-                              Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error)
-{
-    const char *name = request.new_name[0] != '\0' ? request.new_name : request.name;
-    char id[ID_TEXT_SIZE] = "";
-
-    if (request.id[0] == '\0') {
-        size_t n;
-        int rv = count_deleted(cli, request.name, &n, id, error);
-        if (rv != 0) {
-            return rv;
-        }
-        request.id = n == 1 ? id : request.id;
-    }
-    for (int attempt = 1;; attempt++) {
-        int rv = admin_deleted_topics(cli->client, &request, answer, error);
-        if (rv != CAIRN_ERR_TOPIC_EXISTS) {
-            return rv;
-        }
-        if (attempt == REPLACE_ATTEMPTS) {
-            (void)snprintf(error->text, sizeof error->text,
-                           "a client keeps creating the topic \"%.100s\": stop that client, and try again with --id %s",
-                           name, request.id);
-            return rv;
-        }
-        rv = delete_replaced(cli, name, error);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-}
 
 static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
 {
@@ -129,12 +51,15 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     request.id = (char *)(uintptr_t)(a.id != NULL ? a.id : "");
     request.new_name = (char *)(uintptr_t)(a.new_name != NULL ? a.new_name : "");
     request.timeout_ms = cli_left_ms(cli);
-    rv = a.replace ? undelete_replacing(cli, request, &answer, &error)
-                   : admin_deleted_topics(cli->client, &request, &answer, &error);
-    if (rv != 0) {
+    request.replace = a.replace;
+    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
         return cli_fail(&error);
     }
     name = a.new_name != NULL ? a.new_name : name;
+    if (answer->deleted_other) {
+        (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; see \"cairn topic list --deleted\".\n",
+                      name);
+    }
     rv = cli_done(cli, "topic", name, purge ? "purged" : "undeleted");
     if (strcmp(name, request.name) != 0) {
         undelete_warn_renamed(request.name, name);

@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "proto/base/mutant.h"
 
 const struct list *metadata_fsm_restorable_topics(const struct metadata_fsm *m)
 {
@@ -130,6 +131,22 @@ int metadata_check_deletion(const struct metadata_topic *t, char *text)
     return ERR_REFUSED;
 }
 
+/* @deleted_ms 0: it is purged at once. */
+static int delete_topic(struct metadata_fsm *m, struct topic_item *item, int64_t deleted_ms, uint64_t index)
+{
+    if (metadata_mirror_topic_deleted(m, &item->topic, index) != 0 ||
+        name_history_note(m, &item->topic, NAME_DELETED, index) != 0) {
+        return ERR_NOMEM;
+    }
+    metadata_unlink_topic(m, item);
+    if (deleted_ms == 0 || topic_follows(&item->topic.mirroring)) { /* its mirror copies it again */
+        return purge(m, item);
+    }
+    topic_leave_mirror(&item->topic.mirroring); /* the mirror may be deleted before this topic is back */
+    item->topic.deleted_ms = deleted_ms;
+    return metadata_link_restorable(m, item);
+}
+
 int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
                                 struct metadata_reply *reply)
 {
@@ -145,17 +162,7 @@ int metadata_apply_delete_topic(struct metadata_fsm *m, const Cairn__Command__Me
             return 0;
         }
     }
-    if (metadata_mirror_topic_deleted(m, &item->topic, index) != 0 ||
-        name_history_note(m, &item->topic, NAME_DELETED, index) != 0) {
-        return ERR_NOMEM;
-    }
-    metadata_unlink_topic(m, item);
-    if (c->deleted_ms == 0 || topic_follows(&item->topic.mirroring)) { /* its mirror copies it again */
-        return purge(m, item);
-    }
-    topic_leave_mirror(&item->topic.mirroring); /* the mirror may be deleted before this topic is back */
-    item->topic.deleted_ms = c->deleted_ms;
-    return metadata_link_restorable(m, item);
+    return delete_topic(m, item, c->deleted_ms, index);
 }
 
 /* If @t comes back beside another topic or in its place, the cancellations since its deletion went to that one. */
@@ -175,6 +182,27 @@ static int pause_outdated_schedule(const struct metadata_fsm *m, struct metadata
     return metadata_restore_configs(t, settings, 1);
 }
 
+/* Make sure that the name is free, or write a refusal to @reply. reply->value is 1 if a topic was deleted for it. Doing
+ * that within the undelete leaves running clients no moment at which they could create the topic again. */
+static int free_name(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
+                     struct metadata_reply *reply)
+{
+    const Cairn__Command__UndeleteTopic *c = command->undelete_topic;
+    struct topic_item *other;
+
+    HASH_FIND(by_name, m->topics_by_name, c->name, strlen(c->name), other);
+    if (other == NULL || c->replace_ms == 0 || topic_follows(&other->topic.mirroring)) {
+        (void)metadata_topic_fits(m, c->name, command->version, reply);
+        return 0;
+    }
+    reply->error = MUTANT(REPLACE_IGNORES_PROTECTION) ? 0 : metadata_check_deletion(&other->topic, reply->text);
+    if (reply->error != 0) {
+        return 0;
+    }
+    reply->value = 1;
+    return delete_topic(m, other, MUTANT(REPLACE_PURGES_TOPIC) ? 0 : c->replace_ms, index);
+}
+
 int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
                                   uint64_t index, struct metadata_reply *reply)
 {
@@ -186,8 +214,9 @@ int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__
         metadata_refuse(reply, ERR_UNKNOWN_TOPIC, "the topic has just been purged or undeleted");
         return 0;
     }
-    if (!metadata_topic_fits(m, c->name, command->version, reply)) {
-        return 0;
+    int rv = free_name(m, command, index, reply);
+    if (rv != 0 || reply->error != 0) {
+        return rv;
     }
     if (pause_outdated_schedule(m, &item->topic, c->name) != 0) {
         return ERR_NOMEM;
@@ -196,7 +225,7 @@ int metadata_apply_undelete_topic(struct metadata_fsm *m, const Cairn__Command__
     item->topic.deleted_ms = 0;
     snprintf(item->topic.name, sizeof item->topic.name, "%s", c->name);
     reply->topic_id = id;
-    int rv = metadata_link_topic(m, item);
+    rv = metadata_link_topic(m, item);
     return rv != 0 ? rv : name_history_note(m, &item->topic, NAME_UNDELETED, index);
 }
 

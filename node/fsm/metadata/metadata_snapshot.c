@@ -517,9 +517,11 @@ static int take_name_change(struct metadata_fsm *m, const Cairn__State__NameChan
 {
     struct name_change change = {
         .index = from->index, .released = from->released, .replaced_index = from->replaced_index, .name = from->name};
+    const struct name_change *last = name_history_before(m, NULL);
+    bool replaces_last = last != NULL && last->index == from->index && last->released && !from->released;
 
     if (!get_uuid(&from->topic_id, &change.topic) || strlen(from->name) > METADATA_NAME_MAX ||
-        from->index <= name_history_index(m) || from->replaced_index > from->index) {
+        (from->index <= name_history_index(m) && !replaces_last) || from->replaced_index > from->index) {
         return ERR_MALFORMED;
     }
     return name_history_append(m, &change);

@@ -13,7 +13,7 @@
 #define NAME_HISTORY_MAX 200000u /* twice the topics of a cluster; beyond this, the oldest entries are dropped */
 
 struct name_change {
-    uint64_t index; /* of the metadata command */
+    uint64_t index; /* of the metadata command. An undelete that replaces a topic has two entries */
     struct uuid topic;
     bool released;           /* the topic was deleted. Otherwise it got the name */
     uint64_t replaced_index; /* when the topic took this name over from another topic; 0: it did not */

@@ -10,7 +10,6 @@
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
 
-#define REPLACE_MS 2000
 #define LEADER_POLL_MS 10 /* how often to check, while a new topic's leaders are awaited */
 
 void service_topic_finish(struct service_topic *t, int error, const char *text)
@@ -327,24 +326,6 @@ uint32_t service_topic_command_version(const struct service_topic *t)
     return version >= METADATA_CONFIGS_TRUSTED_VERSION ? METADATA_CONFIGS_TRUSTED_VERSION : 0;
 }
 
-/* "topic undelete --replace" deletes the topic that has the name, and then undeletes the other one. Running clients
- * must not create the topic again in between. */
-static bool may_be_replaced(struct service *s, const char *name)
-{
-    uint32_t deleted = 0;
-    bool recently = false;
-
-    list_for_each (pos, metadata_fsm_restorable_topics(service_metadata(s))) {
-        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-
-        if (strcmp(t->name, name) == 0) {
-            deleted++;
-            recently |= llabs(service_wall_ms(s) - t->deleted_ms) < REPLACE_MS;
-        }
-    }
-    return deleted > 1 && recently;
-}
-
 /* The metadata is current now. Old metadata, or a node that has not joined the cluster yet, would know too few nodes
  * and refuse with a final error. */
 static void create_known(struct cluster_barrier *barrier, int error)
@@ -364,7 +345,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
     }
     /* A topic with the default configs would swallow schedules or deliveries. Clients keep asking after this error. */
     if (rv == 0 && t->automatic && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL &&
-        (service_schedule_awaits_undelete(service_metadata(s), t->name) || may_be_replaced(s, t->name))) {
+        service_schedule_awaits_undelete(service_metadata(s), t->name)) {
         rv = ERR_READ_ONLY;
     }
     if (rv == 0) {

@@ -89,13 +89,17 @@ static int check_name(struct service_undelete *u, const struct metadata_topic *d
     if (rv == 0 && strcmp(name, t->name) != 0) { /* the new name may have other readers */
         rv = service_authorize_as(t->service, t->ctx, ACL_READ, ACL_TOPIC, t->name);
     }
-    if (rv == 0) { /* first, because --replace deletes the topic after ERR_TOPIC_EXISTS */
+    if (rv == 0) {
         rv = mirror_check_new_name(m, name, false, t->text);
     }
     if (rv == 0) {
         rv = service_topic_check_schedule_undelete(t, deleted, name);
     }
-    if (rv == 0 && (metadata_fsm_topic_named(m, name) != NULL || offsets_topic_owns_name(m, name))) {
+    if (rv == 0 && offsets_topic_owns_name(m, name)) {
+        snprintf(t->text, sizeof t->text, "topic \"" OFFSETS_TOPIC_NAME "\" is built in: choose another name (--as)");
+        return ERR_TOPIC_EXISTS;
+    }
+    if (rv == 0 && !u->replace && metadata_fsm_topic_named(m, name) != NULL) {
         snprintf(
             t->text, sizeof t->text,
             "another topic is named \"%.150s\" now: delete that one (--replace), or undelete under a new name (--as)",
@@ -105,11 +109,39 @@ static int check_name(struct service_undelete *u, const struct metadata_topic *d
     return rv;
 }
 
-static bool replaces(const struct metadata_fsm *m, const Cairn__Command__UndeleteTopic *undelete)
+/* The command deletes whichever topic has the name when it is applied, so the permission is needed even if none has. */
+static int prepare_replace(struct service_topic *t, Cairn__Command__MetadataCommand *command)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const char *name = command->undelete_topic->name;
+    const struct metadata_topic *other = metadata_fsm_topic_named(m, name);
+    int rv = service_authorize_as(t->service, t->ctx, ACL_DELETE, ACL_TOPIC, name);
+
+    if (rv == 0) {
+        rv = metadata_fsm_require(m, METADATA_REPLACE_TOPIC_VERSION, "undelete with --replace", t->text);
+    }
+    if (rv == 0 && other != NULL) {
+        rv = service_topic_use_quota(t, other->n_partitions);
+    }
+    command->version = METADATA_REPLACE_TOPIC_VERSION;
+    command->undelete_topic->replace_ms = cluster_wall_ms(t->service->cluster);
+    return rv;
+}
+
+static bool follows_other(const struct metadata_fsm *m, const Cairn__Command__UndeleteTopic *undelete)
 {
     const struct uuid *last = name_history_last_topic(m, undelete->name);
 
     return last != NULL && memcmp(last->bytes, undelete->topic_id.data, sizeof last->bytes) != 0;
+}
+
+static void undelete_done(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    struct service_undelete *u = container_of(proposal, struct service_undelete, topic.proposal);
+
+    u->deleted_other = error == 0 && reply->value != 0;
+    u->follows_other |= u->deleted_other;
+    service_topic_created(proposal, error, reply);
 }
 
 static void undelete_known(struct cluster_barrier *barrier, int error)
@@ -119,6 +151,8 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     Cairn__Command__UndeleteTopic body = CAIRN__COMMAND__UNDELETE_TOPIC__INIT;
     const struct metadata_topic *deleted = NULL;
 
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
+    command.undelete_topic = &body;
     body.name = (char *)(uintptr_t)(u->new_name[0] != '\0' ? u->new_name : u->topic.name);
     if (error == 0) {
         error = choose(u, &deleted, &body.topic_id);
@@ -126,12 +160,13 @@ static void undelete_known(struct cluster_barrier *barrier, int error)
     if (error == 0) {
         error = check_name(u, deleted, body.name);
     }
+    if (error == 0 && u->replace) {
+        error = prepare_replace(&u->topic, &command);
+    }
     if (error == 0) {
-        command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_UNDELETE_TOPIC;
-        command.undelete_topic = &body;
-        u->replaces = replaces(service_metadata(u->topic.service), &body);
+        u->follows_other = follows_other(service_metadata(u->topic.service), &body);
         u->topic.deadline_ms = env_now_ms(u->topic.service->env) + service_topic_timeout_ms(&u->topic);
-        propose(&u->topic, &command, service_topic_created);
+        propose(&u->topic, &command, undelete_done);
     } else {
         service_topic_finish(&u->topic, error, NULL);
     }

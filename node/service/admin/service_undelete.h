@@ -8,7 +8,10 @@ struct service_undelete {
     struct service_topic topic; /* .name: the name that it had */
     const char *id;             /* chooses among deleted topics of that name; "": there must be only one */
     const char *new_name;       /* undelete; "": the name that it had */
-    bool replaces;              /* result of an undelete: another topic had the name last */
+    bool replace;               /* undelete: delete the topic that has that name now */
+    /* Results of an undelete. */
+    bool follows_other; /* another topic had the name last */
+    bool deleted_other; /* ... and @replace has deleted it */
 };
 
 /* Ends like service_create_topic(). Errors: ERR_UNKNOWN_TOPIC, ERR_TOPIC_EXISTS, ERR_INVALID the choice is ambiguous.

@@ -132,14 +132,12 @@ static void new_topics_follow_the_cluster_instead_of_the_file(void **state)
     assert_int_equal(metadata(12, "wanted", true).partitions_count, 3);
 }
 
-static void clients_leave_time_to_replace_a_topic(void **state)
+static void a_deleted_topic_is_created_again_at_once(void **state)
 {
     assert_int_equal(set_default("auto.create.topics.enable", "true"), 0);
     assert_int_equal(door_delete_topic(&d, "t"), 0);
     assert_int_equal(metadata(12, "t", true).error_code, 0);
     assert_int_equal(door_delete_topic(&d, "t"), 0);
-    assert_int_equal(metadata(12, "t", true).error_code, KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
-    door_run(&d, 2000);
     assert_int_equal(metadata(12, "t", true).error_code, 0);
 }
 
@@ -221,7 +219,7 @@ int main(void)
         cmocka_unit_test_teardown(defaults_survive_a_restart_from_a_snapshot, teardown),
         TEST(topics_for_failures_inherit_no_compaction),
         TEST(new_topics_follow_the_cluster_instead_of_the_file),
-        TEST(clients_leave_time_to_replace_a_topic),
+        TEST(a_deleted_topic_is_created_again_at_once),
         TEST(what_would_have_no_effect_is_refused),
         TEST(a_higher_compression_level_stores_less),
         cmocka_unit_test(each_default_allows_only_what_its_topic_config_does),

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "proto/kafka/messages/alter_configs.h"
 #include "proto/native/operate.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -158,6 +159,61 @@ static void the_name_is_free_and_ids_tell_topics_apart(void **state)
     assert_int_equal(restorable(), 0);
     write_records(&third, 0, 1);
     assert_int_equal(door_delete_topic(&d, "old"), 0);
+}
+
+static int replace(const char *name)
+{
+    Cairn__Native__DeletedTopicsRequest m = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+
+    m.action = DELETED_TOPICS_UNDELETE;
+    m.name = TEXT(name);
+    m.replace = true;
+    return access_call(admin, CALL_DELETED_TOPICS, &m.base);
+}
+
+static void a_replacement_is_one_command_and_can_be_undone(void **state)
+{
+    const struct metadata_fsm *m = cluster_metadata(node_cluster(d.nodes[0].node));
+    struct uuid second;
+
+    write_records(&topic, 0, 5);
+    commit(3);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &second), 0);
+    write_records(&second, 0, 2);
+    assert_int_equal(replace("t"), 0);
+
+    const struct name_change *taken = name_history_before(m, NULL);
+    const struct name_change *released = name_history_before(m, taken);
+    assert_true(released->released && uuid_equal(&released->topic, &second));
+    assert_true(!taken->released && uuid_equal(&taken->topic, &topic));
+    assert_int_equal(taken->replaced_index, released->index);
+
+    for (int i = 0; i < 40; i++) { /* enough for snapshots */
+        set_config("moves.concurrency", i % 2 == 0 ? "3" : "4");
+    }
+    restart_all();
+    assert_int_equal(end_of(&topic), 5);
+    assert_int_equal(committed(), 3);
+    assert_int_equal(replace("t"), 0);
+    door_run(&d, 1000);
+    assert_int_equal(end_of(&second), 2);
+    assert_int_equal(committed(), -1);
+}
+
+static void a_refused_replacement_changes_nothing(void **state)
+{
+    struct uuid second;
+
+    assert_int_equal(replace("t"), ERR_UNKNOWN_TOPIC);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    assert_int_equal(replace("t"), 0); /* no topic has the name */
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &second), 0);
+    set_topic_config("t", "deletion.protection", "true");
+    assert_int_equal(replace("t"), ERR_REFUSED);
+    assert_int_equal(restorable(), 1);
+    write_records(&second, 0, 1);
 }
 
 static void a_topic_is_purged_when_its_time_is_over(void **state)
@@ -333,6 +389,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(records_configs_and_offsets_come_back_after_a_restart, setup_snapshots,
                                         teardown),
         TEST(the_name_is_free_and_ids_tell_topics_apart),
+        cmocka_unit_test_setup_teardown(a_replacement_is_one_command_and_can_be_undone, setup_snapshots, teardown),
+        TEST(a_refused_replacement_changes_nothing),
         TEST(a_topic_is_purged_when_its_time_is_over),
         TEST(a_protected_topic_keeps_its_records),
         cmocka_unit_test_setup_teardown(a_deleted_topic_is_healed, setup_snapshots, teardown),
