@@ -1,8 +1,9 @@
-/* Share groups whose locks keep expiring in the partitions that this node leads. */
+/* Share groups whose locks keep expiring, and groups whose topics for failed records cannot be used. */
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "node/service/health/service_check.h"
+#include "node/service/queue/service_queue.h"
 #include "node/service/service_internal.h"
 #include "node/shard/queue/queue_op.h"
 
@@ -32,6 +33,40 @@ void check_queues(struct check *c)
         const struct survey_shard *shard = &c->survey->shards[i];
         for (uint32_t k = 0; k < shard->n_expiring; k++) {
             report_expiring(c, &shard->expiring[k]);
+        }
+    }
+}
+
+static void report_if_unusable(struct check *c, const struct queue_rules *rules, const struct queue_topic *topic)
+{
+    char fix[ERRMSG_SIZE + QUEUE_NAME_SIZE];
+
+    if (topic->name[0] == '\0' || queue_usable_topic(service_metadata(c->service), topic->name) != NULL) {
+        return;
+    }
+    bool exists = metadata_fsm_topic_named(service_metadata(c->service), topic->name) != NULL;
+    /* Such a topic acknowledges failed records that nothing reads. In the other cases, records wait or are refused. */
+    bool accepts_records = exists && topic == &rules->failed;
+    /* Clients choose the name, and operators paste the command into a shell. */
+    bool plain_name = metadata_check_topic_name(rules->group, fix) == 0;
+
+    (void)snprintf(fix, sizeof fix, "cairn group retries %s on", plain_name ? rules->group : "NAME");
+    check_add(c, accepts_records ? CHECK_WARNING : CHECK_NOTE, "retry_topic_unusable", fix,
+              "Topic \"%.120s\" is needed for retries, but %s", topic->name,
+              exists ? "does not have errors.deadletterqueue.group.enable=true" : "does not exist");
+}
+
+void check_retry_topics(struct check *c)
+{
+    const struct queue_book *book = service_queue_book(c->service);
+
+    for (uint32_t i = 0; book != NULL && i < book->n; i++) {
+        const struct queue_rules *rules = book->rules[i];
+
+        if (rules->retries) {
+            report_if_unusable(c, rules, &rules->failed);
+            report_if_unusable(c, rules, &rules->retry);
+            report_if_unusable(c, rules, &rules->dead);
         }
     }
 }

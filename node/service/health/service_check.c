@@ -26,6 +26,7 @@ static void (*const cluster_checks[])(struct check *c) = {
     check_evenness,
     check_skew,
     check_restore,
+    check_retry_topics,
 };
 
 struct check_finding *check_add(struct check *c, enum check_severity severity, const char *code, const char *fix,

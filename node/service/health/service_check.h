@@ -91,6 +91,7 @@ void check_once_refusals(struct check *c);
 void check_tier(struct check *c);
 /* check_queues.c */
 void check_queues(struct check *c);
+void check_retry_topics(struct check *c);
 /* check_partitions.c */
 void check_damaged_partitions(struct check *c);
 void check_led_partitions(struct check *c);

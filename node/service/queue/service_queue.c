@@ -327,6 +327,11 @@ const struct queue_rules *service_queue_rules(const struct service *s, const cha
     return queue_book_find(s->queues->book, group);
 }
 
+const struct queue_book *service_queue_book(const struct service *s)
+{
+    return s->queues->book;
+}
+
 bool service_has_retries(const struct service *s, const char *group)
 {
     return s->queues->book != NULL && service_queue_rules(s, group)->retries;

@@ -20,6 +20,8 @@ int service_queues_ready(struct service *s) MUST_USE;
 const char *service_queue_error_text(int error);
 /* After service_queues_ready(). Valid until the next verb. */
 const struct queue_rules *service_queue_rules(const struct service *s, const char *group);
+/* The rules of all groups, as of the last tick or request. NULL: no group has any. */
+const struct queue_book *service_queue_book(const struct service *s);
 bool service_has_retries(const struct service *s, const char *group);
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */

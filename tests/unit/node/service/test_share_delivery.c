@@ -156,6 +156,23 @@ static void a_member_that_renews_its_locks_keeps_its_deliveries(void **state)
     assert_true(share_window_size(&w) > SHARE_WINDOW_FIRST);
 }
 
+static void unusable_retry_topics_are_a_finding(void **state)
+{
+    static const char *const names[] = {"g.failed", "g.retry", "dlq.g"};
+    struct uuid id;
+
+    set_config("group.g.retries.enable", "true");
+    door_run(&d, 1000);
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        assert_true(has_finding("retry_topic_unusable", names[i], "cairn group retries g on"));
+        assert_int_equal(door_create_topic(&d, names[i], 1, 3, &id), 0);
+        assert_true(has_finding("retry_topic_unusable", "does not have errors.deadletterqueue", ""));
+        set_topic_config(names[i], "errors.deadletterqueue.group.enable", "true");
+        door_run(&d, 1000);
+        assert_false(has_finding("retry_topic_unusable", names[i], ""));
+    }
+}
+
 static void locks_that_keep_expiring_are_a_finding(void **state)
 {
     set_config("group.g.share.record.lock.duration.ms", "1000");
@@ -322,6 +339,7 @@ int main(void)
         cmocka_unit_test(deliveries_settle_at_half_of_the_lock),
         cmocka_unit_test(a_trickle_does_not_prepare_a_flood),
         cmocka_unit_test(a_member_that_renews_its_locks_keeps_its_deliveries),
+        TEST(unusable_retry_topics_are_a_finding),
         TEST(locks_that_keep_expiring_are_a_finding),
         TEST(healthy_records_leave_a_poison_record_in_bulk),
         TEST(they_also_do_so_if_each_fetch_is_large),
