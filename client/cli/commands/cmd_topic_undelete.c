@@ -57,7 +57,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     }
     name = a.new_name != NULL ? a.new_name : name;
     if (answer->deleted_other) {
-        (void)fprintf(stderr, "Deleted the topic that had the name \"%s\"; see \"cairn topic list --deleted\".\n",
+        (void)fprintf(stderr,
+                      "Deleted the topic that had the name \"%s\". To keep its records, undelete it with --as before "
+                      "it is purged: see \"cairn topic list --deleted\".\n",
                       name);
     }
     rv = cli_done(cli, "topic", name, purge ? "purged" : "undeleted");

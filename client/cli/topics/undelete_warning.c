@@ -9,12 +9,14 @@
 #include "proto/native/merge.h"
 
 #define TIMEOUT_MS 10000
+#define BRIEF_TIMEOUT_MS 500 /* once a coordinator is out of reach, many groups may be */
 
 struct warning {
     struct cli *cli;
     const char *topic;
     bool replaced;
     bool has_groups;
+    bool has_unchecked;
 };
 
 static bool may_keep_position(const struct warning *w, const struct cairn_group_info *group)
@@ -38,14 +40,17 @@ static void begin_list(struct warning *w)
     w->has_groups = true;
 }
 
-static int print_offsets(struct warning *w, const char *group, struct cairn_error *error)
+static void print_offsets(struct warning *w, const char *group)
 {
     struct cairn_group_offsets *offsets;
     size_t printed = 0;
-    int rv = cairn_admin_group_offsets(w->cli->client, group, TIMEOUT_MS, &offsets, error);
+    struct cairn_error error;
+    uint32_t timeout_ms = w->has_unchecked ? BRIEF_TIMEOUT_MS : TIMEOUT_MS;
 
-    if (rv != 0) {
-        return rv;
+    if (cairn_admin_group_offsets(w->cli->client, group, timeout_ms, &offsets, &error) != 0) {
+        (void)fprintf(stderr, "  not checked: %s\n", escaped(error.text));
+        w->has_unchecked = true;
+        return;
     }
     for (size_t i = 0; i < offsets->count; i++) {
         const struct cairn_topic_partition *p = &offsets->partitions[i];
@@ -65,7 +70,6 @@ static int print_offsets(struct warning *w, const char *group, struct cairn_erro
         (void)fputc('\n', stderr);
     }
     cairn_group_offsets_free(offsets);
-    return 0;
 }
 
 void undelete_warn(struct cli *cli, const char *topic, bool replaced)
@@ -87,13 +91,18 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
     rv = cairn_admin_list_groups(cli->client, TIMEOUT_MS, &list, &error);
     for (size_t i = 0; rv == 0 && i < list->count; i++) {
         if (may_keep_position(&w, &list->groups[i])) {
-            rv = print_offsets(&w, list->groups[i].name, &error);
+            print_offsets(&w, list->groups[i].name);
         }
     }
     if (rv != 0) {
         (void)fprintf(stderr, "Not all groups could be checked: %s\n", escaped(error.text));
     } else if (list->nodes_silent > 0) {
         (void)fprintf(stderr, "Not all groups could be checked: a node did not answer.\n");
+    } else if (w.has_unchecked) {
+        (void)fprintf(stderr, "Not all groups could be checked. Run \"cairn group describe\" for those now, over a "
+                              "network port: the admin socket reaches only the groups of its own node.\n");
+    } else if (replaced && !w.has_groups) {
+        (void)fprintf(stderr, "Of the groups that you may describe, none has offsets from such a consumer.\n");
     }
     cairn_group_list_free(list);
 }
