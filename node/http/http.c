@@ -101,6 +101,21 @@ static enum MHD_Result respond_metrics(struct http_request *r)
     return respond(r->connection, MHD_HTTP_OK, response, "text/plain; version=0.0.4; charset=utf-8");
 }
 
+static void prepare_proxy_response(struct http_request *r, struct MHD_Response *response)
+{
+    if (r->call.status == MHD_HTTP_UNAUTHORIZED) {
+        (void)MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"");
+    } else if (r->call.status == MHD_HTTP_TOO_MANY_REQUESTS) {
+        (void)MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, "1");
+    } else if (r->call.status == MHD_HTTP_OK) {
+        /* A request that crosses the close of an idle connection has an unknown outcome, so let clients close first. */
+        MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT, HTTP_PRODUCER_IDLE_S);
+    }
+    if (r->gate.over_quota) {
+        (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
+    }
+}
+
 static enum MHD_Result respond_call(struct http_request *r)
 {
     struct rest_call *call = &r->call;
@@ -118,14 +133,8 @@ static enum MHD_Result respond_call(struct http_request *r)
         call->answer = NULL;
     }
     if (r->about == HTTP_PROXY) {
-        if (response != NULL && call->status == MHD_HTTP_UNAUTHORIZED) {
-            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"cairn\"");
-        }
-        if (response != NULL && call->status == MHD_HTTP_TOO_MANY_REQUESTS) {
-            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, "1");
-        }
-        if (response != NULL && r->gate.over_quota) {
-            (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
+        if (response != NULL) {
+            prepare_proxy_response(r, response);
         }
         return respond(r->connection, call->status, response, proxy_type(r));
     }
@@ -501,6 +510,7 @@ int http_serve(struct http *h, struct service *service)
         return ERR_NOMEM;
     }
     relays_init(&h->relays, h->params.env, service, h->daemon);
+    h->relays.login_revoked = upload_login_revoked;
     return env_listener_start(h->params.env, h->listener, relays_accept, &h->relays, errmsg);
 }
 

@@ -17,6 +17,7 @@ struct http_file;
 #define HTTP_CONNECTIONS_HOST_MAX 768u           /* from one address, so that one host cannot keep all others out */
 #define HTTP_REFUSALS_MAX 64u                    /* connections that wait for their 503; further ones are closed */
 #define HTTP_IDLE_TIMEOUT_S 5u                   /* for a connection that sends no request and waits for no answer */
+#define HTTP_PRODUCER_IDLE_S 120u                /* ... after a success of the REST Proxy: longer than load balancers wait */
 #define HTTP_BODIES_MAX_BYTES (64u << 20)        /* of all requests and answers but the metrics */
 #define HTTP_CONNECTION_MEMORY_BYTES (80u << 10) /* request line and headers, with room for a token of 64 KiB */
 

@@ -50,7 +50,7 @@ struct relay {
     unsigned closing; /* sockets that are not closed yet; 0: the relay is open */
     struct service_client entry;
     struct service_identity who;       /* what TLS says; each request starts from it */
-    struct service_identity last_user; /* grants nothing: only for connection quotas and the list of clients */
+    struct service_identity last_user; /* grants nothing. It is "admitted" once connection quotas apply */
     struct service_context ctx;
     struct way request;
     struct way answer;
@@ -263,11 +263,7 @@ bool relay_note_user(struct relays *all, uint64_t id, const struct service_conte
     if (r == NULL) {
         return true;
     }
-    if (strcmp(r->last_user.principal, ctx->who->principal) != 0) {
-        service_quota_leave(&r->last_user);
-        memcpy(r->last_user.principal, ctx->who->principal, sizeof r->last_user.principal);
-    }
-    r->last_user.proof = ctx->who->proof;
+    service_quota_change_user(&r->last_user, ctx->who);
     r->entry.last_user = &r->last_user;
     return !counts || service_admit_connection(all->service, ctx, &r->last_user, text) == 0;
 }
@@ -479,6 +475,22 @@ void relays_accept(struct env_listener *listener, void *data, struct env_conn *s
     stream_accept(&r->outer, &all->streams, socket, &ops, r);
 }
 
+/* Producers' connections live long, and would keep their place in the user's quota. */
+static void end_if_revoked(struct relay *r)
+{
+    struct service_context ctx = r->ctx;
+
+    ctx.who = &r->last_user;
+    if (!r->last_user.admitted || service_expels(r->all->service, &ctx) == NULL) {
+        return;
+    }
+    if (r->writer == WRITER_HUB) {
+        r->all->login_revoked(r->all, r->id);
+    } else if (!r->asking) {
+        relay_close(r);
+    }
+}
+
 /* The library ends idle connections. It cannot see those that have not entered, or that do not take their answer. */
 static void sweep(struct timer *timer)
 {
@@ -491,6 +503,8 @@ static void sweep(struct timer *timer)
         if (waits ? env_now_ms(all->env) - r->answer.since_ms > HTTP_IDLE_TIMEOUT_S * 1000
                   : !service_client_stays(all->service, &r->entry, reason)) {
             relay_close(r);
+        } else if (!waits) {
+            end_if_revoked(r);
         }
     }
     env_timer_start(all->env, timer, SWEEP_MS);

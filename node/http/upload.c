@@ -209,20 +209,28 @@ static void take_piece(struct upload *u, const struct upload_piece *piece)
     advance(u);
 }
 
+static struct upload *find(struct http *h, uint64_t relay)
+{
+    list_for_each (pos, &h->uploads) {
+        struct upload *u = list_entry(pos, struct upload, link);
+
+        if (u->request.relay == relay) {
+            return u;
+        }
+    }
+    return NULL;
+}
+
 static void piece_arrived(struct env_message *message)
 {
     struct upload_piece *piece = container_of(message, struct upload_piece, message);
     struct http *h = piece->http;
+    struct upload *u = find(h, piece->relay);
 
     h->calling++;
     h->answered++;
-    list_for_each (pos, &h->uploads) {
-        struct upload *u = list_entry(pos, struct upload, link);
-
-        if (u->request.relay == piece->relay) {
-            take_piece(u, piece);
-            break;
-        }
+    if (u != NULL) {
+        take_piece(u, piece);
     }
     free(piece);
     http_leave(h);
@@ -271,6 +279,16 @@ bool upload_open(struct http_request *r)
     list_push_back(&r->http->uploads, &u->link);
     begin_step(u, 0);
     return true;
+}
+
+void upload_login_revoked(struct relays *relays, uint64_t relay)
+{
+    struct http *h = container_of(relays, struct http, relays);
+    struct upload *u = find(h, relay);
+
+    if (u != NULL && !u->running && !u->finished && !h->closing) {
+        begin_step(u, 0);
+    }
 }
 
 void uploads_end(struct http *h)

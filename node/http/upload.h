@@ -14,6 +14,8 @@ bool upload_post(struct http_request *r, const char *bytes, size_t size);
 
 /* Hub. Begin a stream for the identified request @r, which is read inside the call. False: it cannot be served. */
 bool upload_open(struct http_request *r);
+/* Hub. End the stream on this connection with an error now, instead of at its next record. */
+void upload_login_revoked(struct relays *relays, uint64_t relay);
 /* Hub. The node is closing: the streams leave http.uploads as soon as their work has returned. */
 void uploads_end(struct http *h);
 

@@ -91,6 +91,7 @@ struct proxy_record {
     int64_t offset; /* -1: none */
     enum proxy_code error;
     const char *text;
+    bool names_partition;         /* the client has chosen it */
     bool alone;                   /* it needs a batch of its own, so that the leader's response is about it alone */
     struct proxy_produce *flight; /* the call that carries it, with its place there; NULL: none */
     uint32_t batch;
@@ -130,6 +131,8 @@ struct proxy {
     uint32_t next_schema;
     bool registering; /* all schemas are checked, and the new ones are registered */
     struct proxy_record **by_partition;
+    struct uuid topic_id; /* with @n_partitions, the topic for which the partitions were chosen */
+    uint32_t n_partitions;
     uint64_t deadline_ms;
     uint32_t pause_ms; /* before the next round of calls */
     bool append_time;  /* the topic replaces the records' timestamps */

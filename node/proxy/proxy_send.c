@@ -68,13 +68,31 @@ static bool passes_soon(int error)
            error == ERR_BUSY || error == ERR_THROTTLED || error == ERR_TRANSACTION_BUSY;
 }
 
+/* The leader names a record by its place in a batch that the client has never seen, which would look like the first
+ * record of the request. */
+static void fail_with_text(struct proxy *p, struct proxy_record *r, int error, const char *text)
+{
+    static const char *const places[][2] = {{"record 0 of the batch: ", ""},
+                                            {"of record 0 of the batch", "of the record"},
+                                            {"of record 0", "of the record"}};
+
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        const char *at = strstr(text, places[i][0]);
+
+        if (at != NULL) {
+            proxy_fail_record(p, r, code_of(error), "%s: %.*s%s%s", err_name(error), (int)(at - text), text,
+                              places[i][1], at + strlen(places[i][0]));
+            return;
+        }
+    }
+    proxy_fail_record(p, r, code_of(error), "%s: %s", err_name(error), text);
+}
+
 /* @shared: other records were in its batch, and one of them may be the cause. */
 static void note_error(struct proxy *p, struct proxy_record *r, int error, const char *text, bool shared)
 {
-    static const char place[] = "record 0 of the batch: "; /* the client has sent no batch */
     enum proxy_code code = code_of(error);
 
-    text += strncmp(text, place, strlen(place)) == 0 ? strlen(place) : 0;
     if (shared && (code == PROXY_BAD_REQUEST || code == PROXY_TOO_LARGE)) {
         r->alone = true;
     } else if (passes_soon(error) && !is_late(p)) {
@@ -83,7 +101,7 @@ static void note_error(struct proxy *p, struct proxy_record *r, int error, const
         proxy_fail_record(p, r, code,
                           "UNKNOWN_OUTCOME: the outcome is unknown, so the record may or may not be stored");
     } else {
-        proxy_fail_record(p, r, code, "%s: %s", err_name(error), text[0] != '\0' ? text : err_text(error));
+        fail_with_text(p, r, error, text[0] != '\0' ? text : err_text(error));
     }
 }
 
@@ -169,6 +187,59 @@ static void produce_done(struct service_pass *pass)
         }
     }
     produce_free(call);
+}
+
+/* ---- partitions ---- */
+
+/* As with Java's sticky partitioner, the records without a key share one batch, in a partition that has a leader. */
+static uint32_t any_partition(struct service *s, const struct metadata_topic *t)
+{
+    uint32_t partition = (uint32_t)(env_random(service_env(s)) % t->n_partitions);
+
+    for (uint32_t i = 1; i < t->n_partitions && service_leader_of(s, t->partitions[partition].group, NULL) == 0; i++) {
+        partition = (partition + 1) % t->n_partitions;
+    }
+    return partition;
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct proxy_record *x = *(struct proxy_record *const *)a;
+    const struct proxy_record *y = *(struct proxy_record *const *)b;
+
+    return x->partition != y->partition ? (x->partition > y->partition) - (x->partition < y->partition)
+                                        : (x > y) - (x < y);
+}
+
+/* While a request waits, its topic may grow or be replaced. Its pending records then get their partitions anew, or a
+ * key would end up apart from its later records. */
+static void assign_partitions(struct proxy *p, const struct metadata_topic *t)
+{
+    if (uuid_equal(&p->topic_id, &t->id) && p->n_partitions == t->n_partitions) {
+        return;
+    }
+    struct service *s = p->task->service;
+    struct metadata_topic_rules rules = metadata_fsm_rules(service_metadata(s), t);
+    uint32_t sticky = any_partition(s, t);
+    uint8_t partitioner = rules.once.window_ms != 0 ? rules.once.partitioner : ONCE_MURMUR2;
+
+    if (rules.schedule.enabled) {
+        partitioner = rules.schedule.partitioner;
+    }
+    p->topic_id = t->id;
+    p->n_partitions = t->n_partitions;
+    p->append_time = rules.append_time;
+    for (struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
+        const uint8_t *key = (const uint8_t *)r->data[PROXY_KEY].bytes.data;
+        size_t size = r->data[PROXY_KEY].bytes.size;
+
+        r->alone = rules.once.window_ms != 0; /* only then does a duplicate get the offset of its original */
+        if (proxy_is_pending(r) && !r->names_partition) {
+            r->partition =
+                (int32_t)(key != NULL ? once_partitioner_hash(partitioner, key, size) % t->n_partitions : sticky);
+        }
+    }
+    qsort((void *)p->by_partition, p->n_records, sizeof(struct proxy_record *), by_partition);
 }
 
 /* ---- a round ---- */
@@ -284,6 +355,9 @@ static void add_partition(struct proxy *p, struct round *round, struct proxy_rec
 
         if (call != NULL) {
             at = add_batch(round, call, at, end);
+        } else if (round->topic == NULL) {
+            note_error(p, r, ERR_UNKNOWN_TOPIC, "the topic was deleted", false);
+            at++;
         } else if (partition == NULL) {
             proxy_fail_record(p, r, PROXY_NO_PARTITION, PROXY_NO_PARTITION_TEXT, r->partition);
         } else {
@@ -349,6 +423,7 @@ static void start_round(struct task *t, void *data)
         long long limit = strtoll(metadata_topic_config(round.topic, "max.message.bytes"), NULL, 10);
 
         round.batch_max_bytes = (size_t)MIN(MAX(limit, RECORD_BATCH_HEADER_SIZE + 1), PROXY_CALL_MAX_BYTES);
+        assign_partitions(p, round.topic);
     }
     p->pause_ms = 0;
     for (struct proxy_record **first = p->by_partition, **next = first; first < end; first = next) {
@@ -364,53 +439,6 @@ static void start_round(struct task *t, void *data)
         start_call(p, call);
     }
     task_when_idle(t, round_done);
-}
-
-/* ---- partitions ---- */
-
-/* As with Java's sticky partitioner, the records without a key share one batch, in a partition that has a leader. */
-static uint32_t any_partition(struct service *s, const struct metadata_topic *t)
-{
-    uint32_t partition = (uint32_t)(env_random(service_env(s)) % t->n_partitions);
-
-    for (uint32_t i = 1; i < t->n_partitions && service_leader_of(s, t->partitions[partition].group, NULL) == 0; i++) {
-        partition = (partition + 1) % t->n_partitions;
-    }
-    return partition;
-}
-
-static void prepare_records(struct proxy *p, const struct metadata_topic *t)
-{
-    struct service *s = p->task->service;
-    struct metadata_topic_rules rules = metadata_fsm_rules(service_metadata(s), t);
-    uint32_t sticky = any_partition(s, t);
-    int64_t now_ms = service_wall_ms(s);
-    uint8_t partitioner = rules.schedule.enabled      ? rules.schedule.partitioner
-                          : rules.once.window_ms != 0 ? rules.once.partitioner
-                                                      : ONCE_MURMUR2;
-
-    p->append_time = rules.append_time;
-    for (struct proxy_record *r = p->records; r < p->records + p->n_records; r++) {
-        const uint8_t *key = (const uint8_t *)r->data[PROXY_KEY].bytes.data;
-        size_t size = r->data[PROXY_KEY].bytes.size;
-
-        r->timestamp_ms = r->timestamp_ms != PROXY_NO_TIME ? r->timestamp_ms : now_ms;
-        r->alone = rules.once.window_ms != 0; /* only then does a duplicate get the offset of its original */
-        if (r->partition < 0 && key == NULL) {
-            r->partition = (int32_t)sticky;
-        } else if (r->partition < 0) {
-            r->partition = (int32_t)(once_partitioner_hash(partitioner, key, size) % t->n_partitions);
-        }
-    }
-}
-
-static int by_partition(const void *a, const void *b)
-{
-    const struct proxy_record *x = *(struct proxy_record *const *)a;
-    const struct proxy_record *y = *(struct proxy_record *const *)b;
-
-    return x->partition != y->partition ? (x->partition > y->partition) - (x->partition < y->partition)
-                                        : (x > y) - (x < y);
 }
 
 void proxy_send(struct proxy *p)
@@ -431,11 +459,14 @@ void proxy_send(struct proxy *p)
         proxy_respond(p);
         return;
     }
-    prepare_records(p, t);
+    int64_t now_ms = service_wall_ms(p->task->service);
     for (uint32_t i = 0; i < p->n_records; i++) {
-        p->by_partition[i] = &p->records[i];
+        struct proxy_record *r = &p->records[i];
+
+        r->timestamp_ms = r->timestamp_ms != PROXY_NO_TIME ? r->timestamp_ms : now_ms;
+        r->names_partition = r->partition >= 0;
+        p->by_partition[i] = r;
     }
-    qsort((void *)p->by_partition, p->n_records, sizeof(struct proxy_record *), by_partition);
     p->deadline_ms = env_now_ms(service_env(p->task->service)) + PROXY_TIMEOUT_MS;
     start_round(p->task, p);
 }

@@ -190,6 +190,20 @@ void service_quota_leave(struct service_identity *who)
     who->counted_revision = 0;
 }
 
+void service_quota_change_user(struct service_identity *who, const struct service_identity *user)
+{
+    struct service_identity changed = *user;
+
+    if (strcmp(who->principal, user->principal) != 0) {
+        service_quota_leave(who);
+    }
+    changed.admitted = who->admitted;
+    changed.n_counted = who->n_counted;
+    changed.counted_revision = who->counted_revision;
+    memcpy(changed.counted, who->counted, sizeof changed.counted);
+    *who = changed;
+}
+
 /* A connection counts from its first call on, because only then its user and its client id are known. After a change of
  * the metadata it is counted anew. */
 bool quota_admit(struct service *s, const struct service_context *ctx, struct service_identity *who)

@@ -24,5 +24,7 @@ uint32_t service_quota_limit(struct service *s, const struct service_context *ct
                              uint32_t amount);
 /* The connection has ended. May be called twice. */
 void service_quota_leave(struct service_identity *who);
+/* The connection of @who now belongs to @user. If that is another user, it counts again from its next admission. */
+void service_quota_change_user(struct service_identity *who, const struct service_identity *user);
 
 #endif

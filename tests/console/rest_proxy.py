@@ -6,6 +6,7 @@ import http.client
 import json
 import socket
 import sys
+import time
 
 from scene import AVRO, PASSWORD, Scene, b64, check, same, say, wait_until
 
@@ -283,6 +284,9 @@ def each_record_has_its_result(s):
         same("the invalid record alone fails", codes(offsets), [None, 1, None])
         check("batch" not in offsets[1]["error"], f"the client has sent no batch: {offsets[1]}")
     same("the others are stored", values(s, "checked", "--schema"), ["0"] + ["1", "2"] * 3)
+    s.run("topic create timely --partitions 1 --config message.timestamp.before.max.ms=3600000")
+    old = v3(s, "timely", {}, {"timestamp": "2001-01-01T00:00:00Z"})[1]
+    check("the time of the record is" in old["message"], old)
 
 
 def a_retry_is_stored_once(s):
@@ -325,15 +329,29 @@ def streams_respond_while_they_go_on(s):
 
 
 def quotas_apply(s):
+    for command in "create slowed --partitions 5", "delete slowed", "create slowed --partitions 1":
+        s.run("topic " + command)
     s.run("quota set --client * --produce 1000")
     answer = wait_until("the quota is used", lambda: quota_refusal(s))
     same("a retriable error", (answer["error_code"], codes(answer["offsets"])), (429, [2]))
-    s.run("quota set --client * --produce none")
+
+
+def waiting_records_follow_a_replaced_topic(s):
+    """The quota of the test before holds the records back."""
+    records = [{"key": string(key)} for key in "abcdef"]
+    with Stream(s, "slowed") as stream:
+        stream.send("".join(map(json.dumps, records)))
+        s.run("topic undelete slowed --replace")
+        s.run("quota set --client * --produce none")
+        waited = stream.end()
+    for early, late in zip(waited, v3(s, "slowed", *records), strict=True):
+        gave_up = early["error_code"] in (429, 50003)  # after 10 seconds, on a slow machine
+        check(gave_up or early["partition_id"] == late["partition_id"], f"one key, two partitions: {early}, {late}")
 
 
 def quota_refusal(s):
     headers = {"Content-Type": "application/vnd.kafka.json.v2+json"}
-    with s.open("/topics/large", "POST", {"records": [{"value": "x" * 500000}]}, headers) as response:
+    with s.open("/topics/slowed", "POST", {"records": [{"value": "x" * 500000}]}, headers) as response:
         return response.status == 429 and response.headers["Retry-After"] and json.load(response)
 
 
@@ -374,6 +392,8 @@ def connection_quotas_apply(s):
 
     s.cairn("quota set --address 127.0.0.1 --new-connections 1")
     same("one connection, many requests", {post_as(connection, None) for _ in range(30)}, {stored})
+    time.sleep(7)
+    same("a producer's connection may be idle longer than others", post_as(connection, None), stored)
 
     def is_refused():
         for _ in range(30):
@@ -389,6 +409,11 @@ def connection_quotas_apply(s):
 def logins_and_acls_apply(s):
     s.cairn("user create hook")
     s.cairn("acl allow hook --write exact")
+    s.cairn("acl allow ann --write counted")
+    s.cairn("user create root --admin")
+    with Stream(s, "exact"):
+        for change in "authentication=required", "listener.kafka.authentication=required", "authorization=enforce":
+            s.cairn("config set " + change, status=1, says="would lock out")
     s.cairn("config set authentication=required authorization=enforce --force")
     s.cairn("config set listener.http.authentication=off listener.http.authorization=off")
     same("anonymous", v2(s, "exact", [{}], status=401)["error_code"], 40101)
@@ -408,6 +433,9 @@ def logins_and_acls_apply(s):
         s.cairn("user delete hook")
         stream.send("{}")
         same("its user is gone", codes(stream.end()), [40101])
+    with Stream(s, "counted", f"Authorization: {basic('ann')}\r\n") as stream:
+        s.cairn("user alter ann --password", stdin="another " + PASSWORD)
+        same("an idle stream ends with its password", stream.report()["error_code"], 40101)
     s.user = None
     s.cairn("config set authentication=off authorization=off --force")
 
@@ -448,6 +476,7 @@ def main():
             a_retry_is_stored_once,
             streams_respond_while_they_go_on,
             quotas_apply,
+            waiting_records_follow_a_replaced_topic,
             connection_quotas_apply,
             logins_and_acls_apply,
             no_success_without_a_majority,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/service/service_internal.h"
+#include "node/service/service_listeners.h"
 #include "node/service/service_rights.h"
 #include "proto/base/mutant.h"
 
@@ -69,6 +70,25 @@ static bool loses_rights(const struct lockout *future, const struct service_clie
            strcmp(future->authorization[client->port], "enforce") == 0;
 }
 
+/* A client of the REST Proxy logs in with each request, and must satisfy the strictest listener of its node. */
+static bool hits_http_producer(const struct lockout *future, const struct service_client *client)
+{
+    struct service_context ctx = *client->ctx;
+    bool hits = false;
+
+    if (client->last_user == NULL || !client->last_user->admitted) {
+        return false;
+    }
+    ctx.who = client->last_user;
+    ctx.listener = service_strictest_listener(future->service, ctx.listener);
+    for (unsigned i = 0; i < PORT_PEERS && !hits; i++) {
+        hits = future->authentication[i] != NULL &&
+               (service_authentication_locks_out(&ctx, future->authentication[i]) ||
+                service_authorization_locks_out(future->service, &ctx, future->authorization[i]));
+    }
+    return hits;
+}
+
 bool lockout_hits(const struct lockout *future, const struct service_client *client)
 {
     if (client->port == SERVICE_PORT_ADMIN) {
@@ -76,6 +96,7 @@ bool lockout_hits(const struct lockout *future, const struct service_client *cli
     }
     return future->tls[client->port] == (client->who->encrypted ? TLS_OFF : TLS_REQUIRED) ||
            !service_client_keeps_name(client, future->rules) || loses_rights(future, client) ||
+           hits_http_producer(future, client) ||
            service_authentication_locks_out(client->ctx, future->authentication[client->port]) ||
            service_authorization_locks_out(future->service, client->ctx, future->authorization[client->port]);
 }
