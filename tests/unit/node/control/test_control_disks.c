@@ -207,7 +207,14 @@ static void replicas_of_a_lost_disk_get_new_ids(void **state)
     control_change_node(control_of(1), 2, METADATA_NODE_NEW_DISK, 0, &proposal);
     fleet_run(&cl, 5000);
     fleet_start(&cl, 2);
-    fleet_run(&cl, 30000);
+    for (uint32_t ms = 0; ms < 30000; ms++) { /* the ids at the end do not show what was opened in between */
+        fleet_run(&cl, 1);
+        for (uint32_t i = 0; i < PARTITIONS && control_of(2) != NULL; i++) {
+            const struct local *l = lost[i] ? reconcile_find(control_of(2), partition_at(i)->group) : NULL;
+
+            assert_false(l != NULL && l->replica == ids[i] && l->state == LOCAL_OPEN);
+        }
+    }
     settle();
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         const struct metadata_replica *own = metadata_replica_on(partition_at(i), 2);
