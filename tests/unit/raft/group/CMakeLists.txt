@@ -11,6 +11,7 @@ endforeach()
 if(CAIRN_MUTANTS) # tests/sim/mutants/run
     target_sources(test_group_copy PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
     target_sources(test_group_sleep PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
+    target_sources(test_group_snapshots PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
 endif()
 
 # The safety net of raft/: whole groups on the simulated world, many seeds.

@@ -63,6 +63,39 @@ static void a_follower_that_was_away_gets_a_snapshot(void **state)
     scene_free(s);
 }
 
+/* A deposed leader's uncommitted entries reach beyond the snapshot that it gets (Raft 7). */
+static void an_install_drops_entries_beyond_the_snapshot(void **state)
+{
+    static struct scene_act uncommitted[400];
+    struct scene *s = scene_with_snapshots(1, &small, 1);
+    struct mgroup *leader = scene_leader(s, 0);
+    uint32_t deposed = leader->member->node;
+    uint32_t others[] = {follower_of(leader), follower_of(leader) % SCENE_NODES + 1};
+
+    scene_put(s, leader, 1, 200);
+    sim_node_kill(s->machines[others[0]], SIM_END_POWER);
+    sim_node_kill(s->machines[others[1]], SIM_END_POWER);
+    for (size_t i = 0; i < sizeof uncommitted / sizeof uncommitted[0]; i++) {
+        uncommitted[i] = (struct scene_act){.mg = leader, .value = 5000 + i, .size = 200};
+        assert_true(sim_node_call(s->machines[deposed], scene_propose, &uncommitted[i]));
+        assert_int_equal(uncommitted[i].rv, 0);
+    }
+    sim_world_run_for(s->world, 5 * SIM_S);
+    sim_node_kill(s->machines[deposed], SIM_END_KILL);
+    scene_start(s, others[0]);
+    scene_start(s, others[1]);
+    put_many(s, scene_leader(s, deposed), 2, 200);
+    scene_start(s, deposed);
+    check_equal(s);
+    assert_int_equal(scene_stats(s, deposed).installs, 1);
+    sim_node_kill(s->machines[deposed], SIM_END_KILL);
+    scene_start(s, deposed);
+    put_many(s, scene_leader(s, 0), 1000, 20);
+    check_equal(s);
+    assert_int_equal(s->members[deposed].groups[0].failed, 0);
+    scene_free(s);
+}
+
 static bool is_set(void *flag)
 {
     return *(bool *)flag;
@@ -307,6 +340,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_that_was_away_gets_a_snapshot),
+        cmocka_unit_test(an_install_drops_entries_beyond_the_snapshot),
         cmocka_unit_test(power_may_fail_at_any_step_of_an_install),
         cmocka_unit_test(a_start_restores_the_snapshot_and_applies_the_rest),
         cmocka_unit_test(a_start_applies_only_what_follows_the_newest_snapshot),
