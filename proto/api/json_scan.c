@@ -12,14 +12,20 @@
 static const char escape_letters[] = "\"\\bfnrt/";
 static const char escaped_bytes[] = "\"\\\b\f\n\r\t/";
 
-/* Returns NULL, which is how the copying functions fail. Otherwise they return the end of their output, which is never
- * beyond s->at. */
-static char *fail(struct json_scan *s, const char *error)
+/* A value that is being rewritten. Bytes that need no change are only read, and are moved together when a blank or an
+ * escape follows. So compact JSON is not written at all. */
+struct rewrite {
+    char *at;
+    const char *end;
+    char *kept; /* [kept, at) has been read and belongs at @out, which is never beyond @kept */
+    char *out;
+};
+
+static void fail(struct json_scan *s, const char *error)
 {
     if (s->error == NULL) {
         s->error = s->at < s->end ? error : "the text ends too early";
     }
-    return NULL;
 }
 
 static bool is_blank(char c)
@@ -58,7 +64,32 @@ static inline bool take(struct json_scan *s, char c)
     return found;
 }
 
-/* ---- strings ---- */
+static inline void move_kept(struct rewrite *w)
+{
+    size_t size = (size_t)(w->at - w->kept);
+
+    if (w->out != w->kept) {
+        memmove(w->out, w->kept, size);
+    }
+    w->out += size;
+    w->kept = w->at;
+}
+
+/* Drop blanks, and return the next character; 0 at the end. */
+static inline char drop_blanks(struct rewrite *w)
+{
+    if (w->at < w->end && *w->at > ' ') {
+        return *w->at;
+    }
+    move_kept(w);
+    while (w->at < w->end && is_blank(*w->at)) {
+        w->at++;
+    }
+    w->kept = w->at;
+    return (char)(w->at < w->end ? *w->at : 0);
+}
+
+/* ---- strings. The functions named read_ return an error's text, or NULL ---- */
 
 /* The UTF-16 code unit of a \uXXXX at @at, or -1. */
 static int code_unit(const char *at, const char *end)
@@ -96,185 +127,212 @@ static char *put_character(char *out, unsigned code)
     return out;
 }
 
-static char *copy_escape(struct json_scan *s, char *out)
+static inline const char *read_escape(struct rewrite *w)
 {
-    const char *named = s->end - s->at > 1 ? memchr(escape_letters, s->at[1], sizeof escape_letters - 1) : NULL;
-    int code = named != NULL ? escaped_bytes[named - escape_letters] : code_unit(s->at, s->end);
+    const char *named = w->end - w->at > 1 ? memchr(escape_letters, w->at[1], sizeof escape_letters - 1) : NULL;
+    int code = named != NULL ? escaped_bytes[named - escape_letters] : code_unit(w->at, w->end);
 
     if (code < 0) {
-        return fail(s, "a string has an invalid escape");
+        return "a string has an invalid escape";
     }
-    s->at += named != NULL ? 2 : 6;
-    int low = code >= 0xd800 && code < 0xdc00 ? code_unit(s->at, s->end) : -1;
+    move_kept(w);
+    w->at += named != NULL ? 2 : 6;
+    int low = code >= 0xd800 && code < 0xdc00 ? code_unit(w->at, w->end) : -1;
     if (low >= 0xdc00 && low < 0xe000) {
         code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-        s->at += 6;
+        w->at += 6;
     }
-    return put_character(out, (unsigned)code);
+    w->kept = w->at;
+    w->out = put_character(w->out, (unsigned)code);
+    return NULL;
 }
 
-/* Copy ASCII up to a quote, a backslash or a control character, eight bytes at a time. */
-static inline char *copy_plain(struct json_scan *s, char *out)
+/* Skip ASCII up to a quote, a backslash or a control character, eight bytes at a time. */
+static inline char *skip_plain(char *at, const char *end)
 {
-    const char *end = s->end;
-    char *at = s->at;
-    size_t plain = 8;
-
-    while (plain == 8 && end - at >= 8) {
+    for (; end - at >= 8; at += 8) {
         uint64_t word = 0;
         memcpy(&word, at, 8);
         uint64_t x = le64toh(word);
         uint64_t special =
             (x | (x - BYTES(' ')) | ((x ^ BYTES('"')) - BYTES(1)) | ((x ^ BYTES('\\')) - BYTES(1))) & BYTES(0x80);
 
-        plain = special != 0 ? (size_t)__builtin_ctzll(special) / 8 : 8;
-        if (plain < 8 && at > out && at - out < 8) {
-            break; /* the whole word would overwrite bytes that are still unread */
+        if (special != 0) {
+            return at + __builtin_ctzll(special) / 8;
         }
-        memcpy(out, &word, 8);
-        at += plain;
-        out += plain;
     }
     while (at < end && (int8_t)*at >= ' ' && *at != '"' && *at != '\\') {
-        *out++ = *at++;
+        at++;
     }
-    s->at = at;
-    return out;
+    return at;
 }
 
-static char *copy_non_ascii(struct json_scan *s, char *out)
+static inline const char *read_non_ascii(struct rewrite *w)
 {
     size_t size = 0;
 
-    while (s->at + size < s->end && (int8_t)s->at[size] < 0) {
+    while (w->at + size < w->end && (int8_t)w->at[size] < 0) {
         size++;
     }
-    if (!utf8_is_valid((const uint8_t *)s->at, size)) {
-        return fail(s, "a string is not UTF-8");
+    if (!utf8_is_valid((const uint8_t *)w->at, size)) {
+        return "a string is not UTF-8";
     }
-    memmove(out, s->at, size);
-    s->at += size;
-    return out + size;
+    w->at += size;
+    return NULL;
 }
 
-static char *copy_string(struct json_scan *s, char *out)
+static inline const char *read_string(struct rewrite *w)
 {
-    *out++ = *s->at++;
-    while (out != NULL) {
-        out = copy_plain(s, out);
-        if (s->at == s->end || (uint8_t)*s->at < ' ') {
-            return fail(s, "a string contains a line break or another control character");
+    const char *error = NULL;
+
+    w->at++;
+    while (error == NULL) {
+        w->at = skip_plain(w->at, w->end);
+        if (w->at == w->end || (uint8_t)*w->at < ' ') {
+            return "a string contains a line break or another control character";
         }
-        if (*s->at == '"') {
-            *out++ = *s->at++;
+        if (*w->at == '"') {
+            w->at++;
             break;
         }
-        out = *s->at == '\\' ? copy_escape(s, out) : copy_non_ascii(s, out);
+        error = *w->at == '\\' ? read_escape(w) : read_non_ascii(w);
     }
-    return out;
+    return error;
 }
 
 /* ---- other values ---- */
 
-static bool skip_one_of(struct json_scan *s, char a, char b)
+static inline bool skip_one_of(struct rewrite *w, char a, char b)
 {
-    bool found = s->at < s->end && (*s->at == a || *s->at == b);
+    bool found = w->at < w->end && (*w->at == a || *w->at == b);
 
-    s->at += found;
+    w->at += found;
     return found;
 }
 
-static bool skip_digits(struct json_scan *s)
+static inline bool skip_digits(struct rewrite *w)
 {
-    const char *begin = s->at;
+    const char *begin = w->at;
 
-    while (s->at < s->end && *s->at >= '0' && *s->at <= '9') {
-        s->at++;
+    while (w->at < w->end && *w->at >= '0' && *w->at <= '9') {
+        w->at++;
     }
-    return s->at > begin;
+    return w->at > begin;
 }
 
-static bool skip_number(struct json_scan *s)
+static inline bool skip_number(struct rewrite *w)
 {
-    skip_one_of(s, '-', '-');
-    if ((!skip_one_of(s, '0', '0') && !skip_digits(s)) || (skip_one_of(s, '.', '.') && !skip_digits(s))) {
+    skip_one_of(w, '-', '-');
+    if ((!skip_one_of(w, '0', '0') && !skip_digits(w)) || (skip_one_of(w, '.', '.') && !skip_digits(w))) {
         return false;
     }
-    if (!skip_one_of(s, 'e', 'E')) {
+    if (!skip_one_of(w, 'e', 'E')) {
         return true;
     }
-    skip_one_of(s, '+', '-');
-    return skip_digits(s);
+    skip_one_of(w, '+', '-');
+    return skip_digits(w);
 }
 
-static bool skip_word(struct json_scan *s, const char *word)
+static inline bool skip_word(struct rewrite *w, const char *word)
 {
-    bool found = (size_t)(s->end - s->at) >= strlen(word) && memcmp(s->at, word, strlen(word)) == 0;
+    bool found = (size_t)(w->end - w->at) >= strlen(word) && memcmp(w->at, word, strlen(word)) == 0;
 
-    s->at += found ? strlen(word) : 0;
+    w->at += found ? strlen(word) : 0;
     return found;
 }
 
-static char *copy_scalar(struct json_scan *s, char *out)
+static inline const char *read_scalar(struct rewrite *w)
 {
-    const char *begin = s->at;
+    bool found = skip_word(w, "null") || skip_word(w, "true") || skip_word(w, "false") || skip_number(w);
 
-    if (!skip_word(s, "null") && !skip_word(s, "true") && !skip_word(s, "false") && !skip_number(s)) {
-        return fail(s, "a value is expected");
-    }
-    while (begin < s->at) {
-        *out++ = *begin++;
-    }
-    return out;
+    return found ? NULL : "a value is expected";
 }
 
-static inline char *copy_name(struct json_scan *s, char *out)
+/* A member's name and its colon. */
+static inline const char *read_name(struct rewrite *w)
 {
-    out = peek(s) == '"' ? copy_string(s, out) : fail(s, "a name in double quotes is expected");
-    if (out == NULL || !take(s, ':')) {
-        return fail(s, "':' is expected");
+    const char *error = drop_blanks(w) == '"' ? read_string(w) : "a name in double quotes is expected";
+
+    if (error != NULL) {
+        return error;
     }
-    *out++ = ':';
-    return out;
+    if (drop_blanks(w) != ':') {
+        return "':' is expected";
+    }
+    w->at++;
+    return NULL;
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): the depth is limited */
-static char *copy_value(struct json_scan *s, char *out, unsigned depth)
+/* After an item: closes the objects and arrays that end there, and reads the comma before the next item. */
+static inline const char *read_separator(struct rewrite *w, const char *closers, unsigned *depth)
 {
-    char first = peek(s);
-    char last = first == '{' ? '}' : ']';
+    while (*depth > 0) {
+        char c = drop_blanks(w);
 
-    if (first != '{' && first != '[') {
-        return first == '"' ? copy_string(s, out) : copy_scalar(s, out);
-    }
-    if (depth == JSON_SCAN_DEPTH_MAX) {
-        return fail(s, "values are nested too deeply");
-    }
-    *out++ = *s->at++;
-    for (bool any = false; !take(s, last); any = true) {
-        if (any && !take(s, ',')) {
-            return fail(s, "',' or a closing bracket is expected");
+        if (c != ',' && c != closers[*depth - 1]) {
+            return "',' or a closing bracket is expected";
         }
-        if (any) {
-            *out++ = ',';
+        w->at++;
+        if (c == ',') {
+            break;
         }
-        out = first == '{' ? copy_name(s, out) : out;
-        out = out != NULL ? copy_value(s, out, depth + 1) : NULL;
-        if (out == NULL) {
-            return NULL;
-        }
+        (*depth)--;
     }
-    *out++ = last;
-    return out;
+    return NULL;
 }
 
-struct json_span json_scan_value(struct json_scan *s)
+/* Without recursion, so that @w can stay in registers. */
+static inline const char *read_value(struct rewrite *w)
+{
+    char closers[JSON_SCAN_DEPTH_MAX];
+    unsigned depth = 0;
+    const char *error = NULL;
+
+    do {
+        char first = drop_blanks(w);
+        bool has_ended = true;
+
+        if (first == '"') {
+            error = read_string(w);
+        } else if (first != '{' && first != '[') {
+            error = read_scalar(w);
+        } else if (depth == JSON_SCAN_DEPTH_MAX) {
+            error = "values are nested too deeply";
+        } else {
+            closers[depth++] = first == '{' ? '}' : ']';
+            w->at++;
+            has_ended = drop_blanks(w) == closers[depth - 1];
+        }
+        if (error == NULL && has_ended) {
+            error = read_separator(w, closers, &depth);
+        }
+        if (error == NULL && depth > 0 && closers[depth - 1] == '}') {
+            error = read_name(w);
+        }
+    } while (error == NULL && depth > 0);
+    return error;
+}
+
+/* Returns the bytes that @w has written, from @s->at on. */
+static inline struct json_span end_rewrite(struct json_scan *s, struct rewrite *w, const char *error)
+{
+    char *begin = s->at;
+
+    s->at = w->at;
+    if (error != NULL) {
+        fail(s, error);
+        return (struct json_span){0};
+    }
+    move_kept(w);
+    return (struct json_span){begin, (size_t)(w->out - begin)};
+}
+
+__attribute__((flatten)) struct json_span json_scan_value(struct json_scan *s)
 {
     json_scan_peek(s);
-    char *begin = s->at;
-    const char *end = s->error == NULL ? copy_value(s, begin, 0) : NULL;
+    struct rewrite w = {.at = s->at, .end = s->end, .kept = s->at, .out = s->at};
 
-    return end != NULL ? (struct json_span){begin, (size_t)(end - begin)} : (struct json_span){0};
+    return end_rewrite(s, &w, s->error == NULL ? read_value(&w) : s->error);
 }
 
 bool json_scan_enter(struct json_scan *s, char bracket)
@@ -302,15 +360,16 @@ bool json_scan_element(struct json_scan *s)
     return has_item(s, ']');
 }
 
-bool json_scan_member(struct json_scan *s, struct json_span *name)
+__attribute__((flatten)) bool json_scan_member(struct json_scan *s, struct json_span *name)
 {
     if (!has_item(s, '}')) {
         return false;
     }
-    name->data = s->at;
-    const char *end = copy_name(s, name->data);
-    name->size = end != NULL ? (size_t)(end - name->data) - strlen(":") : 0;
-    return end != NULL && json_span_unquote(name);
+    struct rewrite w = {.at = s->at, .end = s->end, .kept = s->at, .out = s->at};
+
+    *name = end_rewrite(s, &w, read_name(&w));
+    name->size -= name->data != NULL ? strlen(":") : 0;
+    return json_span_unquote(name);
 }
 
 /* ---- spans ---- */
