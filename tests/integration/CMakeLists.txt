@@ -81,6 +81,9 @@ set_tests_properties(integration_command_pattern PROPERTIES LABELS integration T
 add_test(NAME integration_command_limits
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/command_limits.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_command_limits PROPERTIES LABELS integration TIMEOUT 600)
+add_test(NAME integration_undelete_offsets
+         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/undelete_offsets.py ${CMAKE_BINARY_DIR})
+set_tests_properties(integration_undelete_offsets PROPERTIES LABELS integration TIMEOUT 600)
 add_test(NAME integration_schedule_commands
          COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/schedule_commands.py ${CMAKE_BINARY_DIR})
 set_tests_properties(integration_schedule_commands PROPERTIES LABELS integration TIMEOUT 600)

@@ -99,8 +99,11 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
     } else if (list->nodes_silent > 0) {
         (void)fprintf(stderr, "Not all groups could be checked: a node did not answer.\n");
     } else if (w.has_unchecked) {
-        (void)fprintf(stderr, "Not all groups could be checked. Run \"cairn group describe\" for those now, over a "
-                              "network port: the admin socket reaches only the groups of its own node.\n");
+        bool on_socket = cli->bootstrap != NULL && strncmp(cli->bootstrap, "unix:", strlen("unix:")) == 0;
+
+        (void)fprintf(stderr, "Not all groups could be checked. Run \"cairn group describe\" for those now%s.\n",
+                      on_socket ? ", over a network port: the admin socket reaches only the groups of its own node"
+                                : ", before their consumers commit again");
     } else if (replaced && !w.has_groups) {
         (void)fprintf(stderr, "Of the groups that you may describe, none has offsets from such a consumer.\n");
     }
