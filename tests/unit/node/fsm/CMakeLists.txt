@@ -15,16 +15,6 @@ cairn_test(test_managed_groups SOURCES test_managed_groups.c managed_world.c gro
 cairn_test(test_pending_offsets SOURCES test_pending_offsets.c group_world.c snapshot_check.c LIBS cairn_fsm)
 cairn_test(test_offsets_log SOURCES test_offsets_log.c snapshot_check.c LIBS cairn_fsm)
 cairn_test(test_consumer_loss SOURCES test_consumer_loss.c snapshot_check.c LIBS cairn_fsm)
-if(CAIRN_MUTANTS) # tests/sim/mutants/run
-    target_sources(test_offsets_log PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_pending_offsets PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_consumer_loss PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_managed_groups PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_follow PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_tier_state PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_restored PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_registry PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-endif()
 cairn_test(test_consumer_groups SOURCES test_consumer_groups.c group_world.c snapshot_check.c LIBS cairn_fsm)
 cairn_test(test_group_memory SOURCES test_group_memory.c group_world.c LIBS cairn_fsm
            LINK_OPTIONS -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc)

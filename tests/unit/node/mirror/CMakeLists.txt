@@ -4,7 +4,7 @@ cairn_room(cairn_test_mirror SOURCES ../fixture/mirror_world.c ../fixture/mirror
 file(GLOB tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${tests})
     cmake_path(GET source STEM name)
-    cairn_test(${name} SOURCES ${source} ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c LIBS cairn_test_mirror TIMEOUT 600)
+    cairn_test(${name} SOURCES ${source} LIBS cairn_test_mirror TIMEOUT 600)
     cairn_label(sim ${name})
 endforeach()
 foreach(name test_mirror_jobs test_mirror_promotion test_mirror_reverse test_mirror_readiness test_mirror_schedule

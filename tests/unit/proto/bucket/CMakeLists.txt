@@ -1,5 +1,2 @@
 cairn_test(test_bucket_object SOURCES test_object.c LIBS cairn_bucket_proto)
 cairn_test(test_bucket_segment SOURCES test_segment.c LIBS cairn_bucket_proto)
-if(CAIRN_MUTANTS)
-    target_sources(test_bucket_segment PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-endif()

@@ -8,14 +8,8 @@ foreach(test scenarios copy feeding sleep snapshots)
     cairn_test(test_group_${test} SOURCES test_${test}.c scene.c LIBS cairn_test_member cairn_sim_env)
 endforeach()
 
-if(CAIRN_MUTANTS) # tests/sim/mutants/run
-    target_sources(test_group_copy PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_group_sleep PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_group_snapshots PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-endif()
-
 # The safety net of raft/: whole groups on the simulated world, many seeds.
-cairn_test(sim_group SOURCES sim_group.c sim_check.c ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c LIBS cairn_test_member cairn_sim_env TIMEOUT 300)
+cairn_test(sim_group SOURCES sim_group.c sim_check.c LIBS cairn_test_member cairn_sim_env TIMEOUT 300)
 set_tests_properties(sim_group PROPERTIES LABELS "sim;heavy")
 
 # By hand: what many groups cost, what one can carry.

@@ -11,8 +11,4 @@ add_test(NAME test_wal_model COMMAND test_wal_model 1 200)
 set_tests_properties(test_wal_model PROPERTIES TIMEOUT 240 LABELS unit)
 cairn_test(test_wal_real SOURCES test_wal_real.c LIBS cairn_wal
     LINK_OPTIONS "-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=aligned_alloc")
-if(CAIRN_MUTANTS)
-    target_sources(test_wal_read PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-    target_sources(test_wal_space PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
-endif()
 cairn_label(heavy test_wal_model)
