@@ -103,6 +103,16 @@ static void an_aborted_offset_supersedes_nothing(void **state)
     assert_int_equal(committed(0), 30);
 }
 
+/* No marker would follow, so consumers that require stable offsets would wait for ever. */
+static void an_offset_that_comes_after_its_transactions_end_is_refused(void **state)
+{
+    send_offset(ALICE, 0, 30);
+    end(ALICE, true);
+    assert_int_equal(commit_as("", -1, ALICE, 0, 40), ERR_TRANSACTION_STATE);
+    end(ALICE, true);
+    assert_int_equal(committed(0), 30);
+}
+
 static void a_later_plain_commit_wins(void **state)
 {
     for (int32_t partition = 0; partition < 2; partition++) {
@@ -171,6 +181,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_offset_that_was_sent_last_wins),
         TEST(an_aborted_offset_supersedes_nothing),
+        TEST(an_offset_that_comes_after_its_transactions_end_is_refused),
         TEST(a_later_plain_commit_wins),
         TEST(a_deleted_group_does_not_return),
         TEST(a_deleted_offset_does_not_return),

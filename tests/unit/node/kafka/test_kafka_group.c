@@ -246,6 +246,24 @@ static void another_node_is_not_the_coordinator(void **state)
     }
 }
 
+/* Another node may be the coordinator by now, and have newer offsets. */
+static void a_coordinator_that_is_cut_off_returns_no_offsets(void **state)
+{
+    unsigned coordinator = (unsigned)ask_find(&k, 5, "g", 0).node_id;
+    struct kafka_door at;
+    int16_t codes[3];
+    int16_t top;
+
+    kafka_door_open(&at, &d, coordinator);
+    ask_commit(&at, 8, "g", "", -1, kafka_string(NULL), codes);
+    assert_int_equal(codes[0], 0);
+    sim_net_partition(d.world, 1ull << sim_node_id(d.nodes[coordinator - 1].machine));
+    ask_fetch(&at, 8, "g", 0, &top);
+    assert_int_equal(top, KAFKA_ERROR_NOT_COORDINATOR);
+    sim_net_heal(d.world);
+    kafka_door_close(&at);
+}
+
 /* If a consumer is closed while its join waits for other members, it sends its leave after the join on the same
  * connection. */
 static void a_leave_gets_through_behind_a_parked_join(void **state)
@@ -351,6 +369,8 @@ int main(void)
         ONE(offsets_of_several_groups_and_of_all_topics),
         ONE(offsets_are_deleted),
         cmocka_unit_test_setup_teardown(another_node_is_not_the_coordinator, open_three_nodes, close_nodes),
+        cmocka_unit_test_setup_teardown(a_coordinator_that_is_cut_off_returns_no_offsets, open_three_nodes,
+                                        close_nodes),
         ONE(a_leave_gets_through_behind_a_parked_join),
         ONE(a_static_member_comes_back_under_its_instance),
         ONE(a_member_that_its_connection_has_abandoned_is_removed),

@@ -1,4 +1,6 @@
 /* Recovery crashes at each change of the disk in turn, and is then repeated. The result must always be the same. */
+#include <string.h>
+
 #include "tests/unit/raft/wal/fixture.h"
 
 #define OPS_MAX 60
@@ -85,6 +87,56 @@ static void two_power_cuts_in_a_row_are_no_corruption(void **state)
     }
 }
 
+/* The name of the file that recovery begins must be durable before anything in it is. */
+static void the_first_write_after_a_start_survives_a_power_cut(void **state)
+{
+    for (uint64_t seed = 100; seed < 200; seed++) {
+        struct fx fx;
+
+        fx_init(&fx, seed);
+        fx_open(&fx);
+        fx_create(&fx, 1, 11, true);
+        for (uint64_t i = 1; i <= 4; i++) {
+            fx_reopen(&fx);
+            assert_int_equal(fx_info(&fx, 1).group, 1);
+            assert_int_equal(fx_info(&fx, 1).last_index, i - 1);
+            fx_append(&fx, 1, i, 1, 1, 300);
+        }
+        fx_free(&fx);
+    }
+}
+
+static void count_log_file(void *count, const char *name)
+{
+    *(unsigned *)count += strncmp(name, "wal-", strlen("wal-")) == 0;
+}
+
+static unsigned log_files(struct fx *fx)
+{
+    unsigned count = 0;
+
+    assert_true(sim_node_list(fx->node, FX_DIR, count_log_file, &count));
+    return count;
+}
+
+/* Once a file is prepared, a flush may go there without another sync of the directory. */
+static void the_next_file_survives_a_power_cut(void **state)
+{
+    for (uint64_t seed = 200; seed < 220; seed++) {
+        struct fx fx;
+
+        fx_init(&fx, seed);
+        fx_open(&fx);
+        fx_create(&fx, 1, 11, true);
+        fx_append(&fx, 1, 1, 6, 1, 30000);
+        fx_settle(&fx);
+        assert_int_equal(log_files(&fx), 2); /* the current one and the next */
+        fx_crash(&fx, SIM_END_POWER);
+        assert_int_equal(log_files(&fx), 2);
+        fx_free(&fx);
+    }
+}
+
 static void restarting_often_does_not_eat_the_disk(void **state)
 {
     struct fx fx;
@@ -132,6 +184,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_recovery_that_crashes_anywhere_is_repeated_with_the_same_result),
         cmocka_unit_test(two_power_cuts_in_a_row_are_no_corruption),
+        cmocka_unit_test(the_first_write_after_a_start_survives_a_power_cut),
+        cmocka_unit_test(the_next_file_survives_a_power_cut),
         cmocka_unit_test(restarting_often_does_not_eat_the_disk),
         cmocka_unit_test(another_shards_files_are_refused),
     };
