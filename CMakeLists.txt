@@ -158,6 +158,7 @@ function(cairn_test name)
     target_link_libraries(${name} PRIVATE cairn_flags ${T_LIBS} PkgConfig::CMOCKA)
     if(CAIRN_MUTANTS) # CAIRN_MUTANT in the environment chooses one
         target_sources(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/sim/mutants/select.c)
+        target_link_libraries(${name} PRIVATE cairn_base)
     endif()
     if(T_LINK_OPTIONS)
         target_link_options(${name} PRIVATE ${T_LINK_OPTIONS})
