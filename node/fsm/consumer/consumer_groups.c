@@ -373,6 +373,20 @@ static void apply_delete(struct consumer_groups *f, const Cairn__Command__Consum
     }
 }
 
+static void apply_restart(struct consumer_groups *f, const Cairn__Command__ConsumerGroupRestart *c)
+{
+    struct saved_item *item = groups_find_item(f, c->group);
+    if (item == NULL) {
+        return;
+    }
+    if (item->group.restart_end_ms <= f->age.ms) { /* otherwise, members of an earlier restart are still expected */
+        item->group.restart_revision = c->revision;
+    }
+    if (item->group.restart_end_ms < f->age.ms + c->timeout_ms) {
+        item->group.restart_end_ms = f->age.ms + c->timeout_ms;
+    }
+}
+
 static int apply_command(struct consumer_groups *f, const Cairn__Command__ConsumerGroupCommand *c,
                          const struct entry *entry, struct consumer_groups_reply *reply)
 {
@@ -413,6 +427,9 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
         return 0;
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES:
         offsets_log_names_changed(f, c->topic_names);
+        return 0;
+    case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART:
+        apply_restart(f, c->restart);
         return 0;
     default:
         return ERR_VERSION; /* the command's kind is newer than this program */
@@ -469,6 +486,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     }
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_TOPIC_NAMES) {
         command->version = 8;
+    }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART) {
+        command->version = 9;
     }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
@@ -557,6 +577,10 @@ static uint32_t digest_group(const struct saved_group *g)
     crc = digest_blob(crc, g->protocol);
     crc = digest_blob(crc, g->leader);
     crc = g->losses != NULL ? digest_blob(crc, g->losses) : crc;
+    if (g->restart_end_ms != 0) { /* other groups keep the digests that older programs compute */
+        uint64_t restart[2] = {g->restart_revision, (uint64_t)g->restart_end_ms};
+        crc = crc32c(crc, restart, sizeof restart);
+    }
     for (uint32_t i = 0; i < g->n_members; i++) {
         const struct consumer_member *m = &g->members[i];
         int32_t timeouts[2] = {m->session_timeout_ms, m->rebalance_timeout_ms};

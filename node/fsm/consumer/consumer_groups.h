@@ -50,6 +50,10 @@ struct saved_group {
     uint64_t revision; /* of the metadata; see struct live_group */
     struct blob *topology;    /* these two: of a streams group, see ConsumerGroupSave. NULL: none */
     struct blob *shutdown_by;
+    /* Members that were removed for a replaced topic may join again until @restart_end_ms. In that time, the group starts
+     * at the beginning of each topic that was created again after @restart_revision (replaced_topics.c). */
+    uint64_t restart_revision;
+    int64_t restart_end_ms;
     int64_t empty_since_ms;
     uint32_t n_members;
     struct consumer_member *members;

@@ -353,7 +353,8 @@ static void expire_group(struct consumer_groups *f, struct saved_item *item, int
     uint32_t n_before = item->group.n_offsets;
     struct offset_item *o;
     struct offset_item *next;
-    if (item->group.n_members > 0 || consumer_groups_is_pending(f, item->group.id->data, NULL, 0)) {
+    if (item->group.n_members > 0 || f->age.ms < item->group.restart_end_ms ||
+        consumer_groups_is_pending(f, item->group.id->data, NULL, 0)) {
         return;
     }
     HASH_ITER (hh, item->offsets, o, next) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/consumer/consumer_state.h"
+#include "proto/base/mutant.h"
 #include "proto/native/state.pb-c.h"
 
 #define STATE_VERSION 1
@@ -86,6 +87,8 @@ static int put_group(const struct consumer_groups *f, const struct saved_group *
     group.managed = g->managed;
     group.sequence = g->sequence;
     group.revision = g->revision;
+    group.restart_revision = g->restart_revision;
+    group.restart_end_ms = MUTANT(SNAPSHOT_LOSES_RESTART) ? 0 : g->restart_end_ms;
     group.topology = bytes_of(g->topology);
     group.shutdown_by = bytes_of(g->shutdown_by);
     group.record = record_of(f, saved_item_of(g)->record, &record);
@@ -354,6 +357,8 @@ static int take_group(struct consumer_groups *f, struct restore *r, const Cairn_
     g->managed = from->managed;
     g->sequence = from->sequence;
     g->revision = from->revision;
+    g->restart_revision = from->restart_revision;
+    g->restart_end_ms = from->restart_end_ms;
     g->empty_since_ms = from->empty_since_ms;
     if (groups_replace_text(&g->protocol_type, from->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, from->protocol) != 0 || groups_replace_text(&g->leader, from->leader) != 0 ||

@@ -39,7 +39,6 @@ struct coordinator *coordinator_new(const struct consumer_groups *fsm, const str
     c->data = data;
     c->expire.kind = DEADLINE_EXPIRE;
     list_init(&c->tickets);
-    list_init(&c->restarted);
     list_init(&c->answered);
     return c;
 }
@@ -82,7 +81,7 @@ bool coordinator_begin(struct coordinator *c, uint64_t now_ms, struct coordinato
     if (request->revision != 0) { /* its sender knows the metadata */
         c->migration = request->migration;
     }
-    if (coordinator_note_replaced(c, &request->replaced) != 0) {
+    if (coordinator_note_replaced(c, request) != 0) {
         coordinator_answer(c, NULL, request, ERR_NOMEM);
         coordinator_end(c, NULL);
         return false;
@@ -339,7 +338,7 @@ void coordinator_step_down(struct coordinator *c)
         coordinator_drop_group(c, g, ERR_NOT_COORDINATOR);
     }
     deadline_clear(&c->deadlines, &c->expire);
-    coordinator_forget_replaced(c);
+    topic_table_clear(&c->replaced);
     c->n_deadlines = 0;
     assert(c->deadlines.n == 0);
     assert(c->groups == NULL && c->stats.members == 0);
@@ -365,7 +364,7 @@ void coordinator_abandon(struct coordinator *c)
         coordinator_free_group(c, g);
     }
     list_init(&c->answered);
-    coordinator_forget_replaced(c);
+    topic_table_clear(&c->replaced);
     deadline_clear(&c->deadlines, &c->expire);
 }
 

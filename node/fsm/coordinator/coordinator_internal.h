@@ -118,7 +118,6 @@ struct coordinator {
     struct blob *none; /* "" */
     struct live_group *groups;
     struct topic_table replaced; /* the newest that a request has had in this leadership */
-    struct list restarted;       /* see struct restarted_member */
     struct deadlines deadlines;
     size_t n_deadlines; /* deadlines that may be set at the same time; memory is reserved for all of them */
     struct deadline expire;
@@ -213,9 +212,10 @@ void coordinator_expire(struct coordinator *c);
 
 /* ---- replaced_topics.c ------------------------------------------------------------------------------------------ */
 
-/* If @replaced is news, remove the members that may have positions in the earlier topics. Errors: ERR_NOMEM. */
-int coordinator_note_replaced(struct coordinator *c, const struct topic_table *replaced) MUST_USE;
-void coordinator_forget_replaced(struct coordinator *c); /* at the end of a leadership */
+/* If request->replaced is news, remove the members that may have positions in the earlier topics. Errors: ERR_NOMEM. */
+int coordinator_note_replaced(struct coordinator *c, const struct coordinator_request *request) MUST_USE;
+/* Whether @g, where it has no offset, starts at the beginning of this partition. */
+bool group_starts_over(const struct coordinator *c, const struct saved_group *g, const struct coordinator_part *part);
 /* Whether a member of a managed group that commits for @topic, without holding the partition, means the topic that had
  * this name before. */
 bool managed_means_old_topic(const struct coordinator *c, const struct live_member *m, const struct uuid *topic);

@@ -8,30 +8,22 @@
  * removed only if the topic that it holds has lost its name and got it back in the meantime. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/coordinator/streams.h"
 #include "proto/base/mutant.h"
 
-/* A classic member that was removed. It joins again only at its next poll, and more of its topics can be replaced
- * before that. */
-struct restarted_member {
-    struct list link;
-    struct blob *group;
-    struct consumer_member info;
-    uint64_t until_ms; /* it must have polled by then */
-};
-
 /* Its partitions of the topics in c->replaced; those of other topics may have the nil id. The caller releases *out. */
-static int partitions_held(const struct coordinator *c, const struct consumer_member *m, struct blob **out)
+static int partitions_held(const struct coordinator *c, const struct live_member *m, struct blob **out)
 {
-    if (m->assignment != NULL) {
-        return part_set_of_assignment(&c->replaced, m->assignment, out);
+    if (m->info.assignment != NULL) {
+        return part_set_of_assignment(&c->replaced, m->info.assignment, out);
     }
-    return part_set_of_owned(&c->replaced, consumer_member_names(m), out); /* during a cooperative rebalance */
+    return part_set_of_owned(&c->replaced, consumer_member_names(&m->info), out); /* during a cooperative rebalance */
 }
 
 /* Without an offset, a consumer with auto.offset.reset=latest would skip what is written while it joins again. */
-static void commit_start(struct coordinator *c, struct blob *group, const struct topic_row *topic)
+static void commit_start(struct coordinator *c, const struct live_group *g, const struct topic_row *topic)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ImportOffsets import = CAIRN__COMMAND__IMPORT_OFFSETS__INIT;
@@ -46,7 +38,7 @@ static void commit_start(struct coordinator *c, struct blob *group, const struct
             offsets[i].partition = (int32_t)i;
             import.offsets[import.n_offsets++] = &offsets[i];
         }
-        import.group = group->data;
+        import.group = g->id->data;
         import.round = 1;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS;
         command.import_offsets = &import;
@@ -57,13 +49,13 @@ static void commit_start(struct coordinator *c, struct blob *group, const struct
 }
 
 /* Sets the flags in @found, which has one for each row of c->replaced. Returns whether @set has such a topic. */
-static bool find_replaced(const struct coordinator *c, uint64_t since, const struct blob *set, bool *found)
+static bool find_replaced(const struct coordinator *c, const struct live_group *g, const struct blob *set, bool *found)
 {
     bool any = false;
 
     for (uint32_t i = 0; i < part_set_count(set); i = part_set_topic_end(set, i)) {
         const struct topic_row *row = topic_table_find(&c->replaced, &part_set_at(set, i)->topic);
-        if (row != NULL && row->replaced_index > since) {
+        if (row != NULL && row->replaced_index > g->revision) {
             found[row - topic_table_at(&c->replaced, 0)] = true;
             any = true;
         }
@@ -77,7 +69,7 @@ static bool has_old_task(const struct coordinator *c, const struct live_member *
 {
     struct blob *held = NULL;
     int rv = streams_partitions(m->group->streams.topology, &c->replaced, tasks, &held);
-    bool any = rv != 0 || find_replaced(c, m->group->revision, held, found);
+    bool any = rv != 0 || find_replaced(c, m->group, held, found);
 
     blob_release(held);
     return any;
@@ -97,94 +89,70 @@ static bool has_old_position(const struct coordinator *c, const struct live_memb
         return false; /* members of share groups have no positions, and other assignments cannot be read */
     }
     if (m->group->managed) {
-        return find_replaced(c, m->group->revision, m->info.managed.assigned, found) ||
-               find_replaced(c, m->group->revision, m->info.managed.revoking, found);
+        return find_replaced(c, m->group, m->info.managed.assigned, found) ||
+               find_replaced(c, m->group, m->info.managed.revoking, found);
     }
-    rv = partitions_held(c, &m->info, &held);
-    any = rv == 0 ? find_replaced(c, m->group->revision, held, found) : rv == ERR_NOMEM;
+    rv = partitions_held(c, m, &held);
+    any = rv == 0 ? find_replaced(c, m->group, held, found) : rv == ERR_NOMEM;
     blob_release(held);
     return any;
 }
 
-/* Also clears @found. */
-static void commit_starts(struct coordinator *c, struct blob *group, bool *found)
+/* A removed member joins again only at its next poll. If more of its topics are replaced before that, no member holds
+ * them, so commit_start() is not called. */
+static void save_restart(struct coordinator *c, const struct live_group *g, int32_t timeout_ms)
 {
-    for (uint32_t i = 0; i < topic_table_count(&c->replaced); i++) {
-        if (found[i] && topic_table_at(&c->replaced, i)->began_empty) {
-            commit_start(c, group, topic_table_at(&c->replaced, i));
-        }
-        found[i] = false;
-    }
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+    Cairn__Command__ConsumerGroupRestart restart = CAIRN__COMMAND__CONSUMER_GROUP_RESTART__INIT;
+
+    restart.group = g->id->data;
+    restart.revision = g->revision;
+    restart.timeout_ms = timeout_ms;
+    command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART;
+    command.restart = &restart;
+    coordinator_propose_quietly(c, &command);
 }
 
-static void restarted_free(struct restarted_member *r)
+bool group_starts_over(const struct coordinator *c, const struct saved_group *g, const struct coordinator_part *part)
 {
-    list_remove(&r->link);
-    blob_release(r->group);
-    consumer_member_clear(&r->info);
-    free(r);
+    const struct topic_row *row = topic_table_find(&c->replaced, &part->topic);
+
+    return consumer_groups_time(c->fsm) < g->restart_end_ms && row != NULL && row->began_empty &&
+           row->replaced_index > g->restart_revision && (uint32_t)part->partition < row->n_partitions;
 }
 
-/* Without memory, auto.offset.reset applies to the topics that are replaced later. */
-static void remember_restarted(struct coordinator *c, const struct live_member *m)
+static void restart_members(struct coordinator *c, struct live_group *g, bool saves_restarts, bool *found)
 {
-    struct restarted_member *r = m->group->managed ? NULL : calloc(1, sizeof *r);
-
-    if (r == NULL) {
-        return;
-    }
-    r->group = blob_acquire(m->group->id);
-    r->until_ms = c->now_ms + (uint64_t)m->info.rebalance_timeout_ms;
-    list_push_back(&c->restarted, &r->link);
-    if (consumer_member_copy(&r->info, &m->info) != 0) {
-        restarted_free(r);
-    }
-}
-
-/* For their topics that were replaced after the revision @since. */
-static void commit_starts_of_restarted(struct coordinator *c, uint64_t since, bool *found)
-{
-    list_for_each_safe (pos, &c->restarted) {
-        struct restarted_member *r = list_entry(pos, struct restarted_member, link);
-        struct blob *held = NULL;
-        if (c->now_ms > r->until_ms || consumer_groups_find(c->fsm, r->group->data) == NULL) {
-            restarted_free(r);
-        } else if (partitions_held(c, &r->info, &held) == 0 && find_replaced(c, since, held, found)) {
-            commit_starts(c, r->group, found);
-        }
-        blob_release(held);
-    }
-}
-
-void coordinator_forget_replaced(struct coordinator *c)
-{
-    list_for_each_safe (pos, &c->restarted) {
-        restarted_free(list_entry(pos, struct restarted_member, link));
-    }
-    topic_table_clear(&c->replaced);
-}
-
-static void restart_members(struct coordinator *c, struct live_group *g, bool *found)
-{
+    uint32_t n_topics = topic_table_count(&c->replaced);
     uint32_t n_before = g->n_members;
+    int32_t timeout_ms = 0;
 
     list_for_each_safe (pos, &g->members) {
         struct live_member *m = list_entry(pos, struct live_member, link);
         if (has_old_position(c, m, found) && !MUTANT(POSITION_OUTLIVES_TOPIC)) {
-            remember_restarted(c, m);
+            timeout_ms = MAX(timeout_ms, m->info.rebalance_timeout_ms);
             group_remove_member(c, g, m, ERR_UNKNOWN_MEMBER);
         }
+    }
+    if (g->n_members < n_before && saves_restarts) {
+        save_restart(c, g, timeout_ms);
     }
     g->revision = c->replaced.revision;
     if (g->n_members == n_before) {
         return;
     }
-    commit_starts(c, g->id, found);
+    for (uint32_t i = 0; i < n_topics; i++) {
+        if (found[i] && topic_table_at(&c->replaced, i)->began_empty) {
+            commit_start(c, g, topic_table_at(&c->replaced, i));
+        }
+        found[i] = false;
+    }
     group_rebalance(c, g);
 }
 
-int coordinator_note_replaced(struct coordinator *c, const struct topic_table *replaced)
+int coordinator_note_replaced(struct coordinator *c, const struct coordinator_request *request)
 {
+    const struct topic_table *replaced = &request->replaced;
     struct live_group *g;
     struct live_group *next;
     bool *found;
@@ -196,12 +164,10 @@ int coordinator_note_replaced(struct coordinator *c, const struct topic_table *r
     if (found == NULL) {
         return ERR_NOMEM;
     }
-    uint64_t since = c->replaced.revision;
     topic_table_set(&c->replaced, replaced);
-    commit_starts_of_restarted(c, since, found);
     HASH_ITER (hh, c->groups, g, next) {
         if (g->revision < replaced->revision) {
-            restart_members(c, g, found);
+            restart_members(c, g, request->saves_restarts, found);
             coordinator_end(c, g);
         }
     }

@@ -422,6 +422,7 @@ void service_group_resume(struct service_group_call *call, int error)
         return;
     }
     call->op.u.request.revision = metadata_fsm_revision(service_metadata(s));
+    call->op.u.request.saves_restarts = metadata_fsm_version(service_metadata(s)) >= GROUP_RESTART_VERSION;
     shards_submit(cluster_shards(s->cluster), call->op.group, &call->op.op);
 }
 

@@ -164,6 +164,7 @@ static void submit(struct application *a, struct call *call)
 
     call->request.revision = a->revision;
     call->request.replaced = a->replaced;
+    call->request.saves_restarts = true;
     coordinator_beat(a->world.c, a->world.now_ms, &call->beat);
     world_commit(&a->world);
     if (call->request.lookup != NULL) {
@@ -299,16 +300,44 @@ static void new_coordinator_changes_nothing(void **state)
     application_free(a);
 }
 
+static int64_t offset_of(struct application *a, unsigned topic)
+{
+    struct coordinator_part part = {.topic = topic_uuid(topic)};
+    struct call call = {.fetch = {.request.replaced = a->replaced, .group = "g", .parts = &part, .n_parts = 1}};
+
+    coordinator_fetch(a->world.c, a->world.now_ms, &call.fetch);
+    world_commit(&a->world);
+    assert_answer(&call, 0);
+    call_reset(&call);
+    return part.offset;
+}
+
+/* The member is removed for "F". Two more topics are replaced before it is back, under another coordinator. */
 static void members_of_a_replaced_topic_start_over(void **state)
 {
     struct application *a = application_new();
-    struct topic_found found = {.name = "F", .id = topic_uuid(2), .n_partitions = 6, .replaced_index = 2};
+    struct topic_found found[] = {{"old", topic_uuid(5), 1, true, 1},
+                                  {"F", topic_uuid(2), 6, true, 2},
+                                  {"created", topic_uuid(3), 1, true, 3},
+                                  {"undeleted", topic_uuid(4), 1, false, 3}};
 
     assert_int_equal(beat(a, 0, 0), 0);
     settle(a);
     a->revision = 2;
-    assert_int_equal(topic_table_init(&a->replaced, &found, 1, a->revision), 0);
+    assert_int_equal(topic_table_init(&a->replaced, (struct topic_found[]){found[0], found[1]}, 2, a->revision), 0);
     assert_int_equal(beat(a, 0, a->members[0].epoch), ERR_UNKNOWN_MEMBER);
+    consumer_groups_free(check_snapshot(&consumer_groups_kind, a->world.fsm));
+    world_change_leader(&a->world, 0);
+
+    topic_table_clear(&a->replaced);
+    assert_int_equal(topic_table_init(&a->replaced, found, 4, ++a->revision), 0);
+    assert_int_equal(offset_of(a, 2), 0);
+    assert_int_equal(offset_of(a, 3), 0);
+    assert_int_equal(offset_of(a, 4), -1);
+    assert_int_equal(offset_of(a, 5), -1);
+    world_pass(&a->world, SESSION_MS);
+    assert_int_equal(beat(a, 1, 0), 0); /* the first member has not come back in time */
+    assert_int_equal(offset_of(a, 3), -1);
     application_free(a);
 }
 
