@@ -244,6 +244,23 @@ def consumer_groups(s):
 
 
 @scenario
+def recreated_topics(s):
+    """The member is removed for the first topic, and has not joined again when the second one is created again."""
+    names = "renewed-a", "renewed-b"
+    for name in names:
+        s.create_topic(name)
+    me = {"group_id": "renewed", "member_id": s.must("JoinGroup", 3, **join("renewed"))["member_id"]}
+    held = b"".join(struct.pack(">h", len(name)) + name.encode() + struct.pack(">ii", 1, 0) for name in names)
+    assignment = {"member_id": me["member_id"], "assignment": struct.pack(">hi", 0, 2) + held + struct.pack(">i", -1)}
+    s.must("SyncGroup", **me, generation_id=1, **PROTOCOL, assignments=[assignment])
+    for name in names:
+        s.must("DeleteTopics", topics=[{"name": name}], timeout_ms=60000)
+        s.create_topic(name)
+        s.ask(name, "Heartbeat", **me, generation_id=1)
+        s.ask(name, "OffsetFetch", 9, **committed("renewed", name))
+
+
+@scenario
 def share_groups(s):
     topic_id = s.create_topic("queued")
     reset = [{"name": "share.auto.offset.reset", "value": "earliest"}]

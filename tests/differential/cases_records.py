@@ -79,11 +79,11 @@ def batches(s):
 
 @scenario
 def large_batches(s):
-    s.create_topic("large", configs={"max.message.bytes": "20971520"})
-    resource = {"resource_type": TOPIC, "resource_name": "large", "configuration_keys": ["max.message.bytes"]}
+    s.create_topic("images", configs={"max.message.bytes": "20971520"})
+    resource = {"resource_type": TOPIC, "resource_name": "images", "configuration_keys": ["max.message.bytes"]}
     s.ask("as it was set", "DescribeConfigs", resources=[resource])
     for size in 16 << 20, (16 << 20) + 1:
-        s.ask(f"{size} bytes", "Produce", 11, view=errors_only, **produce("large", batch_of_size(size)))
+        s.ask(f"{size} bytes", "Produce", 11, view=errors_only, **produce("images", batch_of_size(size)))
 
 
 @scenario

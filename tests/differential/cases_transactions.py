@@ -1,10 +1,10 @@
 """Transactions of both protocols."""
 
-from cases_groups import committed
+from cases_groups import assigned, committed
 from cases_records import fetch, offsets, produce
 from cluster import wait_until
 from codec import TRANSACTIONAL, batch
-from session import WAIT_S, only, scenario
+from session import GROUP, WAIT_S, only, scenario
 
 
 def initialize(s, name, **options):
@@ -118,3 +118,28 @@ def markers(s):
     for name in "absent", "hanging":
         marker = {**producer, "topics": [{"name": name, "partition_indexes": [0]}], "coordinator_epoch": 0}
         s.ask(f"aborts in {name}", "WriteTxnMarkers", rights=True, markers=[marker])
+
+
+@scenario
+def changed_isolation(s):
+    """A change of a share group's config holds for the next transaction."""
+    partition = [{"topic_id": s.create_topic("isolated"), "partitions": [{}]}]
+    member = {"group_id": "isolated", "member_id": "member", "max_wait_ms": 60000, "min_bytes": 1, "max_records": 10}
+
+    def configure(key, value):
+        resource = {"resource_type": GROUP, "resource_name": "isolated", "configs": [{"name": key, "value": value}]}
+        s.must("IncrementalAlterConfigs", resources=[resource])
+
+    configure("share.auto.offset.reset", "earliest")
+    assigned(s, "ShareGroupHeartbeat", "isolated", subscribed_topic_names=["isolated"])
+    for epoch, level in enumerate(("read_committed", "read_uncommitted")):
+        configure("share.isolation.level", level)
+        me = initialize(s, level)
+        s.must("AddPartitionsToTxn", 3, **add(me, "isolated"))
+        s.must("Produce", 9, **write(me, "isolated"))
+        s.must("EndTxn", 3, **me, committed=False)
+        await_end(s, me)
+        s.must("Produce", 9, **produce("isolated", batch()))
+        answer = s.must("ShareFetch", **member, batch_size=10, share_session_epoch=epoch, topics=partition)
+        first = answer["responses"][0]["partitions"][0]["acquired_records"][0]["first_offset"]
+        s.note(f"ShareFetch {level} gets the aborted record", first == 3 * epoch)

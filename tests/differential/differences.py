@@ -113,6 +113,10 @@ DELIBERATE = {
     "A heartbeat for a group that does not exist fails with `UNKNOWN_MEMBER_ID`": [
         "consumer_groups: ConsumerGroupHeartbeat unknown group/error_code: 69 -> 25"
     ],
+    "removes the members that read it, and their group starts at the beginning of the new topic": [
+        "recreated_topics: Heartbeat */error_code: 0 -> 25",
+        "recreated_topics: OffsetFetch */partitions/0/committed_offset: -1 -> 0",
+    ],
     "acknowledging a finished record again fails with `INVALID_RECORD_STATE`": [
         "share_groups: ShareAcknowledge accepts again/*/error_code: 0 -> 121"
     ],
