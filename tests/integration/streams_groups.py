@@ -12,7 +12,7 @@ import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
 from mirror_reverse import CONFIG, LIMIT_S, position, reverse_line, same, wait_equal
 
-UNKNOWN_MEMBER = 25
+UNKNOWN_MEMBER, TOPIC_FORBIDDEN = 25, 29
 CHANGELOG = "app-store-changelog"
 NO_TASKS = {"active_tasks": [], "standby_tasks": [], "warmup_tasks": []}
 TOPOLOGY = {
@@ -83,6 +83,27 @@ def resume(side, epoch):
     same("the offset", position(side, "app")[0], 2)
 
 
+def hidden_topics(side):
+    """The user may read the group, but may describe only the topic of an older topology."""
+    kafka = Member(side).kafka
+
+    def join(member, **changes):
+        values = {**NO_TASKS, **TOPOLOGY, "rebalance_timeout_ms": 600000, **changes}
+        return kafka.ask("streams_group_heartbeat", group_id="newer", member_id=member, **values).errors()
+
+    side.run("config set group.newer.streams.session.timeout.ms=600000")
+    wait_until("the first member has joined", lambda: not join("first", epoch=1), LIMIT_S)
+    side.run("group describe newer --json", says="orders")
+    side.run("user create root --admin", stdin="correct-horse")
+    side.run("acl allow ANONYMOUS --read group:newer --describe topic:public")
+    side.run("config set authorization=enforce --force")
+    older = join("second", source_topics="public", state_changelog_topics=[])
+    same("a member with the older topology", older, [TOPIC_FORBIDDEN])
+    described = side.run("group describe newer --json", says="first")
+    check("orders" not in described, f"a hidden topic is named: {described}")
+    say("its topics stay hidden")
+
+
 def main():
     def start():
         return Cluster.started(Path(sys.argv[1]).resolve(), nodes=1, config=CONFIG)
@@ -109,6 +130,7 @@ def main():
         resume(west, member.epoch)
         check(west.json("group describe app")["group_protocol"] == "streams", "the group has another protocol")
         say("it continues after a switchover")
+        hidden_topics(restored)
 
 
 if __name__ == "__main__":
