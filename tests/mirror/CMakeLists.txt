@@ -9,9 +9,11 @@ if(TARGET cairnd AND NOT CAIRN_SANITIZE)
                  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/versions.py ${CMAKE_BINARY_DIR} ${version})
         set_tests_properties(mirror_kafka_${version} PROPERTIES LABELS full TIMEOUT 3600 PROCESSORS 2)
     endforeach()
-    add_test(NAME mirror_streams_standby
-             COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/streams_standby.py ${CMAKE_BINARY_DIR})
-    set_tests_properties(mirror_streams_standby PROPERTIES LABELS full TIMEOUT 3600 PROCESSORS 2)
+    foreach(name streams_standby mirrormaker)
+        add_test(NAME mirror_${name}
+                 COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${CMAKE_BINARY_DIR})
+        set_tests_properties(mirror_${name} PROPERTIES LABELS full TIMEOUT 3600 PROCESSORS 2)
+    endforeach()
     add_test(NAME mirror_kafka_oauth
              COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/logins.py ${CMAKE_BINARY_DIR} kafka)
     set_tests_properties(mirror_kafka_oauth PROPERTIES LABELS full TIMEOUT 3600 PROCESSORS 2)
