@@ -24,7 +24,7 @@ static void transferred(struct shard_op *shard_op)
     free(op);
 }
 
-static void transfer(struct control *c, const struct metadata_partition *p, uint32_t node, bool if_level)
+static void transfer(struct control *c, const struct metadata_partition *p, uint32_t node, enum transfer_urgency urgency)
 {
     const struct metadata_replica *heir = metadata_replica_on(p, node);
     struct balance_op *op = heir != NULL ? calloc(1, sizeof *op) : NULL;
@@ -35,7 +35,7 @@ static void transfer(struct control *c, const struct metadata_partition *p, uint
     op->transfer.group = p->group;
     op->transfer.replica = heir->replica;
     op->transfer.node = node;
-    op->transfer.if_level = if_level;
+    op->transfer.urgency = urgency;
     op->transfer.op.run = replica_transfer_run;
     op->transfer.op.done = transferred;
     list_push_back(&c->balance.transfers, &op->link);
@@ -95,7 +95,7 @@ static bool give_back(struct control *c)
         if (p != NULL && p->preferred_node != c->node && !p->moves &&
             balance_may_lead(c, p->preferred_node, group) &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
-            transfer(c, p, p->preferred_node, true);
+            transfer(c, p, p->preferred_node, TRANSFER_IF_CONVENIENT);
             n++;
         }
     }
@@ -187,7 +187,7 @@ static void leave(struct control *c)
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         uint32_t node = p == NULL ? 0 : successor(c, p);
         if (node != 0) {
-            transfer(c, p, node, fitness(c, c->node, group) != UNFIT);
+            transfer(c, p, node, fitness(c, c->node, group) == UNFIT ? TRANSFER_NOW : TRANSFER_IF_LEVEL);
             n++;
         }
     }

@@ -415,6 +415,13 @@ void replica_force_run(struct shard *shard, struct shard_op *op)
     group_force(shard->host, &f->force, forced, f);
 }
 
+static bool keeps_leadership(struct shard *shard, uint64_t group)
+{
+    struct replica *r = replica_find(shard, group, NULL);
+
+    return r != NULL && r->kind->keeps_leadership != NULL && r->kind->keeps_leadership(r);
+}
+
 void replica_transfer_run(struct shard *shard, struct shard_op *op)
 {
     struct replica_transfer *transfer = container_of(op, struct replica_transfer, op);
@@ -423,7 +430,8 @@ void replica_transfer_run(struct shard *shard, struct shard_op *op)
     const struct core_member *heir = config != NULL ? core_config_find(config, transfer->replica) : NULL;
     bool found = transfer->replica == 0 ? g != NULL : heir != NULL && heir->role == CORE_VOTER;
 
-    found = found && (!transfer->if_level || group_is_level(g, transfer->replica));
+    found = found && (transfer->urgency == TRANSFER_NOW || group_is_level(g, transfer->replica));
+    found = found && (transfer->urgency != TRANSFER_IF_CONVENIENT || !keeps_leadership(shard, transfer->group));
     /* A hand-over to a replica that is gone or behind would stop the group until its time limit. */
     transfer->error = found ? group_transfer(g, transfer->node) : ERR_NOT_FOUND;
     shard_op_complete(op);

@@ -80,6 +80,7 @@ struct replica_kind {
 
     /* The rest may be NULL. */
     void (*forced)(struct replica *r, bool salvages); /* it goes on as the only member: struct replica_force */
+    bool (*keeps_leadership)(struct replica *r); /* for a limited time, a change of leader would delay its clients */
     void (*count)(struct replica *r, struct shard_stats *stats);
     /* What all replicas of the kind on one shard share is in shard.of_kind. These run in this order. */
     int (*shard_new)(struct shard *shard);   /* Errors: ERR_NOMEM */
@@ -146,13 +147,19 @@ struct replica_force {
 };
 void replica_force_run(struct shard *shard, struct shard_op *op);
 
+enum transfer_urgency {
+    TRANSFER_NOW,
+    TRANSFER_IF_LEVEL,     /* only if the successor is level */
+    TRANSFER_IF_CONVENIENT /* and only if the kind's keeps_leadership() is false */
+};
+
 /* Hand leadership to @node (0: to the member whose log is longest). */
 struct replica_transfer {
     struct shard_op op;
     uint64_t group;
     uint32_t node;
     uint64_t replica; /* not 0: only if this one is a voter, and not just its predecessor on @node */
-    bool if_level;    /* only if @replica is level */
+    enum transfer_urgency urgency;
     int error;
 };
 void replica_transfer_run(struct shard *shard, struct shard_op *op);

@@ -129,6 +129,7 @@
     X(OLD_TOPIC_DELETES_COMMIT, "in __consumer_offsets, a deleted topic's tombstone hides its successor's commit")     \
     X(POSITION_OUTLIVES_TOPIC, "a member stays in its group although another topic has got its topic's name")          \
     X(SNAPSHOT_LOSES_RESTART, "a snapshot forgets that members were removed because their topic was replaced")         \
+    X(GIVE_BACK_RESTARTS_SESSION, "a coordinator moves back while a join waits for the session of a lost member")      \
     X(RENAMED_TOPIC_KEEPS_COMMIT, "in __consumer_offsets, a commit stays under a name that its topic has lost")        \
     X(DEAD_SESSION_KEPT, "a member whose session has timed out stays in the group")                                    \
     X(COMMIT_WITHOUT_A_RECORD, "a client commits a transaction though one of its records was not written")             \

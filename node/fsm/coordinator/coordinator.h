@@ -439,6 +439,10 @@ void coordinator_expire_unread(struct coordinator *c, const struct coordinator_t
 /* Free what the answer points at. */
 void coordinator_request_release(struct coordinator_request *request);
 
+/* Whether a join waits for a member of which this coordinator has never heard. That member is probably gone, and the
+ * next coordinator would wait for its whole session again. */
+bool coordinator_awaits_inherited(const struct coordinator *c);
+
 struct coordinator_stats {
     uint32_t groups; /* groups that have members, or joins under way */
     uint32_t members;

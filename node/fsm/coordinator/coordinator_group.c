@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/coordinator/streams.h"
+#include "proto/base/mutant.h"
 
 int coordinator_reserve(struct coordinator *c, size_t n)
 {
@@ -167,6 +168,7 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
         m->fresh = false;
         m->sync_awaited = !saved->assigned;
         group_touch(c, m);
+        m->inherited = true;
         timeout_ms = m->info.rebalance_timeout_ms > timeout_ms ? m->info.rebalance_timeout_ms : timeout_ms;
     }
     rv = streams_group_load(g, saved);
@@ -185,6 +187,18 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
     }
     *out = g;
     return 0;
+}
+
+bool coordinator_awaits_inherited(const struct coordinator *c)
+{
+    for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
+        list_for_each (pos, &g->members) {
+            if (g->n_joins > 0 && list_entry(pos, struct live_member, link)->inherited) {
+                return !MUTANT(GIVE_BACK_RESTARTS_SESSION);
+            }
+        }
+    }
+    return false;
 }
 
 int coordinator_find(struct coordinator *c, const char *id, struct live_group **out)
@@ -380,5 +394,6 @@ void group_remove_pending(struct coordinator *c, struct pending_member *p)
 void group_touch(struct coordinator *c, struct live_member *m)
 {
     uint64_t end_ms = c->now_ms + (uint64_t)m->info.session_timeout_ms;
+    m->inherited = false;
     deadline_set(&c->deadlines, &m->session, m->due_ms != 0 && m->due_ms < end_ms ? m->due_ms : end_ms);
 }

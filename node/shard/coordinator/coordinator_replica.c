@@ -367,6 +367,11 @@ void coordinator_op_run(struct shard *shard, struct shard_op *shard_op)
     feed(r, op);
 }
 
+static bool keeps_leadership(struct replica *r)
+{
+    return coordinator_awaits_inherited(coordinator_of(r)->coordinator);
+}
+
 static void on_count(struct replica *r, struct shard_stats *stats)
 {
     struct coordinator_stats counts;
@@ -539,5 +544,6 @@ const struct replica_kind coordinator_kind = {
     .wake = on_wake,
     .end_waiting = on_end_waiting,
     .abandon = on_abandon,
+    .keeps_leadership = keeps_leadership,
     .count = on_count,
 };

@@ -264,6 +264,49 @@ static void a_coordinator_that_is_cut_off_returns_no_offsets(void **state)
     kafka_door_close(&at);
 }
 
+static void connect_to_coordinator(void)
+{
+    unsigned coordinator = (unsigned)ask_find(&k, 5, "g", 0).node_id;
+
+    kafka_door_close(&k);
+    kafka_door_open(&k, &d, coordinator);
+}
+
+/* kafkajs restarts without leaving its group when its coordinator is killed. */
+static void a_coordinator_moves_back_after_the_session_of_a_lost_member(void **state)
+{
+    int32_t preferred = ask_find(&k, 5, "g", 0).node_id;
+    struct kafka_join_group_request_protocol protocol = {kafka_string("range"), BYTES("subscription")};
+    struct kafka_join_group_request m = {.group_id = kafka_string("g"),
+                                         .session_timeout_ms = 40000,
+                                         .rebalance_timeout_ms = 60000,
+                                         .member_id = kafka_string(""),
+                                         .group_instance_id = kafka_string(NULL),
+                                         .protocol_type = kafka_string("consumer"),
+                                         .protocols = &protocol,
+                                         .protocols_count = 1};
+    struct kafka_join_group_response r;
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+
+    connect_to_coordinator();
+    kafka_door_ask(&k, KAFKA_API_JOIN_GROUP, 3, &m, &r);
+    copy_text(r.member_id, member);
+    assert_int_equal(ask_sync(3, "g", member, r.generation_id), 0);
+    kafka_door_close(&k);
+    door_kill(&d, (unsigned)preferred);
+    door_run(&d, 5000);
+    door_start(&d, (unsigned)preferred);
+
+    kafka_door_open(&k, &d, (unsigned)preferred % 3 + 1);
+    connect_to_coordinator();
+    kafka_door_send(&k, KAFKA_API_JOIN_GROUP, 3, &m);
+    assert_true(kafka_door_wait(&k, KAFKA_API_JOIN_GROUP, 3, &r, 40000));
+    assert_int_equal(r.error_code, 0);
+    assert_int_equal(r.members_count, 1);
+    door_run(&d, 15000);
+    assert_int_equal(ask_find(&k, 5, "g", 0).node_id, preferred);
+}
+
 /* If a consumer is closed while its join waits for other members, it sends its leave after the join on the same
  * connection. */
 static void a_leave_gets_through_behind_a_parked_join(void **state)
@@ -402,6 +445,8 @@ int main(void)
         ONE(offsets_are_deleted),
         cmocka_unit_test_setup_teardown(another_node_is_not_the_coordinator, open_three_nodes, close_nodes),
         cmocka_unit_test_setup_teardown(a_coordinator_that_is_cut_off_returns_no_offsets, open_three_nodes,
+                                        close_nodes),
+        cmocka_unit_test_setup_teardown(a_coordinator_moves_back_after_the_session_of_a_lost_member, open_three_nodes,
                                         close_nodes),
         ONE(a_leave_gets_through_behind_a_parked_join),
         ONE(a_static_member_comes_back_under_its_instance),
