@@ -222,6 +222,7 @@ struct coordinator_part {
     int32_t leader_epoch;
     int64_t offset;       /* fetch: -1: nothing committed */
     struct offset_jump jump; /* fetch with @all and @unchecked; timed by the wall clock */
+    bool imported;           /* the same: no client has committed the offset here */
     const void *metadata; /* commit; NULL is stored as empty */
     uint32_t metadata_size;
     struct blob *metadata_out; /* fetch; NULL: nothing committed */

@@ -11,6 +11,7 @@ static void fill_saved(const struct consumer_groups *fsm, const struct saved_gro
     int64_t to_wall_ms = consumer_groups_entry_time(fsm) - consumer_groups_time(fsm);
 
     for (uint32_t i = 0; i < f->n_parts && (o = consumer_groups_listed_next(saved, o)) != NULL; i++) {
+        f->parts[i].imported = o->import_round != 0;
         f->parts[i].jump = o->jump;
         f->parts[i].jump.at_ms += to_wall_ms;
         a->commit_stamp = MAX(a->commit_stamp, o->commit_ms);

@@ -49,13 +49,17 @@ static bool add_step(struct loss_change *c, enum consumer_loss_step step, int64_
     return true;
 }
 
-/* Returns how many lost records are ahead of the group, and stay out of @c. */
-static int64_t observe_offsets(const struct service_lag_part *p, bool acknowledge, struct loss_change *c)
+/* Returns how many lost records are ahead of the group, and stay out of @c. @t may be NULL. */
+static int64_t observe_offsets(const struct metadata_topic *t, const struct service_lag_part *p, bool acknowledge,
+                               struct loss_change *c)
 {
     const struct unread_answer *u = &p->unread;
 
     c->urgent = add_step(c, LOSS_COUNT, u->missed_begin, u->missed_end);
     c->urgent |= add_step(c, LOSS_COUNT, u->passed.end - u->passed.records, u->passed.end);
+    if (p->imported && t != NULL && topic_follows(&t->mirroring)) {
+        return 0; /* a mirror copies a deletion sooner than the commit that came before it */
+    }
     (void)add_step(c, LOSS_COUNT_IF_COMMITTED, p->offset, u->known ? MIN(p->log_start, u->readable_end) : p->log_start);
     if (u->ahead.records > 0 && !acknowledge) {
         return u->ahead.records;
@@ -84,7 +88,7 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
             (void)add_step(c, p->queue.lost < c->loss.counted_to ? LOSS_RESTART : LOSS_COUNT, 0, p->queue.lost);
         }
     } else if (p->error == 0 && p->offset >= 0 && p->subscribed) {
-        p->lost_ahead = observe_offsets(p, l->acknowledge, c);
+        p->lost_ahead = observe_offsets(t, p, l->acknowledge, c);
     }
     if (l->acknowledge) {
         group->acknowledged += c->loss.records;

@@ -146,6 +146,7 @@ struct service_lag_part {
     const struct coordinator_owner *owner; /* a member that is assigned the partition; NULL: none. Not with @rough */
     /* used by the service */
     bool subscribed;
+    bool imported; /* no client has committed @offset here */
     bool readable;
     int64_t idle_ms; /* the age of the batch at @offset, even if it is only a marker */
     struct unread_answer unread;

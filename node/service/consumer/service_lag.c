@@ -130,6 +130,7 @@ static void take_part(struct service_lag *l, uint32_t at, const struct coordinat
     part->topic = from->topic;
     part->partition = from->partition;
     part->offset = from->offset;
+    part->imported = from->imported;
     *end = (struct cluster_log_end){.offset = from->offset,
                                     .question = {true, from->jump, is_held(l->service, f->group, &from->topic),
                                                  lost_from(l->service, f, from)}};
