@@ -124,6 +124,11 @@ static void fill_statuses(struct kafka_request *r, const struct heartbeat *h, st
     const struct streams_beat *s = &h->streams;
     const struct streams_layout *l = streams_layout_of(s->layout);
 
+    /* It comes first, because Kafka Streams throws at a wrong partition count and does not read the rest. */
+    if (s->shutdown_by != NULL) {
+        add_status(response, STREAMS_SHUTDOWN_APPLICATION,
+                   kafka_format(r, "Member %s has asked the whole application to shut down.", s->shutdown_by->data));
+    }
     if (s->stale) {
         add_status(response, STREAMS_STALE_TOPOLOGY,
                    kafka_format(r, "The group has a newer topology, with epoch %d.", s->group_topology->epoch));
@@ -137,10 +142,6 @@ static void fill_statuses(struct kafka_request *r, const struct heartbeat *h, st
                    kafka_format(r, "Internal topic %s cannot be created: %s", h->failed->name, h->failed->text));
     } else if (l->status != STREAMS_READY) {
         add_status(response, l->status, kafka_string(l->detail));
-    }
-    if (s->shutdown_by != NULL) {
-        add_status(response, STREAMS_SHUTDOWN_APPLICATION,
-                   kafka_format(r, "Member %s has asked the whole application to shut down.", s->shutdown_by->data));
     }
 }
 

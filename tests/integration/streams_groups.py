@@ -13,6 +13,7 @@ from cairntest import Cairn, Cluster, check, say, wait_until
 from mirror_reverse import CONFIG, LIMIT_S, position, reverse_line, same, wait_equal
 
 UNKNOWN_MEMBER, TOPIC_FORBIDDEN = 25, 29
+MISSING_SOURCE_TOPICS, SHUTDOWN_APPLICATION = 1, 4
 CHANGELOG = "app-store-changelog"
 NO_TASKS = {"active_tasks": [], "standby_tasks": [], "warmup_tasks": []}
 TOPOLOGY = {
@@ -33,9 +34,9 @@ class Member:
     def ask(self, api, **values):
         return self.kafka.ask(api, group_id="app", member_id="m", **values)
 
-    def beat(self):
+    def beat(self, **values):
         join = {**TOPOLOGY, "rebalance_timeout_ms": 600000} if self.epoch == 0 else {"topology": None}
-        answer = self.ask("streams_group_heartbeat", member_epoch=self.epoch, **NO_TASKS, **join)
+        answer = self.ask("streams_group_heartbeat", member_epoch=self.epoch, **NO_TASKS, **join, **values)
         self.epoch = self.epoch if answer.errors() else answer.all("member_epoch")[0]
         return answer
 
@@ -50,8 +51,14 @@ class Member:
 
 def tools(east):
     member = Member(east)
-    wait_until("the source topic is missed", lambda: member.beat().all("status_code") == [1], LIMIT_S)
+    wait_until(
+        "the source topic is missed", lambda: member.beat().all("status_code") == [MISSING_SOURCE_TOPICS], LIMIT_S
+    )
     east.until("group describe app", says="None runs: topics are missing")
+    statuses = member.beat(shutdown_application=True).all("status_code")
+    same("the order of the statuses", statuses, [SHUTDOWN_APPLICATION, MISSING_SOURCE_TOPICS])
+    member.leave()
+    member.epoch = 0
     east.run("topic create orders --partitions 2")
     east.run("produce orders --partition 0", stdin="order\n" * 5)
     member.run()
@@ -81,6 +88,11 @@ def resume(side, epoch):
     member.epoch = 0
     member.run()
     same("the offset", position(side, "app")[0], 2)
+
+
+def lag_of(side):
+    """Of orders/0."""
+    return side.json("group lag app", status=None)["offsets"][0]
 
 
 def hidden_topics(side):
@@ -124,11 +136,16 @@ def main():
 
         west.until(f"mirror create east --from {one.kafka_bootstrap()}")
         wait_equal(east, west, "orders")
+        wait_until("the offset is copied", lambda: position(west, "app")[:1] == [2], LIMIT_S, 0.2)
+        east.run("topic delete-records orders --partition 0 --before-offset 3 --yes")
+        wait_until("the standby is behind the log start", lambda: lag_of(west).get("lag") == 2, LIMIT_S)
+        same("the loss, which the primary reports", lag_of(west)["lost_records"], 0)
         member.leave()
         east.run(reverse_line("west", west).replace("reverse", "switchover"))
         west.run(f"topic delete {CHANGELOG}")  # so that the promoted standby must create it
         resume(west, member.epoch)
         check(west.json("group describe app")["group_protocol"] == "streams", "the group has another protocol")
+        same("the loss after the switchover", lag_of(west)["lost_records"], 1)
         say("it continues after a switchover")
         hidden_topics(restored)
 

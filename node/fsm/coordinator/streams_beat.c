@@ -153,8 +153,8 @@ int streams_check_beat(struct coordinator_beat *b, const struct live_group *g, c
 
     if (b->epoch == 0 && own->epoch >= t->epoch && !blob_equal(own->encoded, t->encoded)) {
         return refuse(b, ERR_INVALID,
-                      "the group has another topology, which cannot be changed: use another application.id, or stop "
-                      "the application and delete the group");
+                      "the group has another topology. To change it and keep the offsets, stop all instances, and run "
+                      "the new version once with group.protocol=classic");
     }
     rv = managed_find_shared_topics(g, &b->request, t->names, topics);
     *claim = (struct claim){.given = b->owned_given, .epoch = b->epoch};

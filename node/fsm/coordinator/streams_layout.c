@@ -171,8 +171,10 @@ static void compute(const struct streams_topology *t, const uint32_t *existing, 
     for (uint32_t i = 0; i < t->n_topics; i++) {
         if (t->topics[i].internal != NULL && existing[i] != 0 && existing[i] != l->counts[i]) {
             report(l, STREAMS_INCORRECTLY_PARTITIONED,
-                   "Internal topic %s has %u partitions, but the topology needs %u.", t->topics[i].name, existing[i],
-                   l->counts[i]);
+                   "Internal topic %s has %u partitions, but the topology needs %u. Adding partitions would separate "
+                   "keys from their state: reset the application with kafka-streams-groups --reset-offsets "
+                   "--delete-all-internal-topics.",
+                   t->topics[i].name, existing[i], l->counts[i]);
         }
     }
     report_missing(t, existing, true, l);
