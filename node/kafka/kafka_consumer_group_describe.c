@@ -101,7 +101,7 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *d,
     out->group_id = kafka_string(d->group);
     if (error == 0 && consumer_is_streams(d->managed, d->protocol_type)) {
         out->error_code = KAFKA_ERROR_GROUP_ID_NOT_FOUND;
-        out->error_message = kafka_string("this is a streams group: ask StreamsGroupDescribe");
+        out->error_message = kafka_string("this is a streams group: use kafka-streams-groups");
         return true;
     }
     for (uint32_t i = 0; error == 0 && i < d->n_members; i++) {

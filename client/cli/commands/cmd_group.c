@@ -129,7 +129,8 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
     if (d->managed && strcmp(d->protocol_type, "streams") == 0) {
         printf("The coordinator assigns tasks (group.protocol=streams).%s\n",
                strcmp(d->state, "NotReady") == 0
-                   ? " None runs: topics are missing or have the wrong partition count. The application's log names them."
+                   ? " None runs: topics are missing, cannot be created, or have the wrong partition count. The "
+                     "application's log has the reason."
                    : "");
     } else if (d->managed) {
         printf("The coordinator assigns (group.protocol=consumer). Members with the classic protocol: %zu\n",

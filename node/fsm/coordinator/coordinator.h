@@ -272,6 +272,7 @@ struct coordinator_activity {
     struct coordinator_owner *members;
     uint32_t n_members;
     bool managed;
+    bool not_ready;       /* a streams group whose topics let no task run */
     bool commits_alone;   /* the last commit came from a consumer that is no member */
     int64_t commit_stamp; /* changes with each commit */
     int64_t active_ms;    /* wall clock: its last commit, or when its last member left */

@@ -37,6 +37,7 @@ int coordinator_fill_activity(const struct consumer_groups *fsm, const struct sa
         return ERR_NOMEM;
     }
     a->managed = g->managed;
+    a->not_ready = managed_state(g) == COORDINATOR_NOT_READY;
     list_for_each (pos, &g->members) {
         const struct consumer_member *m = &list_entry(pos, struct live_member, link)->info;
         struct blob **partitions = &a->members[a->n_members].partitions;

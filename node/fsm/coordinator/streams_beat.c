@@ -24,7 +24,8 @@ int streams_check_type(struct coordinator *c, struct coordinator_beat *b, struct
     }
     if (in_use && !streams) {
         return refuse(b, ERR_GROUP_NOT_FOUND,
-                      "this is not a streams group: only a classic group without members can become one");
+                      "this is not a streams group. A classic group can become one once its members have left or "
+                      "their sessions have expired");
     }
     /* A group that has only offsets, as after a restore or a promotion, tells its former members to join again. */
     if (*g == NULL && saved == NULL) {

@@ -301,8 +301,8 @@ static enum lag_status status_of(const struct lag_group_history *g, const struct
 static unsigned alarms_of(const struct lag_group_history *g, const struct lag_group_sample *gs,
                           const struct lag_history *h, const struct lag_verdict *v)
 {
-    /* Members that keep leaving without a commit are not waiting for a long commit interval. */
-    bool cautious = !gs->share && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN &&
+    /* Members that get no work, or keep leaving without a commit, are not waiting for a long commit interval. */
+    bool cautious = !gs->share && !gs->not_ready && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN &&
                     h->failed_runs.count < LOOP_RUNS && !h->stall_inherited;
     int64_t alarm_ms = MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
     int64_t stall_ms = cautious ? MAX(alarm_ms, LAG_CAUTIOUS_FACTOR * gs->tolerance_ms) : alarm_ms;

@@ -67,6 +67,7 @@ struct lag_group_sample {
     int64_t objective_ms; /* 0: none */
     bool share;
     bool has_members;
+    bool not_ready;     /* its coordinator can assign nothing */
     bool commits_alone; /* its last commit came from a consumer that is no member */
     uint32_t n_members;
     uint32_t members_hash; /* of their ids, in any order */

@@ -265,6 +265,7 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
         .has_members = f->activity.n_members > 0,
         .n_members = f->activity.n_members,
         .members_hash = members_hash,
+        .not_ready = f->activity.not_ready,
         .commits_alone = f->activity.commits_alone,
         .commit_stamp = f->activity.commit_stamp,
         .inactive_ms = cluster_wall_ms(s->cluster) - f->activity.active_ms,

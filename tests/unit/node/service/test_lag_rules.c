@@ -31,6 +31,7 @@ static struct {
     uint32_t member_id;
     bool alone; /* it reads without joining */
     bool never_commits;
+    bool not_ready;
     bool unsubscribed;       /* its members read only other topics */
     int64_t markers;         /* at the end of the partition */
     int64_t earlier_commits; /* one a second before each commit, which no sample sees */
@@ -85,6 +86,7 @@ static void sample(void)
                                            .tolerance_ms = w.tolerance_ms,
                                            .objective_ms = w.objective_ms,
                                            .has_members = w.members,
+                                           .not_ready = w.not_ready,
                                            .n_members = w.members,
                                            .members_hash = w.member_id,
                                            .commits_alone = w.alone,
@@ -251,6 +253,17 @@ static void old_records_before_the_first_commit_are_no_alarm(void **state)
     expect(STATUS(UNKNOWN), 0);
     w.produces = 1;
     run(2 * HOUR);
+    assert_int_equal(w.last.alarms, ALARM(STALLED));
+}
+
+static void group_that_is_not_ready_gets_no_time_for_its_first_commits(void **state)
+{
+    w.never_commits = true;
+    w.produces = 1;
+    run(10 * MINUTE);
+    assert_int_equal(w.alarms, 0);
+    w.not_ready = true;
+    run(STEP);
     assert_int_equal(w.last.alarms, ALARM(STALLED));
 }
 
@@ -583,6 +596,7 @@ int main(void)
         cmocka_unit_test_setup(abandoned_test_group_is_no_alarm, setup),
         cmocka_unit_test_setup(markers_at_the_end_are_no_alarm, setup),
         cmocka_unit_test_setup(old_records_before_the_first_commit_are_no_alarm, setup),
+        cmocka_unit_test_setup(group_that_is_not_ready_gets_no_time_for_its_first_commits, setup),
         cmocka_unit_test_setup(constant_delay_is_no_alarm, setup),
         cmocka_unit_test_setup(stall_is_found_after_five_minutes, setup),
         cmocka_unit_test_setup(repeated_commits_of_one_offset_are_a_stall, setup),
