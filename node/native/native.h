@@ -43,6 +43,7 @@ struct native_session {
     uint32_t metadata_waits; /* Metadata requests that cannot be answered yet */
     uint32_t parked;
     bool closed;
+    bool produce_fenced;   /* a Produce request was refused because this node was fenced */
     size_t out_bytes;      /* answers that the socket has not taken yet; updated by the connection */
     struct list under_way; /* struct native_request */
     struct list fetches;   /* struct service_fetch: waiting or under way */

@@ -1,4 +1,5 @@
 /* What happens between a decoded call and its handler: it is admitted, refused, or has to wait. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
@@ -173,7 +174,13 @@ static int pass(struct native_session *session, const struct native_handler *han
 
     session->ctx.call = row_of(handler, call->message);
     if (handler->call != CALL_HELLO && service_fences_call(session->service, &session->ctx)) {
+        session->produce_fenced |= handler->call == CALL_PRODUCE;
         return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_fence_reason(session->service));
+    }
+    /* No partition knows of that refusal, so the batches behind it would get ERR_OUT_OF_ORDER_SEQUENCE. */
+    if (handler->call == CALL_PRODUCE && session->produce_fenced) {
+        (void)snprintf(errmsg, ERRMSG_SIZE, "this node refused earlier records of this connection while it was fenced");
+        return ERR_CLOSED;
     }
     if (may_wait && awaits_start(session, handler->call)) {
         return park(session, handler, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/cluster_internal.h"
 #include "node/native/native.h"
 #include "proto/record/record_builder.h"
 #include "tests/unit/node/fixture/door.h"
@@ -321,6 +322,22 @@ static void sequences_are_judged(void **state)
     assert_int_equal(produce_as(9, 1, 0, &offset), ERR_PRODUCER_FENCED);
 }
 
+static void a_batch_that_a_fenced_node_refuses_leaves_no_gap(void **state)
+{
+    struct cluster *cluster = node_cluster(d.nodes[0].node);
+    int64_t offset = -1;
+
+    assert_int_equal(produce_as(9, 0, 0, &offset), 0);
+    cluster->condition.bits |= NODE_FENCED;
+    assert_int_equal(produce_as(9, 0, 1, &offset), ERR_LEADER_NOT_READY);
+    cluster->condition.bits &= ~(uint32_t)NODE_FENCED;
+    assert_int_equal(produce_as(9, 0, 2, &offset), -1);
+    assert_true(c->ended);
+    c = door_connect(&d, 1);
+    assert_int_equal(produce_as(9, 0, 1, &offset), 0);
+    assert_int_equal(produce_as(9, 0, 2, &offset), 0);
+}
+
 static void a_retry_in_flight_is_answered_with_the_original(void **state)
 {
     uint8_t batch[400];
@@ -484,6 +501,7 @@ int main(void)
         T(producer_ids_are_new_over_blocks_and_epochs_rise),
         T(status_counts),
         T(sequences_are_judged),
+        T(a_batch_that_a_fenced_node_refuses_leaves_no_gap),
         T(a_retry_in_flight_is_answered_with_the_original),
         T(a_fast_client_is_held_back_and_not_refused),
         T(bad_batches_are_refused_alone),
