@@ -130,12 +130,35 @@ static void hung_disk(struct partial *p)
     sim_node_stall_disk(p->victim->machine, p->begin_ns + PARTIAL_FAULT_NS);
 }
 
-/* The last shard's disk. With two shards, the other one has the metadata, and goes on. */
+static struct shard *last_shard(struct fleet_node *n)
+{
+    struct shards *shards = cluster_shards(partial_cluster(n));
+
+    return shards_at(shards, shards_count(shards) - 1);
+}
+
+static bool writes_to_last_shard(struct fleet_node *n)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(cluster_metadata(partial_cluster(n)), "t0");
+
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        if (group_host_find(shard_host(last_shard(n)), t->partitions[i].group) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The last shard's disk. With two shards, the other one has the metadata, and goes on. A disk that nobody uses does not
+ * hang, so the victim is a node that has records there. */
 static void hung_directory(struct partial *p)
 {
-    struct shards *shards = cluster_shards(partial_cluster(p->victim));
+    struct fleet *c = &p->fleet;
 
-    sim_loop_stall_files(shard_env(shards_at(shards, shards_count(shards) - 1)), p->begin_ns + PARTIAL_FAULT_NS);
+    for (unsigned i = 0; i < c->n && !writes_to_last_shard(p->victim); i++) {
+        p->victim = &c->nodes[(p->victim->i + 1) % c->n];
+    }
+    sim_loop_stall_files(shard_env(last_shard(p->victim)), p->begin_ns + PARTIAL_FAULT_NS);
 }
 
 static void slow_disk(struct partial *p)
