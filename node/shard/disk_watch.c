@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
 #include "raft/group/election/resign.h"
 
 #define TICKS(ms) ((ms) / TRANSPORT_SIGNAL_MS)
@@ -23,6 +24,7 @@ static void watch_still(struct shard *shard)
     bool is_still = lasts(w, write_ms, LOG_STILL_MS) || lasts(w, read_ms, LOG_READ_STILL_MS);
 
     w->still_ticks = is_still ? w->still_ticks + 1 : 0;
+    w->recent_still_ticks = is_still ? TICKS(3 * DISK_WINDOW_MS) : MAX(w->recent_still_ticks, 1) - 1;
     w->hangs = w->still_ticks >= TICKS(DISK_HANGS_MS);
     if (is_still == w->is_still) {
         return;
@@ -79,13 +81,15 @@ struct shard_condition shards_condition(const struct shards *set, uint32_t shard
     const struct disk_watch *w = &set->shards[shard]->disk;
     uint32_t newer_ms = w->average_ms[0];
     uint32_t older_ms = w->average_ms[1];
+    /* A pause of shared storage raises the average of a log with few flushes most. The others must not seem faster. */
+    bool was_still = w->recent_still_ticks > 0 && !MUTANT(SHARED_PAUSE_IS_SLOW_DISK);
 
     return (struct shard_condition){.is_still = w->is_still,
                                     .hangs = w->hangs,
                                     .is_blocked = w->blocked_ticks >= TICKS(DISK_HANGS_MS),
                                     .commits_late = w->commits_late,
                                     .flush_low_ms = MIN(newer_ms, older_ms),
-                                    .flush_high_ms = MAX(newer_ms, older_ms)};
+                                    .flush_high_ms = was_still ? UINT32_MAX : MAX(newer_ms, older_ms)};
 }
 
 void shards_set_degraded(struct shards *set, bool degraded)

@@ -26,7 +26,8 @@ struct disk_watch {
     uint32_t window_ticks;
     uint64_t window_flushes;
     uint64_t window_ns;
-    _Atomic uint32_t average_ms[2]; /* of the last two windows, the newest first */
+    _Atomic uint32_t average_ms[2];      /* of the last two windows, the newest first */
+    _Atomic uint32_t recent_still_ticks; /* until the averages are free of the last standstill */
     _Atomic bool is_still;
     _Atomic bool hangs;
     _Atomic bool commits_late;
@@ -44,7 +45,7 @@ struct shard_condition {
     bool is_blocked;        /* its loop does not run, as when it has begun a write itself that does not end */
     bool commits_late;      /* group_host_commits_late() */
     uint32_t flush_low_ms;  /* the lower ... */
-    uint32_t flush_high_ms; /* ... and the higher of the last two averages */
+    uint32_t flush_high_ms; /* ... and the higher of the last two averages; UINT32_MAX after a recent standstill */
 };
 struct shard_condition shards_condition(const struct shards *set, uint32_t shard);
 

@@ -350,6 +350,8 @@
     X(STUCK_LANE_NOT_PADDED, "a node with a stuck link sends only small packets on its idle lanes")                    \
     X(STUCK_LANE_KEPT, "a data connection that delivers nothing is not made again")                                    \
     X(PAUSED_LANE_IS_STUCK, "a data lane counts as stuck while its receiver waits for memory")                         \
+    X(RESIGNED_LEADER_HEARD, "followers take the late entries of a leader that has resigned, and elect nobody")        \
+    X(SHARED_PAUSE_IS_SLOW_DISK, "after a pause of all disks, the node with the fewest flushes is blamed")             \
     X(RESIGNED_LEADER_STANDS, "a degraded replica stands for election although the others could lead")                 \
     X(FENCE_COUNTS_AS_FAULT, "a node that is fenced because of a sick metadata leader counts as sick itself")          \
     X(ELECTION_TIMES_OUT_UNSENT, "a candidate begins the next term before its requests for votes have left")           \

@@ -357,6 +357,10 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
     uint64_t last;
     int rv;
 
+    /* A narrow data lane delivers a leader's entries for long after it has resigned. Each would put off the election. */
+    if (m->type == CORE_APPEND && m->term == g->ended_term && !MUTANT(RESIGNED_LEADER_HEARD)) {
+        return;
+    }
     /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
     if (n > 0 && !has_room(g, m->append.commit, entries, n)) {
         host->stats.entries_refused++;

@@ -248,6 +248,7 @@ struct group {
         struct core_vote vote;
         uint8_t version;
     } requested; /* the last request for votes that this replica sent */
+    uint64_t ended_term; /* the last term whose leader has said that it leads no more; 0: none */
     struct wal_group *wal;
     const struct group_ops *ops;
     void *data;

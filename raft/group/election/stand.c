@@ -119,8 +119,11 @@ void stand_leader_resigned(struct group *g, const struct word *word)
 {
     int rv;
 
-    if (core_role(g->core) != CORE_FOLLOWER || core_leader(g->core) != word->from || core_term(g->core) != word->term ||
-        MUTANT(NODE_LIVES_SO_LEADER_LIVES)) {
+    if (core_term(g->core) != word->term || MUTANT(NODE_LIVES_SO_LEADER_LIVES)) {
+        return;
+    }
+    g->ended_term = word->term;
+    if (core_role(g->core) != CORE_FOLLOWER || core_leader(g->core) != word->from) {
         return;
     }
     rv = core_forget_dead_leader(g->core);
