@@ -474,28 +474,30 @@ def run_until_cut(u, line, requests, meanwhile=None):
     path = Path(u.cluster.dir, "proxy.sock")
     path.unlink(missing_ok=True)
     with contextlib.ExitStack() as stack:
-        listener, node = (stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(2))
+        listener = stack.enter_context(socket.socket(socket.AF_UNIX))
         listener.bind(str(path))
         listener.listen()
-        listener.settimeout(120)
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         process = User(u.cluster, bootstrap=f"unix:{path}").start(line, **quiet)
-        client = stack.enter_context(listener.accept()[0])
-        node.connect(u.cluster.nodes[1].data_dir + "/admin.sock")
-        with contextlib.suppress(ConnectionError):
-            while requests >= 0:
-                source = select.select([node, client], [], [])[0][0]
-                data = source.recv(1 << 20)
-                if not data:
-                    break
-                requests -= source is client
-                if requests < 0 and meanwhile:
-                    meanwhile()
-                    requests = sys.maxsize
-                if requests >= 0:
-                    (node if source is client else client).sendall(data)
-        with contextlib.suppress(subprocess.TimeoutExpired):  # it may be trying another connection
-            process.wait((120 if meanwhile else 10) if requests >= 0 else 0)
+        peers, client = {}, None
+        while requests >= 0 and process.poll() is None:  # its --timeout ends it
+            ready = select.select([*peers, listener], [], [], 0.01)[0]
+            if listener in ready:  # also after it has waited for a second, and has given up its connection
+                client, node = map(stack.enter_context, (listener.accept()[0], socket.socket(socket.AF_UNIX)))
+                node.connect(u.cluster.nodes[1].data_dir + "/admin.sock")
+                peers = {node: client, client: node}
+            elif ready:
+                with contextlib.suppress(ConnectionError):
+                    if data := ready[0].recv(1 << 20):
+                        requests -= ready[0] is client
+                        if requests < 0 and meanwhile:
+                            meanwhile()
+                            requests = sys.maxsize
+                        if requests >= 0:
+                            peers[ready[0]].sendall(data)
+                        continue
+                peers = {}
+                client.close()
         process.kill()
         return process.wait() == 0
 
