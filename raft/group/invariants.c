@@ -68,6 +68,7 @@ static void check_snapshots(const struct group *g)
     wal_group_info(s->log, &states);
     assert(states.first_index <= s->ladder[0].first && s->ladder[s->n - 1].head <= states.last_index);
     assert(s->ladder[s->n - 1].term == core_term_at(g->core, s->ladder[s->n - 1].index));
+    assert(s->taking == NULL || s->ladder[s->n - 1].index < s->taking->at.index);
     for (const struct group_snapshot *at = s->ladder; at < s->ladder + s->n; at++) {
         assert(at->first + at->parts <= at->head && (at->index > g->applied || at->log_bytes <= s->log_bytes));
         assert(at == s->ladder || (at[-1].index < at->index && at[-1].term <= at->term && at[-1].head < at->first));

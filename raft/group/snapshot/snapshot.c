@@ -141,11 +141,14 @@ static bool due(const struct group *g)
            since >= newest(s).bytes * percent / 100;
 }
 
+/* After a start, the newest snapshot can be ahead of the state machine. The log may be cut there at any time, so an
+ * older one must not take its place. */
 static bool may_take(const struct group *g)
 {
     const _Atomic bool *allowed = g->host->params.snapshots_allowed;
 
-    return g->ops->encode != NULL && (allowed == NULL || atomic_load_explicit(allowed, memory_order_relaxed));
+    return g->ops->encode != NULL && snapshots_newest_index(g) < g->applied &&
+           (allowed == NULL || atomic_load_explicit(allowed, memory_order_relaxed));
 }
 
 /* Lets groups take snapshots that have applied @least bytes since their last one, until these cover @bytes. Returns how
@@ -203,8 +206,7 @@ static bool frees(const struct group *g)
 {
     const struct group_snapshots *s = &g->snapshots;
 
-    return needs_nothing(g) && s->log_bytes >= least_bytes(g) / SNAPSHOT_PARTS && newest(s).index < g->applied &&
-           s->log_bytes / 2 >= newest(s).bytes;
+    return needs_nothing(g) && s->log_bytes >= least_bytes(g) / SNAPSHOT_PARTS && s->log_bytes / 2 >= newest(s).bytes;
 }
 
 /* Whether a snapshot may free space that the shard log lacks: entries that the owner does not need, or what was deleted
@@ -214,8 +216,7 @@ static bool helps(const struct group *g)
     const struct group_snapshots *s = &g->snapshots;
     uint64_t first = core_first(g->core);
 
-    if (!s->hurry || newest(s).index >= g->applied ||
-        s->log_bytes + newest(s).bytes < least_bytes(g) / SNAPSHOT_PARTS) {
+    if (!s->hurry || s->log_bytes + newest(s).bytes < least_bytes(g) / SNAPSHOT_PARTS) {
         return false;
     }
     return only_applies(g) ||
@@ -225,10 +226,7 @@ static bool helps(const struct group *g)
 /* Whether the log has entries that the extract stands for. They are gone only when it is cut after a newer snapshot. */
 static bool follows_extract(const struct group *g)
 {
-    const struct group_snapshots *s = &g->snapshots;
-
-    return s->asked && g->applied >= g->extracts.now.index && core_first(g->core) <= g->extracts.now.index &&
-           newest(s).index < g->applied;
+    return g->snapshots.asked && g->applied >= g->extracts.now.index && core_first(g->core) <= g->extracts.now.index;
 }
 
 static void head_written(struct wal_write *write)

@@ -410,6 +410,32 @@ static void cuts_keep_the_size_of_the_log_right(void **state)
     scene_free(s);
 }
 
+/* As after a start that had to restore the base: the newest snapshot is ahead, and the log's size there is too low. */
+static void turn_behind_the_newest_snapshot(struct env *env, void *data)
+{
+    struct group *g = data;
+    struct group_snapshot *newest = &g->snapshots.ladder[g->snapshots.n - 1];
+    struct group_snapshot real = *newest;
+
+    newest->index = g->applied + 1;
+    newest->log_bytes = 0;
+    snapshots_turn(g);
+    *newest = real;
+}
+
+/* It would replace the newer ones in the ladder, though the log can be cut at one of them while it is written. */
+static void no_snapshot_is_taken_before_the_newest_one(void **state)
+{
+    struct scene *s = scene_with_snapshots(1, &small, UINT64_MAX);
+    struct mgroup *leader = scene_leader(s, 0);
+
+    put_many(s, leader, 1, 100);
+    sim_world_run_for(s->world, SIM_S);
+    assert_true(sim_node_call(s->machines[leader->member->node], turn_behind_the_newest_snapshot, leader->g));
+    assert_null(leader->g->snapshots.taking);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -426,6 +452,7 @@ int main(void)
         cmocka_unit_test(an_offered_snapshot_is_dropped_when_the_next_leader_sends_the_entries),
         cmocka_unit_test(a_summary_does_not_bring_back_a_snapshot_whose_parts_are_gone),
         cmocka_unit_test(cuts_keep_the_size_of_the_log_right),
+        cmocka_unit_test(no_snapshot_is_taken_before_the_newest_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
