@@ -106,11 +106,12 @@ json_t *api_offsets(struct api_call *c)
 json_t *api_groups(struct api_call *c)
 {
     void *all = message_new(c->route->response);
+    struct merge_coverage coverage = {0};
     bool ok = all != NULL;
     json_t *json;
 
     for (uint32_t i = 0; ok && i < c->n_parts; i++) {
-        ok = merge_groups(all, c->parts[i].node, c->parts[i].answer);
+        ok = merge_groups(all, &coverage, c->parts[i].node, c->parts[i].answer);
     }
     json = ok ? message_json(api_page(c, all, "groups")) : NULL;
     message_free(all);
@@ -241,15 +242,16 @@ json_t *api_activity(struct api_call *c)
 {
     const Cairn__Native__ActivityRequest *m = c->request;
     Cairn__Native__ActivityResponse *all = c->parts[0].answer;
+    struct merge_coverage coverage = {0};
 
-    for (uint32_t i = 1; i < c->n_parts; i++) {
+    for (uint32_t i = 0; i < c->n_parts; i++) {
         Cairn__Native__ActivityResponse *part = c->parts[i].answer;
 
-        all->nodes_silent += part == NULL || part->nodes_silent > 0;
-        if (part == NULL) {
+        merge_cover(&coverage, part != NULL ? &part->covered : NULL);
+        coverage.silent += part != NULL && part->nodes_silent > 0;
+        if (part == NULL || part == all) {
             continue;
         }
-        all->covered |= part->covered;
         add_topics(all, part);
         all->total += m->of_groups ? part->total : 0;
         if (!message_move(all, part, "groups")) {
@@ -264,7 +266,7 @@ json_t *api_activity(struct api_call *c)
     for (size_t i = 0; m->reads[0] != '\0' && i < all->n_groups; i++) {
         forget_other_topics(all->groups[i]);
     }
-    all->nodes_silent = merge_silent(all->nodes_silent, all->covered);
+    all->nodes_silent = merge_silent(&coverage);
     message_sort(all, "groups", service_by_lag, true);
     message_page(all, "groups", m->skip, service_page_size(m));
     return message_json(all);

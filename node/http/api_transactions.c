@@ -56,13 +56,12 @@ json_t *api_transactions(struct api_call *c)
     Cairn__Native__TransactionList *list = message_new(c->route->shown);
     bool ok = list != NULL;
     json_t *json = NULL;
-    uint64_t covered = 0;
+    struct merge_coverage coverage = {0};
 
     for (uint32_t i = 0; ok && i < c->n_parts; i++) {
         const Cairn__Native__ListTransactionsResponse *part = c->parts[i].answer;
 
-        list->nodes_silent += part == NULL;
-        covered |= part != NULL ? part->covered : 0;
+        merge_cover(&coverage, part != NULL ? &part->covered : NULL);
         for (size_t k = 0; ok && part != NULL && k < part->n_transactions; k++) {
             if (query->all || part->transactions[k]->open_ms >= 0) {
                 ok = add_transaction(list, part->transactions[k], c->parts[i].node);
@@ -70,7 +69,7 @@ json_t *api_transactions(struct api_call *c)
         }
     }
     if (ok) {
-        list->nodes_silent = merge_silent(list->nodes_silent, covered);
+        list->nodes_silent = merge_silent(&coverage);
         message_sort(list, "transactions", by_age, false);
         json = message_json(api_page(c, list, "transactions"));
     }

@@ -192,19 +192,37 @@ static int by_group(const void *a, const void *b)
     return strcmp(((const Cairn__Native__GroupSummary *)a)->group, ((const Cairn__Native__GroupSummary *)b)->group);
 }
 
-uint32_t merge_silent(size_t nodes, uint64_t covered)
+void merge_cover(struct merge_coverage *c, const uint64_t *covered)
 {
-    return covered == UINT64_MAX ? 0 : (uint32_t)nodes;
+    if (covered == NULL) {
+        c->silent++;
+        return;
+    }
+    c->covered |= *covered;
+    c->is_unknown |= *covered == 0;
 }
 
-bool merge_groups(Cairn__Native__ListGroupsResponse *all, uint32_t node, Cairn__Native__ListGroupsResponse *part)
+bool merge_lacks_coordinator(const struct merge_coverage *c)
 {
+    return !c->is_unknown && c->covered != 0 && c->covered != UINT64_MAX;
+}
+
+uint32_t merge_silent(const struct merge_coverage *c)
+{
+    if (c->covered == UINT64_MAX) {
+        return 0;
+    }
+    return c->silent > 0 ? c->silent : merge_lacks_coordinator(c);
+}
+
+bool merge_groups(Cairn__Native__ListGroupsResponse *all, struct merge_coverage *coverage, uint32_t node,
+                  Cairn__Native__ListGroupsResponse *part)
+{
+    merge_cover(coverage, part != NULL ? &part->covered : NULL);
+    all->nodes_silent = merge_silent(coverage);
     if (part == NULL) {
-        all->nodes_silent = merge_silent(all->nodes_silent + 1, all->covered);
         return true;
     }
-    all->covered |= part->covered;
-    all->nodes_silent = merge_silent(all->nodes_silent, all->covered);
     for (size_t i = 0; i < part->n_groups; i++) {
         part->groups[i]->coordinator = node;
     }

@@ -25,10 +25,22 @@ void message_sort(void *message, const char *list, int (*compare)(const void *, 
 /* Keep @limit items (0: all) after the first @skip. Returns how many there were. */
 size_t message_page(void *message, const char *list, size_t skip, size_t limit);
 
-/* The nodes_silent of a list. Nodes that are down do not count once the others have @covered all coordinators. */
-uint32_t merge_silent(size_t nodes, uint64_t covered);
+/* Which coordinators are in a list that is made from the answers of all nodes. Begins with zeros. */
+struct merge_coverage {
+    uint64_t covered; /* see ListGroupsResponse */
+    uint32_t silent;  /* nodes without an answer */
+    bool is_unknown;  /* an older node does not report which ones it has listed */
+};
+
+/* Count one node. @covered NULL: it has not answered. */
+void merge_cover(struct merge_coverage *c, const uint64_t *covered);
+/* Whether a coordinator is known to be in no answer, as during its election. */
+bool merge_lacks_coordinator(const struct merge_coverage *c);
+/* The list's nodes_silent: 0 if it is complete, even with nodes down, and at least 1 if a coordinator is missing. */
+uint32_t merge_silent(const struct merge_coverage *c);
 /* Add the groups of @node, and sort them. @part NULL: it has not answered. */
-bool merge_groups(Cairn__Native__ListGroupsResponse *all, uint32_t node, Cairn__Native__ListGroupsResponse *part);
+bool merge_groups(Cairn__Native__ListGroupsResponse *all, struct merge_coverage *coverage, uint32_t node,
+                  Cairn__Native__ListGroupsResponse *part);
 void merge_sort_lag(Cairn__Native__GroupLag *lag);
 
 /* Begin with the answer to a survey with `whole`. Then add each other node of its list. @part NULL: the node has not

@@ -27,11 +27,12 @@ static int answer_nomem(const char *what, struct cairn_error *error)
 static struct cairn_group_list *list_build(const struct admin_part *parts, size_t count)
 {
     Cairn__Native__ListGroupsResponse *all = message_new(&cairn__native__list_groups_response__descriptor);
+    struct merge_coverage coverage = {0};
     struct cairn_group_list *list;
     struct cairn_group_info *groups;
 
     for (size_t i = 0; all != NULL && i < count; i++) {
-        if (!merge_groups(all, parts[i].node, (void *)parts[i].answer)) {
+        if (!merge_groups(all, &coverage, parts[i].node, (void *)parts[i].answer)) {
             message_free(all);
             return NULL;
         }

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "client/src/admin/admin_answer.h"
+#include "proto/native/merge.h"
 
 #define ELECTION_MS 3000u
 #define RETRY_MS 100
@@ -69,7 +70,7 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
         return rv;
     }
     *count = status->node_count;
-    *parts = calloc(status->node_count + 1, sizeof **parts);
+    *parts = calloc(status->node_count, sizeof **parts);
     calls = *parts != NULL ? admin_calls_begin(&model, m, status->nodes, status->node_count) : NULL;
     for (size_t i = 0; calls != NULL && i < status->node_count; i++) {
         (*parts)[i].node = status->nodes[i].node;
@@ -85,21 +86,16 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
     return rv;
 }
 
-/* False also if that is not known, because older nodes do not report which coordinators they have covered. */
 static bool lacks_coordinator(const struct admin_part *parts, size_t count, const ProtobufCMessageDescriptor *answer)
 {
     const ProtobufCFieldDescriptor *field = protobuf_c_message_descriptor_get_field_by_name(answer, "covered");
-    uint64_t all = 0;
+    struct merge_coverage coverage = {0};
 
     for (size_t i = 0; i < count; i++) {
-        uint64_t covered;
-
-        if (parts[i].answer != NULL) {
-            memcpy(&covered, (const char *)parts[i].answer + field->offset, sizeof covered);
-            all |= covered != 0 ? covered : UINT64_MAX;
-        }
+        const char *part = (const char *)parts[i].answer;
+        merge_cover(&coverage, part != NULL ? (const void *)(part + field->offset) : NULL);
     }
-    return all != 0 && all != UINT64_MAX;
+    return merge_lacks_coordinator(&coverage);
 }
 
 int admin_ask_coordinators(struct cairn_client *client, uint16_t call, const ProtobufCMessage *m,
@@ -117,19 +113,12 @@ int admin_ask_coordinators(struct cairn_client *client, uint16_t call, const Pro
         }
         spent_ms = (uint32_t)((driver_now_ns() - began_ns) / NS_PER_MS) + RETRY_MS;
         if (spent_ms >= MIN(ELECTION_MS, timeout_ms / 2)) {
-            break;
+            return 0;
         }
         admin_parts_free(*parts, *count);
         *parts = NULL;
         nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000}, NULL);
     }
-    for (size_t i = 0; i < *count; i++) {
-        if ((*parts)[i].answer == NULL) {
-            return 0;
-        }
-    }
-    ++*count; /* admin_ask_nodes() leaves an empty part after the last */
-    return 0;
 }
 
 uint32_t admin_cut_off_node(const struct cairn_client *client)

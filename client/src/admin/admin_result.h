@@ -15,7 +15,7 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const struct Pro
                     const struct ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
                     struct admin_part **parts, size_t *count, struct cairn_error *error) MUST_USE;
 /* The same for lists that the coordinators hold. While one of them is in no answer, as during an election, this asks
- * again for a few seconds. If it is still missing then, at least one part has no answer. */
+ * again for a few seconds. merge_silent() tells whether it is still missing then. */
 int admin_ask_coordinators(struct cairn_client *client, uint16_t call, const struct ProtobufCMessage *m,
                            const struct ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
                            struct admin_part **parts, size_t *count, struct cairn_error *error) MUST_USE;

@@ -48,7 +48,7 @@ static struct cairn_transaction_list *list_build(const struct admin_part *parts,
     struct cairn_transaction_info *infos;
     struct admin_memory m;
     size_t total = 0;
-    uint64_t covered = 0;
+    struct merge_coverage coverage = {0};
 
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__ListTransactionsResponse *answer = transactions_of(&parts[i]);
@@ -66,8 +66,7 @@ static struct cairn_transaction_list *list_build(const struct admin_part *parts,
     infos = admin_memory_take(&m, total * sizeof *infos);
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__ListTransactionsResponse *answer = transactions_of(&parts[i]);
-        list->nodes_silent += answer == NULL;
-        covered |= answer != NULL ? answer->covered : 0;
+        merge_cover(&coverage, answer != NULL ? &answer->covered : NULL);
         for (size_t k = 0; answer != NULL && k < answer->n_transactions; k++) {
             const Cairn__Native__TransactionInfo *in = answer->transactions[k];
             infos[list->count++] =
@@ -84,7 +83,7 @@ static struct cairn_transaction_list *list_build(const struct admin_part *parts,
                                                 .group_count = in->n_groups};
         }
     }
-    list->nodes_silent = merge_silent(list->nodes_silent, covered);
+    list->nodes_silent = merge_silent(&coverage);
     qsort(infos, list->count, sizeof *infos, info_compare);
     list->transactions = infos;
     return list;

@@ -35,7 +35,7 @@ export const textarea = (label, name, value, rows, more) =>
 export const dot = (state, text) => html`<i class="dot ${state}"></i>${text}`
 export const none = text => html`<span class="soft">${text}</span>`
 export const note = (text, kind) => html`<div>${text && html`<p class="note ${kind}">${text}</p>`}</div>`
-export const silent = ({data}) => note(data?.nodes_silent > 0 && `${many(data.nodes_silent, 'node')} did not respond, so this list may be incomplete.`)
+export const silent = ({data}) => note(data?.nodes_silent > 0 && `${many(data.nodes_silent, 'node')} did not respond, or a coordinator has no leader, so this list may be incomplete.`)
 export const tile = (title, value, isPartial, more) => html`<div><p class="soft">${title}</p>
   <p class="big">${value}${isPartial && html` <small class="tag warning">partial</small>`}</p>${more}</div>`
 export const facts = pairs => html`<dl>${pairs.filter(Boolean).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`
