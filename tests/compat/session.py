@@ -26,6 +26,8 @@ records() {
 """
 ADMIN = "Basic " + base64.b64encode(b"admin:a-long-password").decode()
 ACCEPT, RELEASE, REJECT = 1, 2, 3
+# The request has changed nothing, and the manual tells HTTP clients to retry.
+LEADER_MOVES = re.compile('"error":"(LEADER_NOT_READY|NOT_LEADER|NOT_COORDINATOR)"')
 PORTS = 20  # of a session
 
 
@@ -99,7 +101,8 @@ class Session(Cluster):
             else:
                 problems.append(problem_with(parse(output)))
             self.output = parse(output)
-            return not problems[-1] or not step.repeats
+            is_moving = status == 503 and LEADER_MOVES.search(output)
+            return not problems[-1] or not (step.repeats or is_moving)
 
         try:
             wait_until(step.line, passes, LIMIT_S, 0.1)
