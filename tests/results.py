@@ -19,6 +19,8 @@ from pathlib import Path
 
 COMPUTING = {"unit", "sim", "lint", "fuzz"}  # the labels of tests that start no real cluster
 CLUSTERS_PER_CORE = 2
+DEFAULT_TIMEOUT = 600
+LOW_PRIORITY_SLOWDOWN = 10  # beside a busy process, one at nice 10 gets a tenth of the core
 # How a script gives its reason for skipping, and how cmocka names a skipped case.
 SKIP = re.compile(r"(?im)^(?:\[ *[\d.]+\] )?skipped: (.+)$|^\[  SKIPPED \] (\w+)$")
 OUTPUT = re.compile(r"(\d+): ?(.*)", re.DOTALL)
@@ -65,11 +67,13 @@ def ctest_command(folder, tests, cores):
             pool = "cores" if COMPUTING.intersection(properties.get("LABELS", [])) else "clusters"
             weight = min(properties.pop("PROCESSORS", 1), slots[pool])
             properties["RESOURCE_GROUPS"] = f"{pool}:{slots[pool] if properties.pop('RUN_SERIAL', False) else weight}"
+            slowdown = LOW_PRIORITY_SLOWDOWN if pool == "cores" else 1
+            properties["TIMEOUT"] = properties.get("TIMEOUT", DEFAULT_TIMEOUT) * slowdown
             command = [*TIMED, *(["nice", "-n", "10"] if pool == "cores" else []), *test.get("command", ["not-built"])]
             print(f"add_test({quoted(test['name'], *command)})", file=f)
             print(f"set_tests_properties({quoted(test['name'], 'PROPERTIES', *chain(*properties.items()))})", file=f)
     options = ["-j", str(sum(slots.values())), "--resource-spec-file", (folder / "slots.json").resolve()]
-    return ["ctest", "--test-dir", folder, "--timeout", "600", *options]
+    return ["ctest", "--test-dir", folder, *options]
 
 
 def ended_tests(command):

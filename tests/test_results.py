@@ -25,6 +25,10 @@ foreach(name a b c)
 endforeach()
 set_tests_properties(alone_a alone_b PROPERTIES PROCESSORS 2)
 set_tests_properties(alone_c PROPERTIES RUN_SERIAL ON)
+add_test(slow_cluster sleep 100)
+add_test(slow_unit sleep 7)
+set_tests_properties(slow_cluster PROPERTIES TIMEOUT 1)
+set_tests_properties(slow_unit PROPERTIES TIMEOUT 6 LABELS unit)
 """
 
 
@@ -77,6 +81,10 @@ class Results(unittest.TestCase):
 
     def test_heavy_tests_take_turns(self):
         self.assertEqual(self.start("a", "-R", "alone").wait(), 0)
+
+    def test_a_low_priority_extends_the_time_limit(self):
+        self.assertEqual(self.start("a", "-R", "slow").wait(), 1)
+        self.assertEqual(self.summary("a", 1), (1, ["failed in stage: slow_cluster", "1 passed, 1 failed, 0 skipped"]))
 
     def test_a_missing_program_fails(self):
         self.assertEqual(self.start("a", "-R", "missing").wait(), 1)
