@@ -13,7 +13,7 @@
 
 #include "raft/env/env_uv.h"
 
-#define LOOP_LIMIT_MS 30000u
+#define LOOP_LIMIT_MS 300000u /* a case can take 5 s of CPU under ThreadSanitizer, and gets a tenth of a core */
 
 struct loop_fixture {
     struct logger logger;
