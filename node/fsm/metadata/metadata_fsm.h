@@ -22,7 +22,7 @@
 #include "proto/native/command.pb-c.h"
 
 #define METADATA_GROUP 0            /* its group id */
-#define METADATA_COMMAND_VERSION 10 /* newest command version that this program knows */
+#define METADATA_COMMAND_VERSION 11 /* newest command version that this program knows */
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2
