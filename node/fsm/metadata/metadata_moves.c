@@ -160,6 +160,9 @@ int metadata_apply_finish_move(struct metadata_fsm *m, const Cairn__Command__Met
     if (p->partition == 0) {
         p->topic->replication = n; /* partitions that are created later get as many */
     }
+    if (metadata_is_coordinator(p->group)) {
+        offsets_topic_derive(m);
+    }
     return 0;
 }
 
