@@ -1,6 +1,7 @@
 #include "node/fsm/consumer/consumer_check.h"
 
 #include "node/fsm/consumer/consumer_state.h"
+#include "node/fsm/txn/txn_check.h"
 
 /* Adds the group's records in __consumer_offsets to *@records. */
 static const char *check_group(const struct consumer_groups *f, const struct saved_item *item, size_t *records)
@@ -80,42 +81,6 @@ static const char *check_pending(const struct consumer_groups *f)
     return NULL;
 }
 
-static const char *check_txn(const struct txn *t, bool open)
-{
-    /* The last epoch may repeat a request, so it must not be one that was fenced earlier (KIP-360). */
-    if (t->last_epoch != -1 && t->last_epoch != t->epoch - 1 && !txn_has_rolled(t)) {
-        return "the last epoch of a transactional id is not the one before its epoch";
-    }
-    /* Fencing needs one more epoch. */
-    if (t->state == TXN_ONGOING && t->epoch > TXN_EPOCH_MAX) {
-        return "a transaction is open with an epoch that cannot be fenced";
-    }
-    /* The coordinator takes 0 for "no markers were written yet". */
-    if (open ? t->number <= 0 : t->n_partitions + t->n_groups > 0) {
-        return "an open transaction has no number, or one that has ended has partitions or groups";
-    }
-    if (t->chained && t->state != TXN_ONGOING && t->state != TXN_PREPARE_COMMIT) {
-        return "a transaction is chained to one that was not committed";
-    }
-    return NULL;
-}
-
-static const char *check_txns(const struct txns *txns)
-{
-    uint32_t n_open = 0;
-
-    for (const struct txn *t = txns_next(txns, NULL); t != NULL; t = txns_next(txns, t)) {
-        bool open = t->state == TXN_ONGOING || txn_is_decided(t);
-        const char *broken = check_txn(t, open);
-        if (broken != NULL) {
-            return broken;
-        }
-        n_open += open;
-    }
-    /* While it is 0, nobody looks for timeouts or missing markers. */
-    return n_open == txns_open(txns) ? NULL : "the count of open transactions is wrong";
-}
-
 const char *consumer_groups_check(const struct consumer_groups *f)
 {
     const char *broken;
@@ -131,5 +96,5 @@ const char *consumer_groups_check(const struct consumer_groups *f)
     if (broken == NULL) {
         broken = check_pending(f);
     }
-    return broken != NULL ? broken : check_txns(f->txns);
+    return broken != NULL ? broken : txns_check(f->txns);
 }

@@ -1,13 +1,18 @@
-/* The invariants of partitions and coordinators: after each turn that may have changed them, and in their snapshots. */
+/* The invariants of the state machines: after each turn that may have changed them, and in their snapshots. */
 #include "tests/sim/oracle/oracle_internal.h"
 
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/cluster/cluster_internal.h"
 #include "node/fsm/consumer/consumer_check.h"
+#include "node/fsm/consumer/consumer_state.h"
 #include "node/fsm/coordinator/coordinator_check.h"
+#include "node/fsm/metadata/metadata_check.h"
+#include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/partition/partition_check.h"
 #include "node/fsm/partition/partition_state.h"
+#include "node/node.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/replica.h"
 #include "raft/group/internal.h"
@@ -72,6 +77,34 @@ static bool same_groups(const struct consumer_groups *a, const struct consumer_g
     return same;
 }
 
+/* The digests are sums, so they have no order. Sweeps and expiry follow it. */
+static bool same_transactions(const struct consumer_groups *a, const struct consumer_groups *b)
+{
+    struct list *other = b->pending.next;
+    const struct txn *y = txns_next(b->txns, NULL);
+    bool same = true;
+
+    for (const struct txn *x = txns_next(a->txns, NULL); same && x != NULL; x = txns_next(a->txns, x)) {
+        same = strcmp(x->id, y->id) == 0 && x->previous_id == y->previous_id && x->chained == y->chained;
+        y = txns_next(b->txns, y);
+    }
+    list_for_each (pos, &a->pending) {
+        const struct pending_commit *p = list_entry(pos, struct pending_commit, link);
+        const struct pending_commit *copy = list_entry(other, struct pending_commit, link);
+        same = same && p->producer_id == copy->producer_id && strcmp(p->key, copy->key) == 0;
+        other = other->next;
+    }
+    return same;
+}
+
+/* metadata_fsm_check() compares the other derived parts with what the digest has. */
+static bool same_metadata(const struct metadata_fsm *a, const struct metadata_fsm *b)
+{
+    return a->names.count == b->names.count && a->names.last_replacement == b->names.last_replacement &&
+           a->registry.keys.size_bytes == b->registry.keys.size_bytes &&
+           memcmp(a->configs.numbers, b->configs.numbers, sizeof a->configs.numbers) == 0;
+}
+
 void oracle_compare_copies(struct oracle *o, const struct seen_replica *r, const struct oracle_state *state,
                            const void *restored)
 {
@@ -82,12 +115,20 @@ void oracle_compare_copies(struct oracle *o, const struct seen_replica *r, const
         same = same_partition(state->fsm, restored);
     } else if (state->kind == &consumer_groups_kind) {
         oracle_assert(o, r, "consumer_check.c", consumer_groups_check(restored));
-        same = same_groups(state->fsm, restored);
+        same = same_groups(state->fsm, restored) && same_transactions(state->fsm, restored);
+    } else if (state->kind == &metadata_fsm_kind) {
+        oracle_assert(o, r, "metadata_check.c", metadata_fsm_check(restored));
+        same = same_metadata(state->fsm, restored);
     }
     oracle_assert(o, r, "oracle_fsm.c", same ? NULL : "a snapshot loses a part of the state that is not in the digest");
 }
 
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
+
+void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct node *node)
+{
+    oracle_assert(o, r, "metadata_check.c", metadata_fsm_check(metadata_applied(&node_cluster(node)->metadata)));
+}
 
 void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct shard *shard)
 {
@@ -105,16 +146,14 @@ void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct s
 }
 
 /* The digest is noted, so that a replica which starts from this snapshot, or installs it, is compared with it. */
-void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct shard *shard)
+void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
+                           struct shard *shard)
 {
     uint64_t index = g->snapshots.taking != NULL ? g->snapshots.taking->at.index : g->restored;
     struct oracle_state state;
 
-    if (index <= r->checked.snapshot || replica_find(shard, g->id, NULL) == NULL) {
-        return;
-    }
-    r->checked.snapshot = index;
-    if (oracle_state(NULL, shard, g->id, &state)) {
+    if (index > r->checked.snapshot && oracle_state(node, shard, g->id, &state)) {
+        r->checked.snapshot = index;
         oracle_note_state(o, r, g->applied, state.digest);
         state.kind->free(oracle_round_trip(o, r, &state));
     }

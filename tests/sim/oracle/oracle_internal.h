@@ -308,7 +308,9 @@ void oracle_assert(struct oracle *o, const struct seen_replica *r, const char *f
 void oracle_compare_copies(struct oracle *o, const struct seen_replica *r, const struct oracle_state *state,
                            const void *restored);
 void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct shard *shard);
-void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct shard *shard);
+void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct node *node);
+void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
+                           struct shard *shard);
 
 /* oracle_promises.c: at the end of a turn. */
 void oracle_follow_promises(struct oracle *o, struct seen_replica *r, const struct group *g, struct shard *shard);

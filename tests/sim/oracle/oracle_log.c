@@ -423,6 +423,9 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
     if (p != NULL && partition_fsm_high_watermark(p->fsm) > r->group->high_watermark) {
         r->group->high_watermark = partition_fsm_high_watermark(p->fsm);
     }
+    if (r->key.group == METADATA_GROUP) {
+        oracle_check_metadata(o, r, node);
+    }
     oracle_follow_copy(o, r, g);
     if (sampled(r->key.group, g->applied) && oracle_state(node, shard, r->key.group, &state)) {
         oracle_note_state(o, r, g->applied, state.digest);
@@ -540,7 +543,7 @@ static void look(void *data, struct group *g)
     oracle_check_group(o, r, g);
     oracle_check_partition(o, r, t->shard);
     oracle_check_coordinator(o, r, t->shard);
-    oracle_check_snapshot(o, r, g, t->shard);
+    oracle_check_snapshot(o, r, g, t->node, t->shard);
 }
 
 /* Most turns leave most replicas alone. A replica changes only by calls of its core, by applying, or in its role. */
@@ -566,7 +569,7 @@ static void look_if_changed(void *data, struct group *g)
             oracle_check_coordinator(o, r, t->shard);
         }
         if (g->snapshots.taking != NULL) {
-            oracle_check_snapshot(o, r, g, t->shard);
+            oracle_check_snapshot(o, r, g, t->node, t->shard);
         }
         return;
     }

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "node/control/move_plan.h"
+#include "node/fsm/metadata/metadata_check.h"
 
 #define NODES 8
 #define GOAL_STEPS 400 /* far more than a move needs */
@@ -42,6 +43,7 @@ static int apply(struct model *m, Cairn__Command__MetadataCommand *command)
     entry->index = ++m->index;
     assert_int_equal(metadata_fsm_apply(m->fsm, entry, &reply), 0);
     entry_release(entry);
+    assert_null(metadata_fsm_check(m->fsm));
     return reply.error;
 }
 

@@ -8,6 +8,31 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/consumer/consumer_check.h"
+#include "node/fsm/metadata/metadata_check.h"
+
+/* The tests of partitions call their check themselves, because some build only a part of the state. */
+void check_invariants(const struct fsm_kind *kind, const void *fsm)
+{
+    const char *broken = NULL;
+
+    if (kind == &metadata_fsm_kind) {
+        broken = metadata_fsm_check(fsm);
+    } else if (kind == &consumer_groups_kind) {
+        broken = consumer_groups_check(fsm);
+    }
+    if (broken != NULL) {
+        fail_msg("%s: %s", kind->name, broken);
+    }
+}
+
+void expect_broken(const char *broken, const char *words)
+{
+    if (broken == NULL || strstr(broken, words) == NULL) {
+        fail_msg("expected \"%s\", got \"%s\"", words, broken == NULL ? "nothing" : broken);
+    }
+}
+
 static void encode(const struct fsm_kind *kind, const void *fsm, size_t slice, struct snapshot *whole)
 {
     struct snapshot s;
@@ -84,6 +109,7 @@ void *check_snapshot(const struct fsm_kind *kind, const void *fsm)
     bool done;
     void *restored;
 
+    check_invariants(kind, fsm);
     encode(kind, fsm, SIZE_MAX, &whole);
     for (size_t i = 0; i < sizeof slices / sizeof slices[0]; i++) {
         encode(kind, fsm, slices[i], &again);
@@ -109,6 +135,7 @@ void *check_snapshot(const struct fsm_kind *kind, const void *fsm)
     assert_int_equal(restore(kind, whole.data, whole.size, SIZE_MAX / 2, &done, &restored), 0);
     assert_true(done);
     assert_int_equal(kind->digest(restored), kind->digest(fsm));
+    check_invariants(kind, restored);
     encode(kind, restored, SIZE_MAX, &again);
     assert_int_equal(again.size, whole.size);
     assert_memory_equal(again.data, whole.data, whole.size);

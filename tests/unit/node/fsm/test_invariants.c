@@ -10,6 +10,7 @@
 #include "node/fsm/partition/partition_check.h"
 #include "node/fsm/partition/partition_state.h"
 #include "proto/record/record_builder.h"
+#include "tests/unit/node/fsm/snapshot_check.h"
 
 #define BATCH_BYTES 1024
 #define BATCH_RECORDS 3
@@ -74,24 +75,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void expect_broken(const struct partition_fsm *p, const char *words)
-{
-    const char *broken = partition_fsm_check(p);
-
-    if (broken == NULL || strstr(broken, words) == NULL) {
-        fail_msg("expected \"%s\", got \"%s\"", words, broken == NULL ? "nothing" : broken);
-    }
-}
-
-/* Gives @field a wrong @value for one check. */
-#define EXPECT_BROKEN(p, field, value, words)                                                                          \
-    do {                                                                                                               \
-        __typeof__(field) sound = (field);                                                                             \
-        (field) = (value);                                                                                             \
-        expect_broken(p, words);                                                                                       \
-        (field) = sound;                                                                                               \
-        assert_null(partition_fsm_check(p));                                                                           \
-    } while (0)
+#define EXPECT_BROKEN(p, field, value, words) EXPECT_BROKEN_IN(partition_fsm_check(p), field, value, words)
 
 static void broken_offsets_are_found(void **state)
 {
@@ -124,9 +108,9 @@ static void broken_transactions_are_found(void **state)
     assert_int_equal(transactions_restore_aborted(p->transactions, &aborted), 0);
     assert_null(partition_fsm_check(p));
     assert_int_equal(transactions_restore_aborted(p->transactions, &aborted), 0);
-    expect_broken(p, "aborted transactions are out of order");
+    expect_broken(partition_fsm_check(p), "aborted transactions are out of order");
     assert_int_equal(transactions_begin(p->transactions, &(struct transaction){.first_offset = 5}), 0);
-    expect_broken(p, "open transactions are out of order");
+    expect_broken(partition_fsm_check(p), "open transactions are out of order");
 }
 
 static void broken_deduplication_is_found(void **state)
@@ -157,7 +141,7 @@ static void broken_queues_are_found(void **state)
     EXPECT_BROKEN(p, q->target, 1024, "lacks its number");
     EXPECT_BROKEN(p, p->queues.serial, 0, "not issued");
     queue_set(q, 0, QUEUE_LOCKED);
-    expect_broken(p, "does not serve");
+    expect_broken(partition_fsm_check(p), "does not serve");
 }
 
 int main(void)

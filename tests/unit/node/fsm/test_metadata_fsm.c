@@ -11,7 +11,8 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/metadata_check.h"
+#include "node/fsm/metadata/metadata_state.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
 struct fixture {
@@ -36,6 +37,7 @@ static int propose(struct fixture *w, Cairn__Command__MetadataCommand *command)
     entry->index = ++w->index;
     rv = metadata_fsm_apply(w->fsm, entry, &w->reply);
     entry_release(entry);
+    check_invariants(&metadata_fsm_kind, w->fsm);
     return rv;
 }
 
@@ -814,6 +816,52 @@ static void an_old_replica_stays_listed_until_the_move_is_over(void **state)
     assert_int_not_equal(p->replicas[0].replica, first);
 }
 
+static void the_offsets_topic_has_as_many_replicas_as_the_coordinators(void **state)
+{
+    struct fixture *w = *state;
+
+    assert_int_equal(create_coordinators(w, 1, 16), 0);
+    assert_int_equal(move(w, METADATA_COORDINATOR_GROUP_FIRST, 0, (uint32_t[]){1, 2, 3}, 3), 0);
+    assert_int_equal(finish_move(w, METADATA_COORDINATOR_GROUP_FIRST, w->index), 0);
+    assert_int_equal(w->fsm->offsets_topic.replication, 3);
+}
+
+#define EXPECT_BROKEN(field, value, words) EXPECT_BROKEN_IN(metadata_fsm_check(m), field, value, words)
+
+static void broken_metadata_is_found(void **state)
+{
+    struct fixture *w = *state;
+    struct metadata_fsm *m = w->fsm;
+
+    assert_int_equal(create(w, "t", 10, 2, NULL), 0);
+    assert_int_equal(create_coordinators(w, 1, 1), 0);
+    struct metadata_topic *t = &m->topics_by_id->topic;
+    struct metadata_partition *p = &t->partitions[0];
+
+    EXPECT_BROKEN(m->revision, m->index + 1, "revision");
+    EXPECT_BROKEN(m->nodes[0]->node, 2, "out of order");
+    EXPECT_BROKEN(m->cluster_version, 5, "cluster's version");
+    EXPECT_BROKEN(m->configs.texts[0], "stale", "neither the value");
+    EXPECT_BROKEN(m->configs.size_bytes, 1, "size of the cluster configs");
+    EXPECT_BROKEN(m->registry.bytes, 1, "size of the registry");
+    EXPECT_BROKEN(m->n_partitions, 3, "count of topics or partitions");
+    EXPECT_BROKEN(m->changes.loads[0].leaders, 0, "preferred leaders");
+    EXPECT_BROKEN(m->offsets_topic.replication, 3, "__consumer_offsets");
+    EXPECT_BROKEN(m->group_next, p->group, "not issued");
+    EXPECT_BROKEN(m->replica_next, p->replicas[0].replica, "not issued");
+    EXPECT_BROKEN(t->name[0], 'u', "cannot be found");
+    EXPECT_BROKEN(t->deleted_ms, 1, "wrong list");
+    EXPECT_BROKEN(t->mirroring.state, MIRROR_FOLLOWING, "mirror");
+    EXPECT_BROKEN(t->rules.retention_ms, 1, "rules");
+    EXPECT_BROKEN(p->partition, 1, "not in its place");
+    EXPECT_BROKEN(p->group, t->partitions[1].group, "by its group id");
+    EXPECT_BROKEN(p->preferred_node, 4, "preferred node");
+    EXPECT_BROKEN(p->replicas[1].node, 4, "not part of the cluster");
+    EXPECT_BROKEN(p->replicas[1], p->replicas[0], "two replicas on one node");
+    EXPECT_BROKEN(p->replicas[1].adding, true, "without a move");
+    EXPECT_BROKEN(p->replicas[1].replica, t->partitions[1].replicas[0].replica, "used twice");
+}
+
 static void a_drained_node_stays_drained_when_it_registers_again(void **state)
 {
     struct fixture *w = *state;
@@ -986,6 +1034,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_version_of_a_registration_decides_how_many_nodes_fit, setup, teardown),
         cmocka_unit_test_setup_teardown(a_drained_node_stays_drained_when_it_registers_again, setup, teardown),
         cmocka_unit_test_setup_teardown(an_old_replica_stays_listed_until_the_move_is_over, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_offsets_topic_has_as_many_replicas_as_the_coordinators, setup, teardown),
+        cmocka_unit_test_setup_teardown(broken_metadata_is_found, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

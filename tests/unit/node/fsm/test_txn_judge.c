@@ -6,7 +6,9 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/txn/txn_check.h"
 #include "node/fsm/txn/txn_judge.h"
+#include "tests/unit/node/fsm/snapshot_check.h"
 
 #define OLD_ID 7
 #define NEW_ID 8
@@ -25,12 +27,14 @@ static void save(const struct txn *t)
     Cairn__Command__TransactionSave c;
     txn_command(t, &c);
     assert_int_equal(txns_save(txns, &c, 0, 0), 0);
+    assert_null(txns_check(txns));
 }
 
 static void given(enum txn_state state, int16_t epoch)
 {
     static char id[] = "a";
     struct txn t = {.id = id, .producer_id = OLD_ID, .epoch = epoch, .last_epoch = (int16_t)(epoch - 1), .state = state};
+    t.number = state == TXN_ONGOING || txn_is_decided(&t);
     save(&t);
 }
 
@@ -143,6 +147,33 @@ static void a_producer_that_timed_out_is_fenced_by_its_successor(void **state)
     assert_int_equal(ask(TXN_INIT, OLD_ID, 5, false, 0), ERR_PRODUCER_FENCED);
 }
 
+#define EXPECT_BROKEN(field, value, words) EXPECT_BROKEN_IN(txns_check(txns), field, value, words)
+
+static void broken_transactions_are_found(void **state)
+{
+    char *groups[] = {(char[]){"g"}, (char[]){"h"}};
+
+    given(TXN_EMPTY, 5);
+    save(&(struct txn){.id = (char[]){"b"}, .producer_id = NEW_ID, .epoch = 1, .state = TXN_ONGOING, .number = 1,
+                       .partitions = (uint64_t[]){1, 2}, .n_partitions = 2, .groups = groups, .n_groups = 2});
+    struct txn *empty = (struct txn *)(uintptr_t)now();
+    struct txn *open = (struct txn *)(uintptr_t)txns_find(txns, "b");
+
+    EXPECT_BROKEN(empty->last_epoch, 3, "last epoch");
+    EXPECT_BROKEN(empty->chained, true, "chained");
+    EXPECT_BROKEN(empty->producer_id, -1, "no producer id");
+    EXPECT_BROKEN(empty->producer_id, NEW_ID, "same producer id");
+    EXPECT_BROKEN(empty->id[0], 'c', "cannot be found");
+    EXPECT_BROKEN(open->number, 0, "no number");
+    EXPECT_BROKEN(open->state, TXN_COMPLETE_COMMIT, "has ended");
+    EXPECT_BROKEN(open->marked, true, "markers");
+    EXPECT_BROKEN(open->partitions[1], 1, "partition twice");
+    EXPECT_BROKEN(open->groups[1][0], 'g', "group twice");
+    empty->number = 1;
+    EXPECT_BROKEN(empty->state, TXN_ONGOING, "count of open");
+    txns_forget(txns, "b");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +182,7 @@ int main(void)
         cmocka_unit_test(a_chained_commit_begins_the_next_transaction),
         cmocka_unit_test(a_producer_goes_on_after_a_timeout),
         cmocka_unit_test(a_producer_that_timed_out_is_fenced_by_its_successor),
+        cmocka_unit_test(broken_transactions_are_found),
     };
     int failed;
 

@@ -1,0 +1,71 @@
+#include "node/fsm/txn/txn_check.h"
+
+/* Each one gets one marker, and a chained commit compares their number with the producer's. */
+static const char *check_parts(const struct txn *t)
+{
+    struct txn earlier = *t;
+
+    for (earlier.n_partitions = 0; earlier.n_partitions < t->n_partitions; earlier.n_partitions++) {
+        if (txn_has_partition(&earlier, t->partitions[earlier.n_partitions])) {
+            return "a transaction lists a partition twice";
+        }
+    }
+    for (earlier.n_groups = 0; earlier.n_groups < t->n_groups; earlier.n_groups++) {
+        if (txn_has_group(&earlier, t->groups[earlier.n_groups])) {
+            return "a transaction lists a consumer group twice";
+        }
+    }
+    return NULL;
+}
+
+static const char *check_txn(const struct txn *t, bool open)
+{
+    /* The last epoch may repeat a request, so it must not be one that was fenced earlier (KIP-360). */
+    if (t->last_epoch != -1 && t->last_epoch != t->epoch - 1 && !txn_has_rolled(t)) {
+        return "the last epoch of a transactional id is not the one before its epoch";
+    }
+    /* Fencing needs one more epoch. */
+    if (t->state == TXN_ONGOING && t->epoch > TXN_EPOCH_MAX) {
+        return "a transaction is open with an epoch that cannot be fenced";
+    }
+    /* The coordinator takes 0 for "no markers were written yet". */
+    if (open ? t->number <= 0 : t->n_partitions + t->n_groups > 0) {
+        return "an open transaction has no number, or one that has ended has partitions or groups";
+    }
+    if (t->chained && t->state != TXN_ONGOING && t->state != TXN_PREPARE_COMMIT) {
+        return "a transaction is chained to one that was not committed";
+    }
+    /* After the roll, the old id must not be taken for the present one. */
+    if (t->producer_id < 0 || (txn_has_rolled(t) && t->previous_id == t->producer_id)) {
+        return "a transactional id has no producer id, or has kept one whose epochs are used up";
+    }
+    if (t->marked) {
+        return "a stored transaction claims that its markers are written";
+    }
+    return check_parts(t);
+}
+
+const char *txns_check(const struct txns *txns)
+{
+    uint32_t n_open = 0;
+
+    for (const struct txn *t = txns_next(txns, NULL); t != NULL; t = txns_next(txns, t)) {
+        bool open = t->state == TXN_ONGOING || txn_is_decided(t);
+        const char *broken = check_txn(t, open);
+        if (broken != NULL) {
+            return broken;
+        }
+        if (txns_find(txns, t->id) != t) {
+            return "a transactional id cannot be found";
+        }
+        /* Partitions know only the producer id, so the markers of one would end the transaction of the other. */
+        for (const struct txn *other = txns_next(txns, t); other != NULL; other = txns_next(txns, other)) {
+            if (other->producer_id == t->producer_id) {
+                return "two transactional ids have the same producer id";
+            }
+        }
+        n_open += open;
+    }
+    /* While it is 0, nobody looks for timeouts or missing markers. */
+    return n_open == txns_open(txns) ? NULL : "the count of open transactions is wrong";
+}
