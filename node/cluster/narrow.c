@@ -3,7 +3,9 @@
  * Late commits alone prove nothing: the disks may be slow, or all nodes overloaded. So the node first probes whether
  * its two busiest lanes can carry twice what it delivers. If neither can, it asks those two peers to probe the link
  * between them, at twice that rate again. Its own links are to blame only if they succeed, and its lanes then fail
- * once more. Otherwise a congestion that all had shared may just have ended. */
+ * once more. Otherwise a congestion that all had shared may just have ended.
+ *
+ * Recovery needs no comparison, so one lane is enough for it. */
 #include <inttypes.h>
 #include <sys/param.h>
 
@@ -30,15 +32,26 @@ static void end_test(struct narrow *n, uint32_t pause_ms)
     n->late_ticks = 0;
 }
 
+static uint32_t lanes_needed(const struct narrow *n)
+{
+    return n->is_narrow ? 1 : NARROW_LANES;
+}
+
+/* The chosen lanes share @bytes_per_s. */
 static void probe_lanes(struct cluster *c, enum narrow_step step, uint64_t bytes_per_s)
 {
     struct narrow *n = &c->condition.narrow;
+    uint32_t lanes = (n->peers[0] != 0) + (n->peers[1] != 0);
 
-    n->step = step;
-    for (size_t i = 0; i < NARROW_LANES && n->step == step; i++) {
-        if (n->peers[1] == 0 || !transport_probe(c->transport, n->peers[i], bytes_per_s / NARROW_LANES)) {
-            end_test(n, PAUSE_SHORT_MS);
+    for (size_t i = 0; i < NARROW_LANES && lanes >= lanes_needed(n); i++) {
+        if (n->peers[i] != 0 && !transport_probe(c->transport, n->peers[i], bytes_per_s / lanes)) {
+            n->peers[i] = 0;
+            lanes--;
         }
+    }
+    n->step = step;
+    if (lanes < lanes_needed(n)) {
+        end_test(n, PAUSE_SHORT_MS);
     }
 }
 
@@ -110,7 +123,7 @@ static void answer_probe(struct cluster *c)
 
 /* Chooses the peers that have got the most since the last call, of those that can take part. Returns what all have got.
  */
-static uint64_t choose_peers(struct cluster *c)
+static uint64_t choose_peers(struct cluster *c, bool with_degraded)
 {
     struct narrow *n = &c->condition.narrow;
     uint64_t most[NARROW_LANES] = {0};
@@ -125,12 +138,38 @@ static uint64_t choose_peers(struct cluster *c)
         size_t least = n->peers[0] == 0 || (n->peers[1] != 0 && most[0] < most[1]) ? 0 : 1;
         p->delivered_bytes = delivered_bytes;
         total += bytes;
-        if (report != NULL && !report->degraded && cluster_node_alive(c, p->node) && bytes >= most[least]) {
+        if (report != NULL && (with_degraded || !report->degraded) && cluster_node_alive(c, p->node) &&
+            bytes >= most[least]) {
             most[least] = bytes;
             n->peers[least] = p->node;
         }
     }
     return total;
+}
+
+static void count_pass(struct narrow *n)
+{
+    n->passes++;
+    n->is_narrow = n->is_narrow && n->passes < PASSES_TO_RETURN;
+}
+
+/* A degraded peer is better than none, or two narrow nodes would wait for each other. Without any peer to probe, as
+ * after the others were removed, the fault no longer shows. */
+static void probe_for_recovery(struct cluster *c)
+{
+    struct narrow *n = &c->condition.narrow;
+
+    (void)choose_peers(c, false);
+    if (n->peers[0] == 0) {
+        (void)choose_peers(c, true);
+    }
+    if (n->peers[0] == 0) {
+        count_pass(n);
+        end_test(n, PAUSE_MS);
+        return;
+    }
+    /* The higher rate keeps a link near the limit from coming and going. */
+    probe_lanes(c, NARROW_PROBING, n->bytes_per_s + n->bytes_per_s / 2);
 }
 
 /* A confirming probe that was given up counts as failed, because a very narrow lane also gets redialled. */
@@ -139,15 +178,15 @@ static void judge_lanes(struct cluster *c)
     struct narrow *n = &c->condition.narrow;
     enum transport_probe first = transport_peer_quality(c->transport, n->peers[0]).probe;
     enum transport_probe second = transport_peer_quality(c->transport, n->peers[1]).probe;
+    uint32_t failed = (first == TRANSPORT_PROBE_FAILED) + (second == TRANSPORT_PROBE_FAILED);
 
     if (first == TRANSPORT_PROBE_RUNNING || second == TRANSPORT_PROBE_RUNNING) {
         return;
     }
     if (first == TRANSPORT_PROBE_PASSED || second == TRANSPORT_PROBE_PASSED) {
-        n->passes++;
-        n->is_narrow = n->is_narrow && n->passes < PASSES_TO_RETURN;
+        count_pass(n);
         end_test(n, n->is_narrow ? PAUSE_SHORT_MS : PAUSE_MS);
-    } else if (n->step == NARROW_PROBING && (first == TRANSPORT_PROBE_NONE || second == TRANSPORT_PROBE_NONE)) {
+    } else if (n->step == NARROW_PROBING && failed < lanes_needed(n)) {
         end_test(n, PAUSE_SHORT_MS);
     } else if (n->is_narrow || n->step == NARROW_CONFIRMING) {
         n->is_narrow = true;
@@ -187,9 +226,9 @@ static void watch_delays(struct cluster *c, bool commits_late)
     n->late_ticks++;
     if (n->late_ticks == 1) {
         n->late_ms = now_ms;
-        (void)choose_peers(c);
+        (void)choose_peers(c, false);
     } else if (n->late_ticks > CLUSTER_TICKS(LATE_MS)) {
-        uint64_t bytes_per_s = choose_peers(c) * 1000 / MAX(now_ms - n->late_ms, 1);
+        uint64_t bytes_per_s = choose_peers(c, false) * 1000 / MAX(now_ms - n->late_ms, 1);
         if (bytes_per_s >= WIDE_BYTES_PER_S) {
             end_test(n, PAUSE_SHORT_MS);
             return;
@@ -211,9 +250,7 @@ uint32_t narrow_tick(struct cluster *c, bool commits_late)
     } else if (n->pause_ticks > 0) {
         n->pause_ticks--;
     } else if (n->is_narrow) {
-        (void)choose_peers(c);
-        /* The higher rate keeps a link near the limit from coming and going. */
-        probe_lanes(c, NARROW_PROBING, n->bytes_per_s + n->bytes_per_s / 2);
+        probe_for_recovery(c);
     } else if (n->step == NARROW_WATCHING && n->served.asker == 0) {
         watch_delays(c, commits_late);
     }

@@ -181,6 +181,9 @@ static void kill_beside_degraded(struct partial *p)
         set_links(p, BOTH, narrow, 0);
         sim_node_kill(c->nodes[(p->victim->i + 1) % c->n].machine, SIM_END_KILL);
     }
+    if (elapsed_ns(p) + 100 * SIM_MS >= PARTIAL_FAULT_NS && partial_cluster(p->victim)->condition.narrow.is_narrow) {
+        oracle_violation(c->oracle, "node %u does not find out that its links work again", p->victim->i + 1);
+    }
 }
 
 /* Its links are so slow that no hand-over ends in time, but it does not find that out, as among older programs. */
