@@ -10,6 +10,7 @@
 #include "raft/transport/quality.h"
 
 #define DISK_SLOW_FACTOR 4
+#define ROUNDS_FLUSHES_UP_VERSION 11 /* programs that know this cluster version report 0 ms only without flushes */
 
 /* A link has two ends. The fault is taken to be at the end that has it with most of its peers, which needs two peers. A
  * second stall shows that a new connection has not helped. */
@@ -32,19 +33,29 @@ static uint32_t judge_stuck_links(const struct cluster *c)
     return heard >= 2 && 2 * stuck > heard && most_stalls >= 2 ? NODE_LINKS_STUCK : 0;
 }
 
-/* A slowness that all nodes share is overload, which the metrics of the flushes show. */
+/* A slowness that all nodes share is overload, which the metrics of the flushes show. A peer that reports 0 has had no
+ * flushes, so it tells nothing. But older programs also report 0 for flushes of less than 1 ms: they count as fast if
+ * there is nobody else to compare with. */
 static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
 {
     const struct metadata_fsm *m = c->metadata.fsm;
-    uint32_t reporting = 0;
+    uint32_t measured = 0;
     uint32_t faster = 0;
+    bool may_be_faster = false;
 
     for (uint32_t i = 0; flush_ms >= DISK_SLOW_MS && i < metadata_fsm_nodes(m); i++) {
-        const struct transport_report *report = transport_peer_report(c->transport, metadata_fsm_node_at(m, i)->node);
-        reporting += report != NULL;
-        faster += report != NULL && report->flush_ms < flush_ms / DISK_SLOW_FACTOR;
+        const struct metadata_node *node = metadata_fsm_node_at(m, i);
+        const struct transport_report *report = transport_peer_report(c->transport, node->node);
+        if (report != NULL && report->flush_ms != 0) {
+            measured++;
+            faster += report->flush_ms < flush_ms / DISK_SLOW_FACTOR;
+        } else if (report != NULL && node->version_max < ROUNDS_FLUSHES_UP_VERSION) {
+            may_be_faster = true;
+        }
     }
-    return 2 * faster > reporting ? NODE_DISK_SLOW : 0;
+    bool is_slow = measured > 0 ? 2 * faster > measured : may_be_faster;
+
+    return is_slow ? NODE_DISK_SLOW : 0;
 }
 
 /* At first the metadata leader may be the sick node, and it can only resign if the others count as healthy. */

@@ -53,7 +53,8 @@ static void average_flushes(struct shard *shard, bool is_punctual)
         return;
     }
     w->average_ms[1] = w->average_ms[0];
-    w->average_ms[0] = (uint32_t)(w->window_ns / 1000000 / MAX(w->window_flushes, 1));
+    /* 0 is kept for a window without flushes. */
+    w->average_ms[0] = w->window_flushes == 0 ? 0 : (uint32_t)MAX(w->window_ns / 1000000 / w->window_flushes, 1);
     w->window_ticks = 0;
     w->window_flushes = 0;
     w->window_ns = 0;
