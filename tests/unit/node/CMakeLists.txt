@@ -2,6 +2,12 @@ cairn_test(test_node_config SOURCES config/test_config.c LIBS cairn_config)
 target_compile_definitions(test_node_config PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 cairn_test(test_config_log_dirs SOURCES config/test_config_log_dirs.c LIBS cairn_config)
 cairn_test(test_log_dirs SOURCES cluster/test_log_dirs.c LIBS cairn_cluster cairn_sim_env)
+cairn_test(test_fault_detectors SOURCES cluster/test_fault_detectors.c LIBS cairn_cluster)
+foreach(function transport_peer_quality transport_peer_report transport_probe transport_set_report cluster_node_alive
+        cluster_ask leaders_tell_fitness wal_flush_ms wal_read_ms wal_flush_totals log_space_tell group_host_degraded
+        group_host_commits_late)
+    target_link_options(test_fault_detectors PRIVATE -Wl,--wrap=${function})
+endforeach()
 cairn_test(test_node_machine SOURCES config/test_machine.c LIBS cairn_config)
 cairn_test(test_node_main SOURCES test_main.c)
 target_compile_definitions(test_node_main PRIVATE CAIRND="$<TARGET_FILE:cairnd>")
