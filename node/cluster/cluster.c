@@ -430,7 +430,7 @@ static void cluster_free(struct cluster *c)
     free(c->starts.data);
     protobuf_c_message_free_unpacked(c->starts.loaded, NULL);
     state_copy_close(&c->metadata.copy, &metadata_fsm_kind);
-    metadata_fsm_free(c->metadata.fsm);
+    metadata_fsm_free(ROUTING_WRITE(c->shards, c->metadata.fsm));
     metadata_fsm_free(c->metadata.successor);
     free(c);
 }
@@ -461,7 +461,7 @@ int cluster_open(const struct cluster_params *params, struct cluster **out, char
     asks_init(c);
     narrow_init(c);
     timer_init(&c->tick, tick);
-    c->metadata.fsm = metadata_fsm_new();
+    ROUTING_WRITE(c->shards, c->metadata.fsm) = metadata_fsm_new();
     if (c->metadata.fsm == NULL) {
         goto err_after_alloc;
     }

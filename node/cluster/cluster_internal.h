@@ -10,6 +10,7 @@
 #include "node/cluster/identity.h"
 #include "node/cluster/mismatch.h"
 #include "node/shard/partition/partition.h"
+#include "node/shard/shard_caller.h"
 #include "proto/native/calls.h"
 #include "proto/native/cluster.pb-c.h"
 #include "proto/native/command.pb-c.h"
@@ -246,7 +247,7 @@ enum renewal { RENEWAL_NONE, RENEWAL_CLOSING, RENEWAL_ASKING, RENEWAL_WRITING };
 
 struct metadata_replica_state {
     struct group *group; /* NULL: not open */
-    struct metadata_fsm *fsm;
+    ROUTING_OBJECT(struct metadata_fsm, fsm);
     struct metadata_fsm *successor; /* the state of a new replica, until it replaces @fsm; else NULL */
     enum renewal renewal;
     struct wal_write deletion; /* of the old replica */
@@ -276,7 +277,7 @@ void metadata_tick(struct cluster *c, uint64_t now_ms);
 /* From now on the node goes by @fsm, and owns it. */
 void metadata_take_state(struct cluster *c, struct metadata_fsm *fsm);
 /* The state to which the group applies its entries. */
-static inline struct metadata_fsm *metadata_applied(const struct metadata_replica_state *m)
+static inline const struct metadata_fsm *metadata_applied(const struct metadata_replica_state *m)
 {
     return m->successor != NULL ? m->successor : m->fsm;
 }
@@ -347,8 +348,8 @@ void quorum_take(struct cluster_quorum *q, uint32_t node, const Cairn__Cluster__
 
 struct leader {
     uint64_t group;
-    uint64_t term;
-    uint32_t node;
+    ROUTING_VALUE(uint64_t, term);
+    ROUTING_VALUE(uint32_t, node);
     struct list announce; /* link in leaders.announce */
     struct list led;      /* link in leaders.led */
     uint64_t gain;        /* leaders.gains when it was added there */
@@ -356,7 +357,7 @@ struct leader {
 };
 
 struct leaders {
-    struct leader *table;
+    ROUTING_VALUE(struct leader *, table);
     struct list announce; /* new leaders on this node, to be sent to all peers at the end of the turn */
     struct list led;      /* the groups that this node leads, in the order in which it gained them */
     uint64_t gains;       /* how often a group was added to them */

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/shard/shard_caller.h"
 #include "node/shard/shard_map.h"
 
 void leaders_init(struct cluster *c)
@@ -31,11 +30,10 @@ static struct leader *find_or_make(struct cluster *c, uint64_t group)
     if (l == NULL) {
         return NULL;
     }
-    shards_lock_routing(c->shards);
     l->group = group;
     list_init(&l->announce);
     list_init(&l->led);
-    HASH_ADD(hh, c->leaders.table, group, sizeof l->group, l);
+    HASH_ADD(hh, ROUTING_WRITE(c->shards, c->leaders.table), group, sizeof l->group, l);
     if (l->hh.tbl == NULL) {
         free(l);
         return NULL;
@@ -45,11 +43,10 @@ static struct leader *find_or_make(struct cluster *c, uint64_t group)
 
 static void drop(struct cluster *c, struct leader *l)
 {
-    shards_lock_routing(c->shards);
     c->leaders.own -= l->node == c->node;
     list_remove(&l->announce);
     list_remove(&l->led);
-    HASH_DEL(c->leaders.table, l);
+    HASH_DEL(ROUTING_WRITE(c->shards, c->leaders.table), l);
     free(l);
 }
 
@@ -74,9 +71,8 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     resigned = node == 0 && l->node == c->node && group != METADATA_GROUP;
     c->leaders.own += node == c->node;
     c->leaders.own -= l->node == c->node;
-    shards_lock_routing(c->shards);
-    l->term = term;
-    l->node = node;
+    ROUTING_WRITE(c->shards, l->term) = term;
+    ROUTING_WRITE(c->shards, l->node) = node;
     list_remove(&l->led);
     if (node == c->node) {
         l->gain = ++c->leaders.gains;
@@ -110,9 +106,8 @@ static void leader_resigned(struct cluster *c, uint64_t group, uint64_t term, ui
     struct leader *l = find(c, group);
 
     if (l != NULL && l->node == node && node != c->node && (term == 0 || term >= l->term)) {
-        shards_lock_routing(c->shards);
-        l->term = term != 0 ? term : l->term;
-        l->node = 0;
+        ROUTING_WRITE(c->shards, l->term) = term != 0 ? term : l->term;
+        ROUTING_WRITE(c->shards, l->node) = 0;
     }
 }
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "node/shard/shard_caller.h"
 #include "raft/group/readers.h"
 
 /* ---- callbacks of the group ---------------------------------------------------------------------------------- */
@@ -21,8 +20,7 @@ static void on_apply(void *data, const struct entry *entry, struct group_proposa
     if (m->failed) {
         return;
     }
-    shards_lock_routing(c->shards);
-    rv = metadata_fsm_apply(metadata_applied(m), entry, &reply);
+    rv = metadata_fsm_apply(m->successor != NULL ? m->successor : ROUTING_WRITE(c->shards, m->fsm), entry, &reply);
     if (rv != 0) {
         snprintf(text, sizeof text, "apply metadata entry %llu: %s", (unsigned long long)entry->index, err_text(rv));
         group_fail(m->group, rv, text);
@@ -52,9 +50,8 @@ static int on_restore(void *data, bool begin, const uint8_t *bytes, size_t size,
 /* Whoever keeps pointers into the state gets new ones at once, and everybody compares with the whole state. */
 void metadata_take_state(struct cluster *c, struct metadata_fsm *fsm)
 {
-    struct metadata_fsm *before = c->metadata.fsm;
-    shards_lock_routing(c->shards);
-    c->metadata.fsm = fsm;
+    struct metadata_fsm *before = ROUTING_WRITE(c->shards, c->metadata.fsm);
+    ROUTING_WRITE(c->shards, c->metadata.fsm) = fsm;
     c->ops->changed(c->data);
     metadata_fsm_free(before);
 }

@@ -47,6 +47,7 @@ void service_no_hook(struct service *s)
 static void tick(struct timer *timer)
 {
     struct service *s = container_of(timer, struct service, tick);
+    service_lock_routing(s);
     for_each_feature (f) {
         if (has_feature(s, f)) {
             f->tick(s);
@@ -79,8 +80,8 @@ struct service *service_new(struct env *env, struct control *control, const char
     if (s == NULL) {
         return NULL;
     }
-    s->control = control;
-    s->cluster = control_cluster(control);
+    s->hub_control = control;
+    s->hub_cluster = control_cluster(control);
     s->guard = service_guard_new(s);
     if (s->guard == NULL) {
         free(s);
@@ -162,7 +163,7 @@ void service_propose_change(struct service *s, struct service_change *change, Ca
 {
     proposal->everywhere = true;
     list_push_back(&s->changing, &change->link);
-    cluster_propose(s->cluster, command, proposal);
+    cluster_propose(service_cluster(s), command, proposal);
 }
 
 bool service_is_changing(const struct service *s, const struct service_context *ctx)
@@ -182,11 +183,6 @@ uint64_t service_hash_client(const char *address)
     uint32_t host = crc32c(0, address, port == NULL ? size : (size_t)(port - address));
 
     return (uint64_t)host << 32 | crc32c(0, address, size);
-}
-
-const struct metadata_fsm *service_metadata(const struct service *s)
-{
-    return cluster_metadata(service_routing(s));
 }
 
 const char *service_version(const struct service *s)
@@ -244,7 +240,7 @@ int service_find_readable(struct service *s, const struct service_context *ctx, 
 void service_complete_where(const struct service *s, uint64_t group, struct partition_where *where)
 {
     uint64_t term = 0;
-    uint32_t leader = cluster_leader_of(service_routing(s), group, &term);
+    uint32_t leader = service_last_leader(s, group, &term);
     /* Take the node and the epoch together: with the replica's newer term, an older leader would look like the new
      * one. */
     if (term > where->leader_epoch || (term == where->leader_epoch && where->leader_node == 0)) {
@@ -267,7 +263,7 @@ static void stats_done(struct shard_op *op)
 
 void service_status(struct service *s, const struct service_context *ctx, struct service_status *st)
 {
-    struct shards *set = cluster_shards(s->cluster);
+    struct shards *set = cluster_shards(service_cluster(s));
     service_enter(ctx);
     st->service = s;
     st->n = shards_count(set);
@@ -287,5 +283,5 @@ void service_status(struct service *s, const struct service_context *ctx, struct
 void service_quorum(struct service *s, const struct service_context *ctx, struct cluster_quorum *q)
 {
     service_enter(ctx);
-    cluster_quorum(s->cluster, q);
+    cluster_quorum(service_cluster(s), q);
 }

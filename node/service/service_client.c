@@ -9,7 +9,7 @@
 
 static enum tls_mode mode_of(const struct service *s, const struct service_client *client)
 {
-    return client->port == SERVICE_PORT_ADMIN ? TLS_OFF : cluster_port(s->cluster, client->port)->mode;
+    return client->port == SERVICE_PORT_ADMIN ? TLS_OFF : cluster_port(service_cluster(s), client->port)->mode;
 }
 
 static const char *rules_of(const struct service *s)
@@ -19,7 +19,7 @@ static const char *rules_of(const struct service *s)
 
 const struct tls_context *service_client_context(const struct service *s, const struct service_client *client)
 {
-    return mode_of(s, client) != TLS_OFF ? cluster_certificate(s->cluster, TLS_SERVER)->context : NULL;
+    return mode_of(s, client) != TLS_OFF ? cluster_certificate(service_cluster(s), TLS_SERVER)->context : NULL;
 }
 
 static bool take_certificate(const struct service *s, struct service_client *client, const struct tls_session *tls,
@@ -28,7 +28,7 @@ static bool take_certificate(const struct service *s, struct service_client *cli
     struct service_identity *who = client->who;
     char principal[SERVICE_PRINCIPAL_SIZE];
 
-    if (!cluster_metadata_confirmed(s->cluster)) {
+    if (!cluster_metadata_confirmed(service_cluster(s))) {
         snprintf(reason, ERRMSG_SIZE, "this node has just started, and does not know tls.principal.rules yet");
         return false;
     }

@@ -26,22 +26,23 @@ static bool look(struct service_part *part, bool first)
         part->error = ERR_UNKNOWN_TOPIC;
         return false;
     }
-    if (cluster_leader_of(s->cluster, at->group, NULL) == at->preferred_node) {
+    if (cluster_leader_of(service_cluster(s), at->group, NULL) == at->preferred_node) {
         part->error = first ? ERR_EXISTS : 0;
         return false;
     }
-    if (at->preferred_node != cluster_self(s->cluster) && !cluster_node_alive(s->cluster, at->preferred_node)) {
+    if (at->preferred_node != service_self(s) &&
+        !service_node_alive(s, at->preferred_node)) {
         part->error = ERR_LEADER_NOT_READY;
         return false;
     }
     part->error = ERR_TIMEOUT;
-    if (first && cluster_leader_of(s->cluster, at->group, NULL) == cluster_self(s->cluster)) {
+    if (first && cluster_leader_of(service_cluster(s), at->group, NULL) == service_self(s)) {
         part->op.transfer.group = at->group;
         part->op.transfer.node = at->preferred_node;
         part->op.transfer.op.run = replica_transfer_run;
         part->op.transfer.op.done = transferred;
         part->request->pending++;
-        shards_submit(cluster_shards(s->cluster), at->group, &part->op.transfer.op);
+        shards_submit(cluster_shards(service_cluster(s)), at->group, &part->op.transfer.op);
     }
     return true;
 }

@@ -226,6 +226,7 @@ void service_fetch_end_wait(struct service_fetch *f)
 
 void service_fetch_cancel(struct service_fetch *f)
 {
+    service_lock_routing(f->service);
     f->urgent = true;
     if (f->pending > 0) {
         service_fetch_end_wait(f);
@@ -238,6 +239,7 @@ static void timed_out(struct timer *timer)
 {
     struct service_fetch *f = container_of(timer, struct service_fetch, timer);
 
+    service_lock_routing(f->service);
     f->urgent = true;
     (f->pending > 0 ? service_fetch_end_wait : answer)(f);
 }

@@ -42,7 +42,7 @@ enum guard_authentication guard_authentication(const struct service *s, const ch
 {
     const char *value = cluster_config_of(service_metadata(s), CLUSTER_CONFIG_LISTENER_AUTHENTICATION, listener,
                                           CLUSTER_CONFIG_AUTHENTICATION);
-    value = cluster_listener_guarded(service_routing(s), listener) ? "required" : value;
+    value = service_listener_guarded(s, listener) ? "required" : value;
     value = strcmp(listener, SERVICE_CONSOLE_LISTENER) == 0 ? "required" : value;
     return strcmp(value, "off") == 0        ? AUTHENTICATION_OFF
            : strcmp(value, "optional") == 0 ? AUTHENTICATION_OPTIONAL

@@ -17,7 +17,7 @@ struct service_guard {
     /* rights */
     struct missing *missing;
     bool missing_incomplete;
-    /* quotas; under shards_lock_shared(), because I/O threads use them too */
+    /* quotas; under service_lock_shared(), because I/O threads use them too */
     struct quota_bucket *buckets;
     uint64_t buckets_swept_ms;
     /* the audit log */

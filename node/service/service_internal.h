@@ -10,6 +10,7 @@
 #include "node/service/service_parts.h"
 #include "node/service/service_quota.h"
 #include "node/service/service_view.h"
+#include "node/shard/shard_caller.h"
 
 #define SERVICE_NO_QUORUM "the metadata group has no quorum, and nothing was changed: run \"cairn cluster check\""
 #define SERVICE_SWEEP_MS 250 /* how often produce requests are checked for their time limit */
@@ -44,7 +45,8 @@ struct service_hooks {
 
 struct service {
     struct env *env;
-    struct cluster *cluster; /* NULL on an I/O thread, which has only service_routing() */
+    struct control *hub_control; /* use service_control() and service_cluster() */
+    struct cluster *hub_cluster;
     /* service_thread.h */
     struct service *hub;         /* NULL: this is the hub's */
     struct service *next_thread; /* the hub's list of the others */
@@ -55,11 +57,10 @@ struct service {
     struct env_message end_message;
 
     struct list clients; /* struct service_client */
-    struct control *control; /* chooses nodes for topics */
     const char *version;
     struct service_guard *guard; /* service_guard.h */
     uint64_t started_ms;
-    struct service_meter meter;
+    ROUTING_VALUE(struct service_meter, meter); /* the hub collects those of the threads */
     struct list producing; /* struct service_produce, not answered yet */
     struct list late;      /* struct service_produce, answered as unknown while the shards have not finished */
     struct list changing;  /* struct service_change */
@@ -90,6 +91,20 @@ typedef void service_hook(struct service *s);
 #include "node/service/service_features.def"
 #undef X
 
+/* Only the hub can reach the cluster and its controller. Code that also runs on I/O threads has the functions of
+ * service_thread.c instead. */
+static inline struct cluster *service_cluster(const struct service *s)
+{
+    assert(s->hub == NULL);
+    return s->hub_cluster;
+}
+
+static inline struct control *service_control(const struct service *s)
+{
+    assert(s->hub == NULL);
+    return s->hub_control;
+}
+
 /* Every verb begins with this call. A door that has not said which rights the request needs gets no further. */
 static inline void service_enter(const struct service_context *ctx)
 {
@@ -100,8 +115,15 @@ struct service *service_alloc(struct env *env) MUST_USE; /* without a guard and 
 int service_init_features(struct service *s) MUST_USE;   /* Errors: ERR_NOMEM */
 
 /* service_thread.c: for the code that also runs on I/O threads. */
-/* The cluster, for what never changes and for what the routing lock protects (node/shard/shard_caller.h). */
-struct cluster *service_routing(const struct service *s);
+/* On an I/O thread, take the routing lock (node/shard/shard_caller.h) until the thread sends its operations. Every
+ * timer, hook and message that continues a request begins with this call; whatever needs the lock asserts that it is
+ * held. */
+void service_lock_routing(struct service *s);
+uint32_t service_last_leader(const struct service *s, uint64_t group, uint64_t *term); /* cluster_leader_of() */
+uint64_t service_shard_map_revision(const struct service *s);
+bool service_listener_guarded(const struct service *s, const char *listener); /* cluster_listener_guarded() */
+void service_lock_shared(struct service *s);                                  /* shards_lock_shared() */
+void service_unlock_shared(struct service *s);
 void service_submit(struct service *s, uint64_t group, struct shard_op *op); /* op->done runs on this thread */
 void service_submit_to(struct service *s, uint32_t shard, struct shard_op *op);
 enum service_liveness { SERVICE_NODE_ALIVE = 1, SERVICE_NODE_PRESUMED_ALIVE = 2, SERVICE_NODE_DEGRADED = 4 };

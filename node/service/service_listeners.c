@@ -6,10 +6,10 @@ uint32_t service_kafka_listeners(const struct service *s, struct service_listene
 {
     uint32_t all;
     uint32_t n = 0;
-    const struct cluster_listener *listeners = cluster_listeners(s->cluster, &all);
+    const struct cluster_listener *listeners = cluster_listeners(service_cluster(s), &all);
 
     for (uint32_t i = 0; i < all; i++) {
-        const struct cluster_port *port = cluster_port(s->cluster, i);
+        const struct cluster_port *port = cluster_port(service_cluster(s), i);
         if (listeners[i].kafka) {
             out[n++] = (struct service_listener){.name = listeners[i].name,
                                                  .bound = port->address != NULL ? port->address : listeners[i].address,
@@ -35,7 +35,7 @@ static int strictness(const struct service *s, const char *listener)
 const char *service_strictest_listener(const struct service *s, const char *listener)
 {
     uint32_t n = 0;
-    const struct cluster_listener *listeners = cluster_listeners(s->cluster, &n);
+    const struct cluster_listener *listeners = cluster_listeners(service_cluster(s), &n);
     int own = strictness(s, listener);
 
     for (uint32_t i = 0; i < n; i++) {

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "node/service/service_internal.h"
-#include "node/shard/shard_caller.h"
 
 const struct service_meter *service_meter(const struct service *s)
 {
@@ -11,10 +10,10 @@ const struct service_meter *service_meter(const struct service *s)
 }
 
 /* An I/O thread changes its meter only under the routing lock, so that the hub can collect it. */
-static struct service_meter *lock_meter(struct service *s)
+static struct service_meter *own_meter(struct service *s)
 {
-    (void)service_routing(s);
-    return &s->meter;
+    assert(s->hub == NULL || shard_caller_has_lock(s->caller));
+    return &s->meter_writable;
 }
 
 void meter_begin(struct service *s, struct meter_request *r, enum meter_protocol protocol, unsigned number,
@@ -24,11 +23,11 @@ void meter_begin(struct service *s, struct meter_request *r, enum meter_protocol
         return;
     }
     r->service = s;
-    r->api = &lock_meter(s)->apis[protocol][number];
+    r->api = &own_meter(s)->apis[protocol][number];
     r->api->name = name;
     r->api->requests++;
     r->begun_ns = env_now_ns(s->env);
-    s->meter.under_way++;
+    own_meter(s)->under_way++;
 }
 
 static void count_errors(struct meter_api *api, const char *code, uint64_t answers)
@@ -45,7 +44,7 @@ static void count_errors(struct meter_api *api, const char *code, uint64_t answe
 void meter_error(const struct meter_request *r, const char *code)
 {
     if (r->api != NULL) {
-        (void)lock_meter(r->service);
+        (void)own_meter(r->service); /* which @api is part of */
         count_errors(r->api, code, 1);
     }
 }
@@ -53,7 +52,7 @@ void meter_error(const struct meter_request *r, const char *code)
 void meter_end(struct service *s, const struct meter_request *r)
 {
     if (r->api != NULL) {
-        lock_meter(s)->under_way--;
+        own_meter(s)->under_way--;
         latency_add(&r->api->duration, env_now_ns(s->env) - r->begun_ns);
     }
 }
@@ -63,16 +62,16 @@ void meter_rack_bytes(struct service *s, enum meter_traffic traffic, const char 
     const struct metadata_node *self = metadata_fsm_node(service_metadata(s), service_self(s));
 
     if (rack_size == 0 || self == NULL || self->rack[0] == '\0') {
-        s->meter.unknown_rack_bytes[traffic] += bytes;
+        own_meter(s)->unknown_rack_bytes[traffic] += bytes;
     } else if (rack_size != strlen(self->rack) || memcmp(rack, self->rack, rack_size) != 0) {
-        s->meter.cross_rack_bytes[traffic] += bytes;
+        own_meter(s)->cross_rack_bytes[traffic] += bytes;
     }
 }
 
 void meter_collect_replication(struct service *s)
 {
-    const struct metadata_fsm *metadata = cluster_metadata(s->cluster);
-    struct transport *transport = cluster_transport(s->cluster);
+    const struct metadata_fsm *metadata = cluster_metadata(service_cluster(s));
+    struct transport *transport = cluster_transport(service_cluster(s));
 
     for (uint32_t i = 0; transport != NULL && i < metadata_fsm_nodes(metadata); i++) {
         const struct metadata_node *peer = metadata_fsm_node_at(metadata, i);
@@ -104,18 +103,20 @@ static void collect(uint64_t *sum, uint64_t *count)
 
 void meter_collect_threads(struct service *hub)
 {
-    shards_lock_routing(cluster_shards(hub->cluster));
+    struct service_meter *sum = own_meter(hub);
+
     for (struct service *s = hub->next_thread; s != NULL; s = s->next_thread) {
+        struct service_meter *meter = &ROUTING_WRITE(cluster_shards(service_cluster(hub)), s->meter);
         for (unsigned i = 0; i < METER_APIS; i++) {
-            if (s->meter.apis[METER_KAFKA][i].name != NULL) {
-                collect_api(&hub->meter.apis[METER_KAFKA][i], &s->meter.apis[METER_KAFKA][i]);
+            if (meter->apis[METER_KAFKA][i].name != NULL) {
+                collect_api(&sum->apis[METER_KAFKA][i], &meter->apis[METER_KAFKA][i]);
             }
         }
         for (unsigned i = 0; i < METER_TRAFFICS; i++) {
-            collect(&hub->meter.cross_rack_bytes[i], &s->meter.cross_rack_bytes[i]);
-            collect(&hub->meter.unknown_rack_bytes[i], &s->meter.unknown_rack_bytes[i]);
+            collect(&sum->cross_rack_bytes[i], &meter->cross_rack_bytes[i]);
+            collect(&sum->unknown_rack_bytes[i], &meter->unknown_rack_bytes[i]);
         }
-        hub->meter.under_way += s->meter.under_way; /* it wraps around if the thread has ended more than it has begun */
-        s->meter.under_way = 0;
+        sum->under_way += meter->under_way; /* it wraps around if the thread has ended more than it has begun */
+        meter->under_way = 0;
     }
 }

@@ -135,7 +135,7 @@ void service_parts(struct service *s, const struct service_context *ctx, struct 
             p->pending--;
             continue;
         }
-        shards_submit(cluster_shards(s->cluster), part->op.any.group, &part->op.any.op);
+        shards_submit(cluster_shards(service_cluster(s)), part->op.any.group, &part->op.any.op);
     }
     release_one(p);
 }

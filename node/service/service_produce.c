@@ -322,6 +322,7 @@ void service_sweep(struct timer *timer)
 {
     struct service *s = container_of(timer, struct service, sweep);
     uint64_t now_ms = env_now_ms(s->env);
+    service_lock_routing(s);
     list_for_each_safe(pos, &s->producing)
     {
         struct service_produce *p = list_entry(pos, struct service_produce, link);

@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "node/service/service_guard.h"
-#include "node/shard/shard_caller.h"
 #include "proto/auth/host.h"
 #include "proto/base/mutant.h"
 
@@ -124,7 +123,7 @@ static unsigned find_quotas(struct service *s, const struct service_context *ctx
 static void unlock_buckets(struct service *s, unsigned n)
 {
     if (n > 0) {
-        shards_unlock_shared(cluster_shards(service_routing(s)));
+        service_unlock_shared(s);
     }
 }
 
@@ -144,7 +143,7 @@ static unsigned lock_buckets(struct service *s, const struct service_context *ct
     uint64_t now_ms = env_now_ms(s->env);
     const char *user = s->hub != NULL && MUTANT(QUOTA_PER_THREAD) ? "" : ctx->who->principal;
 
-    shards_lock_shared(cluster_shards(service_routing(s)));
+    service_lock_shared(s);
     if (now_ms >= s->guard->buckets_swept_ms + SWEEP_MS) {
         sweep(s->guard, now_ms);
     }

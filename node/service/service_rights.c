@@ -79,8 +79,8 @@ static bool needs_no_metadata(const struct service *s, const struct service_cont
 {
     /* A node that is not part of a cluster yet has nothing to hide. */
     return (ctx->call->flags & SERVICE_EARLY) != 0 &&
-           ((ctx->call->flags & SERVICE_OPEN) != 0 || !cluster_formed(s->cluster) ||
-            cluster_listener_unlocked(s->cluster, ctx->listener));
+           ((ctx->call->flags & SERVICE_OPEN) != 0 || !cluster_formed(service_cluster(s)) ||
+            cluster_listener_unlocked(service_cluster(s), ctx->listener));
 }
 
 bool service_can_judge(const struct service *s, const struct service_context *ctx)
@@ -91,13 +91,13 @@ bool service_can_judge(const struct service *s, const struct service_context *ct
 bool service_is_fenced(const struct service *s, const struct service_context *ctx)
 {
     return s->hub == NULL && /* see service_thread_admits() */
-           (cluster_node_condition(s->cluster, cluster_self(s->cluster)) & (NODE_FENCED | NODE_SHARD_BLOCKED)) != 0 &&
+           (cluster_node_condition(service_cluster(s), service_self(s)) & (NODE_FENCED | NODE_SHARD_BLOCKED)) != 0 &&
            (ctx == NULL || !is_local(ctx)) && !MUTANT(FENCED_NODE_SERVES);
 }
 
 const char *service_fence_reason(const struct service *s)
 {
-    return (cluster_node_condition(s->cluster, cluster_self(s->cluster)) & NODE_SHARD_BLOCKED) != 0
+    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_SHARD_BLOCKED) != 0
                ? "a shard of this node does not run, probably because its disk hangs; use another node"
                : "this node lacks a change of users, ACLs or configs; use another node";
 }

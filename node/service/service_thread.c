@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "node/cluster/condition.h"
+#include "node/cluster/ports.h"
 #include "node/service/service_guard.h"
-#include "node/shard/shard_caller.h"
 #include "node/shard/shard_map.h"
 #include "proto/base/mutant.h"
 
@@ -21,19 +21,75 @@ struct service_published {
 
 /* ---- the hub's state, from any thread ---- */
 
-struct cluster *service_routing(const struct service *s)
+/* For what never changes while the node runs. This pointer does not leave the file. */
+static struct cluster *constants(const struct service *s)
 {
-    if (s->hub == NULL) {
-        return s->cluster;
+    return service_cluster(s->hub != NULL ? s->hub : s);
+}
+
+/* For what the routing lock protects. */
+static struct cluster *routing(const struct service *s)
+{
+    assert(s->hub == NULL || shard_caller_has_lock(s->caller));
+    return constants(s);
+}
+
+void service_lock_routing(struct service *s)
+{
+    if (s->hub != NULL) {
+        shard_caller_lock(s->caller);
     }
-    shard_caller_lock(s->caller);
-    return s->hub->cluster;
+}
+
+const struct metadata_fsm *service_metadata(const struct service *s)
+{
+    return cluster_metadata(routing(s));
+}
+
+uint32_t service_last_leader(const struct service *s, uint64_t group, uint64_t *term)
+{
+    return cluster_leader_of(routing(s), group, term);
+}
+
+uint32_t service_shard_of(const struct service *s, uint64_t group)
+{
+    return shard_map_find(cluster_shards(routing(s)), group);
+}
+
+uint64_t service_shard_map_revision(const struct service *s)
+{
+    return shard_map_revision(cluster_shards(routing(s)));
+}
+
+uint32_t service_self(const struct service *s)
+{
+    return cluster_self(constants(s));
+}
+
+uint32_t service_shards(const struct service *s)
+{
+    return shards_count(cluster_shards(constants(s)));
+}
+
+bool service_listener_guarded(const struct service *s, const char *listener)
+{
+    return cluster_listener_guarded(constants(s), listener);
+}
+
+void service_lock_shared(struct service *s)
+{
+    shards_lock_shared(cluster_shards(constants(s)));
+}
+
+void service_unlock_shared(struct service *s)
+{
+    shards_unlock_shared(cluster_shards(constants(s)));
 }
 
 void service_submit_to(struct service *s, uint32_t shard, struct shard_op *op)
 {
     if (s->hub == NULL) {
-        shards_submit_to(cluster_shards(s->cluster), shard, op);
+        shards_submit_to(cluster_shards(service_cluster(s)), shard, op);
     } else {
         shard_caller_submit(s->caller, shard, op);
     }
@@ -54,7 +110,7 @@ static unsigned liveness_on_hub(const struct cluster *c, uint32_t node)
 unsigned service_liveness_of(const struct service *s, uint32_t node)
 {
     if (s->hub == NULL) {
-        return liveness_on_hub(s->cluster, node);
+        return liveness_on_hub(service_cluster(s), node);
     }
     const struct service_published *published = s->hub->published;
     for (uint32_t i = 0; i < published->n_nodes; i++) {
@@ -80,7 +136,7 @@ void service_thread_publish(struct service *hub)
     published->serves_until_ms = serves ? now_ms + SERVICE_HUB_SILENT_MS : 0;
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
-        published->nodes[i] = (uint64_t)node << 32 | liveness_on_hub(hub->cluster, node);
+        published->nodes[i] = (uint64_t)node << 32 | liveness_on_hub(service_cluster(hub), node);
     }
     published->n_nodes = metadata_fsm_nodes(m);
 }
@@ -90,7 +146,7 @@ bool service_thread_admits(struct service *s, const struct service_context *ctx,
     if (s->ending) {
         return false;
     }
-    (void)service_routing(s); /* first, because it may wait for the hub */
+    service_lock_routing(s); /* first, because it may wait for the hub */
     uint64_t serves_until_ms = s->hub->published->serves_until_ms;
     uint64_t now_ms = env_now_ms(s->env);
 
@@ -146,6 +202,7 @@ static void barrier_returned(struct env_message *message)
 {
     struct service_barrier *b = container_of(message, struct service_barrier, message);
 
+    service_lock_routing(b->service);
     b->done(b, b->error);
 }
 
@@ -170,7 +227,7 @@ static void barrier_begin(struct env_message *message)
     if (hub->ending) {
         barrier_done(&b->barrier, ERR_SHUTDOWN); /* now, while the shards still wait for the threads */
     } else {
-        cluster_barrier(hub->cluster, &b->barrier);
+        cluster_barrier(service_cluster(hub), &b->barrier);
     }
 }
 
@@ -179,7 +236,7 @@ void service_barrier(struct service *s, struct service_barrier *b, uint32_t time
     b->service = s;
     b->barrier = (struct cluster_barrier){.done = barrier_done, .timeout_ms = timeout_ms};
     if (s->hub == NULL) {
-        cluster_barrier(s->cluster, &b->barrier);
+        cluster_barrier(service_cluster(s), &b->barrier);
     } else if (s->ending) {
         b->done(b, ERR_SHUTDOWN);
     } else {
@@ -210,7 +267,7 @@ struct service *service_thread_new(struct service *hub, struct env *env)
     s->guard = hub->guard;
     s->hooks = hub->hooks;
     if (service_init_features(s) == 0) {
-        s->caller = shard_caller_new(cluster_shards(hub->cluster), env);
+        s->caller = shard_caller_new(cluster_shards(service_cluster(hub)), env);
     }
     if (s->caller == NULL) {
         service_free(s);
@@ -225,7 +282,10 @@ struct service *service_thread_new(struct service *hub, struct env *env)
 
 static void end_thread(struct env_message *message)
 {
-    service_end(container_of(message, struct service, end_message));
+    struct service *s = container_of(message, struct service, end_message);
+
+    service_lock_routing(s);
+    service_end(s);
 }
 
 void service_end_threads(struct service *hub)

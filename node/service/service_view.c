@@ -6,16 +6,10 @@
 #include "node/cluster/condition.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
-#include "node/shard/shard_map.h"
 #include "raft/env/env_progress.h"
 #include "raft/transport/quality.h"
 
 #define LISTED_MS 1500 /* outlasts a failover */
-
-uint32_t service_self(const struct service *s)
-{
-    return cluster_self(service_routing(s));
-}
 
 struct env *service_env(const struct service *s)
 {
@@ -25,7 +19,7 @@ struct env *service_env(const struct service *s)
 size_t service_kafka_addresses(const struct service *s, char *out[METADATA_LISTENERS_MAX])
 {
     uint32_t n;
-    const struct cluster_listener *listeners = cluster_listeners(s->cluster, &n);
+    const struct cluster_listener *listeners = cluster_listeners(service_cluster(s), &n);
     size_t found = 0;
 
     for (uint32_t i = 0; i < n; i++) {
@@ -38,38 +32,38 @@ size_t service_kafka_addresses(const struct service *s, char *out[METADATA_LISTE
 
 bool service_is_formed(const struct service *s)
 {
-    return cluster_formed(s->cluster);
+    return cluster_formed(service_cluster(s));
 }
 
 bool service_is_current(const struct service *s)
 {
-    return s->hub != NULL || cluster_is_current(s->cluster); /* see service_thread_admits() */
+    return s->hub != NULL || cluster_is_current(service_cluster(s)); /* see service_thread_admits() */
 }
 
 bool service_is_cut_off(const struct service *s)
 {
-    return cluster_is_cut_off(s->cluster);
+    return cluster_is_cut_off(service_cluster(s));
 }
 
 bool service_is_degraded(const struct service *s)
 {
-    return (cluster_node_condition(s->cluster, cluster_self(s->cluster)) & NODE_DEGRADED) != 0;
+    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_DEGRADED) != 0;
 }
 
 bool service_has_fault(const struct service *s)
 {
-    return (cluster_node_condition(s->cluster, cluster_self(s->cluster)) &
+    return (cluster_node_condition(service_cluster(s), service_self(s)) &
             (NODE_DEGRADED | NODE_DISK_HANGS | NODE_SHARD_BLOCKED)) != 0;
 }
 
 bool service_is_behind(const struct service *s)
 {
-    return (cluster_node_condition(s->cluster, cluster_self(s->cluster)) & NODE_BEHIND) != 0;
+    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_BEHIND) != 0;
 }
 
 bool service_links(const struct service *s, struct transport_stats *out)
 {
-    struct transport *transport = cluster_transport(s->cluster);
+    struct transport *transport = cluster_transport(service_cluster(s));
     if (transport == NULL) {
         return false;
     }
@@ -79,32 +73,22 @@ bool service_links(const struct service *s, struct transport_stats *out)
 
 struct transport_quality service_peer_quality(const struct service *s, uint32_t node)
 {
-    return transport_peer_quality(cluster_transport(s->cluster), node);
+    return transport_peer_quality(cluster_transport(service_cluster(s)), node);
 }
 
 int64_t service_wall_ms(const struct service *s)
 {
-    return cluster_wall_ms(s->cluster);
-}
-
-uint32_t service_shards(const struct service *s)
-{
-    return shards_count(cluster_shards(service_routing(s)));
-}
-
-uint32_t service_shard_of(const struct service *s, uint64_t group)
-{
-    return shard_map_find(cluster_shards(service_routing(s)), group);
+    return cluster_wall_ms(service_cluster(s));
 }
 
 const char *service_log_dir(const struct service *s, uint32_t shard)
 {
-    return cluster_log_dir(s->cluster, shard);
+    return cluster_log_dir(service_cluster(s), shard);
 }
 
 bool service_has_log_dirs(const struct service *s)
 {
-    return cluster_has_log_dirs(s->cluster);
+    return cluster_has_log_dirs(service_cluster(s));
 }
 
 uint32_t service_log_dir_shards(const struct service *s, uint32_t shard)
@@ -121,22 +105,22 @@ uint32_t service_log_dir_shards(const struct service *s, uint32_t shard)
 
 void service_ask_shard(struct service *s, uint32_t shard, struct shard_op *op)
 {
-    shards_submit_to(cluster_shards(s->cluster), shard, op);
+    shards_submit_to(cluster_shards(service_cluster(s)), shard, op);
 }
 
 struct uuid service_cluster_id(const struct service *s)
 {
-    return *cluster_uuid(s->cluster);
+    return *cluster_uuid(service_cluster(s));
 }
 
 uint32_t service_controller(const struct service *s, uint64_t *term)
 {
-    return cluster_leader_of(s->cluster, METADATA_GROUP, term);
+    return cluster_leader_of(service_cluster(s), METADATA_GROUP, term);
 }
 
 uint32_t service_metadata_voters(const struct service *s, uint32_t nodes[CORE_MEMBERS_MAX])
 {
-    const struct group *g = cluster_metadata_group(s->cluster);
+    const struct group *g = cluster_metadata_group(service_cluster(s));
     const struct core_config *config = g == NULL ? NULL : group_config(g);
     uint32_t n = 0;
 
@@ -150,29 +134,30 @@ uint32_t service_metadata_voters(const struct service *s, uint32_t nodes[CORE_ME
 
 bool service_node_alive(const struct service *s, uint32_t node)
 {
-    return s->hub == NULL ? cluster_node_alive(s->cluster, node) : (service_liveness_of(s, node) & SERVICE_NODE_ALIVE) != 0;
+    return s->hub == NULL ? cluster_node_alive(service_cluster(s), node)
+                          : (service_liveness_of(s, node) & SERVICE_NODE_ALIVE) != 0;
 }
 
 bool service_node_fenced(const struct service *s, uint32_t node)
 {
-    return (cluster_node_condition(s->cluster, node) & (NODE_FENCED | NODE_SHARD_BLOCKED)) != 0;
+    return (cluster_node_condition(service_cluster(s), node) & (NODE_FENCED | NODE_SHARD_BLOCKED)) != 0;
 }
 
 int64_t service_clock_off_ms(const struct service *s, uint32_t node)
 {
-    return cluster_clock_off_ms(s->cluster, node);
+    return cluster_clock_off_ms(service_cluster(s), node);
 }
 
 bool service_node_presumed_alive(const struct service *s, uint32_t node)
 {
-    return s->hub == NULL ? cluster_node_presumed_alive(s->cluster, node)
+    return s->hub == NULL ? cluster_node_presumed_alive(service_cluster(s), node)
                           : (service_liveness_of(s, node) & SERVICE_NODE_PRESUMED_ALIVE) != 0;
 }
 
 bool service_node_listed(const struct service *s, uint32_t node)
 {
     return service_node_presumed_alive(s, node) ||
-           transport_peer_silent_ms(cluster_transport(s->cluster), node) < LISTED_MS;
+           transport_peer_silent_ms(cluster_transport(service_cluster(s)), node) < LISTED_MS;
 }
 
 const char *service_address(const struct service *s, const struct service_context *ctx, uint32_t node)
@@ -187,7 +172,7 @@ const char *service_address(const struct service *s, const struct service_contex
 
 uint32_t service_leader_of(const struct service *s, uint64_t group, uint64_t *term)
 {
-    uint32_t node = cluster_leader_of(service_routing(s), group, term);
+    uint32_t node = service_last_leader(s, group, term);
 
     env_progress(s->env); /* metadata responses, checks and metrics call this for every partition */
     return node == service_self(s) || service_node_alive(s, node) ? node : 0;
@@ -205,7 +190,7 @@ bool service_confirm_leader(struct service *s, uint64_t group, uint64_t since_ns
 {
     uint32_t leader = service_leader_of(s, group, NULL);
 
-    return leader == 0 || cluster_confirm_presence(s->cluster, leader, since_ns);
+    return leader == 0 || cluster_confirm_presence(service_cluster(s), leader, since_ns);
 }
 
 const char *service_no_leader_reason(const struct service *s)

@@ -72,6 +72,7 @@ static void waits_turn(struct env_hook *hook)
     bool is_due = now_ms >= next_check_ms(s, now_ms, true);
 
     if (is_due) {
+        service_lock_routing(s);
         end_waits(s, now_ms, 0);
     }
     if (list_empty(&s->waiting)) {
@@ -111,7 +112,7 @@ bool service_never(struct service *s, struct service_wait *w)
 bool service_has_started(struct service *s, struct service_wait *w)
 {
     (void)w;
-    return cluster_is_current(s->cluster);
+    return cluster_is_current(service_cluster(s));
 }
 
 void service_init_waits(struct service *s)

@@ -92,6 +92,7 @@ static void run_replies(struct env_message *message)
 {
     struct shard_op *op = container_of(message, struct shard_op, message);
 
+    shard_caller_lock(op->caller);
     while (op != NULL) {
         struct shard_op *next = next_of(op);
         op->done(op);
@@ -133,7 +134,7 @@ struct env *shard_op_home(const struct shard_op *op)
 
 void shard_caller_submit(struct shard_caller *caller, uint32_t shard, struct shard_op *op)
 {
-    shard_caller_lock(caller);
+    assert(shard_caller_has_lock(caller));
     op->shard = shards_at(caller->set, shard);
     op->caller = caller;
     queue_push(&caller->calls[shard], op);
@@ -158,9 +159,14 @@ static void caller_unlock(struct env_hook *hook)
     unlock(caller->set, hook);
 }
 
+bool shard_caller_has_lock(const struct shard_caller *caller)
+{
+    return !list_empty(&caller->unlock.link);
+}
+
 void shard_caller_lock(struct shard_caller *caller)
 {
-    if (list_empty(&caller->unlock.link)) {
+    if (!shard_caller_has_lock(caller)) {
         int rv = pthread_rwlock_rdlock(&caller->set->routing);
         assert(rv == 0);
         env_hook_add_at(caller->env, &caller->unlock, ENV_PHASE_SEND);
@@ -231,7 +237,7 @@ static void caller_sync(struct env_message *message)
 {
     struct shard_caller *caller = container_of(message, struct shard_caller, sync);
 
-    if (!list_empty(&caller->unlock.link)) {
+    if (shard_caller_has_lock(caller)) {
         caller_unlock(&caller->unlock);
     }
     message->run = caller_synced;

@@ -8,7 +8,7 @@
 
 struct shard_assignment {
     uint64_t group;
-    uint32_t shard;
+    ROUTING_VALUE(uint32_t, shard);
     UT_hash_handle hh;
 };
 
@@ -59,16 +59,15 @@ int shard_map_assign(struct shards *set, uint64_t group, uint32_t shard)
     if (a == NULL) {
         return ERR_NOMEM;
     }
-    shards_lock_routing(set);
     a->group = group;
-    a->shard = shard;
-    HASH_ADD(hh, set->map.table, group, sizeof a->group, a);
+    ROUTING_WRITE(set, a->shard) = shard;
+    HASH_ADD(hh, ROUTING_WRITE(set, set->map.table), group, sizeof a->group, a);
     if (a->hh.tbl == NULL) {
         free(a);
         return ERR_NOMEM;
     }
     set->map.partitions[shard]++;
-    set->map.revision += shard != shard_map_default(set, group);
+    ROUTING_WRITE(set, set->map.revision) += shard != shard_map_default(set, group);
     return 0;
 }
 
@@ -80,10 +79,9 @@ void shard_map_remove(struct shards *set, uint64_t group)
         return;
     }
     assert(set->map.partitions[a->shard] > 0);
-    shards_lock_routing(set);
     set->map.partitions[a->shard]--;
-    set->map.revision += a->shard != shard_map_default(set, group);
-    HASH_DEL(set->map.table, a);
+    ROUTING_WRITE(set, set->map.revision) += a->shard != shard_map_default(set, group);
+    HASH_DEL(ROUTING_WRITE(set, set->map.table), a);
     free(a);
 }
 

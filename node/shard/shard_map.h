@@ -9,14 +9,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "node/shard/shard.h"
+#include "node/shard/shard_caller.h"
 
 struct shard_assignment;
 
 struct shard_map {
-    struct shard_assignment *table;  /* by group id; only partitions, and only with several shards */
+    ROUTING_VALUE(struct shard_assignment *, table); /* by group id; only partitions, and only with several shards */
+    ROUTING_VALUE(uint64_t, revision);
     uint32_t partitions[SHARDS_MAX]; /* entries for each shard */
-    uint64_t revision;
 };
 
 struct shard_load {

@@ -146,7 +146,7 @@ void service_access(struct service *s, const struct service_context *ctx, struct
     a->changing.who = ctx->who;
     a->barrier.done = current;
     a->barrier.timeout_ms = deadline_ms > now_ms ? (uint32_t)(deadline_ms - now_ms) : 1;
-    cluster_barrier(s->cluster, &a->barrier);
+    cluster_barrier(service_cluster(s), &a->barrier);
 }
 
 /* The environment's numbers alone could be guessed, and a simulation has no other source. */

@@ -82,7 +82,7 @@ void admin_handle_clients(struct task *t, void *data)
 {
     const Cairn__Native__CensusQuestion *q = data;
     struct service *s = t->service;
-    struct tls_context *own = cluster_certificate(s->cluster, TLS_PEER)->context;
+    struct tls_context *own = cluster_certificate(service_cluster(s), TLS_PEER)->context;
     Cairn__Native__PeerCertificate certificate = CAIRN__NATIVE__PEER_CERTIFICATE__INIT;
     Cairn__Native__NodeCensus m = CAIRN__NATIVE__NODE_CENSUS__INIT;
     struct lockout future;

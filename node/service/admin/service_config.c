@@ -43,7 +43,7 @@ static bool has_listener(const struct service *s, const char *name)
     bool found = strcmp(name, "http") == 0; /* the metadata does not say which nodes have this port */
 
     for (unsigned i = 0; i < PORT_PEERS && !found; i++) { /* this node may not have registered its own yet */
-        const char *own = cluster_port(s->cluster, i)->name;
+        const char *own = cluster_port(service_cluster(s), i)->name;
         found = own != NULL && strcmp(own, name) == 0;
     }
     for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !found; i++) {
@@ -370,7 +370,7 @@ void service_config(struct service *s, const struct service_context *ctx, struct
     c->ctx = ctx;
     c->barrier.done = current;
     c->barrier.timeout_ms = c->n_changes > 0 ? c->timeout_ms : READ_TIMEOUT_MS;
-    cluster_barrier(s->cluster, &c->barrier);
+    cluster_barrier(service_cluster(s), &c->barrier);
 }
 
 void service_set_topic_defaults(struct service *s, uint32_t partitions, uint32_t replication, bool auto_create)

@@ -41,8 +41,8 @@ static void poll_peers(struct task *t, void *data)
     for (uint32_t i = 0; i < metadata_fsm_nodes(service_metadata(s)); i++) {
         uint32_t node = metadata_fsm_node_at(service_metadata(s), i)->node;
 
-        if (node != service_self(s) && cluster_node_alive(s->cluster, node) &&
-            transport_peer_silent_ms(cluster_transport(s->cluster), node) > waited_ms) {
+        if (node != service_self(s) && service_node_alive(s, node) &&
+            transport_peer_silent_ms(cluster_transport(service_cluster(s)), node) > waited_ms) {
             task_sleep(t, PEERS_POLL_MS, poll_peers, NULL);
             return;
         }
@@ -106,14 +106,14 @@ static bool stays(const struct service_drain *d, uint32_t node)
 {
     const struct metadata_node *n = metadata_fsm_node(service_metadata(d->service), node);
 
-    return node != d->node && n != NULL && !n->drained && cluster_node_alive(d->service->cluster, node);
+    return node != d->node && n != NULL && !n->drained && service_node_alive(d->service, node);
 }
 
 /* A replica that a move adds has no vote while it copies. Once it is level, it may get one at any time. */
 static void judge(struct service_drain *d, const struct metadata_partition *p, const struct cluster_log_end *end)
 {
     const struct metadata_replica *own = metadata_replica_on(p, d->node);
-    struct cluster *c = d->service->cluster;
+    struct cluster *c = service_cluster(d->service);
     bool added = own == NULL || own->adding;
     uint32_t voters = 0;
     uint32_t others = 0;
@@ -138,7 +138,7 @@ static void judge(struct service_drain *d, const struct metadata_partition *p, c
 
 static void judge_metadata(struct service_drain *d)
 {
-    const struct group *g = cluster_metadata_group(d->service->cluster);
+    const struct group *g = cluster_metadata_group(service_cluster(d->service));
     const struct core_config *config = g != NULL ? group_config(g) : NULL;
     uint32_t n = config != NULL ? core_config_voters(config) : 0;
     uint32_t others = 0;
@@ -153,7 +153,7 @@ static void judge_metadata(struct service_drain *d)
             others += stays(d, node->node);
         }
     }
-    d->leading += n > 1 && cluster_leader_of(d->service->cluster, METADATA_GROUP, NULL) == d->node;
+    d->leading += n > 1 && cluster_leader_of(service_cluster(d->service), METADATA_GROUP, NULL) == d->node;
     if (votes && n > 1 && others < n / 2 + 1) {
         would_stop(d, "__cluster_metadata", 0);
     }
@@ -202,7 +202,7 @@ static void ask(struct service_drain *d)
     }
     d->replicas = d->ends.n;
     d->ends.done = told;
-    cluster_log_ends(d->service->cluster, &d->ends);
+    cluster_log_ends(service_cluster(d->service), &d->ends);
 }
 
 /* ---- the change ------------------------------------------------------------------------------------------------ */
@@ -227,7 +227,7 @@ static void propose(struct service_drain *d)
     command.drain_node = &body;
     d->proposal.done = changed;
     d->proposal.timeout_ms = d->timeout_ms;
-    cluster_propose(d->service->cluster, &command, &d->proposal);
+    cluster_propose(service_cluster(d->service), &command, &d->proposal);
 }
 
 static void current(struct cluster_barrier *barrier, int error)
@@ -258,5 +258,5 @@ void service_drain(struct service *s, const struct service_context *ctx, struct 
     d->proposal.user = ctx->who->principal;
     d->barrier.done = current;
     d->barrier.timeout_ms = d->timeout_ms;
-    cluster_barrier(s->cluster, &d->barrier);
+    cluster_barrier(service_cluster(s), &d->barrier);
 }

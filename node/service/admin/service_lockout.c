@@ -38,12 +38,12 @@ static const char *listener_after(const struct service *s, const Cairn__Native__
 
 void lockout_init(struct lockout *future, const struct service *s, const Cairn__Native__CensusQuestion *q)
 {
-    bool certified = tls_usable(cluster_certificate(s->cluster, TLS_SERVER)->context, env_wall_ms(s->env));
+    bool certified = tls_usable(cluster_certificate(service_cluster(s), TLS_SERVER)->context, env_wall_ms(s->env));
 
     *future = (struct lockout){
         .service = s, .rules = value_after(s, q, CLUSTER_CONFIG_TLS_PRINCIPAL_RULES, ""), .unserved = ""};
     for (unsigned i = 0; i < PORT_PEERS; i++) {
-        const struct cluster_port *port = cluster_port(s->cluster, i);
+        const struct cluster_port *port = cluster_port(service_cluster(s), i);
         if (port->name == NULL) {
             continue;
         }

@@ -35,14 +35,14 @@ static void current(struct cluster_barrier *barrier, int error)
         error = ERR_TOO_BIG;
     }
     if (error == 0) {
-        error = control_move(m->service->control, m->moves, m->n, &command);
+        error = control_move(service_control(m->service), m->moves, m->n, &command);
     }
     if (error != 0 || m->validate_only || command->move_partitions->n_moves == 0) {
         finish(m, error, NULL);
     } else {
         m->proposal.done = stored;
         m->proposal.timeout_ms = m->timeout_ms;
-        cluster_propose(m->service->cluster, command, &m->proposal);
+        cluster_propose(service_cluster(m->service), command, &m->proposal);
     }
     if (command != NULL) {
         cairn__command__metadata_command__free_unpacked(command, NULL);
@@ -56,5 +56,5 @@ void service_move(struct service *s, const struct service_context *ctx, struct s
     m->proposal.user = ctx->who->principal;
     m->barrier.done = current;
     m->barrier.timeout_ms = m->timeout_ms;
-    cluster_barrier(s->cluster, &m->barrier);
+    cluster_barrier(service_cluster(s), &m->barrier);
 }

@@ -46,7 +46,7 @@ static void change(struct service_nodes *n)
     }
     n->proposal.done = changed;
     n->proposal.timeout_ms = n->timeout_ms;
-    control_change_node(n->service->control, n->node, n->change, 0, &n->proposal);
+    control_change_node(service_control(n->service), n->node, n->change, 0, &n->proposal);
 }
 
 /* ---- decommission ----------------------------------------------------------------------------------------------- */
@@ -131,7 +131,7 @@ static void decommission(struct service_nodes *n, const struct metadata_fsm *m)
         return;
     }
     n->ends.done = sizes_known;
-    cluster_log_ends(n->service->cluster, &n->ends);
+    cluster_log_ends(service_cluster(n->service), &n->ends);
 }
 
 /* ---- replace ---------------------------------------------------------------------------------------------------- */
@@ -168,7 +168,7 @@ static void current(struct cluster_barrier *barrier, int error)
         service_await_peers(n->service, peers_heard, n);
     } else if (n->change == 0) {
         finish(n, 0, "");
-    } else if (error != 0 && control_metadata_majority_runs(n->service->control)) {
+    } else if (error != 0 && control_metadata_majority_runs(service_control(n->service))) {
         finish(n, error,
                "the metadata group has no leader, although most of its voters are running: try again, and if this "
                "lasts, run \"cairn cluster check\"");
@@ -199,7 +199,7 @@ void service_nodes(struct service *s, const struct service_context *ctx, struct 
     n->proposal.user = ctx->who->principal;
     n->barrier.done = current;
     n->barrier.timeout_ms = n->change == 0 && n->timeout_ms > LIST_WAIT_MS ? LIST_WAIT_MS : n->timeout_ms;
-    cluster_barrier(s->cluster, &n->barrier);
+    cluster_barrier(service_cluster(s), &n->barrier);
 }
 
 void service_node_state(struct service *s, const struct metadata_node *node, struct service_node_state *out)
@@ -217,5 +217,5 @@ void service_node_state(struct service *s, const struct metadata_node *node, str
             out->leaders += service_leader_of(s, p->group, NULL) == node->node;
         }
     }
-    control_node_waits(s->control, node, out->waits, out->help);
+    control_node_waits(service_control(s), node, out->waits, out->help);
 }

@@ -7,5 +7,5 @@ void service_recover(struct service *s, const struct service_context *ctx, struc
     service_enter(ctx);
     r->user = ctx->who->principal;
     r->address = ctx->address;
-    control_recover(s->control, r);
+    control_recover(service_control(s), r);
 }

@@ -80,7 +80,7 @@ static bool has_leaders(struct service *s, struct service_wait *wait)
     const struct metadata_topic *topic = metadata_fsm_topic(service_metadata(s), &t->topic_id);
 
     while (topic != NULL && t->n_led < topic->n_partitions &&
-           cluster_leader_of(s->cluster, topic->partitions[t->n_led].group, NULL) != 0) {
+           cluster_leader_of(service_cluster(s), topic->partitions[t->n_led].group, NULL) != 0) {
         t->n_led++;
     }
     return topic != NULL && t->n_led >= topic->n_partitions;
@@ -324,7 +324,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
         rv = ERR_READ_ONLY;
     }
     if (rv == 0) {
-        rv = control_place_topic(s->control, t->name, t->partitions, t->replication, &command, t->text);
+        rv = control_place_topic(service_control(s), t->name, t->partitions, t->replication, &command, t->text);
     }
     if (rv != 0) {
         service_topic_finish(t, rv, NULL);
@@ -349,7 +349,7 @@ static void create_known(struct cluster_barrier *barrier, int error)
     command->version = service_topic_command_version(t);
     t->proposal.done = topic_created;
     t->proposal.timeout_ms = t->deadline_ms > now_ms ? (uint32_t)(t->deadline_ms - now_ms) : 1;
-    cluster_propose(s->cluster, command, &t->proposal);
+    cluster_propose(service_cluster(s), command, &t->proposal);
     cairn__command__metadata_command__free_unpacked(command, NULL);
 }
 
@@ -362,7 +362,7 @@ void service_create_topic(struct service *s, const struct service_context *ctx, 
     t->deadline_ms = env_now_ms(s->env) + service_topic_timeout_ms(t);
     t->barrier.done = create_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
-    cluster_barrier(s->cluster, &t->barrier);
+    cluster_barrier(service_cluster(s), &t->barrier);
 }
 
 /* ---- delete ------------------------------------------------------------------------------------------------------------- */
@@ -413,11 +413,11 @@ static void delete_known(struct cluster_barrier *barrier, int error)
     if (!t->purge && metadata_fsm_version(service_metadata(t->service)) >= METADATA_UNDELETE_VERSION &&
         cluster_config_number(service_metadata(t->service), CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) > 0) {
         command.version = METADATA_UNDELETE_VERSION;
-        del.deleted_ms = cluster_wall_ms(t->service->cluster);
+        del.deleted_ms = service_wall_ms(t->service);
     }
     t->proposal.done = service_topic_deleted;
     t->proposal.timeout_ms = service_topic_timeout_ms(t);
-    cluster_propose(t->service->cluster, &command, &t->proposal);
+    cluster_propose(service_cluster(t->service), &command, &t->proposal);
 }
 
 void service_delete_topic(struct service *s, const struct service_context *ctx, struct service_topic *t)
@@ -428,7 +428,7 @@ void service_delete_topic(struct service *s, const struct service_context *ctx, 
     }
     t->barrier.done = delete_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
-    cluster_barrier(s->cluster, &t->barrier);
+    cluster_barrier(service_cluster(s), &t->barrier);
 }
 
 static void read_current(struct cluster_barrier *barrier, int error)
@@ -442,7 +442,7 @@ void service_read_metadata(struct service *s, const struct service_context *ctx,
     service_topic_begin(s, ctx, t);
     t->barrier.done = read_current;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
-    cluster_barrier(s->cluster, &t->barrier);
+    cluster_barrier(service_cluster(s), &t->barrier);
 }
 
 int service_topic_ends(struct service *s, const struct service_context *ctx, const struct uuid *id,
@@ -462,7 +462,7 @@ int service_topic_ends(struct service *s, const struct service_context *ctx, con
     for (uint32_t i = 0; i < ask->n; i++) {
         ask->ends[i].group = t->partitions[i].group;
     }
-    cluster_log_ends(s->cluster, ask);
+    cluster_log_ends(service_cluster(s), ask);
     return 0;
 }
 
@@ -509,13 +509,13 @@ static void serve_initializing(struct service *s)
         return;
     }
     s->admin->allocating = true;
-    allocate.node = cluster_self(s->cluster);
+    allocate.node = service_self(s);
     allocate.count = SERVICE_PRODUCER_BLOCK;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ALLOCATE_PRODUCER_IDS;
     command.allocate_producer_ids = &allocate;
     s->admin->allocation.done = allocated;
     s->admin->allocation.timeout_ms = SERVICE_TIMEOUT_DEFAULT_MS;
-    cluster_propose(s->cluster, &command, &s->admin->allocation);
+    cluster_propose(service_cluster(s), &command, &s->admin->allocation);
 }
 
 void service_init_producer(struct service *s, const struct service_context *ctx, struct service_init_producer *i)

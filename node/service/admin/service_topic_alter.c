@@ -48,7 +48,7 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
         rv = mirror_check_new_partitions(metadata_fsm_topic(service_metadata(s), &t->topic_id), t->partitions, t->text);
     }
     if (rv == 0) {
-        rv = control_place_partitions(s->control, &t->topic_id, t->partitions, &command, t->text);
+        rv = control_place_partitions(service_control(s), &t->topic_id, t->partitions, &command, t->text);
     }
     if (rv != 0) {
         service_topic_finish(t, rv, NULL);
@@ -65,7 +65,7 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
     }
     t->proposal.done = partitions_created;
     t->proposal.timeout_ms = t->deadline_ms > now_ms ? (uint32_t)(t->deadline_ms - now_ms) : 1;
-    cluster_propose(s->cluster, command, &t->proposal);
+    cluster_propose(service_cluster(s), command, &t->proposal);
     cairn__command__metadata_command__free_unpacked(command, NULL);
 }
 
@@ -78,7 +78,7 @@ void service_create_partitions(struct service *s, const struct service_context *
     t->deadline_ms = env_now_ms(s->env) + service_topic_timeout_ms(t);
     t->barrier.done = create_partitions_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
-    cluster_barrier(s->cluster, &t->barrier);
+    cluster_barrier(service_cluster(s), &t->barrier);
 }
 
 /* ---- configuration ----------------------------------------------------------------------------------------------- */
@@ -112,7 +112,7 @@ static void propose_configs(struct service_topic *t)
     t->proposal.done = altered;
     t->proposal.everywhere = true;
     t->proposal.timeout_ms = service_topic_timeout_ms(t);
-    cluster_propose(t->service->cluster, &command, &t->proposal);
+    cluster_propose(service_cluster(t->service), &command, &t->proposal);
 }
 
 static void alter_known(struct cluster_barrier *barrier, int error)
@@ -144,5 +144,5 @@ void service_alter_topic(struct service *s, const struct service_context *ctx, s
     }
     t->barrier.done = alter_known;
     t->barrier.timeout_ms = service_topic_timeout_ms(t);
-    cluster_barrier(s->cluster, &t->barrier);
+    cluster_barrier(service_cluster(s), &t->barrier);
 }

@@ -14,7 +14,7 @@
 
 int64_t service_purge_time_ms(const struct service *s, const struct metadata_topic *t)
 {
-    return control_purge_time_ms(s->control, t);
+    return control_purge_time_ms(service_control(s), t);
 }
 
 static bool is_chosen(const struct service_undelete *u, const struct metadata_topic *t)
@@ -65,7 +65,7 @@ static void propose(struct service_topic *t, Cairn__Command__MetadataCommand *co
 {
     t->proposal.done = done;
     t->proposal.timeout_ms = service_topic_timeout_ms(t);
-    cluster_propose(t->service->cluster, command, &t->proposal);
+    cluster_propose(service_cluster(t->service), command, &t->proposal);
 }
 
 /* @known runs when the metadata is current. */
@@ -77,7 +77,7 @@ static void begin(struct service *s, const struct service_context *ctx, struct s
         t->deadline_ms = env_now_ms(s->env) + service_topic_timeout_ms(t);
         t->barrier.done = known;
         t->barrier.timeout_ms = service_topic_timeout_ms(t);
-        cluster_barrier(s->cluster, &t->barrier);
+        cluster_barrier(service_cluster(s), &t->barrier);
     }
 }
 
@@ -128,7 +128,7 @@ static int prepare_replace(struct service_topic *t, Cairn__Command__MetadataComm
         rv = service_topic_use_quota(t, other->n_partitions);
     }
     command->version = METADATA_REPLACE_TOPIC_VERSION;
-    command->undelete_topic->replace_ms = cluster_wall_ms(t->service->cluster);
+    command->undelete_topic->replace_ms = service_wall_ms(t->service);
     return rv;
 }
 

@@ -29,7 +29,7 @@ static void raise_version(struct service_upgrade *u)
 {
     u->proposal.done = raised;
     u->proposal.timeout_ms = u->timeout_ms;
-    control_finalize(u->service->cluster, &u->proposal);
+    control_finalize(service_cluster(u->service), &u->proposal);
 }
 
 /* ---- what would be deleted --------------------------------------------------------------------------------------- */
@@ -163,7 +163,7 @@ static void ask_leaders(struct service_upgrade *u)
         }
     }
     u->ends.done = leaders_answered;
-    cluster_log_ends(s->cluster, &u->ends);
+    cluster_log_ends(service_cluster(s), &u->ends);
 }
 
 static void current(struct cluster_barrier *barrier, int error)
@@ -187,5 +187,5 @@ void service_upgrade(struct service *s, const struct service_context *ctx, struc
     u->proposal.user = ctx->who->principal;
     u->barrier.done = current;
     u->barrier.timeout_ms = u->timeout_ms;
-    cluster_barrier(s->cluster, &u->barrier);
+    cluster_barrier(service_cluster(s), &u->barrier);
 }

@@ -49,7 +49,7 @@ bool backup_location_keep(struct task *t, Cairn__Backup__Location *location)
 int backup_bucket_open(struct service *s, const Cairn__Backup__Location *location, struct bucket_params params,
                        struct bucket **out, char *errmsg)
 {
-    return shard_bucket_open(shards_at(cluster_shards(s->cluster), 0), location, params, out, errmsg);
+    return shard_bucket_open(shards_at(cluster_shards(service_cluster(s)), 0), location, params, out, errmsg);
 }
 
 static void run_work(void *data)

@@ -18,10 +18,10 @@ uint64_t backup_leader_generation(struct service *s, uint64_t key)
     Cairn__Backup__Location at = backup_location(s);
     struct group_info info;
 
-    if (at.url[0] == '\0' || !cluster_leads_metadata(s->cluster) || cluster_refused(s->cluster)) {
+    if (at.url[0] == '\0' || !cluster_leads_metadata(service_cluster(s)) || cluster_refused(service_cluster(s))) {
         return 0;
     }
-    group_info(cluster_metadata_group(s->cluster), &info);
+    group_info(cluster_metadata_group(service_cluster(s)), &info);
     return info.term << 32 | backup_location_checksum(&at);
 }
 

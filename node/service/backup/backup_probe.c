@@ -51,7 +51,7 @@ static size_t probe_name(struct task *t, uint32_t node, char name[OBJECT_NAME_SI
 {
     char cluster[UUID_TEXT_SIZE];
 
-    uuid_format(cluster_uuid(t->service->cluster), cluster);
+    uuid_format(cluster_uuid(service_cluster(t->service)), cluster);
     return (size_t)snprintf(name, OBJECT_NAME_SIZE, "%s/probes/%016" PRIx64 "-%" PRIu32, cluster,
                             probe_of(t)->request->attempt, node);
 }

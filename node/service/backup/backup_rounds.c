@@ -171,7 +171,7 @@ void backup_index_coordinators(struct task *t)
 static void note_new_groups(struct backup_leader *l)
 {
     const struct metadata_fsm *m = service_metadata(l->service);
-    struct group *g = cluster_metadata_group(l->service->cluster);
+    struct group *g = cluster_metadata_group(service_cluster(l->service));
     struct group_info info = {0};
     bool is_current;
 

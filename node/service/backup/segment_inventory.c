@@ -128,7 +128,7 @@ static void no_leader(struct task *t, void *inventory)
 
 static void request_list(struct task *t, struct segment_inventory *v)
 {
-    uint32_t node = cluster_leader_of(t->service->cluster, v->group, NULL);
+    uint32_t node = cluster_leader_of(service_cluster(t->service), v->group, NULL);
     BackupRequest request = CAIRN__BACKUP__ASK__INIT;
 
     request.step = BACKUP_STEP(SEGMENTS);

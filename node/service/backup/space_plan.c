@@ -147,7 +147,7 @@ void space_plan_init(struct space_plan *plan, const struct service *s, Cairn__Na
                      size_t n_reports, unsigned fill_percent, bool as_empty)
 {
     memset(plan, 0, sizeof *plan);
-    plan->n = placement_gather(s->control, plan->nodes);
+    plan->n = placement_gather(service_control(s), plan->nodes);
     for (uint32_t i = 0; i < plan->n && as_empty; i++) {
         plan->nodes[i] = (struct placement_node){plan->nodes[i].node, plan->nodes[i].rack, .alive = true};
     }

@@ -57,7 +57,7 @@ static void moves_begun(struct service_move *m)
     struct balance_round *r = container_of(m, struct balance_round, move);
     struct balance_feature *b = r->op.task->service->balance;
     bool running = task_op_end(&r->op);
-    struct balance_decision decision = {.time_ms = cluster_wall_ms(b->service->cluster)};
+    struct balance_decision decision = {.time_ms = service_wall_ms(b->service)};
 
     for (uint32_t i = 0; i < m->n; i++) {
         const json_t *item = json_array_get(json_object_get(r->plan, "moves"), i);
@@ -140,7 +140,7 @@ static bool is_steady(struct balance_feature *b, const Cairn__Native__SurveyResp
         }
     }
     for (size_t i = 0; i < whole->n_decisions; i++) { /* also those of earlier leaders of the metadata group */
-        if (llabs(cluster_wall_ms(s->cluster) - whole->decisions[i]->time_ms) < (int64_t)balance_cooldown_ms(s)) {
+        if (llabs(service_wall_ms(s) - whole->decisions[i]->time_ms) < (int64_t)balance_cooldown_ms(s)) {
             balance_set_state(b, "cooling_down", "node %u has rebalanced recently", whole->decisions[i]->node);
             return false;
         }

@@ -60,13 +60,13 @@ void balance_record(struct balance_feature *b, const struct balance_decision *de
 /* NULL: nothing is the matter with @n. */
 static const char *trouble_of(const struct service *s, const struct metadata_node *n)
 {
-    if (!cluster_node_alive(s->cluster, n->node)) {
+    if (!service_node_alive(s, n->node)) {
         return "is down";
     }
-    if (cluster_node_link_cut(s->cluster, n->node)) {
+    if (cluster_node_link_cut(service_cluster(s), n->node)) {
         return "cannot reach all other nodes";
     }
-    if (cluster_node_condition(s->cluster, n->node) != 0) {
+    if (cluster_node_condition(service_cluster(s), n->node) != 0) {
         return "is degraded, or was so lately";
     }
     if (n->drained || n->leaving) {

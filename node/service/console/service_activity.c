@@ -103,7 +103,7 @@ static int measure(struct service_question *q, const struct metadata_topic **top
     }
     l->done = measured;
     l->data = q;
-    partition_looks(cluster_shards(q->service->cluster), l);
+    partition_looks(cluster_shards(service_cluster(q->service)), l);
     return 0;
 }
 

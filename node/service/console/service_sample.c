@@ -204,7 +204,7 @@ static void read_partitions(struct task *t)
     l->done = looks_done;
     l->data = &((struct sample_round *)t->state)->looking;
     task_op_begin(t, l->data, NULL);
-    partition_looks(cluster_shards(t->service->cluster), l);
+    partition_looks(cluster_shards(service_cluster(t->service)), l);
 }
 
 static void shard_told(struct task *t, void *op)

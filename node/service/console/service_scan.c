@@ -212,7 +212,7 @@ static void find_window(struct scan *s)
     l->done = looks_done;
     l->data = &s->looking;
     task_op_begin(s->task, &s->looking, NULL);
-    partition_looks(cluster_shards(s->q->service->cluster), l);
+    partition_looks(cluster_shards(service_cluster(s->q->service)), l);
 }
 
 /* Clients take turns, in the order of their hashes. NULL: nobody waits. */
@@ -368,7 +368,7 @@ static int locate(struct service_question *q, const struct uuid *topic)
     l->stable = !m->search->uncommitted;
     l->done = located;
     l->data = q;
-    partition_looks(cluster_shards(q->service->cluster), l);
+    partition_looks(cluster_shards(service_cluster(q->service)), l);
     return 0;
 }
 

@@ -103,7 +103,7 @@ void service_fill_retry_offsets(struct service_group_call *call, void (*done)(st
             r->ends[r->ask.n++].group = t->partitions[f->parts[i].partition].group;
         }
     }
-    cluster_log_ends(s->cluster, &r->ask);
+    cluster_log_ends(service_cluster(s), &r->ask);
 }
 
 /* ---- deleting a share group -------------------------------------------------------------------------------------- */

@@ -172,7 +172,7 @@ static void store(struct service_lag *l, struct service_lag_group *group, struct
     w->next = l->writes;
     l->writes = w;
     l->pending++;
-    shards_submit(cluster_shards(l->service->cluster), w->op.group, &w->op.op);
+    shards_submit(cluster_shards(service_cluster(l->service)), w->op.group, &w->op.op);
 }
 
 /* What people have seen is stored at once. Periodic samples store less often. */

@@ -268,7 +268,7 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
         .not_ready = f->activity.not_ready,
         .commits_alone = f->activity.commits_alone,
         .commit_stamp = f->activity.commit_stamp,
-        .inactive_ms = cluster_wall_ms(s->cluster) - f->activity.active_ms,
+        .inactive_ms = service_wall_ms(s) - f->activity.active_ms,
     };
 }
 

@@ -71,7 +71,7 @@ static void create_known(struct task *t, void *unused)
     Cairn__Command__MetadataCommand *command;
 
     if (metadata_fsm_coordinators(m) == NULL && metadata_fsm_version(m) >= METADATA_COORDINATORS_VERSION &&
-        control_place_coordinators(t->service->control, coordinators_wanted(m), &command) == 0) {
+        control_place_coordinators(service_control(t->service), coordinators_wanted(m), &command) == 0) {
         task_propose(t, command, SERVICE_FIND_TIMEOUT_MS, NULL);
         cairn__command__metadata_command__free_unpacked(command, NULL);
     }
@@ -94,7 +94,7 @@ static void create_coordinators(struct service *s)
         s->consumer->coordinators_again_ms = now_ms + CREATE_AGAIN_MS;
         c->barrier = (struct cluster_barrier){.done = barrier_done, .timeout_ms = SERVICE_FIND_TIMEOUT_MS};
         task_op_begin(t, &c->op, NULL);
-        cluster_barrier(s->cluster, &c->barrier);
+        cluster_barrier(service_cluster(s), &c->barrier);
         task_when_idle(t, task_finish);
     }
 }

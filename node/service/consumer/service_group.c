@@ -423,7 +423,7 @@ void service_group_resume(struct service_group_call *call, int error)
     }
     call->op.u.request.revision = metadata_fsm_revision(service_metadata(s));
     call->op.u.request.saves_restarts = metadata_fsm_version(service_metadata(s)) >= GROUP_RESTART_VERSION;
-    shards_submit(cluster_shards(s->cluster), call->op.group, &call->op.op);
+    shards_submit(cluster_shards(service_cluster(s)), call->op.group, &call->op.op);
 }
 
 static void submit(struct service *s, struct service_group_call *call, uint64_t internal)
@@ -531,7 +531,7 @@ void service_groups(struct service *s, const struct service_context *ctx, struct
         if (lacks(s, &g->calls[i].op) && service_internal_group(s, g->calls[i].op.u.fetch.group) != 0) {
             g->barrier.done = current;
             g->barrier.timeout_ms = SERVICE_FIND_TIMEOUT_MS;
-            cluster_barrier(s->cluster, &g->barrier);
+            cluster_barrier(service_cluster(s), &g->barrier);
             return;
         }
     }

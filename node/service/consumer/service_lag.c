@@ -84,7 +84,7 @@ void service_lag_release(struct service_lag *l)
 static void ends_told(struct cluster_log_ends *ends)
 {
     struct service_lag *l = container_of(ends, struct service_lag, ends);
-    int64_t wall_ms = cluster_wall_ms(l->service->cluster);
+    int64_t wall_ms = service_wall_ms(l->service);
     for (uint32_t i = 0; i < ends->n; i++) {
         measure(&l->parts[i], &ends->ends[i], wall_ms);
         l->parts[i].verdict = LAG_VERDICT_NONE;
@@ -368,7 +368,7 @@ static void fetched(struct service_groups *fetch)
         }
     }
     l->ends.done = ends_told;
-    cluster_log_ends(l->service->cluster, &l->ends);
+    cluster_log_ends(service_cluster(l->service), &l->ends);
 }
 
 static void ask_queues(struct service_groups *fetch);

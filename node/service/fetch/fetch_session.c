@@ -10,7 +10,6 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/fetch/session_cache.h"
 #include "node/service/service_internal.h"
-#include "node/shard/shard_map.h"
 #include "proto/base/mutant.h"
 
 static struct session_entry *entry_of(struct fetch_cursor *cursor)
@@ -214,7 +213,7 @@ static void resolve_all(struct fetch_session *session, const struct service_fetc
 {
     const struct service_context *ctx = f->ctx;
     uint64_t revision = metadata_fsm_revision(service_metadata(f->service));
-    uint64_t map_revision = shard_map_revision(cluster_shards(service_routing(f->service)));
+    uint64_t map_revision = service_shard_map_revision(f->service);
     struct service_fetch_topic last = {0};
 
     if (session->resolved.shard_map_revision == map_revision && session->stable == f->stable &&

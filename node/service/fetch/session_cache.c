@@ -244,6 +244,7 @@ void service_fetch_session_put(struct service *s, struct fetch_session *session)
         session_unuse(session);
         return;
     }
+    service_lock_routing(s);
     session->closed = true; /* its client opens another one */
     session_use(session);
     cache->stats->sessions--;

@@ -7,7 +7,7 @@
 
 static void check_peer_cluster(struct check *c, const struct metadata_node *n)
 {
-    enum peer_cluster state = cluster_of_peer(c->service->cluster, n->node);
+    enum peer_cluster state = cluster_of_peer(service_cluster(c->service), n->node);
     char fix[ERRMSG_SIZE];
 
     if (state == PEER_CLUSTER_OURS) {
@@ -29,7 +29,7 @@ static void check_peer_cluster(struct check *c, const struct metadata_node *n)
 void check_identity(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
-    const struct foreign_caller *caller = cluster_foreign_caller(c->service->cluster);
+    const struct foreign_caller *caller = cluster_foreign_caller(service_cluster(c->service));
     uint32_t self = service_self(c->service);
     char cluster_id[UUID_TEXT_SIZE];
 
@@ -42,7 +42,7 @@ void check_identity(struct check *c)
                   "Node %u at %s belongs to another cluster, %s, and expects node %u to be a member of it",
                   caller->node, caller->address, uuid_format(&caller->cluster_id, cluster_id), self);
     }
-    if (cluster_is_own_only_seed(c->service->cluster) && metadata_fsm_nodes(m) > 1) {
+    if (cluster_is_own_only_seed(service_cluster(c->service)) && metadata_fsm_nodes(m) > 1) {
         check_add(c, CHECK_WARNING, "own_only_seed",
                   "add the other nodes to cluster.seeds on that node, and restart it",
                   "Node %u is its own only seed: on an empty data directory it would start a second cluster", self);

@@ -186,7 +186,7 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
 {
     char first[48] = "";
 
-    if (c->survey->stale && control_metadata_majority_runs(c->service->control)) {
+    if (c->survey->stale && control_metadata_majority_runs(service_control(c->service))) {
         snprintf(fix, ERRMSG_SIZE, START_NODE);
         return;
     }
@@ -265,11 +265,11 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
     if (!service_node_presumed_alive(c->service, n->node)) {
         report_down(c, n, lacking);
     }
-    if (cluster_node_link_cut(c->service->cluster, n->node)) {
+    if (cluster_node_link_cut(service_cluster(c->service), n->node)) {
         check_add(c, CHECK_WARNING, "link_cut", "repair the network; the link_cut line in its log names the other node",
                   "Node %u and another running node cannot reach each other", n->node);
     }
-    if (control_node_waits(c->service->control, n, why, fix)) {
+    if (control_node_waits(service_control(c->service), n, why, fix)) {
         check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
     }
     if (n->leaving) {
@@ -281,7 +281,8 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
     }
     if (n->drained && !n->leaving) {
         snprintf(fix, sizeof fix, "%scairn node undrain %u",
-                 cluster_node_condition(c->service->cluster, n->node) != 0 ? "after it has recovered: " : "", n->node);
+                 cluster_node_condition(service_cluster(c->service), n->node) != 0 ? "after it has recovered: " : "",
+                 n->node);
         check_add(c, CHECK_WARNING, "node_drained", fix, "Node %u is drained, so the others lead its partitions",
                   n->node);
     }

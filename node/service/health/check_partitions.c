@@ -30,7 +30,7 @@ static bool awaits_first_leader(const struct service *s, const struct metadata_p
 
     (void)service_leader_of(s, p->group, &term);
     return term == 0 && s->health->first_new_group != 0 && p->group >= s->health->first_new_group &&
-           control_majority_runs(s->control, p);
+           control_majority_runs(service_control(s), p);
 }
 
 static void check_leaderless(struct check *c, const struct metadata_partition *p)
@@ -43,7 +43,7 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
     if (awaits_first_leader(c->service, p)) {
         return; /* its creation has not finished */
     }
-    if (control_majority_runs(c->service->control, p)) {
+    if (control_majority_runs(service_control(c->service), p)) {
         f = check_add(c, CHECK_ERROR, "leaderless", CHECK_AWAIT_ELECTION,
                       "Partitions have no leader reachable from node %u, although most of their nodes are running",
                       self);
@@ -56,7 +56,7 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
 /* The node that checks the whole cluster cannot tell these from partitions that are in an election. */
 void check_damaged_partitions(struct check *c)
 {
-    const struct control *control = c->service->control;
+    const struct control *control = service_control(c->service);
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
         if (control_replica_damaged(control, p->group) && service_leader_of(c->service, p->group, NULL) == 0 &&
@@ -105,7 +105,7 @@ static bool lacks_room(const struct service *s, const struct metadata_partition 
 
     for (uint32_t i = 0; i < n; i++) {
         bool is_alive = service_node_presumed_alive(s, nodes[i]);
-        bool is_full = is_alive && cluster_log_full(s->cluster, nodes[i], p->group);
+        bool is_full = is_alive && cluster_log_full(service_cluster(s), nodes[i], p->group);
         full += is_full;
         have_room += is_alive && !is_full;
     }

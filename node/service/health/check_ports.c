@@ -14,7 +14,7 @@
 
 static void check_certificate(struct check *c, enum tls_role role)
 {
-    struct cluster *cluster = c->service->cluster;
+    struct cluster *cluster = service_cluster(c->service);
     const struct cluster_certificate *own = cluster_certificate(cluster, role);
     enum tls_mode mode = cluster_strictest_port(cluster, role);
     bool harms = mode == TLS_REQUIRED && !tls_usable(own->context, env_wall_ms(c->service->env));
@@ -37,7 +37,7 @@ static void check_certificate(struct check *c, enum tls_role role)
 static void check_links(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
-    struct cluster *cluster = c->service->cluster;
+    struct cluster *cluster = service_cluster(c->service);
     const struct transport *links = cluster_transport(cluster);
 
     for (uint32_t i = 0; cluster_port(cluster, PORT_PEERS)->mode == TLS_PREFERRED && i < metadata_fsm_nodes(m); i++) {
@@ -53,12 +53,12 @@ static void check_links(struct check *c)
 static void check_rules(struct check *c)
 {
     for (unsigned i = 0; i < PORT_PEERS; i++) {
-        const struct cluster_port *port = cluster_port(c->service->cluster, i);
+        const struct cluster_port *port = cluster_port(service_cluster(c->service), i);
         if (port->exposed && guard_authentication(c->service, port->name) == AUTHENTICATION_REQUIRED &&
             guard_authorization(c->service, port->name) != AUTHORIZATION_ENFORCE) {
             check_add(c, CHECK_NOTE, "rules_off", "cairn config alter authorization=enforce --dry-run",
                       "Every user who can log in at node %u may do everything, like an administrator",
-                      cluster_self(c->service->cluster));
+                      service_self(c->service));
             return;
         }
     }
@@ -96,7 +96,7 @@ static void check_denied_roles(struct check *c)
 
 void check_ports(struct check *c)
 {
-    struct cluster *cluster = c->service->cluster;
+    struct cluster *cluster = service_cluster(c->service);
     char open[PORTS * 34] = "";
     char text[ERRMSG_SIZE];
     size_t n = 0;

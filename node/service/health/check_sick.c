@@ -17,7 +17,7 @@
 /* What a node says about itself. Its peers repeat it, because it may be unable to answer the check. */
 static void check_condition(struct check *c, uint32_t node)
 {
-    uint32_t condition = cluster_node_condition(c->service->cluster, node);
+    uint32_t condition = cluster_node_condition(service_cluster(c->service), node);
 
     if ((condition & NODE_LINKS_STUCK) != 0) {
         check_add(c, CHECK_WARNING, "link_slow", FIX_STUCK,
@@ -64,7 +64,7 @@ void check_conditions(struct check *c)
 
 static struct transport_quality quality_at(const struct check *c, uint32_t i)
 {
-    return transport_peer_quality(cluster_transport(c->service->cluster),
+    return transport_peer_quality(cluster_transport(service_cluster(c->service)),
                                   metadata_fsm_node_at(service_metadata(c->service), i)->node);
 }
 
@@ -98,7 +98,7 @@ static void check_links(struct check *c)
     const struct metadata_fsm *m = service_metadata(c->service);
     uint32_t self = service_self(c->service);
 
-    if (cluster_node_condition(c->service->cluster, self) != 0) {
+    if (cluster_node_condition(service_cluster(c->service), self) != 0) {
         return;
     }
     if (loses_to_most_peers(c)) {
@@ -110,7 +110,7 @@ static void check_links(struct check *c)
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         struct transport_quality q = quality_at(c, i);
-        if (!q.is_heard || cluster_node_condition(c->service->cluster, node) != 0) {
+        if (!q.is_heard || cluster_node_condition(service_cluster(c->service), node) != 0) {
             continue;
         }
         if (q.stalls_out >= STALLS_REPORTED) {
@@ -128,10 +128,10 @@ static void check_links(struct check *c)
 static void check_disks(struct check *c)
 {
     uint32_t self = service_self(c->service);
-    bool has_slow_disk = (cluster_node_condition(c->service->cluster, self) & NODE_DISK_SLOW) != 0;
+    bool has_slow_disk = (cluster_node_condition(service_cluster(c->service), self) & NODE_DISK_SLOW) != 0;
 
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
-        struct shard_condition shard = shards_condition(cluster_shards(c->service->cluster), i);
+        struct shard_condition shard = shards_condition(cluster_shards(service_cluster(c->service)), i);
         const char *dir = service_log_dir(c->service, i);
         if (shard.hangs) {
             check_add(c, CHECK_ERROR, "disk_hangs", FIX_HANGS,

@@ -72,7 +72,7 @@ static void compare_certificates(struct service_survey *v)
 {
     struct service *s = v->service;
     const struct metadata_fsm *m = service_metadata(s);
-    bool ask = v->fresh && !v->stale && !s->ending && cluster_port(s->cluster, PORT_PEERS)->mode != TLS_OFF;
+    bool ask = v->fresh && !v->stale && !s->ending && cluster_port(service_cluster(s), PORT_PEERS)->mode != TLS_OFF;
 
     for (uint32_t i = 0; ask && i < metadata_fsm_nodes(m); i++) {
         ask = service_node_presumed_alive(s, metadata_fsm_node_at(m, i)->node);
@@ -106,7 +106,7 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
     if (v->skew && v->fresh && !v->stale && !v->service->ending && check_skew_prepare(v->service, &v->traffic)) {
         v->pending++;
         v->traffic.done = traffic_told;
-        cluster_log_ends(v->service->cluster, &v->traffic);
+        cluster_log_ends(service_cluster(v->service), &v->traffic);
     }
     release(v);
 }
@@ -116,14 +116,14 @@ void service_survey(struct service *s, const struct service_context *ctx, struct
     service_enter(ctx);
     v->service = s;
     v->ctx = ctx;
-    v->throttle_bytes_per_s = shards_throttle(cluster_shards(s->cluster))->bytes_per_s;
+    v->throttle_bytes_per_s = shards_throttle(cluster_shards(service_cluster(s)))->bytes_per_s;
     if (!v->fresh) {
         ask_shards(&v->barrier, 0);
         return;
     }
     v->barrier.done = ask_shards;
     v->barrier.timeout_ms = FRESH_TIMEOUT_MS;
-    cluster_barrier(s->cluster, &v->barrier);
+    cluster_barrier(service_cluster(s), &v->barrier);
 }
 
 void service_survey_close(struct service_survey *v)
@@ -171,7 +171,7 @@ static enum survey_move judge_targets(const struct service *s, struct survey_par
 
     for (const struct metadata_replica *r = out->p->replicas; r < out->p->replicas + wanted; r++) {
         bool lives = service_node_presumed_alive(s, r->node);
-        if (r->adding && (!lives || cluster_log_full(s->cluster, r->node, out->p->group))) {
+        if (r->adding && (!lives || cluster_log_full(service_cluster(s), r->node, out->p->group))) {
             out->target = r->node;
             return lives ? SURVEY_MOVE_NO_ROOM : SURVEY_MOVE_TARGET_DEAD;
         }

@@ -75,7 +75,7 @@ static void preview_retention(struct task *task)
             .preview = {{t->rules.retention_ms, t->rules.retention_bytes}, service_wall_ms(round->service) + AHEAD_MS}};
     }
     task_op_begin(task, &e->previewing, NULL);
-    cluster_log_ends(round->service->cluster, &e->ends);
+    cluster_log_ends(service_cluster(round->service), &e->ends);
 }
 
 static void holds_previewed(struct cluster_log_ends *ends)
@@ -112,7 +112,7 @@ static void preview_holds(struct task *task)
     }
     e->held = (struct cluster_log_ends){.ends = ends, .n = e->ends.n, .rough = true, .done = holds_previewed};
     task_op_begin(task, &e->previewing, NULL);
-    cluster_log_ends(round->service->cluster, &e->held);
+    cluster_log_ends(service_cluster(round->service), &e->held);
 }
 
 static void check_previews(struct task *task)

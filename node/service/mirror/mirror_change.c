@@ -297,7 +297,7 @@ static void propose(struct service_mirror_change *c, Cairn__Command__MetadataCom
 {
     c->proposal.done = committed;
     c->proposal.everywhere = true;
-    cluster_propose(c->service->cluster, command, &c->proposal);
+    cluster_propose(service_cluster(c->service), command, &c->proposal);
 }
 
 static int set_mirror(struct service_mirror_change *c);
@@ -585,5 +585,5 @@ void service_mirror_change(struct service *s, const struct service_context *ctx,
     c->proposal.timeout_ms = timeout_ms < SERVICE_TIMEOUT_MAX_MS ? timeout_ms : SERVICE_TIMEOUT_MAX_MS;
     c->barrier.timeout_ms = c->proposal.timeout_ms;
     c->barrier.done = current;
-    cluster_barrier(s->cluster, &c->barrier);
+    cluster_barrier(service_cluster(s), &c->barrier);
 }

@@ -158,7 +158,8 @@ static void find_replication(struct source_check *c)
     Cairn__Command__MetadataCommand *command = NULL;
     char text[ERRMSG_SIZE];
 
-    if (control_place_topic(c->service->control, "cairn-mirror-check", 1, c->spec->replication, &command, text) == 0) {
+    if (control_place_topic(service_control(c->service), "cairn-mirror-check", 1, c->spec->replication, &command,
+                            text) == 0) {
         c->response->replication = (uint32_t)command->create_topic->partitions[0]->n_nodes;
         message_free(command);
     } else {

@@ -305,7 +305,7 @@ static void describe(struct description *d)
     service_mirror_partitions(s, d->mirror->spec->name, add_following, d);
     service_mirror_notes(s, d->mirror->spec->name, add_note, d);
     service_mirror_job_notes(s, d->mirror, add_note, d);
-    if (cluster_leads_metadata(s->cluster)) {
+    if (cluster_leads_metadata(service_cluster(s))) {
         mirror_list_denied_writes(s, d->mirror, true, add_denied_write, d);
     }
     if (d->mirror->spec->switchover != NULL) {

@@ -232,7 +232,7 @@ static void create_topic(struct mirror_discovery *d, const struct metadata_mirro
     Cairn__Command__CreateTopic create;
     struct uuid source_id = from->topic_id;
     char text[ERRMSG_SIZE] = "";
-    int rv = control_place_topic(d->service->control, d->topic, (uint32_t)from->partitions_count,
+    int rv = control_place_topic(service_control(d->service), d->topic, (uint32_t)from->partitions_count,
                                  mirror->spec->replication, &placed, text);
 
     if (rv != 0) {
@@ -256,7 +256,7 @@ static void add_partitions(struct mirror_discovery *d, const struct metadata_top
 {
     Cairn__Command__MetadataCommand *command;
     char text[ERRMSG_SIZE] = "";
-    int rv = control_place_partitions(d->service->control, &t->id, total, &command, text);
+    int rv = control_place_partitions(service_control(d->service), &t->id, total, &command, text);
 
     if (rv != 0) {
         note(d, "topic_refused", d->topic, "its new partitions are not copied: %s",

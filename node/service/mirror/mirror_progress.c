@@ -93,7 +93,7 @@ void service_mirror_job_notes(const struct service *s, const struct metadata_mir
     }
     service_mirror_partitions(s, mirror->spec->name, note_partition,
                               &(struct partition_notes){.service = s, .each = each, .data = data});
-    if (cluster_leads_metadata(s->cluster) && is_promoting(s, mirror) &&
+    if (cluster_leads_metadata(service_cluster(s)) && is_promoting(s, mirror) &&
         !list_promotion_notes(mirror_job_state(s, &mirror_promotion_job, mirror), each, data)) {
         each(data, MIRROR_PROMOTION_WAITS, "", -1, "the promotion is comparing the topics with the source");
     }

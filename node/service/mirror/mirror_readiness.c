@@ -287,7 +287,7 @@ int mirror_readiness_report(struct service *s, const struct metadata_mirror *mir
         return ERR_NOMEM;
     }
     collect_reversing(&c);
-    if (cluster_leads_metadata(s->cluster)) {
+    if (cluster_leads_metadata(service_cluster(s))) {
         c.oldest_ms = now_ms;
         collect_other_jobs(&c);
         if (!mirror->spec->paused) {

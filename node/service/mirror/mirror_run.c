@@ -55,13 +55,13 @@ static void start_copier(struct task *t)
     struct mirror_run *run = job_state(t);
     char problem[ERRMSG_SIZE] = "";
     int rv = mirror_source_connect(s, metadata_fsm_mirror(service_metadata(s), job->key)->spec, NULL,
-                                   shards_pool(cluster_shards(s->cluster)), &run->client, problem);
+                                   shards_pool(cluster_shards(service_cluster(s))), &run->client, problem);
 
     assert(run->copier == NULL);
     if (rv != 0) {
         job_fail(t, "%s", problem);
     }
-    run->copier = rv != ERR_NOMEM ? mirror_copier_new(s->env, s->cluster, run->client, problem) : NULL;
+    run->copier = rv != ERR_NOMEM ? mirror_copier_new(s->env, service_cluster(s), run->client, problem) : NULL;
     if (run->copier == NULL) {
         mirror_source_disconnect(t, &run->client);
         job_schedule(job, SERVICE_TICK_MS);
@@ -75,7 +75,7 @@ static uint64_t connection_version(struct service *s, uint64_t key)
 {
     const struct metadata_mirror *mirror = metadata_fsm_mirror(service_metadata(s), key);
 
-    if (mirror == NULL || !service_is_current(s) || cluster_refused(s->cluster)) {
+    if (mirror == NULL || !service_is_current(s) || cluster_refused(service_cluster(s))) {
         return 0;
     }
     return mirror_source_connection_version(s, mirror->spec);

@@ -168,7 +168,7 @@ static int change_file(struct service *s, uint64_t id, struct file_change change
         return task_new_error(s);
     }
     change.env = s->env;
-    (void)snprintf(change.dir, sizeof change.dir, "%s", cluster_data_dir(s->cluster));
+    (void)snprintf(change.dir, sizeof change.dir, "%s", cluster_data_dir(service_cluster(s)));
     (void)snprintf(change.name, sizeof change.name, FILE_PREFIX "%016" PRIx64, id);
     *(struct file_change *)t->state = change;
     task_on_worker(t, file_change_run, file_change_done, t->state);
@@ -306,11 +306,11 @@ static void load_file(void *data, const char *name)
         return;
     }
     if (strchr(name, '.') != NULL) { /* an unfinished write */
-        (void)snprintf(path, sizeof path, "%s/%s", cluster_data_dir(s->cluster), name);
+        (void)snprintf(path, sizeof path, "%s/%s", cluster_data_dir(service_cluster(s)), name);
         (void)env_path_unlink(s->env, path);
         return;
     }
-    int rv = small_file_load(s->env, cluster_data_dir(s->cluster), name, FILE_MAGIC,
+    int rv = small_file_load(s->env, cluster_data_dir(service_cluster(s)), name, FILE_MAGIC,
                              &cairn__native__mirror_secrets__descriptor, &message);
     if (rv != 0) {
         log_event(s->env->logger, LOG_WARN, "mirror_secrets_unreadable", "file=%s error=%s", name, err_name(rv));
@@ -326,7 +326,7 @@ int service_init_mirror_secrets(struct service *s)
         return ERR_NOMEM;
     }
     list_init(&s->mirror_secrets->tokens);
-    (void)env_dir_list(s->env, cluster_data_dir(s->cluster), load_file, s); /* the other nodes have them too */
+    (void)env_dir_list(s->env, cluster_data_dir(service_cluster(s)), load_file, s); /* the other nodes have them too */
     return 0;
 }
 

@@ -103,7 +103,7 @@ int mirror_source_connect(struct service *s, const Cairn__Native__MirrorSpec *sp
         rv = service_random(s, settings.nonce_key, sizeof settings.nonce_key);
     }
     if (rv == 0) {
-        rv = mirror_client_new(s->env, pool, cluster_tls_library(s->cluster), &settings, out, errmsg);
+        rv = mirror_client_new(s->env, pool, cluster_tls_library(service_cluster(s)), &settings, out, errmsg);
     }
     if (key != NULL) {
         explicit_bzero(key, strlen(key));

@@ -138,7 +138,7 @@ static void return_untracked(struct service *s, struct queue_parcel *batch)
 {
     batch->error = ERR_BUSY;
     batch->op.done = free_batch;
-    shards_submit(cluster_shards(s->cluster), batch->from, &batch->op);
+    shards_submit(cluster_shards(service_cluster(s)), batch->from, &batch->op);
 }
 
 static void batch_returned(struct task *t, void *op)

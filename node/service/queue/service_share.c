@@ -159,7 +159,7 @@ static void begin_stage(struct share_run *run)
         part->op.wait = run->stage == STAGE_REST && run->request->max_wait_ms > 0;
         part->under_way = true;
         run->pending++;
-        shards_submit(cluster_shards(s->cluster), part->op.raft_group, &part->op.op);
+        shards_submit(cluster_shards(service_cluster(s)), part->op.raft_group, &part->op.op);
     }
     if (run->stage == STAGE_REST && run->enough) {
         hurry(run);

@@ -303,8 +303,8 @@ void restore_predict_cuts(struct task *t, const struct restore_saved *saved, str
     }
     scan->n_groups = saved->point->n_rows;
     task_op_begin(child, &scan->reading, close_reader);
-    scan->reader =
-        point_reader_open(source, shards_pool(cluster_shards(t->service->cluster)), &saved->point->self, &ops, child);
+    scan->reader = point_reader_open(source, shards_pool(cluster_shards(service_cluster(t->service))),
+                                     &saved->point->self, &ops, child);
     if (scan->reader == NULL) {
         reading_ended(child, ERR_NOMEM, err_text(ERR_NOMEM));
     }

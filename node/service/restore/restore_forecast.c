@@ -47,7 +47,7 @@ static int check_space(struct task *t, struct restore_forecast *f, struct space_
                        why, restore_fill_percent(f->spec));
         return ERR_NO_SPACE;
     }
-    return control_check_capacity(t->service->control, group - first_group, replicas, f->space.text);
+    return control_check_capacity(service_control(t->service), group - first_group, replicas, f->space.text);
 }
 
 static int check_schemas(const struct service *s, struct restore_forecast *f)
@@ -263,8 +263,8 @@ static void read_footers(struct task *t, struct restore_forecast *f)
 
     assert(f->reader == NULL);
     task_op_begin(t, &f->op, cancel_reading);
-    f->reader =
-        point_reader_open(f->source, shards_pool(cluster_shards(t->service->cluster)), &f->saved->point->self, &ops, f);
+    f->reader = point_reader_open(f->source, shards_pool(cluster_shards(service_cluster(t->service))),
+                                  &f->saved->point->self, &ops, f);
     if (f->reader == NULL) {
         footers_read(f, ERR_NOMEM, err_text(ERR_NOMEM));
     }

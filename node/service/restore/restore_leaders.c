@@ -17,7 +17,7 @@ void restore_ask_leaders(struct task *t)
 {
     const struct restore_job *job = restore_job_of(t->service);
     struct restore_leaders *leaders = t->state;
-    struct cluster *cluster = t->service->cluster;
+    struct cluster *cluster = service_cluster(t->service);
 
     assert(!leaders->all_serve);
     if (job->phase != RESTORE_COPYING || !cluster_leads_metadata(cluster)) {

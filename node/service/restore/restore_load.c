@@ -97,7 +97,7 @@ static void choose_replicas(struct task *t)
     size_t n = 0;
 
     for (size_t i = 0; i < job->n_groups; i++) {
-        enum control_import state = control_import_state(t->service->control, job->groups[i]);
+        enum control_import state = control_import_state(service_control(t->service), job->groups[i]);
         if (state == CONTROL_IMPORT_UNDECIDED) {
             job_repeat(t, 0, SERVICE_TICK_MS);
             return;
@@ -112,7 +112,7 @@ static void choose_replicas(struct task *t)
     share_job(&load->shared, job);
     for (size_t i = 0; i < job->n_groups; i++) {
         struct partition_import *import = &load->replicas[load->n_replicas].import;
-        if (control_import_begin(t->service->control, job->groups[i], &import->log)) {
+        if (control_import_begin(service_control(t->service), job->groups[i], &import->log)) {
             import->job = &load->shared;
             import->source_group = job->source_groups[i];
             load->n_replicas++;
@@ -245,7 +245,8 @@ static void write_blocks(struct task *t)
     struct restore_work *w = job_state(t);
     struct load *load = t->state;
 
-    load->reader = point_reader_open(&w->source, shards_pool(cluster_shards(t->service->cluster)), &w->point, &ops, t);
+    load->reader =
+        point_reader_open(&w->source, shards_pool(cluster_shards(service_cluster(t->service))), &w->point, &ops, t);
     if (load->reader == NULL) {
         restore_work_failed(t, err_text(ERR_NOMEM));
     } else {
@@ -301,7 +302,7 @@ static void hand_back(struct task *t, struct load_replica *replica)
 {
     assert(!replica->handed_back);
     replica->handed_back = true;
-    control_import_end(t->service->control, replica->import.log.group,
+    control_import_end(service_control(t->service), replica->import.log.group,
                        replica->start.import != NULL && replica->start.error == 0);
 }
 

@@ -83,7 +83,7 @@ void service_list_restore_points(struct service *s, int64_t time_ms, uint32_t li
         done(data, rv, errmsg, NULL);
         return;
     }
-    l->search.cluster = uuid_format(cluster_uuid(s->cluster), l->cluster);
+    l->search.cluster = uuid_format(cluster_uuid(service_cluster(s)), l->cluster);
     l->search.time_ms = time_ms != 0 ? time_ms : INT64_MAX;
     l->search.summaries_max = MIN(limit, RESTORE_POINTS_LISTED_MAX);
     l->search.done = points_found;

@@ -178,7 +178,7 @@ static void note_expiry(struct restore_preview *p)
 {
     const struct metadata_fsm *saved = p->saved.metadata;
 
-    if (p->spec.resumable && !uuid_equal(&p->source.cluster, cluster_uuid(p->task->service->cluster))) {
+    if (p->spec.resumable && !uuid_equal(&p->source.cluster, cluster_uuid(service_cluster(p->task->service)))) {
         p->spec.kept_until_ms = p->saved.point->time_ms +
                                 cluster_config_number(saved, CLUSTER_CONFIG_BACKUP_RETENTION_MS) +
                                 cluster_config_number(saved, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS);
@@ -498,7 +498,7 @@ static void init_plan(struct restore_preview *p)
     p->spec.n_topics = p->request->n_topics;
     p->spec.new_name = p->request->new_name;
     p->spec.request_id = p->request->request_id;
-    p->spec.started_ms = cluster_wall_ms(s->cluster);
+    p->spec.started_ms = service_wall_ms(s);
     p->salt[0] = env_random(s->env);
     p->salt[1] = env_random(s->env);
     p->spec.salt = (ProtobufCBinaryData){sizeof p->salt, (uint8_t *)p->salt};
@@ -593,7 +593,7 @@ static int search_point(struct restore_preview *p, char *text)
         return rv;
     }
     p->search.cluster = p->request->cluster;
-    p->search.own = *cluster_uuid(p->task->service->cluster);
+    p->search.own = *cluster_uuid(service_cluster(p->task->service));
     p->search.skips_own = restore_is_whole(&p->spec);
     p->search.number = p->request->point;
     p->search.time_ms = p->request->time_ms != 0 ? p->request->time_ms : INT64_MAX;

@@ -112,7 +112,7 @@ static void report_load(struct task *t)
 static uint32_t dead_node_of(const struct service *s, const struct metadata_partition *p)
 {
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        if (!cluster_node_alive(s->cluster, p->replicas[i].node)) {
+        if (!service_node_alive(s, p->replicas[i].node)) {
             return p->replicas[i].node;
         }
     }
@@ -137,11 +137,11 @@ static void await_copies(struct task *t, const struct restore_job *job)
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         const struct restore_node *report = restore_job_node(job, node);
-        ready = ready && ((report != NULL && report->done) || !cluster_node_alive(s->cluster, node));
+        ready = ready && ((report != NULL && report->done) || !service_node_alive(s, node));
     }
     for (size_t i = 0; i < job->n_groups && ready; i++) {
         const struct metadata_partition *p = metadata_fsm_partition_of_group(m, job->groups[i]);
-        ready = p == NULL || cluster_leader_of(s->cluster, p->group, NULL) != 0;
+        ready = p == NULL || cluster_leader_of(service_cluster(s), p->group, NULL) != 0;
         if (!ready && dead_node_of(s, p) != 0) {
             (void)snprintf(problem, sizeof problem, "%s/%u has no leader, and its replica on node %u is down",
                            p->topic->name, p->partition, dead_node_of(s, p));
@@ -184,7 +184,7 @@ static void advance_phase(struct task *t)
     const struct restore_work *prepare = work_of(t->service, &restore_prepare_job);
     const struct restore_job *job = restore_job_of(t->service);
 
-    if (!cluster_leads_metadata(t->service->cluster)) {
+    if (!cluster_leads_metadata(service_cluster(t->service))) {
         return;
     }
     if (job->phase == RESTORE_PREPARING) {

@@ -149,7 +149,7 @@ static void read_metadata(struct restore_saved *saved, const struct object_ref *
 
     point_reader_close(saved->older->reader);
     saved->older->reader = point_reader_open(
-        saved->source, shards_pool(cluster_shards(saved->op.task->service->cluster)), point, &ops, saved);
+        saved->source, shards_pool(cluster_shards(service_cluster(saved->op.task->service))), point, &ops, saved);
     if (saved->older->reader == NULL) {
         finish_reading(saved, ERR_NOMEM, err_text(ERR_NOMEM));
     }
@@ -258,7 +258,8 @@ void restore_saved_read(struct task *t, struct restore_saved *saved, struct sour
     saved->source = source;
     saved->with_coordinators = with_coordinators;
     task_op_begin(t, &saved->op, cancel_reading);
-    saved->reader = point_reader_open(source, shards_pool(cluster_shards(t->service->cluster)), &point, &ops, saved);
+    saved->reader =
+        point_reader_open(source, shards_pool(cluster_shards(service_cluster(t->service))), &point, &ops, saved);
     if (saved->reader == NULL) {
         reading_ended(saved, ERR_NOMEM, err_text(ERR_NOMEM));
     }

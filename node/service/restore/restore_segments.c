@@ -270,7 +270,7 @@ static bool has_room(const struct task *t, const struct restore_transfer *order)
         return r->n_transfers < RESTORE_TRANSFERS_MAX;
     }
     return r->n_transfers < RESTORE_TRANSFERS_MAX &&
-           !buf_pool_is_short(shards_pool(cluster_shards(t->service->cluster))) &&
+           !buf_pool_is_short(shards_pool(cluster_shards(service_cluster(t->service)))) &&
            (r->n_downloads < DOWNLOADS_LEAST || r->download_bytes + order->size_bytes <= DOWNLOAD_BYTES);
 }
 
@@ -471,7 +471,7 @@ static int open_buckets(struct task *t, char *errmsg)
 
     b->n_origins = restore_job_origins(job, origins);
     r->may_copy_in_store = job->spec->open_early;
-    limits.pool = shards_pool(cluster_shards(t->service->cluster));
+    limits.pool = shards_pool(cluster_shards(service_cluster(t->service)));
     for (size_t i = 0; i < b->n_origins && rv == 0; i++) {
         location = shard_origin_location(&origins[i]);
         rv = i == 0 ? restore_source_open(t, job->spec, limits, &b->origins[i], errmsg)

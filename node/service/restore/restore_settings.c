@@ -287,7 +287,7 @@ static struct space_plan *current_plan(const struct restore_step *step)
     struct restore_placement *placement = step->placement;
     struct placement_node nodes[METADATA_NODES_MAX];
 
-    if (placement_gather(s->control, nodes) != placement->plan.n) {
+    if (placement_gather(service_control(s), nodes) != placement->plan.n) {
         space_plan_init(&placement->plan, s, job->spec->space, job->spec->n_space, restore_fill_percent(job->spec),
                         false);
         placement->n_counted = 0;
@@ -374,8 +374,8 @@ int restore_next_topic(struct restore_step *step)
     if (!restore_selects(step->saved, spec, t) || metadata_fsm_topic(service_metadata(s), &id) != NULL) {
         return 0;
     }
-    int rv = control_place_topic(s->control, restore_name(spec, t), t->n_partitions, restore_replication(s, t), &placed,
-                                 step->text);
+    int rv = control_place_topic(service_control(s), restore_name(spec, t), t->n_partitions, restore_replication(s, t),
+                                 &placed, step->text);
     if (rv == 0) {
         avoid_full_logs(step, t, placed->create_topic);
         rv = propose_topic(step, t, &id, placed);

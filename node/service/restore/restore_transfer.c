@@ -28,7 +28,8 @@ static const char *own_name(const struct task *t, char name[SEGMENT_NAME_SIZE])
 {
     const struct restore_transfer *transfer = t->state;
 
-    return segment_name_format(cluster_uuid(t->service->cluster), transfer->group, &transfer->segment.ref.name, name);
+    return segment_name_format(cluster_uuid(service_cluster(t->service)), transfer->group, &transfer->segment.ref.name,
+                               name);
 }
 
 /* ---- storing it ---- */

@@ -15,7 +15,7 @@ uint64_t restore_in_phase(const struct service *s, enum restore_phase phase)
 {
     const struct restore_job *job = restore_job_of(s);
 
-    return job != NULL && job->phase == phase && cluster_is_current(s->cluster) ? restore_attempt(job) : 0;
+    return job != NULL && job->phase == phase && cluster_is_current(service_cluster(s)) ? restore_attempt(job) : 0;
 }
 
 uint64_t restore_in_background(const struct service *s)
@@ -41,7 +41,7 @@ int restore_source_open(struct task *t, const Cairn__Native__RestoreSpec *spec, 
     location.url = spec->url;
     location.endpoint = spec->endpoint[0] != '\0' || spec->resumable ? spec->endpoint : own.endpoint;
     location.region = spec->region[0] != '\0' || spec->resumable ? spec->region : own.region;
-    limits.pool = shards_pool(cluster_shards(t->service->cluster));
+    limits.pool = shards_pool(cluster_shards(service_cluster(t->service)));
     limits.concurrency = limits.concurrency != 0 ? limits.concurrency : SOURCE_CONCURRENCY;
     int rv = backup_source_open(t, &location, limits, source, errmsg);
     source->keyring = service_keyring(t->service);

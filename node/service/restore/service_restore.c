@@ -24,7 +24,7 @@ static void propose(struct service_restore *r, Cairn__Native__ChangeRestore *cha
 {
     Cairn__Command__MetadataCommand command = restore_command(change);
 
-    cluster_propose(r->service->cluster, &command, &r->proposal);
+    cluster_propose(service_cluster(r->service), &command, &r->proposal);
 }
 
 /* ---- status ---- */
@@ -122,8 +122,7 @@ static void request_log_ends(struct service_restore *r)
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         struct cluster_log_end end = {
             .offset = INT64_MAX,
-            .preview = {{t->rules.retention_ms, t->rules.retention_bytes},
-                        cluster_wall_ms(s->cluster) + RETENTION_STAY_MS},
+            .preview = {{t->rules.retention_ms, t->rules.retention_bytes}, service_wall_ms(s) + RETENTION_STAY_MS},
         };
         for (uint32_t i = 0; i < t->n_partitions && restore_job_has_topic(m, t); i++) {
             end.group = t->partitions[i].group;
@@ -131,7 +130,7 @@ static void request_log_ends(struct service_restore *r)
         }
     }
     r->ends.done = log_ends_received;
-    cluster_log_ends(s->cluster, &r->ends);
+    cluster_log_ends(service_cluster(s), &r->ends);
 }
 
 /* ---- plan and start ---- */
@@ -343,7 +342,7 @@ void service_restore(struct service *s, const struct service_context *ctx, struc
     r->proposal.timeout_ms = r->timeout_ms;
     r->barrier.done = barrier_passed;
     r->barrier.timeout_ms = r->timeout_ms;
-    cluster_barrier(s->cluster, &r->barrier);
+    cluster_barrier(service_cluster(s), &r->barrier);
 }
 
 void service_restore_release(struct service_restore *r)

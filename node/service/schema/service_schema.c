@@ -39,7 +39,7 @@ void service_schema_confirm(struct service *s, const struct service_context *ctx
     service_enter(ctx);
     c->barrier.done = confirmed;
     c->barrier.timeout_ms = timeout_ms;
-    cluster_barrier(s->cluster, &c->barrier);
+    cluster_barrier(service_cluster(s), &c->barrier);
 }
 
 static void proposed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
@@ -56,7 +56,7 @@ void service_schema_propose(struct service *s, const struct service_context *ctx
     c->proposal.user = ctx->who->principal;
     c->proposal.done = proposed;
     c->proposal.timeout_ms = timeout_ms;
-    cluster_propose(s->cluster, command, &c->proposal);
+    cluster_propose(service_cluster(s), command, &c->proposal);
 }
 
 /* ---- workers ---------------------------------------------------------------------------------------------------- */

@@ -19,10 +19,10 @@ static uint64_t term_for(const struct service *s, const struct job_kind *kind)
     if (kind->where == JOB_ON_EVERY_NODE) {
         return service_is_formed(s);
     }
-    if (!cluster_leads_metadata(s->cluster) || !service_is_current(s) || cluster_refused(s->cluster)) {
+    if (!cluster_leads_metadata(service_cluster(s)) || !service_is_current(s) || cluster_refused(service_cluster(s))) {
         return 0;
     }
-    group_info(cluster_metadata_group(s->cluster), &info);
+    group_info(cluster_metadata_group(service_cluster(s)), &info);
     return info.term;
 }
 

@@ -70,7 +70,7 @@ static void send_error(struct service *s, const struct peer_request *r, int erro
         bytes[2] = (uint8_t)(error >> 7);
         size = error < 128 ? 2 : 3;
     }
-    cluster_answer(s->cluster, r->node, r->id, bytes, size);
+    cluster_answer(service_cluster(s), r->node, r->id, bytes, size);
 }
 
 static void handler_cancelled(struct task *t)
@@ -100,7 +100,7 @@ void peer_respond_bytes(struct task *t, const uint8_t *bytes, size_t size)
     const struct peer_request *r = t->state;
 
     assert(t->kind == &handler_kind && t->status == TASK_RUNNING);
-    cluster_answer(t->service->cluster, r->node, r->id, bytes, size);
+    cluster_answer(service_cluster(t->service), r->node, r->id, bytes, size);
     task_finish(t);
 }
 
@@ -141,7 +141,7 @@ void peer_calls_init(struct service *s)
 {
     for (enum peer_call_name name = 0; name < PEER_CALLS; name++) {
         s->tasks->endpoints[name] = (struct peer_endpoint){s, name};
-        cluster_on_ask(s->cluster, rows[name].subject, request_received, &s->tasks->endpoints[name]);
+        cluster_on_ask(service_cluster(s), rows[name].subject, request_received, &s->tasks->endpoints[name]);
     }
 }
 
@@ -232,7 +232,7 @@ static void attempt(struct timer *timer)
     } else if (node != service_self(s) && metadata_fsm_version(service_metadata(s)) < row->since) {
         attempt_ended(o, ERR_VERSION, NULL);
     } else {
-        cluster_ask(s->cluster, &o->ask, o->bytes, o->size);
+        cluster_ask(service_cluster(s), &o->ask, o->bytes, o->size);
     }
 }
 

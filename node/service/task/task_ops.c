@@ -93,7 +93,7 @@ void task_on_shard_at(struct task *t, uint32_t shard, struct shard_op *op, task_
 
 void task_on_shard(struct task *t, uint64_t group, struct shard_op *op, task_cb *cb)
 {
-    task_on_shard_at(t, shards_index_of_group(cluster_shards(t->service->cluster), group), op, cb);
+    task_on_shard_at(t, shards_index_of_group(cluster_shards(service_cluster(t->service)), group), op, cb);
 }
 
 void task_on_each_shard(struct task *t, struct shard_op *op, task_cb *each, task_cb *cb)
@@ -184,7 +184,7 @@ void task_propose(struct task *t, Cairn__Command__MetadataCommand *command, uint
     if (o != NULL) {
         o->cb = cb;
         o->proposal = (struct cluster_proposal){.done = proposal_done, .timeout_ms = timeout_ms};
-        cluster_propose(t->service->cluster, command, &o->proposal);
+        cluster_propose(service_cluster(t->service), command, &o->proposal);
     }
 }
 

@@ -25,7 +25,7 @@ static void read_address(const struct service *s, struct tier_address *a)
     (void)snprintf(a->kms_key_id, sizeof a->kms_key_id, "%s", cluster_config_text(m, CLUSTER_CONFIG_BUCKET_KMS_KEY_ID));
     a->cluster = service_cluster_id(s);
     a->key = cluster_config_bucket_key(m);
-    a->is_confirmed = cluster_metadata_confirmed(s->cluster);
+    a->is_confirmed = cluster_metadata_confirmed(service_cluster(s));
 }
 
 /* NULL: no restore has segments that are only in its origins. */

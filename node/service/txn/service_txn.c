@@ -42,7 +42,7 @@ int service_check_transaction_timeout(const struct service *s, int64_t timeout_m
 
 uint64_t service_next_age(struct service *s)
 {
-    return shards_next_age(cluster_shards(s->cluster));
+    return shards_next_age(cluster_shards(service_cluster(s)));
 }
 
 /* ---- clients ----------------------------------------------------------------------------------------------------- */
@@ -56,7 +56,7 @@ static void submit(struct service_txn *t)
         t->done(t);
         return;
     }
-    shards_submit(cluster_shards(s->cluster), t->op.group, &t->op.op);
+    shards_submit(cluster_shards(service_cluster(s)), t->op.group, &t->op.op);
 }
 
 /* If the client does not ask for a new epoch after an abort, offsets that it sent before may still come through an
@@ -266,7 +266,7 @@ static void return_verify(struct task *t, struct txn_result result)
     *state = NULL;
     v->error = result.error;
     v->number = result.number;
-    shards_submit(cluster_shards(t->service->cluster), v->group, &v->op);
+    shards_submit(cluster_shards(service_cluster(t->service)), v->group, &v->op);
 }
 
 static void verify_done(struct task *t, void *result)
@@ -303,7 +303,7 @@ static void verify(void *data, struct verify *v)
         free(v);
     } else {
         v->error = ERR_NOMEM;
-        shards_submit(cluster_shards(s->cluster), v->group, &v->op);
+        shards_submit(cluster_shards(service_cluster(s)), v->group, &v->op);
     }
 }
 

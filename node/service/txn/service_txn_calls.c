@@ -283,7 +283,7 @@ static void attempt(struct task *t, void *unused)
     struct execution *e = &((struct leader_call *)t->state)->execution;
     const struct txn_question *q = &e->request;
     uint64_t group = target_group(s, q);
-    uint32_t node = group == 0 ? 0 : cluster_leader_of(s->cluster, group, NULL);
+    uint32_t node = group == 0 ? 0 : cluster_leader_of(service_cluster(s), group, NULL);
 
     if (q->is_marker && q->partition != 0 && metadata_fsm_group_deleted(service_metadata(s), q->partition)) {
         attempt_done(t, (struct txn_result){0}); /* its records are gone, so there is nothing to end */

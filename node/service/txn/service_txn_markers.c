@@ -167,7 +167,7 @@ void service_txns_tick(struct service *s)
         return;
     }
     for (uint32_t i = 0; i < all->n_partitions; i++) {
-        if (cluster_leader_of(s->cluster, all->partitions[i].group, NULL) == cluster_self(s->cluster)) {
+        if (cluster_leader_of(service_cluster(s), all->partitions[i].group, NULL) == service_self(s)) {
             txn_read_coordinator(t, all->partitions[i].group, false, swept);
         }
     }

@@ -246,10 +246,10 @@ static void create_coordinators(struct env *env, void *data)
     struct service *s = node_service(b->fleet.nodes[0].node);
     Cairn__Command__MetadataCommand *command;
 
-    if (control_place_coordinators(s->control, COORDINATORS, &command) == 0) {
+    if (control_place_coordinators(service_control(s), COORDINATORS, &command) == 0) {
         b->coordinators.done = coordinators_created;
         b->coordinators.timeout_ms = LIMIT_NS / SIM_MS;
-        cluster_propose(s->cluster, command, &b->coordinators);
+        cluster_propose(service_cluster(s), command, &b->coordinators);
         cairn__command__metadata_command__free_unpacked(command, NULL);
     }
 }

@@ -268,7 +268,7 @@ static void report_falsely(struct partial *p)
 {
     for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
         if (n != p->victim) {
-            partial_cluster(n)->metadata.fsm->access_index = UINT32_MAX;
+            partial_cluster(n)->metadata.fsm_writable->access_index = UINT32_MAX;
         }
     }
 }

@@ -150,7 +150,7 @@ static void start(const char *peers)
     w.shard.set = w.cluster.shards = &w.shards;
     w.shards.shards[w.shards.count++] = &w.shard;
     w.cluster.node = 1;
-    w.cluster.metadata.fsm = &w.metadata;
+    w.cluster.metadata.fsm_writable = &w.metadata;
     for (uint32_t id = 1; id <= NODES; id++) {
         w.nodes[id].node.node = w.nodes[id].peer.node = id;
         w.metadata.nodes[id - 1] = &w.nodes[id].node;

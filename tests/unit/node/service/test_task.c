@@ -313,7 +313,7 @@ static void on_raw_response(struct cluster_ask *ask, int error, const uint8_t *b
 
 static void send_garbage(void)
 {
-    cluster_ask(service_of(1)->cluster, &raw, (const uint8_t *)"\xff", 1);
+    cluster_ask(service_cluster(service_of(1)), &raw, (const uint8_t *)"\xff", 1);
 }
 
 static void a_request_that_cannot_be_decoded_gets_an_error(void **state)
@@ -368,7 +368,7 @@ static void the_status_counts_failures_until_a_success(void **state)
     assert_true(status->failures == 0 && status->last_success_ms > 0);
 
     struct service *coordinator = service_of(coordinator_of(group));
-    struct cluster *cluster = coordinator->cluster;
+    struct cluster *cluster = service_cluster(coordinator);
     cluster_on_ask(cluster, CLUSTER_ASK_OFFSETS, NULL, NULL); /* its requests time out */
     door_run(&d, 30000);
     assert_true(status->failures >= 2 && status->failing_since_ms > status->last_success_ms);
