@@ -57,19 +57,19 @@ static void paused(struct metrics *m, const char *name, const Mirror *mirror)
 
 static void partitions(struct metrics *m, const char *name, const Mirror *mirror)
 {
-    static const char *const states[] = {"starting", "first_copy", "following", "paused",   "waiting",
-                                         "stopped",  "opening",    "promoted",  "reversing"};
+    static const enum mirror_copy_state states[] = {MIRROR_COPY_STARTING, MIRROR_COPY_FIRST,    MIRROR_COPY_FOLLOWING,
+                                                    MIRROR_COPY_PAUSED,   MIRROR_COPY_WAITING,  MIRROR_COPY_STOPPED,
+                                                    MIRROR_COPY_OPENING,  MIRROR_COPY_PROMOTED, MIRROR_COPY_REVERSING};
+    int64_t counts[MIRROR_COPY_OTHER + 1] = {0};
 
-    for (size_t s = 0; s < sizeof states / sizeof states[0]; s++) {
-        const struct metrics_label labels[] = {{"mirror", mirror->name}, {"state", states[s]}};
-        int64_t n = 0;
-
-        for (size_t i = 0; i < mirror->n_topics; i++) {
-            for (size_t k = 0; k < mirror->topics[i]->n_partitions; k++) {
-                n += strcmp(mirror->topics[i]->partitions[k]->state, states[s]) == 0;
-            }
+    for (size_t i = 0; i < mirror->n_topics; i++) {
+        for (size_t k = 0; k < mirror->topics[i]->n_partitions; k++) {
+            counts[mirror_copy_state_of(mirror->topics[i]->partitions[k]->state)]++;
         }
-        sample(m, name, labels, 2, n);
+    }
+    for (size_t s = 0; s < sizeof states / sizeof states[0]; s++) {
+        const struct metrics_label labels[] = {{"mirror", mirror->name}, {"state", mirror_copy_state_name(states[s])}};
+        sample(m, name, labels, 2, counts[states[s]]);
     }
 }
 

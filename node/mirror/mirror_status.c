@@ -2,15 +2,6 @@
 
 #include <stddef.h>
 
-const char *mirror_copy_state_name(enum mirror_copy_state state)
-{
-    static const char *const names[] = {
-        [MIRROR_COPY_STARTING] = "starting", [MIRROR_COPY_FIRST] = "first_copy", [MIRROR_COPY_FOLLOWING] = "following",
-        [MIRROR_COPY_PAUSED] = "paused",     [MIRROR_COPY_WAITING] = "waiting",  [MIRROR_COPY_STOPPED] = "stopped",
-    };
-    return names[state];
-}
-
 const char *mirror_cause_name(enum mirror_cause cause)
 {
     static const char *const names[] = {

@@ -7,15 +7,7 @@
 
 #include "node/fsm/partition/follow.h"
 #include "proto/base/uuid.h"
-
-enum mirror_copy_state {
-    MIRROR_COPY_STARTING,  /* this leader has not fetched yet */
-    MIRROR_COPY_FIRST,     /* the first copy: the partition has never reached the source's end */
-    MIRROR_COPY_FOLLOWING, /* it has, and copies new records */
-    MIRROR_COPY_PAUSED,    /* by the operator */
-    MIRROR_COPY_WAITING,   /* for a cause that may pass; it keeps trying */
-    MIRROR_COPY_STOPPED    /* going on would break I14: promote the topic, or copy it again */
-};
+#include "proto/native/mirror_enums.h"
 
 /* X(name, text for programs). Partitions store the numbers of their stops, so add rows only at the end. */
 #define MIRROR_CAUSES(X)                                                                                               \
@@ -74,7 +66,6 @@ struct mirror_partition_status {
     struct follow_gap gap;
 };
 
-const char *mirror_copy_state_name(enum mirror_copy_state state); /* "first_copy" */
 const char *mirror_cause_name(enum mirror_cause cause);
 
 #endif

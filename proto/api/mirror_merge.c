@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/native/merge.h"
+#include "proto/native/mirror_enums.h"
 
 typedef Cairn__Native__DescribeMirrorsResponse Response;
 typedef Cairn__Native__MirrorStatus Mirror;
@@ -11,21 +12,6 @@ typedef Cairn__Native__MirrorTopic Topic;
 typedef Cairn__Native__MirrorPartition Partition;
 typedef Cairn__Native__MirrorTotals Totals;
 typedef Cairn__Native__MirrorNote Note;
-
-/* The most urgent one first. */
-static const char *const states[] = {"stopped",  "waiting",    "unknown", "reversing", "paused",  "promoting",
-                                     "starting", "first_copy", "opening", "following", "promoted"};
-#define STATES (sizeof states / sizeof states[0])
-
-static size_t rank_of(const char *state)
-{
-    for (size_t i = 0; i < STATES; i++) {
-        if (strcmp(states[i], state) == 0) {
-            return i;
-        }
-    }
-    return STATES;
-}
 
 static bool set_text(char **field, const char *text)
 {
@@ -124,7 +110,7 @@ static bool add_missing_partitions(Topic *topic)
             continue;
         }
         p = message_add(topic, "partitions");
-        if (p == NULL || !set_text(&p->state, "unknown")) {
+        if (p == NULL || !set_text(&p->state, mirror_copy_state_name(MIRROR_COPY_UNKNOWN))) {
             return false;
         }
         p->partition = i;
@@ -138,7 +124,7 @@ static bool add_missing_partitions(Topic *topic)
 
 struct sum {
     Totals totals;
-    size_t rank;
+    enum mirror_copy_state state;
     /* Of the partitions that have not finished their first copy. They share the bandwidth, so their rates add up. */
     int64_t records_left;
     uint64_t records_per_s;
@@ -150,20 +136,18 @@ static int64_t add_known(int64_t a, int64_t b)
     return a < 0 || b < 0 ? -1 : a + b;
 }
 
-static void raise_state(struct sum *sum, const char *state)
+static void raise_state(struct sum *sum, enum mirror_copy_state state)
 {
-    size_t rank = rank_of(state);
-
-    sum->rank = rank < sum->rank ? rank : sum->rank;
+    sum->state = state < sum->state ? state : sum->state;
 }
 
 static void add_partition(struct sum *sum, const Topic *topic, const Partition *p)
 {
     Totals *t = &sum->totals;
 
-    raise_state(sum, p->state);
-    if (strcmp(topic->promotion, "waiting") == 0) {
-        raise_state(sum, "promoting");
+    raise_state(sum, mirror_copy_state_of(p->state));
+    if (mirror_promotion_of(topic->promotion) == PROMOTION_WAITING) {
+        raise_state(sum, MIRROR_COPY_PROMOTING);
     }
     t->partition_count++;
     t->lag_records = add_known(t->lag_records, p->lag_records);
@@ -207,8 +191,6 @@ int64_t mirror_time_left_ms(const Mirror *mirror)
 
 static bool set_totals(Totals **out, const struct sum *sum)
 {
-    const char *state = sum->rank < STATES ? states[sum->rank] : "empty";
-
     message_free(*out);
     *out = malloc(sizeof **out);
     if (*out == NULL) {
@@ -216,7 +198,7 @@ static bool set_totals(Totals **out, const struct sum *sum)
     }
     **out = sum->totals;
     (*out)->time_left_ms = time_left_ms(sum);
-    return set_text(&(*out)->state, state);
+    return set_text(&(*out)->state, mirror_copy_state_name(sum->state));
 }
 
 /* Only the leader of a partition knows of its gaps. Nothing can fill them, so they do not stop a promotion. */
@@ -241,8 +223,9 @@ static bool complete_readiness(Mirror *mirror)
 
 static bool complete(Mirror *mirror)
 {
-    const struct sum empty = {.totals = CAIRN__NATIVE__MIRROR_TOTALS__INIT, .rank = STATES};
+    const struct sum empty = {.totals = CAIRN__NATIVE__MIRROR_TOTALS__INIT, .state = MIRROR_COPY_EMPTY};
     struct sum whole = empty;
+    enum mirror_promotion promotion = mirror_promotion_of(mirror->promotion);
 
     for (size_t i = 0; i < mirror->n_topics; i++) {
         Topic *topic = mirror->topics[i];
@@ -259,11 +242,11 @@ static bool complete(Mirror *mirror)
             return false;
         }
     }
-    if (strcmp(mirror->promotion, "none") != 0) { /* it may have no topics */
-        raise_state(&whole, strcmp(mirror->promotion, "done") == 0 ? "promoted" : "promoting");
+    if (promotion != PROMOTION_NONE) { /* it may have no topics */
+        raise_state(&whole, promotion == PROMOTION_DONE ? MIRROR_COPY_PROMOTED : MIRROR_COPY_PROMOTING);
     }
-    if (mirror->paused && whole.rank != rank_of("promoted")) {
-        raise_state(&whole, "paused");
+    if (mirror->paused && whole.state != MIRROR_COPY_PROMOTED) {
+        raise_state(&whole, MIRROR_COPY_PAUSED);
     }
     mirror->topic_count = (uint32_t)mirror->n_topics;
     message_sort(mirror, "notes", by_severity, true);

@@ -45,8 +45,8 @@ static bool has_copies(const Cairn__Native__DescribeMirrorsResponse *answer)
 {
     for (size_t i = 0; i < answer->n_mirrors; i++) {
         for (size_t k = 0; k < answer->mirrors[i]->n_topics; k++) {
-            const char *promotion = answer->mirrors[i]->topics[k]->promotion;
-            if (strcmp(promotion, "none") == 0 || strcmp(promotion, "waiting") == 0) {
+            enum mirror_promotion promotion = mirror_promotion_of(answer->mirrors[i]->topics[k]->promotion);
+            if (promotion == PROMOTION_NONE || promotion == PROMOTION_WAITING) {
                 return true;
             }
         }

@@ -78,7 +78,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
         rv = mirrors_describe(cli, name, &all);
         if (rv == EXIT_OK) {
             show(cli, &a, all->mirrors[0]);
-            promoted = strcmp(all->mirrors[0]->totals->state, "promoted") == 0;
+            promoted = mirror_copy_state_of(all->mirrors[0]->totals->state) == MIRROR_COPY_PROMOTED;
             message_free(all);
         } else if (first || rv != EXIT_UNREACHABLE) {
             return rv;
@@ -99,7 +99,7 @@ static int run_pause(struct cli *cli, const struct command *command, int argc, c
     if (rv >= 0) {
         return rv;
     }
-    rv = mirrors_act(cli, name, pauses ? "pause" : "resume");
+    rv = mirrors_act(cli, name, pauses ? MIRROR_PAUSE : MIRROR_RESUME);
     return rv == EXIT_OK ? cli_done(cli, "mirror", name, pauses ? "paused" : "resumed") : rv;
 }
 
@@ -117,10 +117,11 @@ static const struct arg delete_table[] = {
 static int delete_topics(struct cli *cli, const char *name)
 {
     Cairn__Native__DescribeMirrorsResponse *all = NULL;
-    int rv = mirrors_act(cli, name, "pause");
+    int rv = mirrors_act(cli, name, MIRROR_PAUSE);
 
     if (rv == EXIT_OK) {
-        rv = mirrors_act(cli, name, "cancel"); /* no topic may get producers between the list and its deletion */
+        /* No topic may get producers between the list and its deletion. */
+        rv = mirrors_act(cli, name, MIRROR_CANCEL_PROMOTION);
     }
     if (rv == EXIT_OK) {
         rv = mirrors_describe(cli, name, &all);
@@ -129,7 +130,7 @@ static int delete_topics(struct cli *cli, const char *name)
         const MirrorTopic *topic = all->mirrors[0]->topics[i];
         struct cairn_error error;
 
-        if (strcmp(topic->promotion, "none") == 0 &&
+        if (mirror_promotion_of(topic->promotion) == PROMOTION_NONE &&
             cairn_admin_delete_topic(cli->client, topic->name, cli->timeout_ms, &error) != 0) {
             rv = cli_fail(&error);
         }
@@ -149,7 +150,7 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     }
     rv = a.topics ? delete_topics(cli, name) : EXIT_OK;
     if (rv == EXIT_OK) {
-        rv = mirrors_act(cli, name, "delete");
+        rv = mirrors_act(cli, name, MIRROR_DELETE);
     }
     return rv == EXIT_OK ? cli_done(cli, "mirror", name, "deleted") : rv;
 }

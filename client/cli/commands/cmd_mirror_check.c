@@ -60,7 +60,7 @@ static int ask_free_space(struct cli *cli, int64_t *bytes)
 
 static bool add_own_notes(struct setup *s, int64_t free_bytes)
 {
-    bool planned = strcmp(s->request->action, "create") == 0;
+    bool planned = mirror_action_of(s->request) == MIRROR_CREATE;
     bool ok = add_note(s, CAIRN_SEVERITY_NOTE, "users_not_copied",
                        "Users and passwords are not copied: create them here before clients move") &&
               add_note(s, CAIRN_SEVERITY_NOTE, "transactions_not_copied",
@@ -92,8 +92,8 @@ static int print_check(const struct setup *s, int64_t free_bytes)
     const Cairn__Native__CheckMirrorResponse *seen = s->seen;
     char sizes[3][HUMAN_SIZE];
     const MirrorReadiness *report = s->status != NULL ? s->status->mirrors[0]->readiness : NULL;
-    int rv =
-        setup_has_errors(seen) || (report != NULL && strcmp(report->state, "blocked") == 0) ? EXIT_FAILED : EXIT_OK;
+    bool blocked = report != NULL && mirror_readiness_of(report->state) == READINESS_BLOCKED;
+    int rv = setup_has_errors(seen) || blocked ? EXIT_FAILED : EXIT_OK;
 
     if (s->cli->json) {
         json_t *document = message_json(seen);

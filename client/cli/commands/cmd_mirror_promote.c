@@ -52,30 +52,37 @@ static bool is_chosen(const struct promotion *p, const MirrorTopic *topic)
     return p->chosen == NULL || json_object_get(p->chosen, topic->name) != NULL;
 }
 
-/* The chosen topics whose promotion is @promotion, or with NULL those that do not admit producers everywhere yet. */
-static size_t count_topics(const struct promotion *p, const char *promotion)
+/* The chosen topics whose promotion is @promotion in @status, which is p->before or p->now. */
+static size_t count_topics(const struct promotion *p, const Cairn__Native__DescribeMirrorsResponse *status,
+                           enum mirror_promotion promotion)
 {
-    const MirrorStatus *m = p->now->mirrors[0];
+    const MirrorStatus *m = status->mirrors[0];
     size_t n = 0;
 
     for (size_t i = 0; i < m->n_topics; i++) {
-        const MirrorTopic *t = m->topics[i];
-        n += is_chosen(p, t) &&
-             (promotion != NULL ? strcmp(t->promotion, promotion) == 0 : strcmp(t->totals->state, "promoted") != 0);
+        n += is_chosen(p, m->topics[i]) && mirror_promotion_of(m->topics[i]->promotion) == promotion;
     }
     return n;
 }
 
 static bool is_done(const struct promotion *p)
 {
-    return count_topics(p, NULL) == 0 && (p->chosen != NULL || strcmp(p->now->mirrors[0]->promotion, "done") == 0);
+    const MirrorStatus *m = p->now->mirrors[0];
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (is_chosen(p, m->topics[i]) && mirror_copy_state_of(m->topics[i]->totals->state) != MIRROR_COPY_PROMOTED) {
+            return false;
+        }
+    }
+    return p->chosen != NULL || mirror_promotion_of(m->promotion) == PROMOTION_DONE;
 }
 
 static bool is_cancelled(const struct promotion *p)
 {
     /* The answer may come from a node that has not applied the start yet. */
     return p->now->revision >= p->revision &&
-           (count_topics(p, "none") > 0 || (p->chosen == NULL && strcmp(p->now->mirrors[0]->promotion, "none") == 0));
+           (count_topics(p, p->now, PROMOTION_NONE) > 0 ||
+            (p->chosen == NULL && mirror_promotion_of(p->now->mirrors[0]->promotion) == PROMOTION_NONE));
 }
 
 /* Each note once, and not too often, because the numbers in them change. */
@@ -134,7 +141,7 @@ static int await_promotion(struct promotion *p)
     for (;;) {
         int rv;
 
-        if (p->now != NULL && count_topics(p, "waiting") > 0) {
+        if (p->now != NULL && count_topics(p, p->now, PROMOTION_WAITING) > 0) {
             message_free(p->last_report);
             p->last_report = p->now->mirrors[0]->readiness;
             p->now->mirrors[0]->readiness = NULL;
@@ -199,7 +206,7 @@ static void list_losses(const struct promotion *p, const MirrorTopic *topic, jso
     const MirrorTopic *before = topic_before(p, topic->name);
 
     /* Also of an earlier forced promotion: the command that started it may have ended without a report. */
-    if (strcmp(topic->promotion, "forced") != 0) {
+    if (mirror_promotion_of(topic->promotion) != PROMOTION_FORCED) {
         return;
     }
     for (size_t i = 0; i < topic->n_partitions; i++) {
@@ -268,18 +275,6 @@ static void print_losses(const json_t *missing, const json_t *aborted)
     printf("Any records and topics that the source received after the mirror's last contact were not copied.\n");
 }
 
-/* The chosen topics whose promotion was @promotion before this command. */
-static size_t count_before(const struct promotion *p, const char *promotion)
-{
-    const MirrorStatus *m = p->before->mirrors[0];
-    size_t n = 0;
-
-    for (size_t i = 0; i < m->n_topics; i++) {
-        n += is_chosen(p, m->topics[i]) && strcmp(m->topics[i]->promotion, promotion) == 0;
-    }
-    return n;
-}
-
 static bool denies_writes(const struct promotion *p, const Cairn__Native__MirrorNote *note)
 {
     return strcmp(note->code, "writes_denied") == 0 &&
@@ -304,7 +299,7 @@ static void print_admission(const struct promotion *p)
 
 static void print_summary(const struct promotion *p, size_t n, bool done)
 {
-    size_t earlier = count_before(p, "done") + count_before(p, "forced");
+    size_t earlier = count_topics(p, p->before, PROMOTION_DONE) + count_topics(p, p->before, PROMOTION_FORCED);
 
     if (earlier > 0 && earlier >= n) {
         printf("%zu topic%s of mirror %s %s promoted already.", n, n == 1 ? "" : "s", p->name, n == 1 ? "was" : "were");
@@ -352,7 +347,8 @@ static void print_result(const struct promotion *p)
     }
     for (size_t i = 0; i < p->before->mirrors[0]->n_topics; i++) {
         const MirrorTopic *t = p->before->mirrors[0]->topics[i];
-        if (is_chosen(p, t) && strcmp(t->promotion, "reversing") == 0 && mirrors_find_topic(m, t->name) == NULL) {
+        if (is_chosen(p, t) && mirror_promotion_of(t->promotion) == PROMOTION_REVERSING &&
+            mirrors_find_topic(m, t->name) == NULL) {
             json_array_append_new(topics, json_string(t->name));
             fprintf(stderr, "Topic %s was not reversed yet: it keeps its records, and has left the mirror.\n", t->name);
         }
@@ -381,7 +377,7 @@ static void print_result(const struct promotion *p)
 
 /* ---- the command ---- */
 
-static int start(struct promotion *p, const char *action)
+static int start(struct promotion *p, enum mirror_action action)
 {
     Cairn__Native__ChangeMirrorResponse *answer = NULL;
     MirrorChange *request = mirrors_request(p->name, action);
@@ -411,7 +407,7 @@ static int cancel(struct promotion *p)
     int rv = mirrors_describe(p->cli, p->name, &p->before);
 
     if (rv == EXIT_OK) {
-        rv = start(p, "cancel");
+        rv = start(p, MIRROR_CANCEL_PROMOTION);
     }
     if (rv == EXIT_OK) {
         rv = mirrors_describe(p->cli, p->name, &p->now);
@@ -419,13 +415,13 @@ static int cancel(struct promotion *p)
     if (rv != EXIT_OK) {
         return rv;
     }
-    late = count_topics(p, "done") + count_topics(p, "forced");
-    if (late > 0 && count_topics(p, "none") == 0) {
+    late = count_topics(p, p->now, PROMOTION_DONE) + count_topics(p, p->now, PROMOTION_FORCED);
+    if (late > 0 && count_topics(p, p->now, PROMOTION_NONE) == 0) {
         fprintf(stderr, "cairn: the topics are promoted already, which cannot be undone. " MIRRORS_STANDBY_AGAIN "\n");
         return EXIT_FAILED;
     }
-    waited = count_before(p, "waiting") > 0 ||
-             (p->chosen == NULL && strcmp(p->before->mirrors[0]->promotion, "waiting") == 0);
+    waited = count_topics(p, p->before, PROMOTION_WAITING) > 0 ||
+             (p->chosen == NULL && mirror_promotion_of(p->before->mirrors[0]->promotion) == PROMOTION_WAITING);
     if (p->cli->json) {
         json_print(
             json_pack("{s:s, s:b, s:I}", "mirror", p->name, "cancelled", waited, "already_promoted", (json_int_t)late));
@@ -458,7 +454,7 @@ static int keep_as_it_is(struct promotion *p, const MirrorTopic *topic)
     reverse.topic_id = reverse.source_topic_id = (ProtobufCBinaryData){sizeof info->id, info->id};
     reverse.finish = true;
     request.name = (char *)(uintptr_t)p->name;
-    request.action = (char *)(uintptr_t)"reverse";
+    request.action = mirror_action_name(MIRROR_REVERSE);
     request.reverse = &reverse;
     int rv = mirrors_change(p->cli, &request, NULL);
     cairn_topic_info_free(info);
@@ -473,15 +469,16 @@ static int end_partial_reversal(struct promotion *p)
     struct cairn_error error;
     int rv = EXIT_OK;
 
-    if (!p->args->force || p->args->topics.count > 0 || count_before(p, "reversing") == 0 ||
-        count_before(p, "none") + count_before(p, "waiting") == 0) {
+    if (!p->args->force || p->args->topics.count > 0 || count_topics(p, p->before, PROMOTION_REVERSING) == 0 ||
+        count_topics(p, p->before, PROMOTION_NONE) + count_topics(p, p->before, PROMOTION_WAITING) == 0) {
         return EXIT_OK;
     }
     if (cairn_admin_cluster_status(p->cli->client, p->cli->timeout_ms, &status, &error) != 0) {
         return cli_fail(&error);
     }
     for (size_t i = 0; status->cluster_version < FORCE_ENDS_REVERSAL_VERSION && i < m->n_topics && rv == EXIT_OK; i++) {
-        rv = strcmp(m->topics[i]->promotion, "reversing") == 0 ? keep_as_it_is(p, m->topics[i]) : EXIT_OK;
+        rv = mirror_promotion_of(m->topics[i]->promotion) == PROMOTION_REVERSING ? keep_as_it_is(p, m->topics[i])
+                                                                                 : EXIT_OK;
     }
     cairn_cluster_status_free(status);
     return rv;
@@ -504,7 +501,7 @@ static int promote(struct promotion *p)
     }
     rv = rv == EXIT_OK ? end_partial_reversal(p) : rv;
     if (rv == EXIT_OK) {
-        rv = start(p, p->args->force ? "force" : "promote");
+        rv = start(p, p->args->force ? MIRROR_FORCE_PROMOTION : MIRROR_PROMOTE);
     }
     if (rv == EXIT_OK) {
         rv = await_promotion(p);

@@ -27,10 +27,10 @@ static int find_old_mirror(struct reversal *r)
         MirrorStatus *m = r->there->mirrors[i];
         if (strcmp(m->source_cluster, id) == 0) {
             found++;
-            r->old = r->old == NULL && strcmp(m->totals->state, "promoted") == 0 ? m : r->old;
+            r->old = r->old == NULL && mirror_copy_state_of(m->totals->state) == MIRROR_COPY_PROMOTED ? m : r->old;
         }
     }
-    if (found == 0 && reversal_has_topics_in(r, "none") && !reversal_has_topics_in(r, "reversing")) {
+    if (found == 0 && reversal_has_topics_in(r, PROMOTION_NONE) && !reversal_has_topics_in(r, PROMOTION_REVERSING)) {
         return reversal_check_source(r, reversal_mirror(r)->source_cluster);
     }
     if (r->old == NULL) {
@@ -88,7 +88,7 @@ static int finish(struct reversal *r)
     if (rv != EXIT_OK) {
         fprintf(stderr, "cairn: the reversal is not finished: run the command again\n");
     }
-    if (rv != EXIT_OK && !r->copies && r->here != NULL && !reversal_has_topics_in(r, "none")) {
+    if (rv != EXIT_OK && !r->copies && r->here != NULL && !reversal_has_topics_in(r, PROMOTION_NONE)) {
         fprintf(stderr, "cairn: \"cairn mirror delete %s\" gives it up, and lets producers write here again\n",
                 r->name);
     } else if (rv != EXIT_OK) {

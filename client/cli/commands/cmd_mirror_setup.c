@@ -63,9 +63,9 @@ static int leaves_schemas_to_nodes(struct setup *s, bool *leaves)
     Cairn__Native__DescribeMirrorsResponse *all = NULL;
     int rv = schemas_find_shared_version(s->cli, s->schemas, leaves);
 
-    if (rv == EXIT_OK && *leaves && strcmp(s->request->action, "create") != 0) {
+    if (rv == EXIT_OK && *leaves && mirror_action_of(s->request) != MIRROR_CREATE) {
         rv = mirrors_describe(s->cli, s->request->name, &all);
-        *leaves = rv == EXIT_OK && strcmp(all->mirrors[0]->promotion, "done") != 0;
+        *leaves = rv == EXIT_OK && mirror_promotion_of(all->mirrors[0]->promotion) != PROMOTION_DONE;
     }
     message_free(all);
     return rv;
@@ -89,7 +89,7 @@ static int import_schemas(struct setup *s)
     if (rv == EXIT_OK && result.n_refused > 0) {
         fprintf(stderr,
                 "cairn: %zu of the source's schemas and settings could not be imported, so the mirror was not %s\n",
-                result.n_refused, strcmp(s->request->action, "create") == 0 ? "created" : "changed");
+                result.n_refused, mirror_action_of(s->request) == MIRROR_CREATE ? "created" : "changed");
         return EXIT_FAILED;
     }
     return rv;

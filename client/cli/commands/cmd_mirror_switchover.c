@@ -156,7 +156,7 @@ static enum primary_stage primary_stage(const struct switchover *s)
     if (s->stored == NULL) {
         return own == NULL ? PRIMARY_IDLE : PRIMARY_FOLLOWS;
     }
-    return !reversal_has_topics_in(&s->r, "reversing") && own->n_topics > 0 ? PRIMARY_REVERSED : PRIMARY_FENCED;
+    return !reversal_has_topics_in(&s->r, PROMOTION_REVERSING) && own->n_topics > 0 ? PRIMARY_REVERSED : PRIMARY_FENCED;
 }
 
 static enum topic_stage topic_stage(const struct switchover *s, const char *name)
@@ -166,7 +166,8 @@ static enum topic_stage topic_stage(const struct switchover *s, const char *name
     if (here == NULL) {
         return json_object_get(s->topics, name) != NULL ? TOPIC_WRITABLE : TOPIC_DELETED;
     }
-    return strcmp(here->promotion, "reversing") == 0 && !reversal_is_fenced(here) ? TOPIC_FENCING : TOPIC_FENCED;
+    return mirror_promotion_of(here->promotion) == PROMOTION_REVERSING && !reversal_is_fenced(here) ? TOPIC_FENCING
+                                                                                                    : TOPIC_FENCED;
 }
 
 static enum standby_stage standby_stage(const struct reversal *r)
@@ -174,10 +175,10 @@ static enum standby_stage standby_stage(const struct reversal *r)
     if (r->old == NULL) {
         return r->there == NULL ? STANDBY_LOST : STANDBY_NO_MIRROR;
     }
-    if (strcmp(r->old->promotion, "done") == 0) {
-        return strcmp(r->old->totals->state, "promoted") == 0 ? STANDBY_PROMOTED : STANDBY_OPENING;
+    if (mirror_promotion_of(r->old->promotion) == PROMOTION_DONE) {
+        return mirror_copy_state_of(r->old->totals->state) == MIRROR_COPY_PROMOTED ? STANDBY_PROMOTED : STANDBY_OPENING;
     }
-    return strcmp(r->old->promotion, "waiting") == 0 ? STANDBY_PROMOTING : STANDBY_FOLLOWS;
+    return mirror_promotion_of(r->old->promotion) == PROMOTION_WAITING ? STANDBY_PROMOTING : STANDBY_FOLLOWS;
 }
 
 /* Whether @note would still stop the promotion after the schedules are paused and the topics fenced. Offset commits
@@ -189,7 +190,7 @@ static bool outlasts_fence(const Cairn__Native__MirrorNote *note)
                                       (strcmp(note->code, "schedule_active") == 0 && note->remedy[0] != '\0'));
 }
 
-static enum standby_readiness readiness(struct switchover *s, size_t n_topics)
+static enum mirror_readiness readiness(struct switchover *s, size_t n_topics)
 {
     const MirrorStatus *m = s->r.old;
     const MirrorReadiness *report = m != NULL ? m->readiness : NULL;
@@ -197,9 +198,9 @@ static enum standby_readiness readiness(struct switchover *s, size_t n_topics)
     bool waits = report == NULL || report->age_ms < 0 || (s->stored != NULL && !is_new);
 
     if (report == NULL) {
-        return READINESS_WAITS;
+        return READINESS_WAITING;
     }
-    if (is_new && strcmp(report->state, "blocked") == 0) {
+    if (is_new && mirror_readiness_of(report->state) == READINESS_BLOCKED) {
         return READINESS_BLOCKED;
     }
     for (size_t i = 0; i < report->n_notes; i++) {
@@ -208,11 +209,11 @@ static enum standby_readiness readiness(struct switchover *s, size_t n_topics)
         }
     }
     bool behind = m->totals->time_left_ms != 0 || m->totals->lag_ms < 0 || m->totals->lag_ms > LAG_MAX_MS;
-    if ((behind || n_topics == 0) && !reversal_has_topics_in(&s->r, "reversing")) {
+    if ((behind || n_topics == 0) && !reversal_has_topics_in(&s->r, PROMOTION_REVERSING)) {
         waits = waits_for(s, "",
                           behind ? "the standby has not caught up" : "the standby's mirror has no topics to promote");
     }
-    return waits ? READINESS_WAITS : READINESS_READY;
+    return waits ? READINESS_WAITING : READINESS_READY;
 }
 
 /* Fails if the standby lacks records of the topic that @note is about. The new mirror would delete them here. */
@@ -252,7 +253,7 @@ static int check_warnings(struct switchover *s)
             continue;
         }
         if (!readiness_is_newer(report, s->since_ns)) { /* it may have been corrected just now */
-            s->state.readiness = READINESS_WAITS;
+            s->state.readiness = READINESS_WAITING;
         } else if (is_taken) {
             (void)fprintf(stderr,
                           "cairn: topic %s is not copied, because the standby has its own with this name. On the "
@@ -306,7 +307,7 @@ static int observe_schedules(struct switchover *s, bool there)
             return cli_fail(&error);
         }
         if (schedule_find_obstacle(one->schedules[0], true, why) && waits_for(s, t->name, why)) {
-            state->readiness = READINESS_WAITS;
+            state->readiness = READINESS_WAITING;
         }
         message_free(one);
     }
@@ -330,7 +331,7 @@ static int observe(struct switchover *s)
     s->state = (struct switchover_state){
         .primary = primary_stage(s),
         .standby = standby_stage(r),
-        .some_promoted = r->old != NULL && strcmp(r->old->promotion, "done") == 0,
+        .some_promoted = r->old != NULL && mirror_promotion_of(r->old->promotion) == PROMOTION_DONE,
         .cancelling = s->stored != NULL && s->stored->cancelling,
         .withdrawn = s->revision != 0 && r->there != NULL && r->there->revision >= s->revision,
     };
@@ -340,8 +341,8 @@ static int observe(struct switchover *s)
         n_topics += switchover_add_topic(&s->state, topic_stage(s, copy->name), mirrors_is_promoted(copy));
     }
     s->state.readiness = readiness(s, n_topics);
-    if (s->state.primary == PRIMARY_FOLLOWS &&
-        (strcmp(reversal_mirror(r)->promotion, "none") != 0 || reversal_has_topics_in(r, "reversing"))) {
+    if (s->state.primary == PRIMARY_FOLLOWS && (mirror_promotion_of(reversal_mirror(r)->promotion) != PROMOTION_NONE ||
+                                                reversal_has_topics_in(r, PROMOTION_REVERSING))) {
         return fail("a mirror with this name exists: choose another name");
     }
     if (!r->args.cancel && s->state.primary <= PRIMARY_BEGUN && s->state.standby == STANDBY_FOLLOWS &&
@@ -412,12 +413,12 @@ static int change_schedules(struct switchover *s, enum switchover_step step)
     return EXIT_OK;
 }
 
-static int change_here(struct switchover *s, const char *action)
+static int change_here(struct switchover *s, enum mirror_action action)
 {
     MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
 
     request.name = (char *)(uintptr_t)s->r.name;
-    request.action = (char *)(uintptr_t)action;
+    request.action = mirror_action_name(action);
     request.switchover = s->stored;
     return mirrors_change(s->r.cli, &request, NULL);
 }
@@ -428,10 +429,10 @@ static int change_promotion(struct switchover *s, bool starts)
 {
     MirrorChange request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
     Cairn__Native__ChangeMirrorResponse *answer = NULL;
-    int rv = starts ? change_here(s, "pause") : EXIT_OK;
+    int rv = starts ? change_here(s, MIRROR_CONFIRM_SWITCHOVER) : EXIT_OK;
 
     request.name = s->r.old->name;
-    request.action = (char *)(uintptr_t)(starts ? "promote" : "cancel");
+    request.action = mirror_action_name(starts ? MIRROR_PROMOTE : MIRROR_CANCEL_PROMOTION);
     request.topics_revision = starts ? s->r.old->topics_revision : 0;
     rv = rv == EXIT_OK ? mirrors_change(&s->r.source, &request, &answer) : rv;
     s->revision = rv == EXIT_OK && s->state.cancelling ? answer->revision : 0;
@@ -454,12 +455,12 @@ static int take_step(struct switchover *s, enum switchover_step step)
         return rv == EXIT_OK ? reversal_finish(&s->r) : rv;
     }
     case STEP_END:
-        return change_here(s, "resume");
+        return change_here(s, MIRROR_END_SWITCHOVER);
     case STEP_MARK_CANCELLING:
         s->stored->cancelling = true;
-        return change_here(s, "pause");
+        return change_here(s, MIRROR_CANCEL_SWITCHOVER);
     case STEP_LIFT:
-        return change_here(s, "delete");
+        return change_here(s, MIRROR_DELETE);
     default:
         return change_schedules(s, step);
     }

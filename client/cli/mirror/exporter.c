@@ -287,7 +287,9 @@ const MirrorTopic *mirrors_find_topic(const MirrorStatus *m, const char *name)
 
 bool mirrors_is_promoted(const MirrorTopic *topic)
 {
-    return strcmp(topic->promotion, "done") == 0 || strcmp(topic->promotion, "forced") == 0;
+    enum mirror_promotion promotion = mirror_promotion_of(topic->promotion);
+
+    return promotion == PROMOTION_DONE || promotion == PROMOTION_FORCED;
 }
 
 int mirrors_cluster_id(struct cli *cli, char id[37])

@@ -121,7 +121,8 @@ static json_int_t count_unread(const MirrorStatus *m, const json_t *topics, cons
         const MirrorTopic *t = mirrors_find_topic(m, p->topic);
 
         if (t != NULL && (topics == NULL || json_object_get(topics, t->name) != NULL) &&
-            strcmp(t->promotion, "forced") == 0 && (size_t)p->partition < t->n_partitions && p->offset >= 0) {
+            mirror_promotion_of(t->promotion) == PROMOTION_FORCED && (size_t)p->partition < t->n_partitions &&
+            p->offset >= 0) {
             n += MAX(t->partitions[p->partition]->end - p->offset, 0);
         }
     }

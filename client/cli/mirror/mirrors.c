@@ -42,13 +42,13 @@ int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeM
     return EXIT_OK;
 }
 
-MirrorChange *mirrors_request(const char *name, const char *action)
+MirrorChange *mirrors_request(const char *name, enum mirror_action action)
 {
     MirrorChange *request = message_new(&cairn__native__change_mirror_request__descriptor);
 
     if (request != NULL) {
         request->name = strdup(name);
-        request->action = strdup(action);
+        request->action = strdup(mirror_action_name(action));
     }
     if (request == NULL || request->name == NULL || request->action == NULL) {
         message_free(request);
@@ -133,7 +133,7 @@ int mirrors_change(struct cli *cli, MirrorChange *request, Cairn__Native__Change
     return EXIT_OK;
 }
 
-int mirrors_act(struct cli *cli, const char *name, const char *action)
+int mirrors_act(struct cli *cli, const char *name, enum mirror_action action)
 {
     MirrorChange *request = mirrors_request(name, action);
     int rv = request != NULL ? mirrors_change(cli, request, NULL) : EXIT_FAILED;

@@ -23,13 +23,13 @@ typedef Cairn__Native__MirrorPartition MirrorPartition;
 int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);
 
 /* A request without settings. Free it with message_free(). NULL after an error. */
-MirrorChange *mirrors_request(const char *name, const char *action);
+MirrorChange *mirrors_request(const char *name, enum mirror_action action);
 /* Set a list of a request to the patterns of an option, whose values may be separated by commas. */
 int mirrors_patterns(const struct command *command, const struct arg_list *values, char ***patterns, size_t *count);
 /* @answer may be NULL. */
 int mirrors_change(struct cli *cli, MirrorChange *request, Cairn__Native__ChangeMirrorResponse **answer);
 /* The same for an action that has no settings. */
-int mirrors_act(struct cli *cli, const char *name, const char *action);
+int mirrors_act(struct cli *cli, const char *name, enum mirror_action action);
 
 /* Notes with the same text become one, with a list of their topics. Those below @severity_min are left out. */
 void mirrors_print_notes(const struct cli *cli, FILE *out, Cairn__Native__MirrorNote *const *notes, size_t n,

@@ -174,14 +174,14 @@ static const char *seconds_text(int64_t ms, char out[HUMAN_SIZE])
     return out;
 }
 
-static const char *state_text(const struct cli *cli, const char *state, char out[128])
+static const char *state_text(const struct cli *cli, const char *name, char out[128])
 {
-    bool bad = strcmp(state, "stopped") == 0 || strcmp(state, "waiting") == 0 || strcmp(state, "unknown") == 0;
+    enum mirror_copy_state state = mirror_copy_state_of(name);
 
-    if (bad) {
-        return coloured(cli, COLOUR_BAD, state, out);
+    if (state == MIRROR_COPY_STOPPED || state == MIRROR_COPY_WAITING || state == MIRROR_COPY_UNKNOWN) {
+        return coloured(cli, COLOUR_BAD, name, out);
     }
-    snprintf(out, 128, "%s", strcmp(state, "first_copy") == 0 ? "first copy" : state);
+    snprintf(out, 128, "%s", state == MIRROR_COPY_FIRST ? "first copy" : name);
     return out;
 }
 
@@ -261,7 +261,7 @@ static void print_head(const struct cli *cli, const MirrorStatus *m)
     }
     if (m->offsets_age_ms >= 0) {
         printf("Group offsets:  copied %s ago\n", seconds_text(m->offsets_age_ms, text));
-    } else if (strcmp(m->totals->state, "promoted") != 0) {
+    } else if (mirror_copy_state_of(m->totals->state) != MIRROR_COPY_PROMOTED) {
         printf("Group offsets:  not copied yet\n");
     }
     print_list("Groups:", m->groups, m->n_groups);

@@ -46,16 +46,16 @@ bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__Mirr
 
 static const char *summary_of(const MirrorReadiness *report)
 {
-    if (strcmp(report->state, "ready") == 0) {
+    switch (mirror_readiness_of(report->state)) {
+    case READINESS_READY:
         return "ready; nothing would stop a promotion";
-    }
-    if (strcmp(report->state, "waiting") == 0) {
+    case READINESS_WAITING:
         return "a promotion would wait";
-    }
-    if (strcmp(report->state, "blocked") == 0) {
+    case READINESS_BLOCKED:
         return "blocked; a promotion would lose or repeat data";
+    default:
+        return "not known yet";
     }
-    return "not known yet";
 }
 
 void readiness_print(const struct cli *cli, FILE *out, const MirrorReadiness *report)

@@ -35,12 +35,12 @@ static const MirrorTopic *new_topic(const struct reversal *r, const char *name)
     return mirrors_find_topic(reversal_mirror(r), name);
 }
 
-bool reversal_has_topics_in(const struct reversal *r, const char *promotion)
+bool reversal_has_topics_in(const struct reversal *r, enum mirror_promotion promotion)
 {
     const MirrorStatus *m = reversal_mirror(r);
 
     for (size_t i = 0; m != NULL && i < m->n_topics; i++) {
-        if (strcmp(m->topics[i]->promotion, promotion) == 0) {
+        if (mirror_promotion_of(m->topics[i]->promotion) == promotion) {
             return true;
         }
     }
@@ -120,7 +120,7 @@ static bool is_copied_already(const struct reversal *r, const char *name)
 {
     const MirrorTopic *known = new_topic(r, name);
 
-    return known != NULL && strcmp(known->promotion, "reversing") != 0 && !mirrors_is_promoted(known);
+    return known != NULL && mirror_promotion_of(known->promotion) != PROMOTION_REVERSING && !mirrors_is_promoted(known);
 }
 
 /* The mirror of an earlier attempt is running, and may have created a missing topic while the topics were listed. */
@@ -187,7 +187,7 @@ static int create_mirror(struct reversal *r, const struct connection *connection
                          "give its HTTP port with --registry URL%s",
                          request->switchover == NULL ? ", or run \"cairn mirror create\" first" : "");
     }
-    request->action = (char *)(uintptr_t)"create";
+    request->action = mirror_action_name(MIRROR_CREATE);
     request->source = connection->source;
     request->secrets = connection->secrets;
     if (admin_check_mirror(r->cli->client, request, r->cli->timeout_ms, r->cli->command->name, &seen, &error) != 0) {
@@ -221,7 +221,7 @@ static int ensure_mirror(struct reversal *r, MirrorSwitchover *begins)
     int rv = connection_read(r->cli->command, &r->args.connection, &connection);
 
     request.name = (char *)(uintptr_t)r->name;
-    request.action = (char *)(uintptr_t)"update";
+    request.action = mirror_action_name(MIRROR_UPDATE);
     request.switchover = begins;
     request.local_configs = r->old->local_configs;
     request.n_local_configs = r->old->n_local_configs;
@@ -251,7 +251,7 @@ static int reverse_topics(struct reversal *r, bool finish)
     int rv = EXIT_OK;
 
     request.name = (char *)(uintptr_t)r->name;
-    request.action = (char *)(uintptr_t)"reverse";
+    request.action = mirror_action_name(MIRROR_REVERSE);
     request.reverse = &reverse;
     reverse.finish = finish;
     for (struct reversed_topic *t = r->topics; t < r->topics + r->n_topics && rv == EXIT_OK; t++) {
@@ -269,11 +269,11 @@ static int reverse_topics(struct reversal *r, bool finish)
 bool reversal_is_fenced(const MirrorTopic *here)
 {
     for (size_t i = 0; i < here->n_partitions; i++) {
-        if (strcmp(here->partitions[i]->state, "reversing") != 0 || here->partitions[i]->end < 0) {
+        if (mirror_copy_state_of(here->partitions[i]->state) != MIRROR_COPY_REVERSING || here->partitions[i]->end < 0) {
             return false;
         }
     }
-    return strcmp(here->promotion, "reversing") == 0;
+    return mirror_promotion_of(here->promotion) == PROMOTION_REVERSING;
 }
 
 /* The name of a topic whose ends can still move. NULL: there is none. */
@@ -473,7 +473,7 @@ int reversal_finish(struct reversal *r)
         rv = mirrors_repeat_removals(r->cli, reversal_mirror(r), &r->source, r->old->name);
     }
     if (rv == EXIT_OK) { /* it would report the copied records as writes of a forgotten producer */
-        rv = mirrors_act(&r->source, r->old->name, "delete");
+        rv = mirrors_act(&r->source, r->old->name, MIRROR_DELETE);
     }
     return rv;
 }

@@ -78,7 +78,7 @@ void reversal_close(struct reversal *r);
 /* Reads @there if the source is open, and then @here. It resets @old. */
 int reversal_describe(struct reversal *r);
 const MirrorStatus *reversal_mirror(const struct reversal *r); /* the new one. NULL: it does not exist */
-bool reversal_has_topics_in(const struct reversal *r, const char *promotion);
+bool reversal_has_topics_in(const struct reversal *r, enum mirror_promotion promotion);
 bool reversal_is_fenced(const MirrorTopic *here); /* its partitions' ends cannot move any more */
 bool reversal_has_diverged(const struct reversal *r, const struct reversed_topic *t, uint32_t partition);
 int reversal_check_source(struct reversal *r, const char *cluster_id);

@@ -101,7 +101,7 @@ int setup_prepare(struct setup *s, const char *name, bool creates)
     if (creates && a->topics.count == 0) {
         a->topics.items[a->topics.count++] = ".*";
     }
-    r = s->request = mirrors_request(name, creates ? "create" : "update");
+    r = s->request = mirrors_request(name, creates ? MIRROR_CREATE : MIRROR_UPDATE);
     if (r == NULL) {
         return EXIT_FAILED;
     }

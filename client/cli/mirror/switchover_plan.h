@@ -8,6 +8,8 @@
 
 #include <stdbool.h>
 
+#include "proto/native/mirror_enums.h"
+
 enum switchover_goal { GOAL_SWITCH, GOAL_CANCEL, GOAL_FORCE_CANCEL };
 
 enum primary_stage {
@@ -28,19 +30,13 @@ enum standby_stage {
     STANDBY_LOST /* it does not respond; only with GOAL_FORCE_CANCEL */
 };
 
-enum standby_readiness {
-    READINESS_READY,  /* stopping the writers is all that a promotion needs */
-    READINESS_WAITS,  /* for consumers to stop, for the copy to catch up, or for a newer report */
-    READINESS_BLOCKED /* it needs an operator */
-};
-
 /* On the primary, of a topic of the standby's mirror. */
 enum topic_stage { TOPIC_DELETED, TOPIC_WRITABLE, TOPIC_FENCING, TOPIC_FENCED };
 
 struct switchover_state {
     enum primary_stage primary;
     enum standby_stage standby;
-    enum standby_readiness readiness;
+    enum mirror_readiness readiness;
     bool some_promoted; /* the standby has opened a topic that the primary has too, or is opening one */
     bool cancelling;
     bool withdrawn;    /* this command has sent STEP_WITHDRAW since it saw @cancelling */

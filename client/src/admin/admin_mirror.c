@@ -52,7 +52,7 @@ int admin_change_mirror(struct cairn_client *client, const Cairn__Native__Change
     char what[WHAT_SIZE];
     int rv;
 
-    a.repeatable = strcmp(request->action, "create") != 0 && strcmp(request->action, "delete") != 0;
+    a.repeatable = mirror_action_of(request) != MIRROR_CREATE && mirror_action_of(request) != MIRROR_DELETE;
     a.patient = a.repeatable;
     snprintf(what, sizeof what, "change mirror %s", request->name);
     rv = admin_ask(&a, &request->base, &cairn__native__change_mirror_response__descriptor, what, &message, error);

@@ -6,7 +6,7 @@
 #include <cairn/client.h>
 #include <cairn/consumer.h>
 
-#include "proto/native/mirror_calls.pb-c.h"
+#include "proto/native/mirror_enums.h"
 
 /* Asks every living node, and fails only if none answers. @name NULL: all mirrors. Also free() *@answers. */
 int admin_describe_mirrors(struct cairn_client *client, const char *name, uint32_t timeout_ms,

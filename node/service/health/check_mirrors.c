@@ -59,7 +59,7 @@ static struct check_finding *add_partition_finding(struct check *c, const Mirror
 {
     char fix[2 * ERRMSG_SIZE];
 
-    if (strcmp(p->state, "stopped") == 0) {
+    if (mirror_copy_state_of(p->state) == MIRROR_COPY_STOPPED) {
         mirror_stop_remedy(m->name, p->cause, fix, sizeof fix);
         return check_add(c, CHECK_ERROR, "mirror_stopped", fix, "Mirror \"%s\" has stopped copying %s/%u (%s): %s",
                          m->name, topic, p->partition, p->cause, p->reason);
@@ -140,7 +140,7 @@ static void check_mirror(struct check *c, const Mirror *m)
 {
     struct causes causes = {0};
     struct causes codes = {0};
-    bool is_promoted = strcmp(m->promotion, "done") == 0;
+    bool is_promoted = mirror_promotion_of(m->promotion) == PROMOTION_DONE;
     char fix[ERRMSG_SIZE];
 
     for (size_t i = 0; i < m->n_topics; i++) {

@@ -6,7 +6,7 @@
 #define CAIRN_SERVICE_MIRROR_ADMIN_H
 
 #include "node/service/service.h"
-#include "proto/native/mirror_calls.pb-c.h"
+#include "proto/native/mirror_enums.h"
 
 struct partition_size;
 

@@ -13,11 +13,6 @@
 
 typedef Cairn__Native__ChangeMirrorRequest Request;
 
-static bool asks(const Request *request, const char *action)
-{
-    return strcmp(request->action, action) == 0;
-}
-
 /* ---- the spec after a request ---- */
 
 static int check_patterns(char *const *patterns, size_t n, char *text)
@@ -178,19 +173,19 @@ static int check_switchover(const struct metadata_mirror *mirror, const Request 
 {
     const Cairn__Native__MirrorSwitchover *own = mirror->spec->switchover;
     const Cairn__Native__MirrorSwitchover *given = request->switchover;
+    enum mirror_action action = mirror_action_of(request);
 
-    if (given == NULL && own != NULL && !asks(request, "update") && !asks(request, "reverse")) {
+    if (given == NULL && own != NULL && action != MIRROR_UPDATE && action != MIRROR_REVERSE) {
         snprintf(text, ERRMSG_SIZE,
                  "mirror \"%s\" is part of an unfinished switchover: run \"cairn mirror switchover\" again, with "
                  "--cancel to give it up",
                  mirror->spec->name);
         return ERR_REFUSED;
     }
-    if (given == NULL || (own == NULL && asks(request, "resume"))) { /* the latter is a repeated request */
+    if (given == NULL || (own == NULL && action == MIRROR_END_SWITCHOVER)) { /* the latter is a repeated request */
         return 0;
     }
-    if (own == NULL || own->began_ms != given->began_ms ||
-        (own->cancelling && !given->cancelling && asks(request, "pause"))) {
+    if (own == NULL || own->began_ms != given->began_ms || (own->cancelling && action == MIRROR_CONFIRM_SWITCHOVER)) {
         snprintf(text, ERRMSG_SIZE, "another command has cancelled or finished the switchover");
         return ERR_REFUSED;
     }
@@ -205,11 +200,11 @@ static int find_mirror(const struct service *s, const Request *request, const st
         return rv;
     }
     *out = metadata_fsm_mirror_named(service_metadata(s), request->name);
-    if (*out != NULL && asks(request, "create")) {
+    if (*out != NULL && mirror_action_of(request) == MIRROR_CREATE) {
         snprintf(text, ERRMSG_SIZE, "mirror \"%s\" already exists", request->name);
         return ERR_EXISTS;
     }
-    if (*out == NULL && !asks(request, "create")) {
+    if (*out == NULL && mirror_action_of(request) != MIRROR_CREATE) {
         snprintf(text, ERRMSG_SIZE, "mirror \"%.100s\" does not exist", request->name);
         return ERR_NOT_FOUND;
     }
@@ -218,6 +213,7 @@ static int find_mirror(const struct service *s, const Request *request, const st
 
 int mirror_edit(const struct service *s, const Request *request, struct mirror_edit *e, char *text)
 {
+    enum mirror_action action = mirror_action_of(request);
     uint32_t nodes = metadata_fsm_nodes_staying(service_metadata(s));
     int rv = find_mirror(s, request, &e->mirror, text);
 
@@ -247,11 +243,11 @@ int mirror_edit(const struct service *s, const Request *request, struct mirror_e
         e->source = *request->source;
         e->source.secrets_id = 0;
     }
-    if (request->switchover != NULL && !asks(request, "update")) {
-        e->spec.switchover = asks(request, "resume") ? NULL : request->switchover;
+    if (request->switchover != NULL && action != MIRROR_UPDATE) {
+        e->spec.switchover = action == MIRROR_END_SWITCHOVER ? NULL : request->switchover;
     }
-    e->spec.paused =
-        asks(request, "pause") || e->spec.switchover != NULL || (e->spec.paused && !asks(request, "resume"));
+    bool resumes = action == MIRROR_RESUME || action == MIRROR_END_SWITCHOVER;
+    e->spec.paused = action == MIRROR_PAUSE || e->spec.switchover != NULL || (e->spec.paused && !resumes);
     e->spec.bytes_per_second = request->has_rate_limit ? request->rate_limit : e->spec.bytes_per_second;
     e->spec.copy_acls = request->has_copy_acls ? request->copy_acls : e->spec.copy_acls;
     e->spec.replication = request->replication != 0 ? request->replication : e->spec.replication;
@@ -535,27 +531,32 @@ static int reverse_topic(struct service_mirror_change *c)
 
 static int act(struct service_mirror_change *c)
 {
-    const Request *request = c->request;
-
-    if (asks(request, "create") || asks(request, "update") || asks(request, "pause") || asks(request, "resume")) {
+    switch (mirror_action_of(c->request)) {
+    case MIRROR_CREATE:
+    case MIRROR_UPDATE:
+    case MIRROR_PAUSE:
+    case MIRROR_RESUME:
+    case MIRROR_CONFIRM_SWITCHOVER:
+    case MIRROR_CANCEL_SWITCHOVER:
+    case MIRROR_END_SWITCHOVER:
         return set_mirror(c);
-    }
-    if (asks(request, "promote")) {
+    case MIRROR_PROMOTE:
         return change_topics(c, MIRROR_PROMOTING);
-    }
-    if (asks(request, "force")) {
+    case MIRROR_FORCE_PROMOTION:
         return change_topics(c, MIRROR_PROMOTED);
-    }
-    if (asks(request, "cancel")) {
+    case MIRROR_CANCEL_PROMOTION:
         return change_topics(c, MIRROR_FOLLOWING);
-    }
-    if (asks(request, "reverse") && request->reverse != NULL) {
-        return reverse_topic(c);
-    }
-    if (asks(request, "delete")) {
+    case MIRROR_DELETE:
         return delete_mirror(c);
+    case MIRROR_REVERSE:
+        if (c->request->reverse != NULL) {
+            return reverse_topic(c);
+        }
+        break;
+    case MIRROR_ACTION_OTHER:
+        break;
     }
-    snprintf(c->text, sizeof c->text, "\"%.64s\" is not an action on a mirror", request->action);
+    snprintf(c->text, sizeof c->text, "\"%.64s\" is not an action on a mirror", c->request->action);
     return ERR_INVALID;
 }
 

@@ -65,15 +65,15 @@ static void *add(struct description *d, void *message, const char *list)
 
 /* ---- topics and partitions ---- */
 
-static const char *promotion_name(const struct topic_mirroring *t)
+static enum mirror_promotion promotion_of(const struct topic_mirroring *t)
 {
     if (t->state == MIRROR_PROMOTED) {
-        return t->forced ? "forced" : "done";
+        return t->forced ? PROMOTION_FORCED : PROMOTION_DONE;
     }
     if (t->state == MIRROR_REVERSING) {
-        return "reversing";
+        return PROMOTION_REVERSING;
     }
-    return t->state == MIRROR_PROMOTING ? "waiting" : "none";
+    return t->state == MIRROR_PROMOTING ? PROMOTION_WAITING : PROMOTION_NONE;
 }
 
 static void add_promoted(struct description *d, Topic *topic, uint32_t partition, const struct partition_size *size)
@@ -86,7 +86,7 @@ static void add_promoted(struct description *d, Topic *topic, uint32_t partition
     }
     p->partition = partition;
     p->leader = service_self(d->service);
-    p->state = copy(d, open ? "promoted" : "opening");
+    p->state = copy(d, mirror_copy_state_name(open ? MIRROR_COPY_PROMOTED : MIRROR_COPY_OPENING));
     p->first_copy_done = true;
     p->end = open ? size->follow.copied_end : -1;
     p->source_end = -1;
@@ -111,7 +111,7 @@ static void add_reversing(struct description *d, Topic *topic, const struct meta
     }
     p->partition = from->partition;
     p->leader = service_self(d->service);
-    p->state = copy(d, "reversing");
+    p->state = copy(d, mirror_copy_state_name(MIRROR_COPY_REVERSING));
     p->end = size->follow.reversal == from->topic->mirroring.reversal ? size->high_watermark : -1;
     p->source_end = p->lag_records = p->lag_ms = p->promoted_at = -1;
     if (from->partition == 0 && d->mirror->spec->switchover == NULL) {
@@ -129,7 +129,7 @@ static void add_topic(struct description *d, const struct metadata_topic *t)
         return;
     }
     topic->name = copy(d, t->name);
-    topic->promotion = copy(d, promotion_name(&t->mirroring));
+    topic->promotion = copy(d, mirror_promotion_name(promotion_of(&t->mirroring)));
     topic->source_topic_id =
         copy(d, uuid_is_nil(&t->mirroring.source_id) ? "" : uuid_format(&t->mirroring.source_id, id));
     topic->totals = message_new(&cairn__native__mirror_totals__descriptor);
@@ -252,7 +252,7 @@ static void describe_settings(struct description *d)
     out->name = copy(d, spec->name);
     out->paused = spec->paused;
     out->topics_revision = d->mirror->topics_revision;
-    out->promotion = copy(d, promotion_name(&(struct topic_mirroring){.state = d->mirror->state}));
+    out->promotion = copy(d, mirror_promotion_name(promotion_of(&(struct topic_mirroring){.state = d->mirror->state})));
     out->source = copy_list(d, spec->source->bootstrap, spec->source->n_bootstrap, &out->n_source);
     out->source_cluster = copy(d, spec->source_cluster_id);
     out->security_protocol = copy(d, protocols[spec->source->sasl_mechanism[0] != '\0'][spec->source->tls != 0]);

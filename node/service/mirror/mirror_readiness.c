@@ -224,17 +224,17 @@ static void add_to_report(struct collector *c, const struct mirror_note *note)
     c->out_of_memory = c->out_of_memory || out == NULL || out->remedy == NULL;
 }
 
-static const char *state_of(const Cairn__Native__MirrorReadiness *report)
+static enum mirror_readiness state_of(const Cairn__Native__MirrorReadiness *report)
 {
-    const char *state = "ready";
+    enum mirror_readiness state = READINESS_READY;
 
     for (size_t i = 0; i < report->n_notes; i++) {
         if (report->notes[i]->severity == MIRROR_ERROR) {
-            return "blocked";
+            return READINESS_BLOCKED;
         }
-        state = report->notes[i]->blocks_promotion ? "waiting" : state;
+        state = report->notes[i]->blocks_promotion ? READINESS_WAITING : state;
     }
-    return report->age_ms < 0 ? "unknown" : state;
+    return report->age_ms < 0 ? READINESS_UNKNOWN : state;
 }
 
 static bool has_topics_to_promote(const struct service *s, const struct metadata_mirror *mirror)
@@ -298,7 +298,7 @@ int mirror_readiness_report(struct service *s, const struct metadata_mirror *mir
     }
     assert(c.oldest_ms <= now_ms);
     (*out)->age_ms = c.oldest_ms != 0 ? (int64_t)(now_ms - c.oldest_ms) : -1;
-    (*out)->state = strdup(state_of(*out));
+    (*out)->state = strdup(mirror_readiness_name(state_of(*out)));
     return c.out_of_memory || (*out)->state == NULL ? ERR_NOMEM : 0;
 }
 

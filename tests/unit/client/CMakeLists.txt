@@ -30,4 +30,5 @@ cairn_test(test_client_planner SOURCES test_planner.c LIBS cairn_api)
 cairn_test(test_client_problems SOURCES test_problems.c LIBS cairn_api)
 cairn_test(test_client_name_pattern SOURCES test_name_pattern.c ${CMAKE_SOURCE_DIR}/client/cli/records/name_pattern.c LIBS cairn_schema)
 cairn_test(test_client_replay_plan SOURCES test_replay_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/replay_plan.c LIBS cairn_base)
-cairn_test(test_client_switchover_plan SOURCES test_switchover_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/switchover_plan.c)
+cairn_test(test_client_switchover_plan SOURCES test_switchover_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/switchover_plan.c
+           LIBS cairn_native_proto)

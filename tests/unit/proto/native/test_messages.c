@@ -3,6 +3,7 @@
 #include "proto/native/cluster.pb-c.h"
 #include "proto/native/command.pb-c.h"
 #include "proto/native/merge.h"
+#include "proto/native/mirror_enums.h"
 #include "proto/native/native.pb-c.h"
 
 /* The generated code is built and found by its include path, and it refuses invalid bytes. */
@@ -45,11 +46,42 @@ static void a_list_is_complete_only_with_every_coordinator(void **state)
     assert_int_equal(silent_of(&first, &older, NULL), 1);
 }
 
+/* Released programs send and expect exactly these strings. */
+static void mirror_actions_keep_their_strings(void **state)
+{
+    Cairn__Native__MirrorSwitchover going = CAIRN__NATIVE__MIRROR_SWITCHOVER__INIT, cancelling = going;
+    const struct {
+        const char *string;
+        Cairn__Native__MirrorSwitchover *switchover;
+        enum mirror_action action;
+    } cases[] = {
+        {"create", NULL, MIRROR_CREATE},           {"create", &going, MIRROR_CREATE},
+        {"update", &going, MIRROR_UPDATE},         {"delete", &cancelling, MIRROR_DELETE},
+        {"promote", NULL, MIRROR_PROMOTE},         {"force", NULL, MIRROR_FORCE_PROMOTION},
+        {"cancel", NULL, MIRROR_CANCEL_PROMOTION}, {"reverse", NULL, MIRROR_REVERSE},
+        {"pause", NULL, MIRROR_PAUSE},             {"pause", &going, MIRROR_CONFIRM_SWITCHOVER},
+        {"resume", NULL, MIRROR_RESUME},           {"pause", &cancelling, MIRROR_CANCEL_SWITCHOVER},
+        {"resume", &going, MIRROR_END_SWITCHOVER},
+    };
+    Cairn__Native__ChangeMirrorRequest request = CAIRN__NATIVE__CHANGE_MIRROR_REQUEST__INIT;
+
+    cancelling.cancelling = true;
+    assert_int_equal(mirror_action_of(&request), MIRROR_ACTION_OTHER);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        request.action = mirror_action_name(cases[i].action);
+        request.switchover = cases[i].switchover;
+        assert_string_equal(request.action, cases[i].string);
+        assert_int_equal(mirror_action_of(&request), cases[i].action);
+    }
+    assert_int_equal(mirror_copy_state_of("of a newer node"), MIRROR_COPY_OTHER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_generated_message_round_trips),
         cmocka_unit_test(a_list_is_complete_only_with_every_coordinator),
+        cmocka_unit_test(mirror_actions_keep_their_strings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
