@@ -44,6 +44,11 @@ bool is_unchanged(const Check &k)
     });
 }
 
+bool format_fits(const Check &k)
+{
+    return json_values::format_parts(k.value) == 0 || is_unchanged(k);
+}
+
 /* The supported drafts have dropped these keywords. */
 bool draft_3_fits(const Check &k)
 {
@@ -424,9 +429,7 @@ constexpr Keyword KEYWORDS[] = {
     {"exclusiveMinimum", T_NUMBER, bound_fits, "EXCLUSIVE_MINIMUM_INCREASED"},
     {"multipleOf", T_NUMBER, multiple_fits, "MULTIPLE_OF_CHANGED"},
     {"pattern", T_STRING, is_unchanged},
-    {"format", T_STRING, is_unchanged},
-    {"contentEncoding", T_STRING, is_unchanged},
-    {"contentMediaType", T_STRING, is_unchanged},
+    {"format", T_STRING, format_fits},
     {"divisibleBy", T_NUMBER, draft_3_fits},
     {"disallow", T_ALL, draft_3_fits},
     {"extends", T_ALL, draft_3_fits},

@@ -359,10 +359,9 @@ class Builder
                        matches(*compiled, json_exact_string(value), json_string_length(value));
             });
         }
-        /* Other formats are annotations, as the specification allows. Many serializers omit the zone. */
-        std::string format = json_exact_string(get("format")) != nullptr ? json_exact_string(get("format")) : "";
-        if (format == "date" || format == "date-time") {
-            expect("format", [parts = format == "date" ? ISO_DATE : ISO_DATE | ISO_TIME](json_t *value) {
+        const int parts = json_values::format_parts(get("format"));
+        if (parts != 0) { /* many serializers omit the zone */
+            expect("format", [parts](json_t *value) {
                 struct iso_time time;
                 return json_exact_string(value) == nullptr ||
                        (iso_time_parse(json_exact_string(value), &time) &&

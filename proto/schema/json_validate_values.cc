@@ -8,6 +8,7 @@
 #include "proto/schema/json_validate_adapter.h"
 
 extern "C" {
+#include "proto/schema/iso_time.h"
 #include "proto/schema/json_printer.h"
 }
 
@@ -86,6 +87,15 @@ bool is_unique(json_t *array)
     }
     std::sort(texts.begin(), texts.end());
     return std::adjacent_find(texts.begin(), texts.end()) == texts.end();
+}
+
+int format_parts(const json_t *name)
+{
+    const std::string format = json_exact_string(name) != nullptr ? json_exact_string(name) : "";
+    if (format == "date") {
+        return ISO_DATE;
+    }
+    return format == "date-time" ? ISO_DATE | ISO_TIME : 0;
 }
 
 int draft_of(const json_t *document)

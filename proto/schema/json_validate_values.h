@@ -17,6 +17,9 @@ bool matches(const RE2 &pattern, const char *text, size_t size);
 bool is_multiple(const json_t *value, const json_t *divisor);
 bool is_equal(const json_t *a, const json_t *b);
 bool is_unique(json_t *array);
+/* The ISO_DATE and ISO_TIME that the "format" @name demands of a string. 0: it is only an annotation, as the
+ * specification allows. */
+int format_parts(const json_t *name);
 /* The number of the draft, such as 7 or 2020. 0: @document names none. -1: it is not supported. */
 int draft_of(const json_t *document);
 

@@ -137,7 +137,8 @@ static void json_every_keyword_counts(void **state)
 {
     static const struct change changes[] = {
         {"{'type':'string'@}", "", ",'format':'date'", "\"format\" has changed", NULL},
-        {"{'type':'string','contentEncoding':@}", "'base64'", "'base32'", "KEYWORD_CHANGED", "KEYWORD_CHANGED"},
+        {"{'type':'string','format':@}", "'email'", "'date-time'", "\"format\" has changed", NULL},
+        {"{'type':'string','format':@}", "'date'", "'date-time'", "KEYWORD_CHANGED", "KEYWORD_CHANGED"},
         {"{'type':'integer','format':@,'description':@,'x-owner':@}", "'int32'", "'int64'", NULL, NULL},
         {"{'maximum':@}", "'1'", "'2'", "KEYWORD_CHANGED", "KEYWORD_CHANGED"},
         {"{@}", "'maximum':1,'exclusiveMaximum':true", "'exclusiveMaximum':1", NULL, NULL},
@@ -186,6 +187,36 @@ static char *repeat(const char *head, const char *item, unsigned n, const char *
 
 #define CHAIN "{'$ref':'#/$defs/0','$defs':{"
 #define NEXT "{'$ref':'#/$defs/>'}"
+
+static void json_annotations_change_freely(void **state)
+{
+    static const char *const places[] = {
+        "{'type':'string'@}",
+        "{'properties':{'a':{'type':'string'@}},'additionalProperties':false}",
+        "{'properties':{'a':{'$ref':'#/$defs/a'@}},'$defs':{'a':{'type':'string'@}}}",
+        "{'not':{'maxLength':3@}}",
+        "{'if':{'maxLength':3@},'then':{'pattern':'a'@},'else':{'pattern':'b'@}}",
+        "{'not':{'oneOf':[{'maxLength':3@},{'minLength':2@}]}}",
+        "{'propertyNames':{'maxLength':3@},'contains':{'type':'string'@}}",
+        "{" DRAFT_2020 "'prefixItems':[{'type':'string'@}],'unevaluatedItems':{'type':'string'@}}",
+    };
+    static const char *const annotations[] = {
+        "",
+        ",'format':'email'",
+        ",'format':'uri-reference'",
+        ",'contentMediaType':'text/html','contentEncoding':'base64'",
+        ",'contentMediaType':'application/json','contentEncoding':'base32','contentSchema':{'type':'object'}",
+        ",'title':'t','description':'d','$comment':'c','examples':['e'],'default':'d'",
+        ",'deprecated':true,'readOnly':true,'writeOnly':true,'x-owner':'o'",
+    };
+    const size_t n = sizeof annotations / sizeof annotations[0];
+
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        for (size_t k = 0; k < n * n; k++) {
+            check(SCHEMA_JSON, &(struct change){places[i], annotations[k / n], annotations[k % n], NULL, NULL});
+        }
+    }
+}
 
 static void json_large_schemas_are_compared(void **state)
 {
@@ -276,6 +307,7 @@ int main(void)
         cmocka_unit_test(json_references_are_followed_everywhere),
         cmocka_unit_test(json_partly_open_objects_and_arrays),
         cmocka_unit_test(json_every_keyword_counts),
+        cmocka_unit_test(json_annotations_change_freely),
         cmocka_unit_test(json_large_schemas_are_compared),
         cmocka_unit_test(json_comparisons_are_bounded),
         cmocka_unit_test(avro_values_keep_their_meaning),
