@@ -85,6 +85,7 @@ struct rest_query {
     /* Neither are these, which cairn apply sends. They default to true, because older nodes ignore a false. */
     bool names_only; /* false: list all subjects, also those without versions, each with its own settings */
     bool lenient;    /* false: a lookup refuses the "metadata" and "ruleSet" that a registration would */
+    bool check_compatibility; /* false: a new version is registered as under the level NONE */
     enum rest_format format;
     const char *prefix;  /* of subjects; "": all */
     const char *subject; /* whose context an id belongs to */

@@ -472,10 +472,15 @@ static void post_run(struct rest *r)
     const struct registry_version *only = NULL;
     int rv;
 
+    /* Whoever may set the level to NONE may skip the check. */
+    bool unchecked = r->route->run == rest_register && !r->query.check_compatibility;
+    if (unchecked && !rest_authorize(r, ACL_ALTER_CONFIGS, r->args[0])) {
+        return;
+    }
     free_verdict(p);
     p->revision = registry_revision(all, r->args[0]);
     /* An import brings the history of a subject, which was judged where it was made. */
-    p->level = r->route->run == rest_find || p->id != 0 ? REGISTRY_NONE : rules.level;
+    p->level = r->route->run == rest_find || p->id != 0 || unchecked ? REGISTRY_NONE : rules.level;
     p->normalize = r->query.normalize || (p->id == 0 && rules.normalize == REGISTRY_NORMALIZE_ON);
     p->version_next = s != NULL ? s->version_last + 1 : 1;
     if (p->id == 0 && latest != NULL && latest->schema->extras[0] != '\0') {

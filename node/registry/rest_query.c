@@ -26,6 +26,7 @@ struct parameter {
 static const struct parameter parameters[] = {
     {"aliases", HONORED, 0}, /* there are no aliases to add to a list */
     {"algorithm", TEXT, AT(algorithm)},
+    {"checkCompatibility", FLAG, AT(check_compatibility)},
     {"contextPrefix", TEXT, AT(context_prefix)},
     {"defaultToGlobal", FLAG, AT(default_to_global)},
     {"deleted", FLAG, AT(deleted)},
@@ -196,6 +197,7 @@ bool rest_parse_query(struct rest *r, char *query)
                                    .texts = true,
                                    .names_only = true,
                                    .lenient = true,
+                                   .check_compatibility = true,
                                    .verbose = true,
                                    .force = r->call->force_rules && strcmp(r->call->method, "POST") != 0};
     while ((value = strsep(&query, "&")) != NULL) {

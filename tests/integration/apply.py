@@ -327,6 +327,24 @@ def subjects(u):
     u.clean()
 
 
+def times(subject, *units, **more):
+    """A subject whose versions are timestamps in these units. Release 0.3.0 accepted any such change."""
+    versions = [{"schema": json.dumps({"type": "long", "logicalType": "timestamp-" + unit})} for unit in units]
+    return json.dumps({"schemas": [{"subject": subject, "versions": versions} | more]})
+
+
+def histories(u):
+    history = times("times", "millis", "micros", compatibility="FULL_TRANSITIVE")
+    u.apply(history, "--dry-run", says="an earlier release may have accepted")
+    u.converges(history)
+    (stored,) = [s for s in u.json("export")["schemas"] if s["subject"] == "times"]
+    check(stored["compatibility"] == "FULL_TRANSITIVE" and len(stored["versions"]) == 2, stored)
+    u.apply(times("times", "millis", "micros", "nanos"), status=1, says='apply it once with "compatibility: NONE"')
+    u.converges(times("resumed", "millis"))
+    u.converges(times("resumed", "millis", "micros", "nanos"))
+    u.clean()
+
+
 def exports(u):
     record = '{"type": "record", "name": "%s", "doc": "it\x92s \u2028 \U0001f600", "fields": [%s]}'
     outer = {"schema": record % ("Outer", '{"name": "r", "type": "R"}')}
@@ -536,10 +554,20 @@ def rights(u):
     root.converges(rules % "alter")
     u.apply(rules % "describe", "--authoritative", 1, "lock you out")
     u.converges(rules % "alter", "--name own --adopt")  # its own password and rights, which it needs meanwhile
+    grant = "acls: [{user: billing, resource: subject, name: paid, operations: [read, write, describe-configs, %s]}]"
+    root.converges(grant % "describe", "--name paid")
+    u.apply(times("paid", "millis", "micros"), "--name pay", 1, "alter-configs")
+    with Native(u.cluster.nodes[1]) as native:
+        native.plain("billing", PASSWORD)
+        target = "/subjects/paid/versions?checkCompatibility=false"
+        answer = native.ask("registry", method="POST", target=target, body=json.dumps({"schema": '"int"'}))
+        check("403" in str(answer), answer)
+    root.converges(grant % "alter-configs", "--name paid")
+    u.converges(times("paid", "millis", "micros"), "--name pay")
 
 
 CASES = [plan_and_apply, mistakes, consent, pruning, schedules, subjects, exports, strimzi, secrets]
-CASES += [migrated_users, adoption, concurrent_names, interruptions, rights]
+CASES += [histories, migrated_users, adoption, concurrent_names, interruptions, rights]
 
 
 def one_node(build, names):

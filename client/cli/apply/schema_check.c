@@ -134,38 +134,75 @@ bool version_has_schema_of(struct plan *p, const struct node *at, json_t *versio
            text_is(printed(p, at, version, normalize), printed(p, at, other, normalize));
 }
 
-static bool fits(struct plan *p, const struct node *at, struct schema *is, json_t *old, const char *level)
+/* Why the two do not fit. NULL: they do. */
+static const char *conflict(struct schema *is, struct schema *was, const char *level, bool lenient)
 {
-    struct schema *was = parse(p, at, old, false);
-    struct schema_problems found = {0};
+    struct schema_problems found = {.lenient = lenient};
+    const char *why = NULL;
     int rv = 0;
 
-    if (was != NULL && !text_begins(level, "FORWARD")) {
+    if (!text_begins(level, "FORWARD")) {
         rv = schema_compare(is, was, true, &found);
     }
-    if (was != NULL && rv == 0 && !text_begins(level, "BACKWARD")) {
+    if (rv == 0 && !text_begins(level, "BACKWARD")) {
         rv = schema_compare(was, is, false, &found);
     }
-    bool ok = was != NULL && rv == 0 && found.n == 0;
-    if (was != NULL && !ok) {
-        problem(at, "the schema is incompatible with version %u (%s): %s", member_number(old, "version"), level,
-                found.n > 0 ? found.items[0].text : err_text(rv));
+    if (rv != 0 || found.n > 0) {
+        why = apply_format("%s", found.n > 0 ? found.items[0].text : err_text(rv));
     }
     schema_problems_close(&found);
-    schema_free(was);
-    return ok;
+    return why;
 }
 
-void version_check(struct plan *p, const struct node *at, json_t *version, const char *level)
+enum fit {
+    FITS,
+    FITTED_ONCE, /* only by the rules of release 0.3.0; a warning was printed */
+    REFUSED
+};
+
+static enum fit fit_of(struct plan *p, const struct node *at, struct schema *is, json_t *old, const char *level,
+                       bool is_history)
+{
+    struct schema *was = parse(p, at, old, false);
+
+    if (was == NULL) {
+        return REFUSED;
+    }
+    const char *why = conflict(is, was, level, false);
+    bool fitted_once = why != NULL && conflict(is, was, level, true) == NULL;
+    schema_free(was);
+    if (why == NULL) {
+        return FITS;
+    }
+    const char *text =
+        apply_format("the schema is incompatible with version %u (%s): %s", member_number(old, "version"), level, why);
+    if (fitted_once && is_history) {
+        plan_warn(p, at,
+                  "%s. It is added as a part of the subject's history, which an earlier release may have accepted",
+                  text);
+        return FITTED_ONCE;
+    }
+    problem(at, "%s%s", text,
+            fitted_once ? ". If an earlier release has accepted it, apply it once with \"compatibility: NONE\"" : "");
+    return REFUSED;
+}
+
+bool version_check(struct plan *p, const struct node *at, json_t *version, const char *level, bool is_history)
 {
     const struct live_subject *s = item_value(p->live.subjects, member_text(version, "subject"));
     struct schema *is = parse(p, at, version, member_number(version, "id") == 0);
+    bool fitted_once = false;
 
     for (size_t i = is != NULL && s != NULL && !text_is(level, "NONE") ? s->n : 0; i > 0; i--) {
-        json_t *old = s->versions[i - 1];
-        if (!version_is_deleted(old) && (!fits(p, at, is, old, level) || !text_ends(level, "TRANSITIVE"))) {
+        if (version_is_deleted(s->versions[i - 1])) {
+            continue;
+        }
+        enum fit fit = fit_of(p, at, is, s->versions[i - 1], level, is_history);
+        fitted_once |= fit == FITTED_ONCE;
+        if (fit == REFUSED || !text_ends(level, "TRANSITIVE")) {
             break;
         }
     }
     schema_free(is);
+    return fitted_once;
 }
