@@ -120,6 +120,9 @@ static void prepare_proxy_response(struct http_request *r, struct MHD_Response *
         /* A request that crosses the close of an idle connection has an unknown outcome, so let clients close first. */
         MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT, HTTP_PRODUCER_IDLE_S);
     }
+    if (r->proxy.warning != NULL) {
+        (void)MHD_add_response_header(response, "X-Cairn-Warning", r->proxy.warning);
+    }
     if (r->gate.over_quota) {
         (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     }

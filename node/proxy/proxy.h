@@ -34,7 +34,8 @@ struct proxy_call {
     unsigned status;
     char *answer; /* JSON, which the caller frees. NULL: out of memory */
     size_t answer_size;
-    bool ends_stream; /* the request as a whole has failed, or its JSON is malformed */
+    const char *warning; /* static, for a header; the answer has the details. NULL: none */
+    bool ends_stream;    /* the request as a whole has failed, or its JSON is malformed */
 };
 
 bool proxy_serves(const char *target);

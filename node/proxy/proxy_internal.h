@@ -70,6 +70,7 @@ struct proxy_schema {
     struct proxy_selector asked;
     char subject[REGISTRY_SUBJECT_MAX + 1];
     const char *record_names; /* see schema_record_names() */
+    const char *warning;      /* about a condition that is not checked; NULL: none */
     uint32_t id;
     uint32_t version;
     bool is_new;                          /* the registry would accept its text, and does not have it yet */

@@ -98,6 +98,17 @@ static void flush(struct json_printer *out, const char *begin, const char *end)
     (void)fwrite(begin, 1, (size_t)(end - begin), out->f);
 }
 
+static void print_warning(struct json_printer *out, const struct proxy_record *r)
+{
+    for (const struct proxy_data *d = &r->data[PROXY_KEY]; d <= &r->data[PROXY_VALUE]; d++) {
+        if (d->schema != NULL && d->schema->warning != NULL) {
+            (void)fputs(",\"warning\":", out->f);
+            proxy_print_text(out, d->schema->warning);
+            return;
+        }
+    }
+}
+
 /* ---- v2 ---- */
 
 static void print_offset(struct json_printer *out, const struct proxy_record *r)
@@ -135,6 +146,7 @@ static void print_v2(const struct proxy *p, struct json_printer *out, const stru
             (void)fputs("null", out->f);
         }
     }
+    print_warning(out, &p->records[0]);
     if (cause != NULL) {
         (void)fputc(',', out->f);
         print_error(out, cause->error, cause->text);
@@ -190,6 +202,7 @@ static void print_report(const struct proxy *p, struct json_printer *out, struct
     flush(out, all->text, at);
     print_data(out, ",\"key\":", &r->data[PROXY_KEY]);
     print_data(out, ",\"value\":", &r->data[PROXY_VALUE]);
+    print_warning(out, r);
 }
 
 static void print_v3(const struct proxy *p, struct json_printer *out)
@@ -252,6 +265,12 @@ void proxy_respond(struct proxy *p)
     }
     code = code >= 1000 ? code / 100 : code;
     call->status = code != 0 ? code : 200;
+    call->warning = NULL;
+    for (uint32_t i = 0; i < p->n_schemas && p->error == 0; i++) {
+        if (p->schemas[i]->warning != NULL) {
+            call->warning = "A schema has a condition that Cairn cannot run, so it is not checked";
+        }
+    }
     call->ends_stream = p->error != 0 || p->malformed;
     *call->records_under_way -= p->counted;
     task_finish(p->task);

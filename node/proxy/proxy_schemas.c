@@ -199,18 +199,27 @@ static bool has_data(const struct proxy *p)
 static void check_rules(struct task *t, void *data)
 {
     struct proxy *p = data;
-    const struct proxy_schema *schema = current(p);
+    struct proxy_schema *schema = current(p);
     const struct proxy_selector *a = &schema->asked;
+    /* Of several contexts that have the id, the default one counts. */
+    bool in_default = a->subject == NULL && schema->stored != NULL && registry_schema_is_in(schema->stored, "");
     struct destination d = {.schema = schema->stored,
                             .subject = a->subject != NULL ? a->subject : "",
+                            .found_in = in_default ? "" : schema->subject,
                             .sources = &schema->sources,
                             .record_names = schema->record_names,
                             .topic = p->topic,
                             .is_key = a->part == PROXY_KEY};
     char why[DESTINATION_RULES_WHY_SIZE];
+    enum destination_verdict verdict =
+        has_data(p) ? destination_check(t->service, &p->ctx, &d, why) : DESTINATION_ALLOWS;
 
-    if (has_data(p) && destination_has_rules(t->service, &p->ctx, &d, why)) {
+    if (verdict == DESTINATION_REFUSES) {
         fail_schema(p, PROXY_BAD_SCHEMA, "%s", why);
+    } else if (verdict == DESTINATION_WARNS) {
+        char *copy = proxy_alloc(p, strlen(why) + 1);
+
+        schema->warning = copy != NULL ? memcpy(copy, why, strlen(why) + 1) : NULL;
     }
     next_schema(t, p);
 }

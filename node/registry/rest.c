@@ -104,6 +104,12 @@ static void make_printable(char *text)
     json_decref(valid);
 }
 
+void rest_print_message(struct rest *r, char *text)
+{
+    make_printable(text);
+    json_printer_text(&r->out, text);
+}
+
 void rest_fail(struct rest *r, unsigned code, const char *fmt, ...)
 {
     char text[4096];
@@ -117,10 +123,9 @@ void rest_fail(struct rest *r, unsigned code, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    make_printable(text);
     rest_discard_output(r);
     fprintf(r->out.f, "{\"error_code\":%u,\"message\":", code);
-    json_printer_text(&r->out, text);
+    rest_print_message(r, text);
     putc('}', r->out.f);
     answer(r, status);
 }

@@ -22,7 +22,7 @@ struct rest_call {
     size_t body_size;
     bool force_rules; /* changes of levels and modes have force=true unless they say otherwise */
     bool from_mirror; /* see rest_import() */
-    bool for_clear_text; /* a new version is refused if it would inherit a rule that Cairn cannot run */
+    bool for_clear_text; /* a new version is refused if it would inherit a rule that changes records */
     bool dry_run;        /* a new version is only checked, and gets the id 0 */
     /* Runs once, perhaps inside rest_serve(). */
     void (*done)(struct rest_call *call);

@@ -30,12 +30,12 @@ static int write_encoded(struct rest *r, struct schema *schema)
     if (text == NULL) {
         return ERR_NOMEM;
     }
-    fprintf(rest_write(r), "{\"id\":%u,\"version\":%u,\"base64\":\"%s\"}", item->schema->id, item->version, text);
+    fprintf(rest_write(r), "{\"id\":%u,\"version\":%u,\"base64\":\"%s\"", item->schema->id, item->version, text);
     free(text);
     return 0;
 }
 
-/* On a worker. */
+/* On a worker. It leaves the answer's object open for finish(). */
 static void encode(struct service_schema *c)
 {
     struct rest *r = rest_of(c);
@@ -52,18 +52,19 @@ static void encode(struct service_schema *c)
     if (r->work_error == 0 && r->route->run == rest_encode) {
         r->work_error = write_encoded(r, schema);
     } else if (r->work_error == 0) {
-        (void)fputs("{}", rest_write(r));
+        (void)fprintf(rest_write(r), "{\"id\":%u", r->items[0].schema->id);
     }
     schema_free(schema);
 }
 
 /* Unless the request names a topic, it is that of the subject. */
-static bool has_rules(const struct rest *r, char why[DESTINATION_RULES_WHY_SIZE])
+static enum destination_verdict check_rules(const struct rest *r, char why[DESTINATION_RULES_WHY_SIZE])
 {
     char topic[METADATA_NAME_MAX + 1] = "";
     const char *suffix = registry_topic_of(r->args[0], topic, sizeof topic);
     struct destination d = {.schema = r->items[0].schema,
                             .subject = r->args[0],
+                            .found_in = r->args[0],
                             .sources = &r->items[0].sources,
                             .record_names = r->record_names,
                             .topic = r->query.topic != NULL ? r->query.topic : topic,
@@ -73,17 +74,29 @@ static bool has_rules(const struct rest *r, char why[DESTINATION_RULES_WHY_SIZE]
     if (!service_may(r->service, &r->ctx, ACL_WRITE, ACL_TOPIC, d.topic)) {
         d.topic = "";
     }
-    return destination_has_rules(r->service, &r->ctx, &d, why);
+    return destination_check(r->service, &r->ctx, &d, why);
+}
+
+/* @warning may be NULL. */
+static void finish(struct rest *r, char *warning)
+{
+    if (warning != NULL) {
+        (void)fputs(",\"warning\":", rest_write(r));
+        rest_print_message(r, warning);
+    }
+    (void)fputc('}', rest_write(r));
+    rest_finish(r);
 }
 
 static void encoded(struct rest *r)
 {
     char why[DESTINATION_RULES_WHY_SIZE];
+    enum destination_verdict verdict = check_rules(r, why);
 
-    if (has_rules(r, why)) {
+    if (verdict == DESTINATION_REFUSES) {
         rest_fail(r, REST_NOT_PERMITTED, "%s", why);
     } else if (r->work_error == 0) {
-        rest_finish(r);
+        finish(r, verdict == DESTINATION_WARNS ? why : NULL);
     } else if (r->work_error == ERR_NOMEM) {
         rest_fail(r, REST_STORE, "%s", err_text(ERR_NOMEM));
     } else if (r->work_error == ERR_TOO_BIG) {

@@ -147,6 +147,7 @@ struct rest {
 
 /* The stream for the answer. */
 FILE *rest_write(struct rest *r);
+void rest_print_message(struct rest *r, char *text); /* as a JSON string; replaces in @text what cannot be printed */
 /* Forget what was written, for instance by an earlier attempt. */
 void rest_discard_output(struct rest *r);
 void rest_finish(struct rest *r); /* with status 200 */

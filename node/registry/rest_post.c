@@ -418,7 +418,7 @@ static void finish_register(struct rest *r)
         rest_fail(r, REST_INVALID_SCHEMA, "Invalid schema: it is larger than %u bytes even when it is compressed",
                   PACKED_MAX_BYTES);
     } else if (r->call->for_clear_text && r->post->extras_inherited != NULL &&
-               write_rules_in_contract(r->post->extras_inherited, NULL, rule)) {
+               write_rules_in_contract(r->post->extras_inherited, NULL, rule) == WRITE_RULES_TRANSFORM) {
         rest_fail(r, REST_NOT_PERMITTED, "the schema would inherit %s", rule);
     } else if (r->call->dry_run) {
         answer_register(r, 0, NULL);

@@ -13,37 +13,43 @@ static const char *text_of(const json_t *object, const char *key)
     return text != NULL ? text : "";
 }
 
-/* An imported rule is not checked, so one of any unknown mode counts. */
-static const json_t *first_write_rule(const json_t *rules)
+/* An imported rule is not checked, so one of any unknown mode counts, and one of any unknown kind is a transform. */
+static enum write_rules kind_of(const json_t *rule)
 {
-    for (size_t i = 0; i < json_array_size(rules); i++) {
-        const json_t *rule = json_array_get(rules, i);
-
-        if (!json_is_true(json_object_get(rule, "disabled")) && strcmp(text_of(rule, "mode"), "READ") != 0) {
-            return rule;
-        }
+    if (json_is_true(json_object_get(rule, "disabled")) || strcmp(text_of(rule, "mode"), "READ") == 0) {
+        return WRITE_RULES_NONE;
     }
-    return NULL;
+    return strcmp(text_of(rule, "kind"), "CONDITION") == 0 ? WRITE_RULES_CONDITION : WRITE_RULES_TRANSFORM;
 }
 
-bool write_rules_exist(const json_t *rule_set, char why[WRITE_RULES_WHY_SIZE])
+enum write_rules write_rules_in_set(const json_t *rule_set, char why[WRITE_RULES_WHY_SIZE])
 {
-    const json_t *rule = first_write_rule(json_object_get(rule_set, "domainRules"));
+    const json_t *lists[] = {json_object_get(rule_set, "domainRules"), json_object_get(rule_set, "encodingRules")};
+    enum write_rules found = WRITE_RULES_NONE;
 
     if (encrypt_rules_exist(rule_set)) {
         (void)snprintf(why, WRITE_RULES_WHY_SIZE,
                        "an encryption rule, and Cairn would write the record in clear text: produce it with a "
                        "serializer that supports field-level encryption");
-        return true;
+        return WRITE_RULES_TRANSFORM;
     }
-    rule = rule != NULL ? rule : first_write_rule(json_object_get(rule_set, "encodingRules"));
-    if (rule == NULL || strcmp(text_of(rule_set, "enableAt"), "NONE") == 0) {
-        return false;
+    if (strcmp(text_of(rule_set, "enableAt"), "NONE") == 0) {
+        return WRITE_RULES_NONE;
     }
-    (void)snprintf(why, WRITE_RULES_WHY_SIZE,
-                   "the %.30s rule \"%.60s\", which Cairn cannot run: produce the record with a serializer that does",
-                   text_of(rule, "type"), text_of(rule, "name"));
-    return true;
+    for (size_t k = 0; k < sizeof lists / sizeof lists[0]; k++) {
+        for (size_t i = 0; i < json_array_size(lists[k]); i++) {
+            const json_t *rule = json_array_get(lists[k], i);
+
+            if (kind_of(rule) > found) {
+                found = kind_of(rule);
+                (void)snprintf(why, WRITE_RULES_WHY_SIZE, "the %.30s rule \"%.60s\", which Cairn cannot run%s",
+                               text_of(rule, "type"), text_of(rule, "name"),
+                               found == WRITE_RULES_TRANSFORM ? ": produce the record with a serializer that does"
+                                                              : "");
+            }
+        }
+    }
+    return found;
 }
 
 /* Errs towards true: the tag may stand anywhere in the text, or be hidden by an escape or by base64. */
@@ -79,7 +85,7 @@ static bool covers_no_field(const json_t *contract, const char *text, const json
     return json_array_size(tags) > 0 && (strcmp(type, "ENCRYPT") == 0 || strcmp(type, "CEL_FIELD") == 0);
 }
 
-static bool rules_apply(const json_t *contract, const char *text, char why[WRITE_RULES_WHY_SIZE])
+static enum write_rules rules_apply(const json_t *contract, const char *text, char why[WRITE_RULES_WHY_SIZE])
 {
     const json_t *all = json_object_get(contract, "ruleSet");
     json_t *rule_set = text != NULL ? json_deep_copy(all) : NULL;
@@ -90,29 +96,29 @@ static bool rules_apply(const json_t *contract, const char *text, char why[WRITE
             (void)json_array_remove(rules, i - 1);
         }
     }
-    bool found = write_rules_exist(rule_set != NULL ? rule_set : all, why);
+    enum write_rules found = write_rules_in_set(rule_set != NULL ? rule_set : all, why);
     json_decref(rule_set);
     return found;
 }
 
-bool write_rules_in_version(const json_t *version, char why[WRITE_RULES_WHY_SIZE])
+enum write_rules write_rules_in_version(const json_t *version, char why[WRITE_RULES_WHY_SIZE])
 {
     bool refers = json_array_size(json_object_get(version, "references")) > 0;
 
     return rules_apply(version, refers ? NULL : json_exact_string(json_object_get(version, "schema")), why);
 }
 
-bool write_rules_in_contract(const char *contract, const char *text, char why[WRITE_RULES_WHY_SIZE])
+enum write_rules write_rules_in_contract(const char *contract, const char *text, char why[WRITE_RULES_WHY_SIZE])
 {
     if (strstr(contract, "\"ruleSet\"") == NULL) {
-        return false;
+        return WRITE_RULES_NONE;
     }
     json_t *json = json_exact_load(contract, strlen(contract), JSON_ALLOW_NUL, NULL);
-    bool found = json == NULL || rules_apply(json, text, why);
-
     if (json == NULL) {
         (void)snprintf(why, WRITE_RULES_WHY_SIZE, "rules that cannot be read, because memory is short");
+        return WRITE_RULES_TRANSFORM;
     }
+    enum write_rules found = rules_apply(json, text, why);
     json_decref(json);
     return found;
 }

@@ -367,6 +367,7 @@ def rules_of_the_destination_apply(s):
     plain = s.api("/subjects/copy/versions", "POST", {"schema": AVRO})["id"]
     line = json.dumps(PAYMENT)
     due = [{"name": "deliver_at", "value": b64(b"1")}]
+    s.run("config alter schema.unchecked.conditions=refuse")
     for topic, suffix, rule, cause in (
         ("secret", "value", {"type": "ENCRYPT"}, "encryption"),
         ("masked", "value", {"type": "CEL_FIELD", "mode": "WRITE", "expr": "'X'"}, 'CEL_FIELD rule "r"'),
@@ -394,10 +395,55 @@ def rules_of_the_destination_apply(s):
         s.api(f"/subjects/{timers}-value/versions/latest/encode", "POST", PAYMENT, status=422)
         cancel = {"key_schema": '"string"', "value_schema_id": plain, "records": [{"key": "k"}]}
         same("a cancellation", codes(v2(s, timers, cancel, "avro")["offsets"]), [None])
+    s.run("config alter schema.unchecked.conditions=warn")
     idle = [{"name": "a", "type": "CEL", "mode": "READ"}, {"name": "b", "type": "CEL", "disabled": True}]
     s.api("/subjects/masked-value/versions", "POST", {"schema": AVRO, "ruleSet": {"domainRules": idle}})
     same("rules that no writer runs", codes(v3(s, "masked", {"value": {"data": PAYMENT}})), [200])
     s.run("produce --topic masked --schema copy", stdin=line)
+
+
+CONDITION = {"name": "positive", "kind": "CONDITION", "type": "CEL", "mode": "WRITE", "expr": "message.amount > 0"}
+MASK = {"name": "mask", "kind": "TRANSFORM", "type": "CEL_FIELD", "mode": "WRITE", "expr": "'X'"}
+
+
+def register_rules(s, subject, *rules):
+    return s.api(f"/subjects/{subject}/versions", "POST", {"schema": AVRO, "ruleSet": {"domainRules": rules}})["id"]
+
+
+def conditions_get_a_warning(s):
+    s.run("topic create guarded --partitions 1")
+    body = {"value_schema_id": register_rules(s, "guarded-value", CONDITION), "records": [{"value": PAYMENT}]}
+    headers = {"Content-Type": "application/vnd.kafka.avro.v2+json"}
+    with s.open("/topics/guarded", "POST", body, headers) as answer:
+        check("condition" in answer.headers["X-Cairn-Warning"], answer.headers)
+        check('rule "positive"' in json.load(answer)["warning"], "v2 names the rule")
+    inherits = {"type": "AVRO", "schema": json.dumps(json.loads(AVRO) | {"doc": "new"})}
+    for report in v3(s, "guarded", {"value": {"data": PAYMENT}}, {"value": inherits | {"data": PAYMENT}}):
+        check(report["error_code"] == 200 and "schema.unchecked.conditions=refuse" in report["warning"], report)
+    encoded = s.api("/subjects/guarded-value/versions/latest/encode", "POST", PAYMENT)
+    check(encoded["base64"] and "positive" in encoded["warning"], encoded)
+    produce = "produce guarded --schema guarded-value"
+    s.run(produce, stdin=json.dumps(PAYMENT), says='warning: the schema has the CEL rule "positive"')
+    for subject, rules in ("guarded-Payment", [MASK]), ("guarded-value", [CONDITION, MASK]):
+        register_rules(s, subject, *rules)
+        check('rule "mask"' in v2(s, "guarded", body, "avro", status=422)["message"], "a condition hides no mask")
+        s.run(produce, stdin=json.dumps(PAYMENT), status=1, says='rule "mask"')
+        s.api(f"/subjects/{subject}", "DELETE")
+    same("records", len(s.read("guarded")), 4)
+
+
+def other_contexts_do_not_count(s):
+    s.run("topic create own --partitions 1")
+    s.api("/subjects/own-value/versions", "POST", {"schema": AVRO})
+    for rule in CONDITION, MASK, {"name": "r", "type": "ENCRYPT"}:
+        for subject in ":.staging:own-value", ":.staging:own-Payment":
+            register_rules(s, subject, rule)
+        (report,) = v3(s, "own", {"value": {"data": PAYMENT}})
+        check(report["error_code"] == 200 and "warning" not in report, report)
+        s.run("produce own --schema own-value", stdin=json.dumps(PAYMENT))
+    s.api("/subjects/:.staging:other/versions", "POST", {"schema": AVRO})
+    same("its own context", codes(v3(s, "own", {"value": {"subject": ":.staging:other", "data": PAYMENT}})), [42205])
+    s.run("produce own --schema :.staging:other", stdin=json.dumps(PAYMENT), status=1, says="encryption")
 
 
 def rules_apply_under_any_name(s):
@@ -688,6 +734,8 @@ def main():
             an_ambiguous_decimal_names_the_setting,
             refused_records_register_nothing,
             rules_of_the_destination_apply,
+            conditions_get_a_warning,
+            other_contexts_do_not_count,
             rules_apply_under_any_name,
             a_running_producer_notices_a_new_rule,
             each_record_has_its_result,

@@ -567,7 +567,7 @@ static void warn_of_lost_rules(struct plan *p, const char *subject)
     for (size_t i = 0; stored != NULL && i < stored->n; i++) {
         latest = version_is_deleted(stored->versions[i]) ? latest : stored->versions[i];
     }
-    if (!write_rules_exist(json_object_get(latest, "ruleSet"), rule)) {
+    if (write_rules_in_set(json_object_get(latest, "ruleSet"), rule) == WRITE_RULES_NONE) {
         return;
     }
     const char *topic = apply_copy(name, part != NULL ? (size_t)(part - name) : 0);

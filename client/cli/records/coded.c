@@ -34,6 +34,7 @@ struct coded {
     const char *subjects[2]; /* of @used */
     uint32_t versions[2];
     json_t *allowed[2]; /* by part and topic: the clock_ns() at which its last successful check began */
+    json_t *rule_warnings; /* see struct topic_rules_query */
     bool warned_of_rules;
     bool warned; /* that a schema cannot be checked completely */
     char mirrored[SUBJECT_SIZE]; /* the last topic that got SEARCH_MIRROR_WARNING */
@@ -53,6 +54,7 @@ struct coded *coded_new(struct cli *cli, bool raw_avro)
     struct coded *c = calloc(1, sizeof *c);
     if (c != NULL) {
         c->cli = cli;
+        c->rule_warnings = json_object();
         c->view = raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
     }
     return c;
@@ -71,6 +73,7 @@ void coded_free(struct coded *c)
         free(c->texts[CODED_VALUE]);
         json_decref(c->allowed[CODED_KEY]);
         json_decref(c->allowed[CODED_VALUE]);
+        json_decref(c->rule_warnings);
     }
     free(c);
 }
@@ -285,7 +288,7 @@ int coded_use_version(struct coded *c, enum coded_part part, const char *subject
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (write_rules_in_version(version, rule)) {
+    if (write_rules_in_version(version, rule) == WRITE_RULES_TRANSFORM) {
         fprintf(stderr, "cairn: subject \"%s\": ", escaped(subject));
         fprintf(stderr, "the schema has %s\n", escaped(rule));
         json_decref(version);
@@ -313,7 +316,8 @@ bool coded_allows(struct coded *c, enum coded_part part, const char *topic)
                                             .version = c->versions[part],
                                             .record_name = schema_record_name(c->used[part]->schema),
                                             .topic = topic,
-                                            .is_key = part == CODED_KEY};
+                                            .is_key = part == CODED_KEY,
+                                            .warned = c->rule_warnings};
     enum topic_rules rules = topic_rules_check(c->cli, &query);
     if (rules == TOPIC_RULES_REFUSE) {
         return false;

@@ -32,8 +32,8 @@ void coded_report(struct coded *c, bool final);
  * printed. */
 int coded_use(struct coded *c, enum coded_part part, const char *subject);
 int coded_use_version(struct coded *c, enum coded_part part, const char *subject, const char *number); /* likewise */
-/* Whether @part may be encoded for @topic: Cairn runs no rules, so the destination must have none. If not, the reason
- * was printed. It asks the cluster if its last check of @topic is a second old. */
+/* Whether @part may be encoded for @topic: Cairn runs no rules, so the destination may only have conditions, which get
+ * a warning. If not, the reason was printed. It asks the cluster if its last check of @topic is a second old. */
 bool coded_allows(struct coded *c, enum coded_part part, const char *topic);
 /* Replace the JSON at *bytes by its encoding, which is valid until the next call for the same part. Null, and a part
  * without a schema, stay as they are. False, with @why: it does not fit the schema. */

@@ -16,9 +16,31 @@ struct search {
     enum topic_rules result;
 };
 
+static void warn_once(const struct topic_rules_query *q, const char *text)
+{
+    if (text != NULL && json_object_get(q->warned, text) == NULL) {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(text));
+        (void)json_object_set_new_nocheck(q->warned, text, json_true());
+    }
+}
+
+static void judge_subject(struct search *s, const char *subject, const json_t *latest)
+{
+    char rule[WRITE_RULES_WHY_SIZE] = "";
+    char text[SUBJECT_SIZE + 2 * WRITE_RULES_WHY_SIZE];
+    enum write_rules rules = write_rules_in_version(latest, rule);
+
+    (void)snprintf(text, sizeof text, "subject \"%s\" has %s", subject, rule);
+    if (rules == WRITE_RULES_TRANSFORM) {
+        (void)fprintf(stderr, "cairn: %s\n", escaped(text));
+        s->result = TOPIC_RULES_REFUSE;
+    } else if (rules == WRITE_RULES_CONDITION) {
+        warn_once(s->query, text);
+    }
+}
+
 static void check_subject(struct search *s, const char *subject)
 {
-    char rule[WRITE_RULES_WHY_SIZE];
     json_t *latest = NULL;
     bool forbidden = false;
 
@@ -29,9 +51,8 @@ static void check_subject(struct search *s, const char *subject)
         s->result = TOPIC_RULES_REFUSE;
     } else if (forbidden) {
         s->result = TOPIC_RULES_HIDDEN;
-    } else if (write_rules_in_version(latest, rule)) {
-        (void)fprintf(stderr, "cairn: subject \"%s\" has %s\n", escaped(subject), escaped(rule));
-        s->result = TOPIC_RULES_REFUSE;
+    } else {
+        judge_subject(s, subject, latest);
     }
     json_decref(latest);
 }
@@ -97,6 +118,8 @@ enum topic_rules topic_rules_check(struct cli *cli, const struct topic_rules_que
         check_target(&s);
         check_subject(&s, q->subject);
         check_topic(&s, q->topic);
+    } else {
+        warn_once(q, json_string_value(json_object_get(answer, "warning")));
     }
     json_decref(answer);
     cli_limit(0);

@@ -156,7 +156,7 @@ void undelete_warn_of_rules(struct cli *cli, const char *old_name, const char *n
 
         own = own != NULL ? own + 1 : subject;
         if (own != NULL && strrchr(own, '-') == own + strlen(old_name) && /* otherwise it is another topic's */
-            write_rules_exist(json_object_get(version, "ruleSet"), rule)) {
+            write_rules_in_set(json_object_get(version, "ruleSet"), rule) != WRITE_RULES_NONE) {
             (void)fprintf(stderr,
                           "Warning: the rules of subject \"%s\", such as encryption, do not apply to \"%s\". Register "
                           "them for the new name before you produce to it.\n",

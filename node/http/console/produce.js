@@ -4,12 +4,14 @@ import {UNSEEN, change, field, get, html, post, select, textarea, word} from './
 const SIDES = ['key', 'value']
 const fits = (text, forbidden) => text?.length < 32768 && text.search(UNSEEN) < 0 && !forbidden?.test(text)
 
-async function encode(v, side) {
+async function encode(v, side, warnings) {
   const text = v[side], format = v[side + 'As']
   if (format === 'null' || (side === 'key' && !text)) return {[side]: null}
   if (format === 'text') return {[side]: text}
   const path = `registry/subjects/${encodeURIComponent(v.topic)}-${side}/versions/latest/encode`
-  return {[side + '_base64']: (await post(path, text)).base64}
+  const {base64, warning} = await post(path, text)
+  if (warning) warnings.push(`The ${side}: ${warning}.`)
+  return {[side + '_base64']: base64}
 }
 
 function header(line) {
@@ -37,13 +39,15 @@ function open(first, raw) {
       const isKept = name => raw && v[name] === first[name] && v[name + 'As'] === first[name + 'As']
       const record = {partition: v.partition === '' ? undefined : +v.partition,
         headers: isKept('headers') ? raw.headers : v.headers.split('\n').filter(Boolean).map(header)}
+      const warnings = []
       for (const side of SIDES) {
-        Object.assign(record, isKept(side) ? {[side]: raw[side], [side + '_base64']: raw[side + '_base64']} : await encode(v, side))
+        Object.assign(record, isKept(side) ? {[side]: raw[side], [side + '_base64']: raw[side + '_base64']} : await encode(v, side, warnings))
         // An edited key or value has its schema id in front. Consumers would prefer the old one in the header.
         if (raw && !isKept(side)) record.headers = record.headers?.filter(h => h.key !== `__${side}_schema_id`)
       }
       return {
         facts: raw && [['Copied unchanged', [...SIDES, 'headers'].filter(isKept).join(', ') || 'nothing']],
+        warning: warnings.join(' '),
         obstacle: JSON.stringify(record).length > 1e6 && 'This record is too large for the console.',
         command: `cairn produce --topic ${word(v.topic)}${v.valueAs === 'schema' ? ` --schema ${word(v.topic + '-value')}` : ''}`,
         run: () => post(`topics/:${encodeURIComponent(v.topic)}/records`, record).then(r => `Produced to partition ${r.partition}, offset ${r.offset}.`),

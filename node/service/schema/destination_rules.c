@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/schema/service_schema.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
@@ -13,13 +14,15 @@ struct search {
     const struct service *service;
     const struct service_context *ctx;
     const struct destination *destination;
-    char *why;
+    enum write_rules found; /* the most harmful so far */
+    char *why;              /* names it */
 };
 
-static bool schema_has_rules(const struct registry_schema *schema, char rule[WRITE_RULES_WHY_SIZE])
+static enum write_rules rules_of(const struct registry_schema *schema, char rule[WRITE_RULES_WHY_SIZE])
 {
-    if (!write_rules_in_contract(schema->extras, NULL, rule)) { /* most have none, and need not be decompressed */
-        return false;
+    /* Most have none, and need not be decompressed. */
+    if (write_rules_in_contract(schema->extras, NULL, rule) == WRITE_RULES_NONE) {
+        return WRITE_RULES_NONE;
     }
     struct codec_scratch scratch;
     const char *stored;
@@ -30,92 +33,136 @@ static bool schema_has_rules(const struct registry_schema *schema, char rule[WRI
         text = strndup(stored, schema->text_bytes);
     }
     codec_scratch_close(&scratch);
-    bool found = write_rules_in_contract(schema->extras, text, rule);
+    enum write_rules found = write_rules_in_contract(schema->extras, text, rule);
     free(text);
     return found;
 }
 
-/* @version 0: the latest. */
-static bool version_has_rules(const struct search *s, const char *subject, uint32_t version)
+/* @version 0: the latest. Rules that are less harmful than @least do not count. */
+static void check_version(struct search *s, const char *subject, uint32_t version, enum write_rules least)
 {
     const struct registry_version *v =
         registry_version_of(registry_subject_named(service_registry(s->service), subject), version);
     char rule[WRITE_RULES_WHY_SIZE];
 
-    if (v == NULL || !schema_has_rules(v->schema, rule)) {
-        return false;
+    if (v == NULL || s->found == WRITE_RULES_TRANSFORM) {
+        return;
     }
+    enum write_rules rules = rules_of(v->schema, rule);
+    if (rules < least || rules <= s->found) {
+        return;
+    }
+    s->found = rules;
     if (service_may(s->service, s->ctx, ACL_READ, ACL_SUBJECT, subject)) {
-        (void)snprintf(s->why, DESTINATION_RULES_WHY_SIZE, "subject \"%.250s\" has %s", subject, rule);
+        (void)snprintf(s->why, DESTINATION_RULES_WHY_SIZE, "subject \"%.200s\" has %s", subject, rule);
     } else {
         (void)snprintf(s->why, DESTINATION_RULES_WHY_SIZE,
                        "the destination has a rule that Cairn cannot run, in a subject that you may not read");
     }
-    return true;
 }
 
 /* The subjects @name of all contexts. */
-static bool name_has_rules(const struct search *s, const char *name)
+static const struct registry_link *subjects_named(const struct search *s, const char *name)
 {
-    const struct registry_link *link = registry_index_find(service_registry(s->service)->by_name, name, strlen(name));
+    return registry_index_find(service_registry(s->service)->by_name, name, strlen(name));
+}
 
-    for (; link != NULL; link = link->next) {
-        if (version_has_rules(s, container_of((uintptr_t)link, struct registry_subject, by_name)->name, 0)) {
+static const struct registry_subject *subject_of(const struct registry_link *link)
+{
+    return container_of((uintptr_t)link, struct registry_subject, by_name);
+}
+
+/* The destination's own contexts are the default one and that of the record's schema. */
+static bool is_own(const struct search *s, const char *subject)
+{
+    return registry_context_size(subject) == 0 || registry_same_context(subject, s->destination->found_in);
+}
+
+static bool has_own_subject(const struct search *s, const char *name)
+{
+    for (const struct registry_link *link = subjects_named(s, name); link != NULL; link = link->next) {
+        if (is_own(s, subject_of(link)->name) && registry_version_of(subject_of(link), 0) != NULL) {
             return true;
         }
     }
     return false;
 }
 
-static bool suffix_has_rules(const struct search *s, const char *topic, const char *suffix)
+/* If the own contexts have neither @name nor the topic's subject, its serializers may use any other context. Data that
+ * they would mask or encrypt must not be written in clear text then. */
+static void check_name(struct search *s, const char *name, bool topic_has_subject)
 {
-    char name[REGISTRY_SUBJECT_MAX + 2]; /* a name that is cut off is too long to exist */
+    bool others_count = !topic_has_subject && !has_own_subject(s, name);
 
-    (void)snprintf(name, sizeof name, "%s-%s", topic, suffix);
-    return topic[0] != '\0' && name_has_rules(s, name);
+    for (const struct registry_link *link = subjects_named(s, name); link != NULL; link = link->next) {
+        if (is_own(s, subject_of(link)->name)) {
+            check_version(s, subject_of(link)->name, 0, WRITE_RULES_CONDITION);
+        } else if (others_count) {
+            check_version(s, subject_of(link)->name, 0, WRITE_RULES_TRANSFORM);
+        }
+    }
 }
 
-/* The subjects that any naming strategy gives a record, in its topic or in the @target of that. */
-static bool strategies_have_rules(const struct search *s, const char *target)
+/* The subjects that any naming strategy gives the record in @topic, which may be "". */
+static void check_topic(struct search *s, const char *topic)
 {
     const struct destination *d = s->destination;
-    const char *part = d->is_key ? "key" : "value";
-    bool found = suffix_has_rules(s, d->topic, part) || suffix_has_rules(s, target, part);
+    char name[REGISTRY_SUBJECT_MAX + 2]; /* a name that is cut off is too long to exist */
+    bool has_subject = false;
 
-    for (const char *name = d->record_names; !found && name != NULL && *name != '\0'; name += strlen(name) + 1) {
-        found = name_has_rules(s, name) || suffix_has_rules(s, d->topic, name) || suffix_has_rules(s, target, name);
+    if (topic[0] != '\0') {
+        (void)snprintf(name, sizeof name, "%s-%s", topic, d->is_key ? "key" : "value");
+        has_subject = has_own_subject(s, name);
+        check_name(s, name, has_subject);
     }
-    return found;
+    for (const char *record = d->record_names; record != NULL && *record != '\0'; record += strlen(record) + 1) {
+        check_name(s, record, has_subject);
+        if (topic[0] != '\0') {
+            (void)snprintf(name, sizeof name, "%s-%s", topic, record);
+            check_name(s, name, has_subject);
+        }
+    }
 }
 
-static bool references_have_rules(const struct search *s, const struct registry_schema *schema)
+static void check_references(struct search *s, const struct registry_schema *schema)
 {
     for (uint32_t i = 0; schema != NULL && i < schema->n_references; i++) {
         const struct registry_reference *to = &schema->references[i];
 
-        if (version_has_rules(s, to->subject, to->version) || version_has_rules(s, to->subject, 0)) {
-            return true;
-        }
+        check_version(s, to->subject, to->version, WRITE_RULES_CONDITION);
+        check_version(s, to->subject, 0, WRITE_RULES_CONDITION);
     }
-    return false;
 }
 
-bool destination_has_rules(const struct service *s, const struct service_context *ctx, const struct destination *d,
-                           char why[DESTINATION_RULES_WHY_SIZE])
+enum destination_verdict destination_check(const struct service *s, const struct service_context *ctx,
+                                           const struct destination *d, char why[DESTINATION_RULES_WHY_SIZE])
 {
-    const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(s), d->topic);
-    const struct search search = {.service = s, .ctx = ctx, .destination = d, .why = why};
+    const struct metadata_fsm *m = service_metadata(s);
+    const struct metadata_topic *t = metadata_fsm_topic_named(m, d->topic);
+    const char *target = t != NULL ? metadata_topic_config(t, "schedule.target") : "";
+    struct search search = {.service = s, .ctx = ctx, .destination = d, .why = why};
     char rule[WRITE_RULES_WHY_SIZE];
 
-    if (d->schema != NULL && schema_has_rules(d->schema, rule)) {
+    search.found = d->schema != NULL ? rules_of(d->schema, rule) : WRITE_RULES_NONE;
+    if (search.found != WRITE_RULES_NONE) {
         (void)snprintf(why, DESTINATION_RULES_WHY_SIZE, "the schema has %s", rule);
-        return true;
     }
     for (uint32_t i = 0; i < d->sources->n; i++) {
-        if (references_have_rules(&search, d->sources->items[i].schema)) {
-            return true;
-        }
+        check_references(&search, d->sources->items[i].schema);
     }
-    return version_has_rules(&search, d->subject, 0) || references_have_rules(&search, d->schema) ||
-           strategies_have_rules(&search, t != NULL ? metadata_topic_config(t, "schedule.target") : "");
+    check_version(&search, d->subject, 0, WRITE_RULES_CONDITION);
+    check_references(&search, d->schema);
+    check_topic(&search, d->topic);
+    if (target[0] != '\0') {
+        check_topic(&search, target);
+    }
+    if (search.found != WRITE_RULES_CONDITION) {
+        return search.found == WRITE_RULES_NONE ? DESTINATION_ALLOWS : DESTINATION_REFUSES;
+    }
+    bool refuses = strcmp(cluster_config_text(m, CLUSTER_CONFIG_SCHEMA_CONDITIONS), "refuse") == 0;
+    (void)snprintf(why + strlen(why), DESTINATION_RULES_WHY_SIZE - strlen(why), "%s",
+                   refuses ? ", and schema.unchecked.conditions is \"refuse\": produce the record with a serializer"
+                           : ", so this condition is not checked. To refuse such records, set the cluster config "
+                             "schema.unchecked.conditions=refuse");
+    return refuses ? DESTINATION_REFUSES : DESTINATION_WARNS;
 }
