@@ -9,13 +9,13 @@
 #define NATIVE(NAME, name) .call = CALL_##NAME, .request = KIND(name##_request), .response = KIND(name##_response)
 #define LONG "long_answer=true"
 #define PATIENT "timeout_ms=10000"
-#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema"
+#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema avro_bytes"
 #define BRIEF "timeout_ms=3000" /* a page says in time that there is no quorum */
 #define ACL_FIELDS "user role permission operation resource name prefixed host"
 #define QUOTA_FIELDS "quota value user client address"
 #define SEARCH_FIELDS                                                                                                  \
     "key key_contains value_contains header field since_ms until_ms partition from_offset before_offset oldest_first " \
-    "follow uncommitted schema raw_avro cut_bytes limit cursor progress"
+    "follow uncommitted schema raw_avro avro_bytes cut_bytes limit cursor progress"
 
 /* clang-format off */
 const struct api_route api_routes[] = {

@@ -95,8 +95,9 @@ int avro_print(struct avro *a, enum schema_form form, char **out, size_t *size) 
 int avro_compare(struct avro *reader, struct avro *writer, bool reader_is_new,
                  struct schema_problems *problems) MUST_USE;
 /* Errors: ERR_MALFORMED the record or the JSON does not fit the schema; ERR_TOO_BIG; ERR_NOMEM. */
-int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, char **out,
-                size_t *out_size) MUST_USE;
+int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, enum avro_bytes form,
+                char **out, size_t *out_size) MUST_USE;
+bool avro_reads_both_ways(const struct avro *a, const void *bytes, size_t size, enum schema_view view);
 int avro_encode(const struct avro *a, const char *text, size_t size, enum schema_view view, char **out,
                 size_t *out_size, size_t *steps, char *errmsg) MUST_USE; /* adds its work to *@steps */
 bool avro_check(const struct avro *a, const uint8_t *bytes, size_t size, struct schema_fault *fault);

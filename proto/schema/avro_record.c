@@ -270,22 +270,55 @@ static bool is_plain_text(const uint8_t *bytes, size_t size)
     return utf8_is_valid(bytes, size);
 }
 
-/* Releases up to 0.3.0 wrote the length of a bare "bytes" too. Any value can begin like its own length, so it counts as
- * one only if the value is a valid decimal, or text, without it and not with it. */
-static bool has_old_length(const struct avro_type *t, const uint8_t *bytes, size_t size)
+/* Whether a value of the bare schema "bytes" begins with the length that releases up to 0.3.0 wrote. */
+enum old_length {
+    LENGTH_ABSENT,
+    LENGTH_POSSIBLE,
+    LENGTH_LIKELY, /* the value is text only without it */
+    LENGTH_CERTAIN /* the value is a valid decimal only without it */
+};
+
+static enum old_length old_length_of(const struct avro *a, const uint8_t *bytes, size_t size, enum schema_view view)
 {
     struct cursor from;
 
     cursor_init(&from, bytes, size);
     int64_t length = avro_read_long(&from);
-    if (cursor_failed(&from) || length != (int64_t)cursor_left(&from)) {
-        return false;
+    if (!avro_is_bare_bytes(a) || cursor_failed(&from) || length != (int64_t)cursor_left(&from)) {
+        return LENGTH_ABSENT;
     }
     const uint8_t *rest = bytes + size - length;
-    if (avro_is_decimal(t)) {
-        return avro_decimal_holds(t, rest, (size_t)length) && !avro_decimal_holds(t, bytes, size);
+    enum old_length found = LENGTH_POSSIBLE;
+    if (avro_is_decimal(a->root)) {
+        bool valid_without = avro_decimal_holds(a->root, rest, (size_t)length);
+
+        if (valid_without != avro_decimal_holds(a->root, bytes, size)) {
+            found = valid_without ? LENGTH_CERTAIN : LENGTH_ABSENT;
+        }
+    } else if (length >= OLD_TEXT_MIN_BYTES && is_plain_text(rest, (size_t)length) && !is_plain_text(bytes, size)) {
+        found = LENGTH_LIKELY;
     }
-    return length >= OLD_TEXT_MIN_BYTES && is_plain_text(rest, (size_t)length) && !is_plain_text(bytes, size);
+    /* The raw view drops no byte unless it is told to. */
+    return view == SCHEMA_VIEW_RAW && found != LENGTH_ABSENT ? LENGTH_POSSIBLE : found;
+}
+
+bool avro_reads_both_ways(const struct avro *a, const void *bytes, size_t size, enum schema_view view)
+{
+    enum old_length length = old_length_of(a, bytes, size, view);
+
+    return length == LENGTH_POSSIBLE || length == LENGTH_LIKELY;
+}
+
+static bool counts_as_length(enum old_length length, enum avro_bytes form)
+{
+    switch (length) {
+    case LENGTH_POSSIBLE:
+        return form == AVRO_BYTES_WITH_LENGTH;
+    case LENGTH_LIKELY:
+        return form != AVRO_BYTES_WITHOUT_LENGTH;
+    default:
+        return length == LENGTH_CERTAIN;
+    }
 }
 
 static int decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, char **out,
@@ -307,13 +340,13 @@ static int decode(const struct avro *a, const void *bytes, size_t size, enum sch
     return rv;
 }
 
-int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, char **out,
-                size_t *out_size)
+int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schema_view view, enum avro_bytes form,
+                char **out, size_t *out_size)
 {
     char *framed = NULL;
     size_t framed_size = 0;
 
-    if (!avro_is_bare_bytes(a) || (view != SCHEMA_VIEW_RAW && has_old_length(a->root, bytes, size))) {
+    if (!avro_is_bare_bytes(a) || counts_as_length(old_length_of(a, bytes, size, view), form)) {
         return decode(a, bytes, size, view, out, out_size);
     }
     FILE *f = open_memstream(&framed, &framed_size);

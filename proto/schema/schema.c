@@ -259,8 +259,19 @@ int schema_decode(struct schema *s, const void *bytes, size_t size, char **out, 
 int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes, size_t size, char **out,
                      size_t *out_size)
 {
+    return schema_decode_with(s, view, AVRO_BYTES_GUESS, bytes, size, out, out_size);
+}
+
+bool schema_reads_both_ways(const struct schema *s, enum schema_view view, const void *bytes, size_t size)
+{
+    return s->format == SCHEMA_AVRO && avro_reads_both_ways(s->avro, bytes, size, view);
+}
+
+int schema_decode_with(struct schema *s, enum schema_view view, enum avro_bytes form, const void *bytes, size_t size,
+                       char **out, size_t *out_size)
+{
     if (s->format == SCHEMA_AVRO) {
-        return avro_decode(s->avro, bytes, size, view, out, out_size);
+        return avro_decode(s->avro, bytes, size, view, form, out, out_size);
     }
     if (s->format == SCHEMA_PROTOBUF) {
         return protobuf_decode(s->protobuf, bytes, size, view == SCHEMA_VIEW_SEARCH, out, out_size);

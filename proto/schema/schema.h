@@ -94,7 +94,15 @@ enum schema_view {
     SCHEMA_VIEW_STRICT_DECIMALS /* the same, but a string for a decimal is its digits, and never its bytes */
 };
 
+/* Releases up to 0.3.0 wrote Avro's length in front of a value whose whole schema is "bytes". Any value can begin like
+ * its own length, so some records can be read both ways. This decides for those. */
+enum avro_bytes { AVRO_BYTES_GUESS, AVRO_BYTES_WITH_LENGTH, AVRO_BYTES_WITHOUT_LENGTH };
+
 /* Errors: those of schema_decode(). */
+int schema_decode_with(struct schema *s, enum schema_view view, enum avro_bytes form, const void *bytes, size_t size,
+                       char **out, size_t *out_size) MUST_USE;
+bool schema_reads_both_ways(const struct schema *s, enum schema_view view, const void *bytes, size_t size);
+/* With AVRO_BYTES_GUESS. */
 int schema_decode_as(struct schema *s, enum schema_view view, const void *bytes, size_t size, char **out,
                      size_t *out_size) MUST_USE;
 int schema_encode_as(struct schema *s, enum schema_view view, const char *text, size_t size, char **out,

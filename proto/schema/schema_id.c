@@ -61,15 +61,42 @@ bool schema_payload_read(const void *bytes, size_t size, const void *header, siz
     return take_id(&r->bytes, &r->size, &out->id);
 }
 
-int schema_payload_decode(struct schema *s, enum schema_view view, const struct schema_payload *p, char **out,
-                          size_t *size)
+bool avro_bytes_named(const char *name, enum avro_bytes *out)
+{
+    static const char *const names[] = {[AVRO_BYTES_GUESS] = "",
+                                        [AVRO_BYTES_WITH_LENGTH] = "with-length",
+                                        [AVRO_BYTES_WITHOUT_LENGTH] = "without-length"};
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(name != NULL ? name : "", names[i]) == 0) {
+            *out = (enum avro_bytes)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Cairn has only ever named a schema by its number, in front of the value. Other records are from serializers. */
+static enum avro_bytes form_of(const struct schema_payload *p, enum avro_bytes asked)
+{
+    return p->id.number != 0 && p->record.path == NULL ? asked : AVRO_BYTES_WITHOUT_LENGTH;
+}
+
+bool schema_payload_is_guessed(const struct schema *s, enum schema_view view, enum avro_bytes form,
+                               const struct schema_payload *p)
+{
+    return form_of(p, form) == AVRO_BYTES_GUESS && schema_reads_both_ways(s, view, p->record.bytes, p->record.size);
+}
+
+int schema_payload_decode(struct schema *s, enum schema_view view, enum avro_bytes form, const struct schema_payload *p,
+                          char **out, size_t *size)
 {
     const struct schema_record *r = &p->record;
     uint8_t *joined;
     int rv;
 
     if (r->path_size == 0) {
-        return schema_decode_as(s, view, r->bytes, r->size, out, size);
+        return schema_decode_with(s, view, form_of(p, form), r->bytes, r->size, out, size);
     }
     joined = malloc(r->path_size + r->size); /* Protobuf's message indexes were in the header */
     if (joined == NULL) {

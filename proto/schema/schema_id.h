@@ -7,6 +7,10 @@
 
 #define SCHEMA_GUID_SIZE 16
 #define SCHEMA_ID_TEXT_SIZE 37
+#define AVRO_BYTES_CHOICES "with-length or without-length"
+#define AVRO_BYTES_WARNING                                                                                             \
+    "some values of the Avro schema \"bytes\" may be wrong, because releases up to 0.3.0 wrote a length first. To "    \
+    "decide, add --avro-bytes with-length for such records, or without-length for others (API: avro_bytes)"
 
 struct schema_id {
     uint32_t number; /* 0: it is named by its GUID */
@@ -25,9 +29,14 @@ bool schema_id_is_header(const void *name, size_t size, bool key);
 /* @bytes is NULL for a null, and @header if there is none. False: they name no schema. */
 bool schema_payload_read(const void *bytes, size_t size, const void *header, size_t header_size, bool key,
                          struct schema_payload *out);
-/* As schema_decode_as(). */
-int schema_payload_decode(struct schema *s, enum schema_view view, const struct schema_payload *p, char **out,
-                          size_t *size) MUST_USE;
+/* As schema_decode_with(). */
+int schema_payload_decode(struct schema *s, enum schema_view view, enum avro_bytes form, const struct schema_payload *p,
+                          char **out, size_t *size) MUST_USE;
+/* Whether that has to guess, so that AVRO_BYTES_WARNING is due. */
+bool schema_payload_is_guessed(const struct schema *s, enum schema_view view, enum avro_bytes form,
+                               const struct schema_payload *p);
+/* Parse one of AVRO_BYTES_CHOICES. NULL and "" are AVRO_BYTES_GUESS. False: it is something else. */
+bool avro_bytes_named(const char *name, enum avro_bytes *out);
 /* As schema_encode_as(), with the schema's @id in front. */
 int schema_payload_encode(struct schema *s, enum schema_view view, uint32_t id, const char *text, size_t size,
                           char **out, size_t *out_size, char *errmsg) MUST_USE;

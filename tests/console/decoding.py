@@ -4,6 +4,7 @@
 import json
 import shlex
 import struct
+import subprocess
 import sys
 import types
 import uuid
@@ -227,6 +228,46 @@ def dead_letters(s, records):
     s.run("dead describe audit --schema", says="does not copy schemas")
 
 
+def old_decimals(s, _):
+    """Release 0.3.0 wrote 12.34 with Avro's length. Without one, the same bytes are 2633.78."""
+    decimal = prefix(
+        register(s, "amounts-value", {"type": "bytes", "logicalType": "decimal", "precision": 12, "scale": 2})
+    )
+    old, unmistakable = record(decimal + b"\4\4\xd2"), [record(decimal + b"\4\xd2"), record(decimal + b"\0")]
+    unmistakable.append(record(b"\4\4\xd2", __value_schema_id=decimal))
+    s.run("topic create amounts --partitions 1")
+    s.write("amounts", [*unmistakable, old])
+    s.run("schedule create amounts.timers --target amounts")
+    s.write("amounts.timers", [old | {"key": "k"}], "--deliver-after 1d")
+    s.run("group retries audit on")
+    final = [{"key": "failed_at", "value": "amounts/0/3"}, {"key": "failure_final", "value": "1"}]
+    s.write("audit.failed", [old | {"headers": final}], "--partition 0")
+    wait_until("it is dead", lambda: json.loads(s.run("dead list audit --json"))["letters"], 90, 0.5)
+
+    def printed(line):
+        process = s.background(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        out, errors = process.communicate(timeout=120)
+        same(f"{line}: {errors}", process.returncode, 0)
+        return out, "--avro-bytes" in errors
+
+    commands = "consume amounts --from 3", "consume amounts --newest-first --from 3"
+    for command in *commands, "dead describe audit", "schedule pending amounts.timers --json":
+        for option, amount in ("", "2633.78"), ("with-length", "12.34"), ("without-length", "2633.78"):
+            out, warned = printed(f"{command} " + (f"--avro-bytes {option}" if option else "--schema"))
+            check(amount in out and warned == (not option), f"{command} {option}: {out}, warned: {warned}")
+        s.run(command + " --avro-bytes old", status=2, says="with-length or without-length")
+    for option in "--schema", "--avro-bytes with-length":
+        for command in "consume amounts --count 3", "consume amounts --before 3":
+            same(command, printed(f"{command} {option}"), ('"12.34"\n"0.00"\n"2633.78"\n', False))
+    found, steps = s.search("amounts", schema="true", value_contains="12.34", from_offset=3)
+    check(not found and "avro_bytes" in steps[-1]["warnings"][0], steps)
+    found, steps = s.search("amounts", schema="true", value_contains="12.34", from_offset=3, avro_bytes="with-length")
+    same("with the option", (len(found), steps[-1]["warnings"]), (1, []))
+    with s.open("topics/amounts/records?schema=true") as answer:
+        check("avro_bytes" in answer.headers["X-Search-Warnings"], answer.headers)
+    s.api("topics/amounts/records?avro_bytes=old", status=400)
+
+
 def only_readable_schemas(s, _):
     s.cairn("user create root --admin")
     s.cairn("user create ann")
@@ -258,6 +299,7 @@ def main():
             mirror_and_transaction,
             counts_are_exact,
             dead_letters,
+            old_decimals,
             only_readable_schemas,
         ):
             say(test.__name__)

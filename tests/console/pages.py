@@ -394,6 +394,22 @@ class Tour:
              (MARKUP, {"id": "p", "amount": 9007199254740993}, [{"key": "a", "value": "b=c"}, {"key": "empty", "value": ""}]))
         b.check_log()
 
+    def old_decimals(self):
+        b, s = self.b, self.s
+        decimal = json.dumps({"type": "bytes", "logicalType": "decimal", "precision": 12, "scale": 2})
+        number = s.api("/subjects/amounts-value/versions", "POST", {"schema": decimal})["id"]
+        s.run("topic create amounts --partitions 1")
+        s.write("amounts", [{"value_base64": b64(b"\0" + number.to_bytes(4, "big") + b"\4\4\xd2")}])
+        b.visit("topics/amounts")
+        b.shows("2633.78", "releases up to 0.3.0 wrote a length")
+        b.press("With length")
+        b.shows("12.34", "--avro-bytes with-length")
+        b.js("document.querySelector('tbody button').click()")
+        b.shows("12.34", where="section")
+        check("0.3.0" not in b.text(), "the warning is still shown")
+        s.run("topic delete amounts --purge")
+        s.api("/subjects/amounts-value", "DELETE")
+
     def resend(self):
         """What is not edited keeps its bytes, also if a form field could not hold it."""
         b, s = self.b, self.s
@@ -646,7 +662,7 @@ def served_bytes(s, files):
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting schedule create_with_configs schemas lag_between_samples changes
                commands_in_findings undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters
-               clients login access read_only one_node_down no_majority""".split()
+               old_decimals clients login access read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")

@@ -33,6 +33,7 @@ struct consume_args {
     const char *format;
     bool schema;
     bool raw_avro;
+    char *avro_bytes;
     struct arg_list options;
     struct search_args search;
 };
@@ -81,6 +82,7 @@ static const struct arg consume_table[] = {
     {"raw-avro", 0, ARG_FLAG, offsetof(struct consume_args, raw_avro), NULL,
      "like --schema, but show Avro's logical types as their underlying types: dates and times as numbers, decimals as "
      "bytes; and unions without the names of their branches"},
+    ARG_AVRO_BYTES(struct consume_args, avro_bytes),
     {"option", 'X', ARG_LIST, offsetof(struct consume_args, options), "NAME=VALUE",
      "any consumer option of <cairn/options.h>, or client.rack=RACK to fetch from a replica in that rack"},
     {0},
@@ -556,6 +558,7 @@ static int search_topic(struct consume *c, size_t topic, int64_t from)
     s.request.uncommitted = a->uncommitted;
     s.request.schema = a->schema;
     s.request.raw_avro = a->raw_avro;
+    s.request.avro_bytes = a->avro_bytes;
     s.names_topic = c->topics.count > 1;
     return search_run(&s);
 }
@@ -586,6 +589,7 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
 {
     struct consume_args a = {.count = UINT64_MAX};
     static struct consume c; /* tell_stop() may read it after the command has returned */
+    enum avro_bytes avro_bytes = AVRO_BYTES_GUESS;
     int64_t from;
     int operands;
     int rv = cli_parse(cli, command, argc, argv, &a, &operands);
@@ -604,13 +608,14 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (output_unusable()) {
         return EXIT_FAILED;
     }
-    a.schema |= a.raw_avro;
+    a.schema |= a.raw_avro || a.avro_bytes != NULL;
     rv = parse_from(&a, command, &from);
+    rv = rv == EXIT_OK ? coded_parse_avro_bytes(command, a.avro_bytes, &avro_bytes) : rv;
     rv = rv == EXIT_OK ? cli_open_in_rack(cli, &a.options) : rv;
     if (rv != EXIT_OK) {
         return rv;
     }
-    c.coded = a.schema ? coded_new(cli, a.raw_avro) : NULL;
+    c.coded = a.schema ? coded_new(cli, a.raw_avro, avro_bytes) : NULL;
     if (!record_out_init(&c.out, cli) || (a.schema && c.coded == NULL)) {
         return EXIT_FAILED;
     }

@@ -8,6 +8,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
+#include "client/cli/records/coded.h"
 #include "proto/schema/schema_id.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
@@ -16,7 +17,7 @@
 enum { LIST, REDRIVE, DISCARD }; /* DeadLettersRequest.action */
 
 struct dead_args {
-    char *reason, *key, *topic, *since, *until, *letter;
+    char *reason, *key, *topic, *since, *until, *letter, *avro_bytes;
     uint64_t limit;
     bool dry_run, yes, schema;
 };
@@ -37,6 +38,7 @@ static const struct arg args[] = {
     {"limit", 0, ARG_U64, offsetof(struct dead_args, limit), "N", "at most this many, oldest first"},
     {"schema", 's', ARG_FLAG, offsetof(struct dead_args, schema), NULL,
      "show keys and values that were written with a schema as JSON, and let --key match that form"},
+    ARG_AVRO_BYTES(struct dead_args, avro_bytes),
     {0},
 };
 
@@ -49,14 +51,19 @@ struct search {
     uint64_t count;
     uint64_t undecoded;
     char first_undecoded[ERRMSG_SIZE];
+    char warning[ERRMSG_SIZE];
     bool has_schemas; /* a letter that was printed as it is stored names one */
 };
 
 static int parse_filter(const struct command *command, struct search *s)
 {
     const struct dead_args *a = &s->args;
+    enum avro_bytes form;
     char more;
 
+    if (coded_parse_avro_bytes(command, a->avro_bytes, &form) != EXIT_OK) {
+        return EXIT_USAGE;
+    }
     if ((a->since != NULL && cli_time_or_age(command, "time", a->since, &s->request.since_ms) != EXIT_OK) ||
         (a->until != NULL && cli_time_or_age(command, "until", a->until, &s->request.until_ms) != EXIT_OK)) {
         return EXIT_USAGE;
@@ -73,7 +80,9 @@ static int parse_filter(const struct command *command, struct search *s)
     s->request.until_ms = a->until != NULL && s->request.until_ms <= 0 ? 1 : s->request.until_ms;
     s->from.end_offset = a->letter != NULL ? s->from.offset + 1 : 0;
     s->request.from = &s->from;
+    s->args.schema |= a->avro_bytes != NULL;
     s->request.schema = a->schema;
+    s->request.avro_bytes = a->avro_bytes;
     s->request.reason = a->reason;
     s->request.topic = a->topic;
     s->request.key = (ProtobufCBinaryData){a->key != NULL ? strlen(a->key) : 0, (uint8_t *)a->key};
@@ -167,6 +176,9 @@ static int go_through(struct cli *cli, struct search *s)
             snprintf(s->first_undecoded, sizeof s->first_undecoded, "%s", m->first_undecoded);
         }
         s->undecoded += m->undecoded;
+        if (m->warning[0] != '\0') {
+            snprintf(s->warning, sizeof s->warning, "%s", m->warning);
+        }
         for (size_t i = 0; i < m->n_letters; i++, s->count++) {
             s->has_schemas |= !s->args.schema && s->json == NULL && names_schema(m->letters[i]);
             if (s->json != NULL) {
@@ -194,6 +206,9 @@ static void tell_schemas(const struct search *s)
     if (s->undecoded > 0) {
         fprintf(stderr, "cairn: warning: %" PRIu64 " dead letter%s could not be decoded, such as %s\n", s->undecoded,
                 s->undecoded == 1 ? "" : "s", escaped(s->first_undecoded));
+    }
+    if (s->warning[0] != '\0') {
+        fprintf(stderr, "cairn: warning: %s\n", escaped(s->warning));
     }
     if (s->has_schemas && s->request.action == LIST) {
         fprintf(stderr, "Some keys or values were written with a schema. To show them as JSON, add --schema.\n");
@@ -294,6 +309,9 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     s.request.group = (char *)(uintptr_t)group;
     s.request.max_value_bytes = command == &command_dead_describe ? VALUE_MAX_BYTES : 0;
     rv = parse_filter(command, &s);
+    if (rv == EXIT_OK && s.args.avro_bytes != NULL) {
+        rv = coded_nodes_take_avro_bytes(cli);
+    }
     if (rv == EXIT_OK && action == DISCARD && !s.args.dry_run) {
         rv = cli_confirm(cli, s.args.yes, "Discarded letters cannot be redriven. Discard all that match?");
     }

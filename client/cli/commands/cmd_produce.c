@@ -687,7 +687,7 @@ static int schemas_open(struct produce *p)
 
     for (enum coded_part part = CODED_KEY; part <= CODED_VALUE && rv == EXIT_OK; part++) {
         if (subjects[part] != NULL) {
-            p->coded = p->coded != NULL ? p->coded : coded_new(p->cli, p->args->raw_avro);
+            p->coded = p->coded != NULL ? p->coded : coded_new(p->cli, p->args->raw_avro, AVRO_BYTES_GUESS);
             rv = p->coded == NULL ? EXIT_FAILED : coded_use(p->coded, part, subjects[part]);
         }
     }

@@ -19,6 +19,7 @@ struct pending_args {
     uint32_t limit;
     const char *after;
     bool schema;
+    char *avro_bytes;
 };
 
 static const struct arg pending_table[] = {
@@ -27,6 +28,7 @@ static const struct arg pending_table[] = {
      "continue after the previous page, which names this position"},
     {"schema", 's', ARG_FLAG, offsetof(struct pending_args, schema), NULL,
      "also show keys (DECODED-KEY) and values that were written with a schema as JSON"},
+    ARG_AVRO_BYTES(struct pending_args, avro_bytes),
     {0},
 };
 
@@ -41,6 +43,7 @@ struct listing {
     uint32_t limit;
     struct position items[2 * (LIMIT_MAX + 1)]; /* the first @limit + 1 so far, and room for a partition's page */
     size_t n;
+    enum avro_bytes avro_bytes;
     bool decodes;   /* --schema */
     bool uncertain; /* an open transaction hides the newest records of a partition */
 };
@@ -187,7 +190,7 @@ static void print_listing(const struct cli *cli, const char *name, const struct 
 
 static int show(struct cli *cli, const char *name, const struct listing *l)
 {
-    struct coded *coded = l->decodes ? coded_new(cli, false) : NULL;
+    struct coded *coded = l->decodes ? coded_new(cli, false, l->avro_bytes) : NULL;
     json_t *records = json_array();
 
     for (size_t i = 0; i < l->n && i < l->limit; i++) {
@@ -229,8 +232,11 @@ static int run_pending(struct cli *cli, const struct command *command, int argc,
     if (a.after != NULL && !parse_position(a.after, &l.after)) {
         return cli_usage(command, "--after: \"%s\" is not a position that this command has printed", a.after);
     }
+    if (coded_parse_avro_bytes(command, a.avro_bytes, &l.avro_bytes) != EXIT_OK) {
+        return EXIT_USAGE;
+    }
     l.limit = a.limit;
-    l.decodes = a.schema;
+    l.decodes = a.schema || a.avro_bytes != NULL;
     rv = collect(cli, name, &l);
     return rv != EXIT_OK ? rv : show(cli, name, &l);
 }

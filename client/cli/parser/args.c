@@ -81,6 +81,7 @@ static const struct {
     {"apply", 4, " adopt authoritative "},
     {"mirror", 4, " role-acls "},
     {"user", 4, " require-all "},
+    {"", 5, " avro-bytes "},
 };
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)

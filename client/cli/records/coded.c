@@ -14,6 +14,8 @@
 
 #define SUBJECT_SIZE 264
 #define RULES_MAX_AGE_NS 1000000000U
+#define RAW_AVRO_CLUSTER_VERSION 9
+#define AVRO_BYTES_CLUSTER_VERSION 11
 #define PREFIX_SIZE 5 /* the magic byte and the id */
 
 struct known {
@@ -28,6 +30,7 @@ struct known {
 struct coded {
     struct cli *cli;
     enum schema_view view;
+    enum avro_bytes avro_bytes;
     struct known *known;
     char *texts[2]; /* by part */
     struct known *used[2];
@@ -38,6 +41,8 @@ struct coded {
     bool warned_of_rules;
     bool warned; /* that a schema cannot be checked completely */
     char mirrored[SUBJECT_SIZE]; /* the last topic that got SEARCH_MIRROR_WARNING */
+    char first_guessed[ERRMSG_SIZE]; /* the position of a record that can be read in two ways; "": none */
+    bool guess_told;
     uint64_t undecoded;
     uint64_t undecoded_told;
     char first_undecoded[2 * ERRMSG_SIZE];
@@ -49,11 +54,44 @@ struct sources {
     uint32_t n;
 };
 
-struct coded *coded_new(struct cli *cli, bool raw_avro)
+int coded_parse_avro_bytes(const struct command *command, const char *value, enum avro_bytes *out)
+{
+    return avro_bytes_named(value, out) ? EXIT_OK : cli_usage(command, "--avro-bytes is " AVRO_BYTES_CHOICES);
+}
+
+static int require_nodes(struct cli *cli, uint32_t cluster_version, const char *refusal)
+{
+    struct cairn_cluster_status *status;
+    struct cairn_error error;
+
+    if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
+        return cli_fail(&error);
+    }
+    bool supported = status->cluster_version_possible >= cluster_version;
+    cairn_cluster_status_free(status);
+    if (!supported) {
+        fprintf(stderr, "cairn: %s\n", refusal);
+    }
+    return supported ? EXIT_OK : EXIT_FAILED;
+}
+
+int coded_nodes_take_raw_avro(struct cli *cli)
+{
+    return require_nodes(cli, RAW_AVRO_CLUSTER_VERSION, "a search with --raw-avro needs release 0.3.0 on all nodes");
+}
+
+int coded_nodes_take_avro_bytes(struct cli *cli)
+{
+    return require_nodes(cli, AVRO_BYTES_CLUSTER_VERSION,
+                         "--avro-bytes needs release 0.5.0 on all nodes, except for cairn consume without a search");
+}
+
+struct coded *coded_new(struct cli *cli, bool raw_avro, enum avro_bytes avro_bytes)
 {
     struct coded *c = calloc(1, sizeof *c);
     if (c != NULL) {
         c->cli = cli;
+        c->avro_bytes = avro_bytes;
         c->rule_warnings = json_object();
         c->view = raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
     }
@@ -236,11 +274,15 @@ static bool read_part(struct coded *c, enum coded_part part, const char *topic, 
     k = find(c, &payload.id, subject);
     rv = k != NULL ? k->error : ERR_NOMEM;
     if (rv == 0) {
-        rv = schema_payload_decode(k->schema, c->view, &payload, &text, &size);
+        rv = schema_payload_decode(k->schema, c->view, c->avro_bytes, &payload, &text, &size);
     }
     if (rv != 0) {
         schema_id_explain(&payload.id, key, rv, why);
         return rv == ERR_NOT_FOUND && payload.may_be_plain;
+    }
+    if (c->first_guessed[0] == '\0' && schema_payload_is_guessed(k->schema, c->view, c->avro_bytes, &payload)) {
+        snprintf(c->first_guessed, sizeof c->first_guessed, "%.200s partition %d, offset %" PRId64, topic, partition,
+                 record->offset);
     }
     if (!k->mirror_checked) {
         k->mirror_checked = true;
@@ -268,6 +310,10 @@ void coded_read(struct coded *c, const char *topic, int32_t partition, struct ca
 
 void coded_report(struct coded *c, bool final)
 {
+    if (c->first_guessed[0] != '\0' && !c->guess_told) {
+        fprintf(stderr, "cairn: warning: %s: %s\n", c->first_guessed, AVRO_BYTES_WARNING);
+        c->guess_told = true;
+    }
     if (c->undecoded > c->undecoded_told && (final || c->undecoded_told == 0)) {
         fprintf(stderr, "cairn: warning: %" PRIu64 " record%s could not be decoded, such as %s\n", c->undecoded,
                 c->undecoded == 1 ? "" : "s", c->first_undecoded);

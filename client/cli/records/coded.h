@@ -6,13 +6,27 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/schema/schema.h"
+
 struct cairn_record;
 struct cli;
 struct coded;
+struct command;
 struct schema_payload;
 
+/* The option --avro-bytes, for the char * @member of a command's arguments. */
+#define ARG_AVRO_BYTES(type, member)                                                                                   \
+    {"avro-bytes", 0, ARG_TEXT, offsetof(type, member), "with-length|without-length",                                  \
+     "like --schema, and read values of the Avro schema \"bytes\" as releases up to 0.3.0 wrote them (with-length), or " \
+     "as later ones do, where both are possible"}
+/* Parse its @value, which may be NULL. Returns an exit code; an error was printed. */
+int coded_parse_avro_bytes(const struct command *command, const char *value, enum avro_bytes *out);
+/* An older node would ignore an option, and show the values in another form. These return an exit code likewise. */
+int coded_nodes_take_raw_avro(struct cli *cli);
+int coded_nodes_take_avro_bytes(struct cli *cli);
+
 /* @raw_avro: see SCHEMA_VIEW_RAW. NULL: out of memory. */
-struct coded *coded_new(struct cli *cli, bool raw_avro);
+struct coded *coded_new(struct cli *cli, bool raw_avro, enum avro_bytes avro_bytes);
 void coded_free(struct coded *c);
 
 enum coded_part { CODED_KEY, CODED_VALUE };
@@ -23,7 +37,8 @@ bool coded_payload(struct cairn_record record, bool key, struct schema_payload *
  * @decoded already, names no schema, or cannot be decoded. */
 void coded_read(struct coded *c, const char *topic, int32_t partition, struct cairn_record *record,
                 const bool decoded[2]);
-/* Print how many records could not be decoded, if any. Unless it is @final, only the first time. */
+/* Print how many records could not be decoded, if any, and whether one can be read in two ways.
+ * Unless it is @final, only the first time. */
 void coded_report(struct coded *c, bool final);
 
 #define CODED_WHY_SIZE 320

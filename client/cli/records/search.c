@@ -15,9 +15,9 @@
 #include "proto/base/text.h"
 #include "proto/native/merge.h"
 #include "proto/schema/field_filter.h"
+#include "proto/schema/schema_id.h"
 
 #define CURSOR_MAX_BYTES (1u << 20) /* as much as a request takes */
-#define RAW_AVRO_CLUSTER_VERSION 9
 
 bool search_wanted(const struct search_args *a)
 {
@@ -148,11 +148,25 @@ static void warn(const struct search *s, const char *text)
             escaped(text));
 }
 
+/* At once, because it is about the values that are printed. */
+static void tell_guess(struct search *s, const Cairn__Native__SearchProgress *p)
+{
+    for (size_t i = 0; i < p->n_warnings && !s->guess_told; i++) {
+        if (strcmp(p->warnings[i], AVRO_BYTES_WARNING) == 0) {
+            warn(s, p->warnings[i]);
+            s->guess_told = true;
+        }
+    }
+}
+
 static void tell_warnings(struct search *s, const Cairn__Native__SearchProgress *p)
 {
     bool old_nodes_told = false;
 
     for (size_t i = 0; i < p->n_warnings; i++) {
+        if (strcmp(p->warnings[i], AVRO_BYTES_WARNING) == 0) {
+            continue; /* see tell_guess() */
+        }
         warn(s, p->warnings[i]);
         old_nodes_told |= strcmp(p->warnings[i], SEARCH_OLD_NODES_WARNING) == 0;
         s->warned = true;
@@ -233,6 +247,7 @@ static int take_steps(struct search *s)
             rv = cli_fail(&error);
             break;
         }
+        tell_guess(s, answer->progress);
         rv = check_old_nodes(s, answer);
         if (rv != EXIT_OK || !print_found(s, answer)) {
             message_free(answer);
@@ -266,24 +281,6 @@ static int take_steps(struct search *s)
     return rv;
 }
 
-/* An older node would ignore the option, and show the values in the other form. */
-static int check_raw_avro(struct cli *cli)
-{
-    struct cairn_cluster_status *status;
-    struct cairn_error error;
-    bool supported;
-
-    if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
-        return cli_fail(&error);
-    }
-    supported = status->cluster_version_possible >= RAW_AVRO_CLUSTER_VERSION;
-    cairn_cluster_status_free(status);
-    if (!supported) {
-        fprintf(stderr, "cairn: a search with --raw-avro needs release 0.3.0 on all nodes\n");
-    }
-    return supported ? EXIT_OK : EXIT_FAILED;
-}
-
 /* As the nodes do, but older ones have no parser. */
 static int parse_filter(struct search *s)
 {
@@ -302,17 +299,24 @@ int search_run(struct search *s)
     Cairn__Native__SearchRequest *m = &s->request;
     const struct search_args *a = s->args;
     char *cursor = NULL;
+    enum avro_bytes avro_bytes = AVRO_BYTES_GUESS;
     int rv = read_bounds(s);
 
+    if (rv == EXIT_OK) {
+        rv = coded_parse_avro_bytes(s->cli->command, m->avro_bytes, &avro_bytes);
+    }
     if (rv == EXIT_OK) {
         rv = parse_filter(s);
     }
     if (rv == EXIT_OK && m->schema) {
-        s->coded = coded_new(s->cli, m->raw_avro);
+        s->coded = coded_new(s->cli, m->raw_avro, avro_bytes);
         rv = s->coded != NULL ? EXIT_OK : EXIT_FAILED;
     }
     if (rv == EXIT_OK && m->raw_avro) {
-        rv = check_raw_avro(s->cli);
+        rv = coded_nodes_take_raw_avro(s->cli);
+    }
+    if (rv == EXIT_OK && avro_bytes != AVRO_BYTES_GUESS) {
+        rv = coded_nodes_take_avro_bytes(s->cli);
     }
     m->key = lend(&a->keys, s->texts[0], &m->n_key);
     m->key_contains = lend(&a->key_parts, s->texts[1], &m->n_key_contains);

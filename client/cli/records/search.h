@@ -35,6 +35,7 @@ struct search {
     bool has_old_nodes;
     bool found;
     bool warned;
+    bool guess_told; /* AVRO_BYTES_WARNING */
 };
 
 bool search_wanted(const struct search_args *a);

@@ -226,7 +226,7 @@ static void try_version(struct key_forms *key, struct readings *r, struct coded 
 
 static int add_versions(struct cli *cli, const char *subject, struct key_forms *forms, int count)
 {
-    struct coded *coded = allocated(coded_new(cli, false));
+    struct coded *coded = allocated(coded_new(cli, false, AVRO_BYTES_GUESS));
     struct readings *readings = allocated(calloc((size_t)count, sizeof *readings));
     json_t *versions = NULL;
     int rv = registry_ask(cli, "GET", NULL, false, &versions, "/subjects/%s/versions", subject);

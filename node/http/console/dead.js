@@ -1,14 +1,14 @@
 // The records of a topic that a group has given up on, with redrive and discard.
 import {PAGE, actions, bones, button, change, column, count, empty, field, go, html, keep, linkWith, loaded, many, note, on, post, redraw,
   same, sum, table, textOf, time, use, word, zone} from './common.js'
-import {brief} from './record.js'
+import {avroBytes, brief} from './record.js'
 import {needs} from './rights.js'
 
 const PREFIX = 'dlq.' // of the topics that have them, unless a group names another
 
 const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more, schema: true})
 const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
-  ...Object.entries(filter).map(([name, value]) => value && `--${name} ${word(value)}`)].filter(Boolean).join(' ')
+  ...Object.entries(filter).map(([name, value]) => value && `--${name.replace('_', '-')} ${word(value)}`)].filter(Boolean).join(' ')
 
 // The letters that match now, as one range for each partition. Those that come after the preview are left alone.
 async function rangesOf(filter, verb) {
@@ -67,6 +67,7 @@ class Letters {
         found.push(...page.letters)
         undecoded.count += page.undecoded
         undecoded.first ||= page.first_undecoded
+        undecoded.warning ||= page.warning
         from = page.next
       }
     } catch (error) {
@@ -82,7 +83,8 @@ class Letters {
 function list(filter) {
   const state = keep('dead ' + JSON.stringify(filter), () => new Letters(filter)), {found, undecoded, next, error} = state
   if (error) return note(error.message + '.', 'bad')
-  const warning = note(undecoded?.count > 0 && `${many(undecoded.count, 'dead letter')} could not be decoded, such as ${undecoded.first}.`)
+  const warning = html`${note(undecoded?.count > 0 && `${many(undecoded.count, 'dead letter')} could not be decoded, such as ${undecoded.first}.`)}
+    ${note(undecoded?.warning && `Warning: ${undecoded.warning}.`)}<div class="row">${avroBytes(filter, !!undecoded?.warning)}</div>`
   const cause = filter.key || filter.reason ? 'None matches the filter.' : `Group "${filter.group}" has none from this topic.`
   if (!found?.length) return state.loading ? bones : html`${warning}${empty('No dead letters', cause)}`
   return html`${warning}<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
@@ -104,7 +106,7 @@ export function deadLetters({id, name, q}) {
   const reading = readers.data?.groups.map(g => g.name) ?? []
   const owning = owners.data?.topics.filter(t => t.name.startsWith(PREFIX)).map(t => t.name.slice(PREFIX.length)) ?? []
   const groups = [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
-  const filter = {group: q.group ?? groups[0], topic: name, reason: q.reason, key: q.key}
+  const filter = {group: q.group ?? groups[0], topic: name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
   return html`<form data-submit="${on(go)}"><div class="fields">
     ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
     <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups with dead letters:</span>${

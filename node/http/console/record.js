@@ -1,5 +1,5 @@
 // One record: its readable form, and beside it the bytes as they are.
-import {bones, button, bytes, bytesOf, count, exactTime, facts, hex, html, keep, none, note, pretty, redraw, search, textOf, toast, zone}
+import {bones, button, bytes, bytesOf, count, exactTime, facts, go, hex, html, keep, none, note, pretty, redraw, search, textOf, toast, toggle, zone}
   from './common.js'
 import {resend} from './produce.js'
 import {save} from './search.js'
@@ -12,9 +12,13 @@ const HEADERS_MAX = 100
 export const brief = (item, name) => item[name] === null ? none('null') : item[name] === '' ? none('empty')
   : item[name]?.replaceAll('\n', '↵') ?? html`${none('not UTF-8')} ${Array.from(bytesOf(item, name).slice(0, 64), hex).join(' ')}`
 
-async function read({topic, partition, offset}, how) {
+// The choice between the two readings of the Avro schema "bytes", once a warning has asked for it.
+export const avroBytes = (q, hasGuessed) => (hasGuessed || q.avro_bytes) && [['with-length', 'With length'], ['without-length', 'Without length']]
+  .map(([form, text]) => toggle(text, q.avro_bytes === form, () => go({avro_bytes: q.avro_bytes === form ? null : form})))
+
+async function read({topic, partition, offset, avro_bytes}, how) {
   let line, warnings
-  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...how}, null, (lines, progress) => {
+  await search(topic, {partition, from_offset: offset, before_offset: offset + 1, ...avro_bytes && {avro_bytes}, ...how}, null, (lines, progress) => {
     line ??= lines[0]
     warnings = progress.warnings
   })
@@ -64,7 +68,7 @@ function load(row) {
 }
 
 export function record(row, close) {
-  const state = keep(`record ${row.topic} ${row.partition} ${row.offset}`, () => load(row))
+  const state = keep(`record ${row.topic} ${row.partition} ${row.offset} ${row.avro_bytes}`, () => load(row))
   const attempt = action => () => action(row).catch(error => toast(error.message + '.'))
   return html`<section class="panel pad" tabindex="-1" aria-label="Record"><h2>Partition ${row.partition}, offset ${row.offset}</h2>
     <p class="soft">${exactTime(row.timestamp_ms)} ${zone}</p>

@@ -1,7 +1,7 @@
 // The records of a topic. The conditions stand in the address, so a search can be sent to somebody.
 import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, table, time,
   toggle, word, zone} from './common.js'
-import {brief, record} from './record.js'
+import {avroBytes, brief, record} from './record.js'
 import {needs} from './rights.js'
 import {Export, Search} from './search.js'
 
@@ -15,7 +15,7 @@ let round = 0 // pressing Search begins anew, also with the same conditions
 
 const command = (name, q) => [`cairn consume --topic ${word(name)} --schema`,
   ...CONDITIONS.map(([key, , option, kind]) => q[key] && `--${option} ${word(kind === TIME ? new Date(+q[key]).toJSON() : q[key])}`),
-  q.uncommitted && '--uncommitted', q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
+  q.avro_bytes && `--avro-bytes ${word(q.avro_bytes)}`, q.uncommitted && '--uncommitted', q.follow ? '--follow' : !q.oldest_first && '--newest-first'].filter(Boolean).join(' ')
 
 function submit(values) {
   for (const key of ['since_ms', 'until_ms']) values[key] &&= Math.max(1, +new Date(values[key]))
@@ -24,7 +24,7 @@ function submit(values) {
 }
 
 // Here and below, `denied` is the result of needs() if the user may not read the topic.
-function form(q, hasHidden, exportAll, denied) {
+function form(q, {hasHidden, hasGuessed}, exportAll, denied) {
   const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
   const flip = (text, key) => toggle(text, q[key], denied ?? (() => go({follow: null, oldest_first: null, [key]: q[key] ? null : true})))
   const more = CONDITIONS.slice(3)
@@ -32,7 +32,7 @@ function form(q, hasHidden, exportAll, denied) {
     <details ${more.some(([key]) => q[key]) && 'open'}><summary>Header, time, partition, offset</summary><div class="fields">${more.map(input)}</div></details>
     <div class="row apart">${denied ? button('Search', denied, 'go') : html`<button class="go">Search</button>`}${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
       ${(hasHidden || q.uncommitted) && toggle('Uncommitted', q.uncommitted, () => go({uncommitted: q.uncommitted ? null : true}))}
-      ${button('Export', denied ?? exportAll, 'sp')}</div></form>`
+      ${avroBytes(q, hasGuessed)}${button('Export', denied ?? exportAll, 'sp')}</div></form>`
 }
 
 function howFar({progress: p, request, running, found, rows}, verb) {
@@ -74,12 +74,12 @@ function results(search, name, readOnly) {
     ['Key', 'mono key', r => brief(r, 'key'), 'key'],
     ['Value', 'mono rest', r => brief(r, 'value')],
   ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
-  ${chosen && record(chosen, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
+  ${chosen && record({...chosen, avro_bytes: search.request.avro_bytes}, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
 
 export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
-  const request = {...Object.fromEntries(given), schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
+  const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
   const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
@@ -87,7 +87,8 @@ export function records({id, name, q, readOnly}) {
     return run
   })
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
+  const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
   const denied = needs('read', 'topic', name, null)
-  return html`${form(q, hasHidden, () => { search.exports = (search.exports ?? 0) + 1 }, denied)}<div>${saving && status(saving, 'exported', denied)}</div>
+  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 }, denied)}<div>${saving && status(saving, 'exported', denied)}</div>
     ${status(search, 'found', denied)}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
 }

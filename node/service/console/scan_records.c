@@ -71,6 +71,7 @@ struct candidate {
     struct record_part parts[2];
     struct json json[2];
     int errors[2]; /* of decoding */
+    bool guessed[2]; /* see record_decoder_has_guessed() */
     bool not_json;
 };
 
@@ -125,11 +126,12 @@ static int decode_as(struct scan_records *s, const struct record_part *part, enu
 static void decode(struct scan_records *s, struct candidate *c, unsigned side)
 {
     const SearchRequest *search = s->request->search;
+    enum schema_view view = search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE;
     struct json *json = &c->json[side];
 
     if (c->parts[side].has_schema) {
-        c->errors[side] =
-            decode_as(s, &c->parts[side], search->raw_avro ? SCHEMA_VIEW_RAW : SCHEMA_VIEW_READABLE, json);
+        c->errors[side] = decode_as(s, &c->parts[side], view, json);
+        c->guessed[side] = c->errors[side] == 0 && record_decoder_has_guessed(&s->decoder, &c->parts[side], view);
     }
     if (json->text != NULL && shows_json(search)) {
         *(side == KEY ? &c->shown.key : &c->shown.value) = (const uint8_t *)json->text;
@@ -145,6 +147,9 @@ static void count_unread(struct scan_records *s, const struct candidate *c, bool
     unsigned side = key_matters && record_part_failed(&c->parts[KEY], c->errors[KEY]) ? KEY : VALUE;
     char why[ERRMSG_SIZE];
 
+    if (c->guessed[VALUE] || (key_matters && c->guessed[KEY])) {
+        s->answer->schema_use |= SEARCH_GUESSED_LENGTH;
+    }
     if (!record_part_failed(&c->parts[side], c->errors[side])) {
         s->answer->not_json += c->not_json;
     } else if (s->answer->undecoded++ == 0) {
@@ -332,6 +337,9 @@ static int prepare(struct scan_records *s)
     char errmsg[ERRMSG_SIZE];
     int rv;
 
+    if (!avro_bytes_named(search->avro_bytes, &s->decoder.avro_bytes)) {
+        return ERR_INVALID;
+    }
     s->ring = malloc(RING_RECORDS * sizeof *s->ring);
     if (s->ring == NULL) {
         return ERR_NOMEM;

@@ -6,8 +6,9 @@
 #include <string.h>
 
 #include "proto/api/search_outcome.h"
+#include "proto/schema/schema_id.h"
 
-#define WARNINGS_MAX (6 + FIELD_FILTER_CONDITIONS_MAX)
+#define WARNINGS_MAX (7 + FIELD_FILTER_CONDITIONS_MAX)
 
 void search_warnings_add(SearchCursor *c, const Cairn__Native__ScanResponse *scan,
                          const Cairn__Native__FoundRecord *next)
@@ -72,6 +73,9 @@ bool search_warnings_tell(const SearchCursor *c, const SearchRequest *s, const s
         snprintf(text, sizeof text, SEARCH_MIRROR_WARNING ". To copy them: cairn mirror alter %.64s --registry URL",
                  mirror);
         ok = add(out, text);
+    }
+    if (ok && (use & SEARCH_GUESSED_LENGTH) != 0) {
+        ok = add(out, AVRO_BYTES_WARNING);
     }
     if (ok && (use & SEARCH_COMPARED_ENCODED) != 0) {
         ok = add(out, "records that were written with a schema were searched as stored bytes. To search their decoded "

@@ -7,8 +7,9 @@
 #include "proto/schema/field_filter.h"
 
 enum search_schema_use {
-    SEARCH_DECODED = 1,         /* a record was decoded with the schema that an id names */
-    SEARCH_COMPARED_ENCODED = 2 /* a text was not found in the stored bytes of a binary encoding */
+    SEARCH_DECODED = 1,          /* a record was decoded with the schema that an id names */
+    SEARCH_COMPARED_ENCODED = 2, /* a text was not found in the stored bytes of a binary encoding */
+    SEARCH_GUESSED_LENGTH = 4    /* see schema_payload_is_guessed() */
 };
 
 /* Add a scan up to its record @next, with which a later step begins again. NULL: all of it. */

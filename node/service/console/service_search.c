@@ -509,6 +509,7 @@ void service_search(struct service_question *q)
 {
     const SearchRequest *m = q->request;
     const struct metadata_topic *t;
+    enum avro_bytes form;
     int rv;
 
     if (!question_begin(q)) {
@@ -522,6 +523,11 @@ void service_search(struct service_question *q)
         question_fail(q, ERR_INVALID, "%s", search_fault(m));
     } else if (m->raw_avro && metadata_fsm_version_possible(service_metadata(q->service)) < SEARCH_RAW_AVRO_VERSION) {
         question_fail(q, ERR_REFUSED, "raw_avro needs release 0.3.0 on all nodes");
+    } else if (!avro_bytes_named(m->avro_bytes, &form)) {
+        question_fail(q, ERR_INVALID, "avro_bytes is " AVRO_BYTES_CHOICES);
+    } else if (form != AVRO_BYTES_GUESS &&
+               metadata_fsm_version_possible(service_metadata(q->service)) < SEARCH_AVRO_BYTES_VERSION) {
+        question_fail(q, ERR_REFUSED, "avro_bytes needs release 0.5.0 on all nodes");
     } else if (!has_place(q)) {
         question_fail(q, ERR_BUSY,
                       "too many searches run on this node (%u, or %u of one client): stop one, or try again later",

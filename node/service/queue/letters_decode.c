@@ -88,6 +88,9 @@ static bool decode(struct decoding *d, const Letter *l, const struct record_part
     rv = is_cut ? ERR_TOO_BIG : record_decoder_decode(&d->decoder, part, SCHEMA_VIEW_READABLE, &text, &size);
     if (rv == 0) {
         *json = (ProtobufCBinaryData){size, (uint8_t *)text};
+        if (record_decoder_has_guessed(&d->decoder, part, SCHEMA_VIEW_READABLE)) {
+            d->response.warning = (char *)(uintptr_t)AVRO_BYTES_WARNING;
+        }
     } else if (record_part_failed(part, rv) && d->response.undecoded == 0) {
         schema_id_explain(&part->payload.id, part->is_key, rv, why);
         snprintf(d->first_undecoded, sizeof d->first_undecoded, "%u/%" PRId64 ": %.200s", l->partition, l->offset, why);
@@ -286,9 +289,14 @@ void service_decoded_dead_letters(struct service *s, const struct service_contex
         .size = sizeof(struct decoding), .cancelled = decoding_cancelled, .free = decoding_free};
     Cairn__Native__DeadLettersRequest m = *request;
     bool changes = m.action != LETTERS_LIST && !m.dry_run;
+    enum avro_bytes form;
     struct decoding *d;
     struct task *t;
 
+    if (!avro_bytes_named(m.avro_bytes, &form)) {
+        done(data, ERR_INVALID, "avro_bytes is " AVRO_BYTES_CHOICES, NULL);
+        return;
+    }
     if (changes && (m.key.len == 0 || m.key.len >= KEY_MAX_BYTES)) {
         service_dead_letters(s, ctx, request, done, data);
         return;
@@ -307,6 +315,7 @@ void service_decoded_dead_letters(struct service *s, const struct service_contex
                            .done = done,
                            .data = data,
                            .changes = changes,
+                           .decoder.avro_bytes = form,
                            .response = CAIRN__NATIVE__DEAD_LETTERS_RESPONSE__INIT,
                            .next = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT};
     if (m.key.len >= KEY_MAX_BYTES) { /* only the leader sees all of such a key */

@@ -158,12 +158,21 @@ int record_decoder_decode(struct record_decoder *d, const struct record_part *pa
     if (schema->error != 0) {
         return schema->error;
     }
-    rv = schema_payload_decode(schema->parsed, view, &part->payload, out, size);
+    rv = schema_payload_decode(schema->parsed, view, d->avro_bytes, &part->payload, out, size);
     if (rv == 0 && *size > CODEC_DECOMPRESSED_MAX / 4) {
         free(*out);
         return ERR_TOO_BIG;
     }
     return rv;
+}
+
+bool record_decoder_has_guessed(const struct record_decoder *d, const struct record_part *decoded,
+                                enum schema_view view)
+{
+    const struct decoder_schema *schema = find(d, &decoded->payload.id, decoded->is_key);
+
+    assert(schema != NULL && schema->parsed != NULL);
+    return schema_payload_is_guessed(schema->parsed, view, d->avro_bytes, &decoded->payload);
 }
 
 enum schema_format record_decoder_format(const struct record_decoder *d, const struct record_part *decoded)

@@ -36,6 +36,7 @@ struct record_decoder {
     size_t text_bytes; /* of the schemas */
     struct decoder_schema wanted[2];
     uint32_t n_wanted;
+    enum avro_bytes avro_bytes; /* set by the owner */
 };
 
 void record_decoder_close(struct record_decoder *d);
@@ -53,6 +54,9 @@ const char *record_decoder_mirror_without_schemas(const struct service *s, const
 /* @part has a schema, and the decoder is ready for it. The caller frees *@out. Errors: see schema_id_explain(). */
 int record_decoder_decode(struct record_decoder *d, const struct record_part *part, enum schema_view view, char **out,
                           size_t *size) MUST_USE;
+/* See schema_payload_is_guessed(). */
+bool record_decoder_has_guessed(const struct record_decoder *d, const struct record_part *decoded,
+                                enum schema_view view);
 enum schema_format record_decoder_format(const struct record_decoder *d, const struct record_part *decoded);
 /* Whether this result of record_decoder_decode() is to be reported. */
 bool record_part_failed(const struct record_part *part, int error);

@@ -194,6 +194,48 @@ static void bytes_of_release_0_3_0_are_read_where_their_length_shows(void **stat
     }
 }
 
+static void an_option_decides_where_bytes_read_both_ways(void **state)
+{
+    static const struct {
+        const char *schema;
+        enum schema_view view;
+        const char *bytes;
+        size_t size;
+        const char *with_length;
+        const char *without_length;
+    } samples[] = {
+        {DECIMAL, SCHEMA_VIEW_READABLE, BYTES("\2\1"), "\"0.01\"", "\"5.13\""},
+        {DECIMAL, SCHEMA_VIEW_SEARCH, BYTES("\2\1"), " 0.01 ", " 5.13 "},
+        {DECIMAL, SCHEMA_VIEW_READABLE, BYTES("\0"), "\"0.00\"", "\"0.00\""},
+        {DECIMAL, SCHEMA_VIEW_READABLE, BYTES("\4\xd2"), "\"12.34\"", "\"12.34\""},
+        {LOGICAL("bytes", "big-decimal"), SCHEMA_VIEW_READABLE, BYTES("\x08\4\4\xd2\4"), "\"12.34\"", "\"12.34\""},
+        {"'bytes'", SCHEMA_VIEW_READABLE, BYTES("\4ok"), "\"ok\"", "\"\\u0004ok\""},
+        {"'bytes'", SCHEMA_VIEW_READABLE, BYTES("\6abc"), "\"abc\"", "\"\\u0006abc\""},
+        {"'bytes'", SCHEMA_VIEW_RAW, BYTES("\6abc"), "\"abc\"", "\"\\u0006abc\""},
+        {"'bytes'", SCHEMA_VIEW_READABLE, BYTES("\0"), "\"\"", "\"\\u0000\""},
+        {"'bytes'", SCHEMA_VIEW_READABLE, BYTES("abc"), "\"abc\"", "\"abc\""},
+        {"'string'", SCHEMA_VIEW_READABLE, BYTES("\4ok"), "\"ok\"", "\"ok\""},
+    };
+
+    for (size_t i = 0; i < COUNT(samples); i++) {
+        struct schema *s = parsed(SCHEMA_AVRO, samples[i].schema);
+
+        for (enum avro_bytes form = AVRO_BYTES_WITH_LENGTH; form <= AVRO_BYTES_WITHOUT_LENGTH; form++) {
+            size_t size = 0;
+            char *out = NULL;
+
+            assert_int_equal(
+                schema_decode_with(s, samples[i].view, form, samples[i].bytes, samples[i].size, &out, &size), 0);
+            assert_string_equal(out,
+                                form == AVRO_BYTES_WITH_LENGTH ? samples[i].with_length : samples[i].without_length);
+            free(out);
+        }
+        assert_int_equal(schema_reads_both_ways(s, samples[i].view, samples[i].bytes, samples[i].size),
+                         strcmp(samples[i].with_length, samples[i].without_length) != 0);
+        schema_free(s);
+    }
+}
+
 static void no_avro_value_turns_into_another(void **state)
 {
     static const char *const samples[][3] = {
@@ -296,6 +338,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(avro_values_have_the_bytes_of_the_specification),
         cmocka_unit_test(bytes_of_release_0_3_0_are_read_where_their_length_shows),
+        cmocka_unit_test(an_option_decides_where_bytes_read_both_ways),
         cmocka_unit_test(no_avro_value_turns_into_another),
         cmocka_unit_test(json_schema_is_validated),
         cmocka_unit_test(what_cannot_be_checked_is_named),
