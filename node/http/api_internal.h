@@ -84,6 +84,7 @@ json_t *api_activity(struct api_call *c);
 json_t *api_status(struct api_call *c);
 json_t *api_check(struct api_call *c);
 json_t *api_done(struct api_call *c); /* {} */
+json_t *api_review(struct api_call *c); /* the review of a trial of cluster configs, or else {} */
 json_t *api_group(struct api_call *c);
 json_t *api_groups(struct api_call *c);
 json_t *api_history(struct api_call *c);

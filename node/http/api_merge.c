@@ -37,6 +37,13 @@ json_t *api_done(struct api_call *c)
     return is_whole(c, c->n_parts) ? json_object() : NULL;
 }
 
+json_t *api_review(struct api_call *c)
+{
+    const Cairn__Native__ClusterConfigResponse *response = c->parts[0].answer;
+
+    return is_whole(c, c->n_parts) && response->review != NULL ? message_json(response->review) : api_done(c);
+}
+
 json_t *api_rights(struct api_call *c)
 {
     return message_json(c->request);

@@ -19,8 +19,8 @@ static enum cluster_config default_of(const char *key)
 const char *kafka_config_broker_name(const char *key)
 {
     static const char *const broker_keys[][2] = {
-#define X(key, type, value, min, max, words, since, broker_key, target, help) {key, broker_key},
-#include "node/fsm/metadata/topic_config.def"
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help) {key, broker_key},
+#include "proto/base/topic_config.def"
 #undef X
     };
     enum cluster_config id = default_of(key);

@@ -21,8 +21,8 @@ static const struct doc docs[] = {
 #define FLAG(field)
 #define BY_NAME
 #define UNUSED " It has no meaning in Cairn, which stores and reports the value but does nothing with it."
-#define X(key, type, value, min, max, words, since, broker_key, target, help) {key, broker_key, help target},
-#include "node/fsm/metadata/topic_config.def"
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help) {key, broker_key, help target},
+#include "proto/base/topic_config.def"
 #undef X
     /* brokers */
     {"advertised.listeners", NULL, "The addresses that clients use to connect to this node. Set in cairnd.conf."},

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "node/native/native_internal.h"
-#include "node/service/admin/service_config.h"
+#include "node/service/admin/service_review.h"
 #include "proto/base/units.h"
-#include "proto/native/operate.pb-c.h"
+#include "proto/native/merge.h"
 
 #define TIMEOUT_MS 10000u /* if the client names none */
 
@@ -108,6 +108,10 @@ static void configured(struct service_config *c)
     Cairn__Native__ClusterConfigResponse response = CAIRN__NATIVE__CLUSTER_CONFIG_RESPONSE__INIT;
 
     response.stale = c->stale;
+    if (c->error == 0 && c->validate_only && r->request.long_answer) { /* the review may name every topic */
+        response.review = service_review_configs(c);
+        c->error = response.review != NULL ? 0 : ERR_NOMEM;
+    }
     if (c->error != 0) {
         native_fail(&r->request, c->error, c->text);
     } else if (c->n_changes > 0 && cluster_config_count(service_metadata(c->service)) > CLUSTER_CONFIG_OLD_SET_MAX) {
@@ -115,6 +119,7 @@ static void configured(struct service_config *c)
     } else {
         answer_list(r, &response);
     }
+    message_free(response.review);
 }
 
 bool native_expand_units(Cairn__Native__KeyValue *const *configs, size_t n)

@@ -13,8 +13,8 @@ static const char *const unused_keys[] = {
 #define BY_NAME IGNORE
 #define IGNORE(key)
 #define UNUSED(key) key,
-#define X(key, type, value, min, max, words, since, broker_key, target, help) target(key)
-#include "node/fsm/metadata/topic_config.def"
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help) target(key)
+#include "proto/base/topic_config.def"
 #undef X
 };
 

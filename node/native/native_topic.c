@@ -6,7 +6,7 @@
 #include "node/fsm/metadata/topic_config.h"
 #include "node/native/native_internal.h"
 #include "proto/native/merge.h"
-#include "node/service/admin/service_topic.h"
+#include "node/service/admin/service_review.h"
 #include "node/service/schedule/service_schedule.h"
 
 struct topic_request {
@@ -78,7 +78,11 @@ static void created(struct service_topic *topic)
     if (t != NULL) { /* NULL also with validate_only */
         response.topic = native_topic_info(s, topic->ctx, t);
     }
+    if (topic->error == 0) {
+        response.review = service_review_new_topic(topic);
+    }
     answer_topic(topic, &response.base);
+    message_free(response.review);
     native_topic_info_free(response.topic);
 }
 
@@ -107,7 +111,13 @@ int native_create_topic(struct native_session *session, struct native_call *call
 static void altered(struct service_topic *topic)
 {
     Cairn__Native__AlterTopicResponse response = CAIRN__NATIVE__ALTER_TOPIC_RESPONSE__INIT;
+
+    if (topic->error == 0 && topic->validate_only && topic->configs != NULL) {
+        response.review = service_review_topic(topic);
+        topic->error = response.review != NULL ? 0 : ERR_NOMEM;
+    }
     answer_topic(topic, &response.base);
+    message_free(response.review);
 }
 
 int native_alter_topic(struct native_session *session, struct native_call *call)
@@ -120,8 +130,8 @@ int native_alter_topic(struct native_session *session, struct native_call *call)
     if (!take_configs(r, m->configs, m->n_configs)) {
         return 0;
     }
-    r->topic.validate_only = m->trial[0] != '\0';
-    r->topic.name = r->topic.validate_only ? m->trial : m->name;
+    r->topic.validate_only = m->validate_only || m->trial[0] != '\0';
+    r->topic.name = m->trial[0] != '\0' ? m->trial : m->name;
     native_limit(&r->request, m->timeout_ms);
     r->topic.done = altered;
     service_alter_topic(session->service, &r->request.ctx, &r->topic);

@@ -40,6 +40,8 @@ struct shape {
 #define OF(kind) &cairn__native__##kind##__descriptor
 static const struct shape shapes[] = {
     {OF(list_topics_response), "topics", "topics", ONLY},
+    {OF(create_topic_response), "review", NULL, EXTRA},
+    {OF(alter_topic_response), "review", NULL, EXTRA},
     {OF(topic_summary), "topic_id", "id", PLAIN},
     {OF(describe_topic_response), "topic", "topic", ONLY},
     {OF(topic_info), "topic_id", "id", PLAIN},

@@ -205,6 +205,26 @@ def sessions(s):
     s.api("topics", headers=newest[0], status=401)
 
 
+def reviews(s):
+    def losses(key, value):
+        review = s.api("topics/reviewed/configs", "POST", {"configs": {key: value}, "validate_only": True})
+        return [(x["text"].split(":")[0], x["destructive"], x["retention_ms"]) for x in review["losses"]]
+
+    configs = {"once.by": "key", "retention.ms": "3600000"}
+    created = s.api("topics", "POST", {"name": "reviewed", "partitions": 1, "replication": 2, "configs": configs})
+    same("warnings of two replicas", ["two replicas" in text for text in created["warnings"]], [True])
+    same("once.by", losses("once.by", "none"), [("discards deduplication ids", True, 3600000)])
+    same("once.partitioner", losses("once.partitioner", "crc32"), [("moves keys to other partitions", True, 3600000)])
+    same("a unit", losses("retention.ms", "1m"), [("deletes records", False, 60000)])
+    for key, value in ("retention.ms", "2h"), ("retention.ms", ""), ("once.by", "key"), ("segment.ms", "1s"):
+        same(f"{key}={value}", losses(key, value), [])
+    same("after the trials", s.api("topics/reviewed")["configs"], configs)
+    for key, inherits in ("log.retention.bytes", True), ("log.retention.ms", False):
+        review = s.api("configs", "POST", {"changes": {key: "1"}, "validate_only": True})
+        same(key, "reviewed" in [x["topic"] for x in review["losses"]], inherits)
+    s.api("topics/reviewed?purge=true", "DELETE")
+
+
 def configs_and_quotas(s):
     def value():
         return next(c["value"] for c in s.api("configs") if c["name"] == "moves.concurrency")
@@ -228,6 +248,7 @@ def configs_and_quotas(s):
 
 TESTS = (
     configs_and_quotas,
+    reviews,
     produce_keeps_bytes_through_any_node,
     produce_partitions_like_the_command,
     produce_rejects_bad_records,

@@ -139,7 +139,7 @@ def reference(manual):
     wanted = {
         "reference/node-configs.html": names(r'\.name = "(.*?)"', "node/config/config_keys.def"),
         "reference/cluster-configs.html": names(r'^(?:X|TOPIC_DEFAULT\w*)\([^"]*"(.*?)"', *cluster_tables),
-        "reference/topic-configs.html": names(r'^X\("(.*?)"', "node/fsm/metadata/topic_config.def"),
+        "reference/topic-configs.html": names(r'^X\("(.*?)"', "proto/base/topic_config.def"),
     }
     for header in (ROOT / "client/include/cairn").glob("*.h"):
         wanted[f"c/{header.stem}.html"] = re.findall(r"CAIRN_API [^(;]*\b(cairn_\w+)\(", header.read_text())

@@ -370,6 +370,10 @@ def losses_through_configs(u):
     for line, says in {
         "topic alter own -c retention.ms=7": "deletes records",
         "cluster config set log.retention.ms 7": "up to 2 records",
+        "topic alter heir -c cleanup.policy=compact": "cannot be counted",
+        "topic alter heir -c retention.bytes=1": "of the oldest records",
+        "topic alter heir -c once.partitioner=crc32": "moves keys",
+        "topic alter own -c retention.ms=1d -c no.such.key=1": "up to 3 records",  # no review, as from an older node
         "mirror alter m --copy-configs retention.ms": "cannot tell",
         "mirror alter m --local-configs retention.ms": "their own retention.ms at once",
     }.items():
@@ -377,6 +381,23 @@ def losses_through_configs(u):
         check(code == 1 and says in shown and "Nothing was changed" in shown, f"{line}: {shown}")
     for line in "-c retention.ms=9d --profile careful", "-c retention.ms=8d --profile careful -y", "-c retention.ms=7d":
         check(u.at_terminal("topic alter heir " + line, "n")[0] == 0, f"{line} asks")
+    for name, retention in ("own", "1d"), ("heir", "2d"):
+        (u.home / f"{name}.yaml").write_text(declared % (name, f"retention.ms: {retention}"))
+    check(u.at_terminal("apply own.yaml --allow-data-loss --profile careful", "n")[0] == 1, "apply does not ask")
+    u.run("produce keyed --input json", stdin='{"key": "k", "value": "a"}\n')
+    for line in (
+        "topic alter heir -c retention.ms=3d",
+        "topic alter heir -c retention.bytes=1G",
+        "topic alter keyed -c segment.ms=500",
+        "topic alter keyed -c cleanup.policy=compact,delete",
+        "topic alter keyed -c retention.ms=3d",
+        "apply heir.yaml --allow-data-loss",
+        "config alter log.roll.ms=1h log.retention.bytes=1G",
+        "config alter deleted.topic.retention.ms=50m",
+    ):
+        code, shown = u.at_terminal(line + " --profile careful", "n")
+        check(code == 0, f"{line} deletes nothing, but asks: {shown}")
+    u.run("config alter log.roll.ms= log.retention.bytes= deleted.topic.retention.ms=")
     u.run("topic alter own -c retention.ms=1d", "warning: topic own: this change deletes records")
     u.run("profile delete careful")
     u.run("topic delete own heir ahead keyed")
@@ -535,6 +556,20 @@ def limited_user(build):
             smith.run(line, "low")
 
 
+def warnings_of_changes(u):
+    two, large = "warning: a partition with two replicas", "refuses batches above 16 MiB"
+    u.run("topic create pair -r 2 --dry-run", two)
+    u.run("apply - --dry-run", "with two replicas", stdin="topics: [{name: pair, replication: 2}]")
+    u.run("apply - --dry-run", "with two replicas", stdin="configs: {default.replication.factor: 2}")
+    u.run("apply - --dry-run", large, stdin="topics: [{name: pair, configs: {max.message.bytes: 17M}}]")
+    u.run("config alter message.max.bytes=17M --dry-run", large)
+    u.run("config alter default.replication.factor=2", two)
+    u.run("topic create pair -p 1", two)
+    u.run("topic alter pair -c max.message.bytes=17M", large)
+    u.run("config alter default.replication.factor=")
+    u.run("topic delete pair --purge --yes")
+
+
 def lagging_replica(u):
     def said(line):
         words = ["cairn", *line.split(), "-b", u.cluster.nodes[1].address]
@@ -595,7 +630,9 @@ def main(build):
             node.config["node.rack"] = f"rack{number}"
         cluster.start()
         cluster.wait_formed(limit_s=LIMIT_S)
-        lagging_replica(User(build, cluster, None))
+        user = User(build, cluster, None)
+        warnings_of_changes(user)
+        lagging_replica(user)
     kafka_port_with_certificate(build)
     limited_user(build)
 

@@ -1,5 +1,5 @@
-/* plan_loss.c decides whether a change deletes records. This file counts them, from the same offsets and sizes as the
- * console's dialog (loss() in node/http/console/topic.js). */
+/* A node's review says whether a change deletes records. This file counts them, from the same offsets and sizes as the
+ * console's dialog (amount() in node/http/console/topic.js). */
 #include "client/cli/apply/config_loss.h"
 
 #include <stdlib.h>
@@ -8,37 +8,40 @@
 
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/json.h"
+#include "client/cli/topics/topic_configs.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/base/units.h"
 
 struct count {
-    /* the topic after the change */
-    int64_t retention_ms; /* negative: no limit */
-    int64_t retention_bytes;
-    bool tiered;
-    /* results */
+    const ConfigLoss *loss;
     json_int_t records;
     json_int_t bytes;
-    const char *why; /* some partition is missing from them; NULL: none is */
+    bool has_records; /* the topic, now */
+    const char *why;  /* some partition is missing from them; NULL: none is */
 };
 
-/* @count NULL: there is none. */
-static void add_loss(json_t *losses, const char *topic, const char *text, const struct count *count)
+/* @topic "": none. @count NULL: there is none. */
+static void add_loss(json_t *losses, const char *topic, const char *text, const struct count *count, bool destructive)
 {
     json_t *records = count != NULL ? json_integer(count->records) : json_null();
     json_t *bytes = count != NULL ? json_integer(count->bytes) : json_null();
-    json_t *loss = json_pack("{s:s?, s:o, s:o, s:b}", "topic", topic, "records", records, "bytes", bytes, "counted",
-                             count != NULL && count->why == NULL);
+    json_t *loss =
+        json_pack("{s:s?, s:o, s:o, s:b, s:b}", "topic", topic[0] != '\0' ? topic : NULL, "records", records, "bytes",
+                  bytes, "counted", count != NULL && count->why == NULL, "destructive", destructive);
 
     json_text_set(loss, "text", text);
     json_array_append_new(losses, loss);
 }
 
+const char *config_loss_unknown(const char *topic, const char *why)
+{
+    return apply_format("cannot tell whether this change deletes records%s%s: %s", topic[0] != '\0' ? " of topic " : "",
+                        topic, why);
+}
+
 static void add_unknown(json_t *losses, const char *topic, const char *why)
 {
-    const char *of = topic != NULL ? apply_format(" of topic %s", topic) : "";
-
-    add_loss(losses, topic, apply_format("cannot tell whether this change deletes records%s: %s", of, why), NULL);
+    add_loss(losses, topic, config_loss_unknown(topic, why), NULL, true);
 }
 
 /* The first offset with a timestamp of @time_ms or later, or else the end of @p. */
@@ -62,9 +65,9 @@ static int64_t first_kept(struct cli *cli, const char *topic, const Cairn__Nativ
 {
     int64_t now_ms = wall_clock_ms();
     int64_t end = p->kept->high_watermark;
-    int64_t recent = offset_at(cli, topic, p, now_ms - c->retention_ms, c);
+    int64_t recent = offset_at(cli, topic, p, now_ms - c->loss->retention_ms, c);
 
-    if (recent >= end || p->kept->oldest_ms >= MAX(0, now_ms - c->retention_ms)) {
+    if (recent >= end || p->kept->oldest_ms >= MAX(0, now_ms - c->loss->retention_ms)) {
         return recent;
     }
     int64_t future = offset_at(cli, topic, p, now_ms + 1, c);
@@ -83,15 +86,17 @@ static void count_partition(struct cli *cli, const char *topic, const Cairn__Nat
         return;
     }
     int64_t first = kept->log_start;
-    if (c->retention_ms >= 0 && first < kept->high_watermark) {
+    c->has_records |= first < kept->high_watermark;
+    if (c->loss->retention_ms >= 0 && first < kept->high_watermark) {
         first = first_kept(cli, topic, p, c);
     }
-    if (kept->tiered != NULL && !c->tiered) {
+    if (kept->tiered != NULL && !c->loss->tiered) {
         first = MAX(first, kept->tiered->local_start);
     }
     c->records += MAX(0, first - kept->log_start);
-    if (c->retention_bytes >= 0) {
-        c->bytes += MAX(0, (kept->tiered != NULL ? kept->tiered->total_bytes : kept->bytes) - c->retention_bytes);
+    if (c->loss->retention_bytes >= 0) {
+        int64_t bytes = kept->tiered != NULL ? kept->tiered->total_bytes : kept->bytes;
+        c->bytes += MAX(0, bytes - c->loss->retention_bytes);
     }
 }
 
@@ -130,18 +135,15 @@ static const char *amount_text(json_int_t records, json_int_t bytes)
                        : apply_format("%s of the oldest records", size);
 }
 
-/* Adds the loss of the topic @name, with its count appended to @text. */
-static void add_counted(const struct plan *p, const char *name, const Topic *after, const char *text, json_t *losses)
+/* Adds @loss, with its count appended to @text. Returns whether anything may be lost now. */
+static bool add_counted(struct cli *cli, const ConfigLoss *loss, const char *text, json_t *losses)
 {
-    const char *policy = loss_value(p, after, "cleanup.policy", true);
-    bool expires = text_listed(policy, "delete");
-    struct count c = {.retention_ms = expires ? strtoll(loss_value(p, after, "retention.ms", true), NULL, 10) : -1,
-                      .retention_bytes =
-                          expires ? strtoll(loss_value(p, after, "retention.bytes", true), NULL, 10) : -1,
-                      .tiered = text_is(loss_value(p, after, "remote.storage.enable", true), "true")};
+    struct count c = {.loss = loss};
 
-    count_topic(p->live.cli, name, &c);
-    if (c.why == NULL && text_listed(policy, "compact")) {
+    count_topic(cli, loss->topic, &c);
+    bool destructive = loss->destructive || (loss->deletes && (c.records + c.bytes > 0 || c.why != NULL)) ||
+                       (loss->compacts && (c.has_records || c.why != NULL));
+    if (c.why == NULL && (loss->compacts || loss->compacts_sooner)) {
         c.why = "what compaction removes cannot be counted";
     }
     const char *amount = amount_text(c.records, c.bytes);
@@ -150,34 +152,39 @@ static void add_counted(const struct plan *p, const char *name, const Topic *aft
     } else {
         text = apply_format("%s. The count is incomplete (%s so far): %s", text, amount, c.why);
     }
-    add_loss(losses, name, text, &c);
+    add_loss(losses, loss->topic, text, &c, destructive);
+    return destructive;
 }
 
-static void review_topic(const struct plan *p, const Topic *before, const Topic *after, json_t *losses)
+static bool concerns_records(const ConfigLoss *loss)
 {
-    if (before->configs_hidden) {
-        add_unknown(losses, before->name, "you may not read its configs");
-        return;
-    }
-    const char *loss = loss_of_topic(p, before, after);
+    return loss->deletes || loss->compacts || loss->compacts_sooner;
+}
+
+/* @loss may be NULL. */
+static void add_reviewed(struct cli *cli, const ConfigLoss *loss, json_t *losses)
+{
     if (loss == NULL) {
         return;
     }
-    const char *text = apply_format("topic %s: this change %s", before->name, loss);
-    if (strstr(loss, LOSS_OF_RECORDS) != NULL) {
-        add_counted(p, before->name, after, text, losses);
+    const char *where = loss->topic[0] != '\0' ? apply_format("topic %s: ", loss->topic) : "";
+    const char *text = apply_format("%sthis change %s", where, loss->text);
+    if (loss->unknown[0] != '\0') {
+        add_loss(losses, loss->topic, config_loss_unknown(loss->topic, loss->unknown), NULL, loss->destructive);
+    } else if (concerns_records(loss)) {
+        (void)add_counted(cli, loss, text, losses);
     } else {
-        add_loss(losses, before->name, text, NULL);
+        add_loss(losses, loss->topic, text, NULL, loss->destructive);
     }
 }
 
-void loss_count(const struct plan *p, const Topic *before, const Topic *after, json_t *change)
+void loss_count(struct plan *p, json_t *change, const ConfigLoss *loss)
 {
-    const char *loss = member_text(change, "data_loss");
-
-    if (p->done == NULL && strstr(loss, LOSS_OF_RECORDS) != NULL) {
+    if (p->done == NULL && loss != NULL && concerns_records(loss)) {
         json_t *losses = apply_keep_json(json_array());
-        add_counted(p, before->name, after, loss, losses);
+        const char *all = member_text(change, "data_loss"); /* the change may also add partitions */
+        bool destructive = add_counted(p->live.cli, loss, all, losses);
+        p->n_harmless += !destructive && text_is(all, loss->text);
         json_object_set(change, "loss", json_array_get(losses, 0));
     }
 }
@@ -190,8 +197,16 @@ static const char *plain_value(const struct cairn_setting *change)
     return units_setting(change->name, change->value, number) ? apply_format("%s", number) : change->value;
 }
 
-static void find_in_topic(struct plan *p, const char *name, const struct cairn_setting *changes, size_t n,
-                          json_t *losses)
+static void plan_topic(const struct plan *p, const Topic *before, const Topic *after, json_t *losses)
+{
+    if (before->configs_hidden) {
+        add_unknown(losses, before->name, LOSS_UNKNOWN_CONFIGS);
+    } else {
+        add_reviewed(p->live.cli, loss_of_topic(p, before, after), losses);
+    }
+}
+
+static void plan_in_topic(const struct plan *p, const char *name, Topic changes, json_t *losses)
 {
     const Topic *before = item_value(p->live.topics, name);
     struct item *changed = NULL;
@@ -201,113 +216,76 @@ static void find_in_topic(struct plan *p, const char *name, const struct cairn_s
         add_unknown(losses, name, "it does not exist, or you may not describe it");
         return;
     }
-    for (size_t i = n; i > 0; i--) { /* the last value of a key applies */
-        const struct cairn_setting *c = &changes[i - 1];
-        if (item_find(changed, c->name) == NULL) {
-            topic_set_config(&after, c->name, plain_value(c));
-            item_add(&changed, c->name, NULL);
+    for (size_t i = changes.n_configs + before->n_configs; i > 0; i--) { /* the last value of a key applies */
+        KeyValue *c = i > before->n_configs ? changes.configs[i - 1 - before->n_configs] : before->configs[i - 1];
+        if (item_find(changed, c->key) == NULL) {
+            APPEND(after.configs, after.n_configs, c);
+            item_add(&changed, c->key, NULL);
         }
     }
-    for (size_t i = 0; i < before->n_configs; i++) {
-        if (item_find(changed, before->configs[i]->key) == NULL) {
-            APPEND(after.configs, after.n_configs, before->configs[i]);
-        }
-    }
-    cli_answered(p->live.cli);
-    cli_limit(0);
-    review_topic(p, before, &after, losses);
+    plan_topic(p, before, &after, losses);
 }
 
-/* A node does not say whether it has left deleted topics out of their list. */
-static bool acls_apply(const struct plan *p)
+static bool may_purge(struct plan *p, const char *retention_ms)
 {
-    item_for_each (config, p->live.configs) {
-        if (strstr(config->key, "authorization") != NULL && text_is(plan_config(p, config->key, false), "enforce")) {
-            return true;
-        }
-    }
-    return false;
+    const Cairn__Native__DeletedTopicsResponse *deleted = live_deletions(&p->live); /* the oldest comes first */
+
+    return p->live.status != EXIT_OK || p->live.definitions->some_hidden ||
+           (deleted != NULL && deleted->n_topics > 0 &&
+            wall_clock_ms() - deleted->topics[0]->deleted_ms >= strtoll(retention_ms, NULL, 10));
 }
 
-/* Retention and compaction continue in deleted topics, whose configs and offsets cannot be read. */
-static void review_deleted(struct plan *p, json_t *losses)
+static void plan_in_cluster(struct plan *p, Topic changes, json_t *losses)
 {
-    Topic plain = {0};
-    Topic both = {0};
+    Topic any = {.name = admin_borrow("")};
 
-    topic_set_config(&both, "cleanup.policy", "compact,delete");
-    if (loss_of_topic(p, &plain, &plain) == NULL && loss_of_topic(p, &both, &both) == NULL) {
-        return;
-    }
-    const Cairn__Native__DeletedTopicsResponse *deleted = live_deletions(&p->live);
-    for (size_t i = 0; deleted != NULL && i < deleted->n_topics; i++) {
-        add_unknown(losses, deleted->topics[i]->name, "it can still be undeleted, and may inherit the new value");
-    }
-    if (p->live.status != EXIT_OK) {
-        add_unknown(losses, NULL, apply_format("the deleted topics cannot be listed: %s", p->live.why));
-    } else if (acls_apply(p) && !p->live.definitions->some_hidden) {
-        add_unknown(losses, NULL, "ACLs may hide deleted topics from you");
-    }
-}
-
-void loss_warn_of_deleted(const struct plan *p)
-{
-    struct plan copy = *p; /* a failure must not end the plan */
-    json_t *losses = apply_keep_json(json_array());
-
-    copy.live.quiet = true;
-    review_deleted(&copy, losses);
-    for (size_t i = 0; i < json_array_size(losses); i++) {
-        plan_warn(p, NULL, "%s", member_text(json_array_get(losses, i), "text"));
-    }
-}
-
-static void review_config(struct plan *p, const char *key, json_t *losses)
-{
-    const char *loss = loss_of_config(p, key);
-    size_t purged = 0;
-
-    if (loss == NULL) {
-        return;
-    }
-    const char *value = plan_config(p, key, true);
-    const char *text =
-        apply_format("this change %s: %s changes from %s to %s", loss, key, plan_config(p, key, false), value);
-    if (text_begins(key, "deleted.")) {
-        const Cairn__Native__DeletedTopicsResponse *deleted = live_deletions(&p->live);
-        const char *hidden = acls_apply(p) ? ", plus any that ACLs hide from you" : "";
-        for (size_t i = 0; deleted != NULL && i < deleted->n_topics; i++) {
-            purged += wall_clock_ms() - deleted->topics[i]->deleted_ms >= strtoll(value, NULL, 10);
-        }
-        text = p->live.status == EXIT_OK ? apply_format("%s (%zu of them now%s)", text, purged, hidden)
-                                         : apply_format("%s. They cannot be counted: %s", text, p->live.why);
-    }
-    add_loss(losses, NULL, text, NULL);
-}
-
-static void find_in_cluster(struct plan *p, const struct cairn_setting *changes, size_t n, json_t *losses)
-{
-    for (const struct cairn_setting *c = changes; c < changes + n; c++) {
-        struct live_config *config = item_value(p->live.configs, c->name);
+    for (size_t i = 0; i < changes.n_configs; i++) {
+        struct live_config *config = item_value(p->live.configs, changes.configs[i]->key);
         if (config != NULL) {
-            config->after = plain_value(c); /* the last value of a key applies */
+            config->after = changes.configs[i]->value;
         }
     }
     item_for_each (config, p->live.configs) {
-        review_config(p, config->key, losses);
+        const char *loss = loss_of_config(p, config->key);
+        if (loss != NULL) {
+            const char *to = plan_config(p, config->key, true);
+            const char *text = apply_format("this change %s: %s changes from %s to %s", loss, config->key,
+                                            plan_config(p, config->key, false), to);
+            add_loss(losses, "", text, NULL, !text_begins(config->key, "deleted.") || may_purge(p, to));
+        }
     }
     if (!loss_defaults_change(p)) {
         return;
     }
-    if (p->live.definitions->some_hidden) {
-        add_unknown(losses, NULL, "ACLs hide some topics from you");
-    }
-    cli_answered(p->live.cli);
-    cli_limit(0);
     item_for_each (topic, p->live.topics) {
-        review_topic(p, topic->value, topic->value, losses);
+        plan_topic(p, topic->value, topic->value, losses);
     }
-    review_deleted(p, losses);
+    const ConfigLoss *inherited = loss_of_topic(p, &any, &any);
+    topic_set_config(&any, "cleanup.policy", "compact,delete");
+    if (inherited == NULL && loss_of_topic(p, &any, &any) == NULL) {
+        return;
+    }
+    item_for_each (topic, live_deleted_topics(&p->live)) {
+        add_loss(losses, topic->key, config_loss_unknown(topic->key, LOSS_UNKNOWN_DELETED), NULL, false);
+    }
+    if (p->live.definitions->some_hidden || p->live.status != EXIT_OK) {
+        add_unknown(losses, "", p->live.status != EXIT_OK ? p->live.why : LOSS_UNKNOWN_HIDDEN);
+    }
+}
+
+/* Without a review, the change is judged like a plan of cairn apply. False: the cluster has not answered. */
+static bool plan_losses(struct plan *p, const char *topic, Topic changes, json_t *losses)
+{
+    if (!live_read_topics(&p->live) || (topic == NULL && !live_read_configs(&p->live))) {
+        add_unknown(losses, topic != NULL ? topic : "", p->live.why);
+        return false;
+    }
+    if (topic != NULL) {
+        plan_in_topic(p, topic, changes, losses);
+    } else {
+        plan_in_cluster(p, changes, losses);
+    }
+    return true;
 }
 
 json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_setting *changes, size_t n)
@@ -316,26 +294,35 @@ json_t *config_loss_find(struct cli *cli, const char *topic, const struct cairn_
     uint32_t timeout_ms = cli->timeout_ms;
     uint64_t deadline_ns = cli->deadline_ns;
     json_t *losses = json_array();
-    bool matters = false;
+    bool may_lose = false;
+    bool may_warn = false;
+    bool has_answered = true;
+    Topic plain = {0};
 
-    for (size_t i = 0; i < n; i++) {
-        matters = matters || loss_depends_on(changes[i].name);
+    for (const struct cairn_setting *c = changes; c < changes + n; c++) {
+        topic_set_config(&plain, c->name, plain_value(c));
+        may_lose |= loss_depends_on(c->name);
+        may_warn |= warning_of_config(c->name, plain_value(c)) != NULL;
     }
-    if (!matters) {
+    if (!may_lose && !may_warn) { /* a trial is a record in the audit log */
+        apply_release();
         return losses;
     }
-    cli->timeout_ms = timeout_ms / 2 + 1;
-    bool is_read = live_read_topics(&p.live) && (topic != NULL || live_read_configs(&p.live));
-    if (!is_read) {
-        add_unknown(losses, topic, p.live.why);
-    } else if (topic != NULL) {
-        find_in_topic(&p, topic, changes, n, losses);
-    } else {
-        find_in_cluster(&p, changes, n, losses);
+    cli->timeout_ms = timeout_ms / 3 + 1;
+    const ChangeReview *review = live_review(&p.live, topic, plain);
+    cli->timeout_ms = review != NULL ? timeout_ms / 2 + 1 : cli->timeout_ms;
+    cli_answered(cli);
+    cli_limit(0);
+    cli_warn_review(review, changes, n);
+    for (size_t i = 0; review != NULL && i < review->n_losses; i++) {
+        add_reviewed(cli, review->losses[i], losses);
+    }
+    if (review == NULL && may_lose) {
+        has_answered = plan_losses(&p, topic, plain, losses);
     }
     cli->timeout_ms = timeout_ms;
     cli_answered(cli);
-    if (!is_read) { /* without a cluster, the command still ends after one --timeout */
+    if (!has_answered || (review == NULL && !may_lose)) { /* without a cluster, the command ends after one --timeout */
         cli->deadline_ns = deadline_ns;
     }
     apply_release();
@@ -348,9 +335,10 @@ static void review_mirrored(const struct arg_list *keys, bool local, json_t *los
         for (char *rest = apply_format("%s", keys->items[i]); rest != NULL;) {
             const char *key = strsep(&rest, ",");
             if (local && text_listed("retention.ms retention.bytes", key)) {
-                add_unknown(losses, NULL, apply_format("the mirrored topics apply their own %s at once", key));
+                add_unknown(losses, "", apply_format("the mirrored topics apply their own %s at once", key));
             } else if (!local && loss_depends_on(key)) {
-                add_unknown(losses, NULL, apply_format("the mirrored topics get the source's %s", key));
+                const char *why = apply_format("the mirrored topics get the source's %s", key);
+                add_loss(losses, "", config_loss_unknown("", why), NULL, loss_rule_of(key) != LOSS_COMPACTS_SOONER);
             }
         }
     }
@@ -392,7 +380,12 @@ void config_loss_warn(const json_t *losses)
 
 int config_loss_confirm(struct cli *cli, bool yes, json_t *losses)
 {
-    if (yes || !cli->profile_confirm || json_array_size(losses) == 0 || !isatty(STDIN_FILENO) || !cli->terminal_err) {
+    bool destructive = false;
+
+    for (size_t i = 0; i < json_array_size(losses); i++) {
+        destructive |= json_is_true(json_object_get(json_array_get(losses, i), "destructive"));
+    }
+    if (yes || !cli->profile_confirm || !destructive || !isatty(STDIN_FILENO) || !cli->terminal_err) {
         return EXIT_OK;
     }
     config_loss_warn(losses);

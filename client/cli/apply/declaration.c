@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/cli/topics/topic_configs.h"
 #include "proto/auth/sasl.h"
 #include "proto/base/text.h"
 #include "proto/base/units.h"
@@ -126,10 +125,6 @@ void declare_topic(struct declaration *d, const struct node *at, char *name, uin
     t->topic->replication = replication;
     for (size_t i = 0; i < configs->n; i += 2) {
         const char *value = declared_value(configs->items[i], configs->items[i + 1]);
-        const char *caveat = topic_config_warning(configs->items[i]->text, value);
-        if (caveat != NULL) {
-            warning(configs->items[i], "%s", caveat);
-        }
         if (value[0] != '\0') {
             topic_set_config(t->topic, configs->items[i]->text, value);
         }

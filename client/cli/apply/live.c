@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/cli/schemas/registry.h"
+#include "proto/native/operate.pb-c.h"
 #include "proto/schema/json_printer.h"
 
 #define UNDELETE_CLUSTER_VERSION 8
@@ -59,6 +60,36 @@ bool live_read_topics(struct live *l)
         item_add(&l->topics, l->definitions->topics[i]->name, l->definitions->topics[i]);
     }
     return l->status == EXIT_OK;
+}
+
+const ChangeReview *live_review_of(const ProtobufCMessage *answer)
+{
+    const ProtobufCFieldDescriptor *f =
+        answer != NULL ? protobuf_c_message_descriptor_get_field_by_name(answer->descriptor, "review") : NULL;
+
+    return f != NULL ? *(ChangeReview *const *)(const void *)((const char *)answer + f->offset) : NULL;
+}
+
+const ChangeReview *live_review(const struct live *l, const char *topic, Topic changes)
+{
+    Cairn__Native__AlterTopicRequest alter = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
+    Cairn__Native__ClusterConfigRequest config = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    struct live trial = {.cli = l->cli, .quiet = true};
+
+    if (topic != NULL) {
+        alter.trial = admin_borrow(topic);
+        alter.configs = changes.configs;
+        alter.n_configs = changes.n_configs;
+        return live_review_of(
+            ask(&trial, CALL_ALTER_TOPIC, &alter.base, &cairn__native__alter_topic_response__descriptor, "trial"));
+    }
+    config.changes = changes.configs;
+    config.n_changes = changes.n_configs;
+    config.validate_only = true;
+    config.force = true; /* the real request says whether that is needed */
+    config.long_answer = true;
+    return live_review_of(
+        ask(&trial, CALL_CLUSTER_CONFIG, &config.base, &cairn__native__cluster_config_response__descriptor, "trial"));
 }
 
 bool live_read_configs(struct live *l)

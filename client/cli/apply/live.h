@@ -4,6 +4,7 @@
 
 #include "client/cli/apply/declaration.h"
 #include "client/src/admin_call.h"
+#include "proto/api/change_review.h"
 
 #define DEFAULT_CONTEXT ":.:"
 
@@ -50,6 +51,12 @@ bool live_read_subjects(struct live *l);
 /* NULL in the same cases. */
 const Cairn__Native__DescribeAccessResponse *live_describe_access(struct live *l,
                                                                   Cairn__Native__DescribeAccessRequest *m);
+
+/* The review in a node's @answer to any call. NULL: it has none. */
+const ChangeReview *live_review_of(const ProtobufCMessage *answer);
+/* Sends a trial of @changes to the configs of @topic (NULL: the cluster). NULL: it has failed, which does not count for
+ * @status, or the node is older than 0.5.0. */
+const ChangeReview *live_review(const struct live *l, const char *topic, Topic changes);
 
 /* The registry's answer, also if it is an error; see registry_error(). @format is that of registry_ask(). */
 json_t *live_registry(struct live *l, const char *method, const json_t *body, const char *format, ...);

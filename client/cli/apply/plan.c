@@ -72,9 +72,6 @@ int plan_compute(struct plan *p)
     if (live_read_topics(&p->live)) {
         plan_configs(p);
         plan_topics(p);
-        if (p->defaults_change) {
-            loss_warn_of_deleted(p);
-        }
         plan_schemas(p);
         plan_access(p);
     }

@@ -9,6 +9,9 @@
 #include <cairn/operate.h>
 
 #include "client/cli/apply/live.h"
+#include "proto/api/change_review.h"
+
+#define KEEPS_FAILURES "errors.deadletterqueue.group.enable"
 
 /* In the order in which they are carried out. No state in between loses records or allows more than the first or the
  * last one does. Rights change last, because the caller may need them until then. */
@@ -67,9 +70,10 @@ struct plan {
     bool adopt;         /* what is declared gets @name as its owner */
     bool authoritative; /* declared users lose what the files do not give them */
     json_t *undeclared; /* what they keep otherwise */
-    json_t *lagging;    /* its keys are the warnings of unconfirmed changes that were printed */
+    json_t *warned;     /* its keys are the warnings of nodes that were printed */
     json_t *changes;    /* for people and for --json */
     size_t n_losses;    /* changes that need --allow-data-loss */
+    size_t n_harmless;  /* those of them that delete nothing now */
     struct step **steps[PHASES];
     size_t n_steps[PHASES];
     struct item *pruned_topics;
@@ -135,21 +139,16 @@ void owner_keep_newer(struct plan *p, enum phase phase);
 /* For a plan with @rival: whether this run, and so not the rival's, takes over the things that both have created. */
 bool owner_wins(const struct plan *p);
 
-#define LOSS_OF_RECORDS "deletes records" /* in the text of such a loss */
 /* plan_loss.c. Whether the plan changes one of the cluster's defaults that decide which records are kept. */
 bool loss_defaults_change(const struct plan *p);
 /* What would be lost, or why keys would move, if @before became @after under the planned defaults. NULL: nothing. */
-const char *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after);
+const ConfigLoss *loss_of_topic(const struct plan *p, const Topic *before, const Topic *after);
 /* The same for the planned value of the cluster config @key, apart from its effect on topics. */
 const char *loss_of_config(const struct plan *p, const char *key);
-/* Whether a change of @key, a config of topics or of the cluster, can make one of these two report a loss. */
-bool loss_depends_on(const char *key);
-/* The value of @key, for which plan_loss.c has a rule, that applies to @t now or @after the plan. */
-const char *loss_value(const struct plan *p, const Topic *t, const char *key, bool after);
 /* The values that @after will inherit from new defaults, as the configs of @out. */
 void loss_new_defaults(const struct plan *p, const Topic *before, const Topic *after, Topic *out);
-/* config_loss.c. If @change deletes records, gives it the member "loss" with their count; see config_loss.h. */
-void loss_count(const struct plan *p, const Topic *before, const Topic *after, json_t *change);
-void loss_warn_of_deleted(const struct plan *p); /* names the deleted topics that may inherit a new default */
+/* config_loss.c. If @loss, which may be NULL, deletes records, gives @change the member "loss" with their count; see
+ * config_loss.h. */
+void loss_count(struct plan *p, json_t *change, const ConfigLoss *loss);
 
 #endif

@@ -1,6 +1,7 @@
 /* Sends the requests of a plan, phase by phase. */
 #include <unistd.h>
 
+#include "client/cli/apply/config_loss.h"
 #include "client/cli/apply/plan.h"
 #include "proto/native/merge.h"
 
@@ -76,18 +77,41 @@ static void begin(struct plan *p, const struct plan_request *request, struct adm
     admin_call_begin(call, request->message);
 }
 
+static bool is_new_warning(struct plan *p, const char *text)
+{
+    p->warned = p->warned != NULL ? p->warned : apply_keep_json(json_object());
+    bool is_new = json_object_get(p->warned, text) == NULL;
+    (void)json_object_set_new(p->warned, text, json_true());
+    return is_new;
+}
+
+/* The plan shows the losses itself, except those in topics that it cannot read. */
+static void warn_of_review(struct plan *p, const struct step *step, const ProtobufCMessage *answer)
+{
+    const ChangeReview *review = live_review_of(answer);
+
+    for (size_t i = 0; review != NULL && i < review->n_warnings; i++) {
+        if (is_new_warning(p, review->warnings[i])) {
+            warning(place_of(step, review->warnings[i]), "%s", review->warnings[i]);
+        }
+    }
+    for (size_t i = 0; review != NULL && i < review->n_losses; i++) {
+        if (review->losses[i]->unknown[0] != '\0') {
+            warning(NULL, "%s", config_loss_unknown(review->losses[i]->topic, review->losses[i]->unknown));
+        }
+    }
+}
+
 /* Any change of users or ACLs can take rights away: a new password and a deny rule do too. */
 static void warn_of_unconfirmed(struct plan *p, const struct step *step, const Cairn__Native__AlterAccessResponse *in)
 {
-    p->lagging = p->lagging != NULL ? p->lagging : apply_keep_json(json_object());
     for (size_t i = 0; i < in->n_unconfirmed_nodes; i++) {
         const char *text = apply_format("node %u has not confirmed the change of %s. If it is running but cut off, the "
                                         "old ones stay in force there until the node is reconnected or stopped",
                                         in->unconfirmed_nodes[i], step->what);
 
-        if (json_object_get(p->lagging, text) == NULL) {
+        if (is_new_warning(p, text)) {
             (void)fprintf(stderr, "cairn: warning: %s. See: cairn cluster check\n", text);
-            (void)json_object_set_new(p->lagging, text, json_true());
         }
     }
 }
@@ -99,8 +123,14 @@ static const ProtobufCMessageDescriptor *answer_type(uint16_t call)
         return &cairn__native__registry_response__descriptor;
     case CALL_ALTER_ACCESS:
         return &cairn__native__alter_access_response__descriptor;
-    default: /* only the status matters, so any empty message can decode it */
+    case CALL_CREATE_TOPIC:
+        return &cairn__native__create_topic_response__descriptor;
+    case CALL_ALTER_TOPIC:
         return &cairn__native__alter_topic_response__descriptor;
+    case CALL_CLUSTER_CONFIG:
+        return &cairn__native__cluster_config_response__descriptor;
+    default: /* only the status matters, so any empty message can decode it */
+        return &cairn__native__delete_topic_response__descriptor;
     }
 }
 
@@ -114,6 +144,8 @@ static int await(struct plan *p, const struct step *step, struct admin_call *cal
         rv = registry_outcome(step, (const Cairn__Native__RegistryResponse *)answer, error);
     } else if (rv == 0 && call->call == CALL_ALTER_ACCESS) {
         warn_of_unconfirmed(p, step, (const Cairn__Native__AlterAccessResponse *)answer);
+    } else if (rv == 0) {
+        warn_of_review(p, step, answer);
     }
     message_free(answer);
     return rv;

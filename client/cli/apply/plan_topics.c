@@ -6,7 +6,6 @@
 #include "client/cli/apply/plan.h"
 #include "client/cli/output/ui.h"
 
-#define KEEPS_FAILURES "errors.deadletterqueue.group.enable"
 #define PARTITIONER "once.partitioner"
 #define SCHEDULE_TARGET "schedule.target"
 #define TIERED "remote.storage.enable"
@@ -317,6 +316,8 @@ static void set_replication(struct plan *p, const struct item *declared, const T
         plan_warn(p, declared->at, "topic %s %s replicas: with %u, it survives the loss of %u node%s", now->name,
                   now->replication > 0 ? "loses" : "may lose", wanted->replication, (wanted->replication - 1) / 2,
                   (wanted->replication - 1) / 2 == 1 ? "" : "s");
+    } else if (warning_of_replicas(wanted->replication) != NULL) {
+        plan_warn(p, declared->at, "%s", warning_of_replicas(wanted->replication));
     }
 }
 
@@ -346,18 +347,18 @@ static void alter(struct plan *p, const struct item *declared, const Topic *now)
             topic_set_config(&changes, key, "");
         }
     }
-    const char *loss = changes.n_configs > 0 || p->defaults_change ? loss_of_topic(p, now, wanted) : NULL;
+    const ConfigLoss *loss = changes.n_configs > 0 || p->defaults_change ? loss_of_topic(p, now, wanted) : NULL;
     if (!moves && !grows && changes.n_configs == 0 && loss == NULL) {
         return;
     }
     json_t *change = plan_change(p, "alter", "topic", now->name);
-    plan_loss(p, change, loss);
+    plan_loss(p, change, loss != NULL ? loss->text : NULL);
     if (grows) {
         plan_field(change, "partitions", count_text(now->partitions), count_text(wanted->partitions));
         plan_loss(p, change, "moves keys to other partitions");
         add_partitions(p, declared, wanted);
     }
-    loss_count(p, now, wanted, change);
+    loss_count(p, change, loss);
     if (moves) {
         plan_field(change, "replication", now->replication > 0 ? count_text(now->replication) : "mixed",
                    count_text(wanted->replication));
@@ -515,12 +516,12 @@ static bool prune(struct plan *p, const Topic *t)
 
 static void check_inherited(struct plan *p, const Topic *t)
 {
-    const char *loss = p->defaults_change ? loss_of_topic(p, t, t) : NULL;
+    const ConfigLoss *loss = p->defaults_change ? loss_of_topic(p, t, t) : NULL;
 
     if (loss != NULL) {
         json_t *change = plan_change(p, "alter", "topic", t->name);
-        plan_loss(p, change, loss);
-        loss_count(p, t, t, change);
+        plan_loss(p, change, loss->text);
+        loss_count(p, change, loss);
     }
 }
 

@@ -45,14 +45,19 @@ void apply_charge(size_t bytes)
     }
 }
 
+void apply_out_of_memory(void)
+{
+    (void)fputs("cairn: out of memory\n", stderr);
+    _Exit(EXIT_FAILED);
+}
+
 void *apply_alloc(size_t size)
 {
     void *memory;
 
     apply_charge(size + alignof(max_align_t));
     if (arena_alloc(&run.arena, 1, size > 0 ? size : 1, &memory) != 0) {
-        (void)fputs("cairn: out of memory\n", stderr);
-        _Exit(EXIT_FAILED);
+        apply_out_of_memory();
     }
     return memset(memory, 0, size);
 }

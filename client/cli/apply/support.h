@@ -15,6 +15,7 @@ void *apply_message(const void *descriptor); /* an empty protobuf message */
 void *apply_keep_message(void *unpacked);
 json_t *apply_keep_json(json_t *json);
 void apply_release(void);
+_Noreturn void apply_out_of_memory(void);
 
 /* From now on, the command ends with @exit_code once it has allocated more than @bytes. SIZE_MAX: no limit. */
 void apply_limit(size_t bytes, int exit_code);

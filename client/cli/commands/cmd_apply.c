@@ -165,7 +165,7 @@ static int decide(struct plan *p, const struct apply_args *a, bool *applied)
     if (a->dry_run) {
         return EXIT_OK;
     }
-    int rv = cli_confirm_if_wanted(p->live.cli, p->live.cli->yes || (p->n_losses == 0 && !a->prune),
+    int rv = cli_confirm_if_wanted(p->live.cli, p->live.cli->yes || (p->n_losses == p->n_harmless && !a->prune),
                                    "Apply the plan of", p->name);
     rv = rv == EXIT_OK ? carry_out(p) : rv;
     *applied = rv == EXIT_OK;

@@ -7,7 +7,6 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
-#include "client/cli/topics/topic_configs.h"
 #include "proto/native/operate.pb-c.h"
 
 static const char *source_of(const struct cairn_config *c)
@@ -217,9 +216,6 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     rv = cli_open(cli);
     if (rv != EXIT_OK) {
         return rv;
-    }
-    for (size_t i = 0; i < n; i++) {
-        topic_config_warn(&changes[i]);
     }
     json_t *losses = config_loss_find(cli, NULL, changes, n);
     unsigned flags = (a.dry_run ? CAIRN_CONFIG_DRY_RUN : 0u) | (a.force ? CAIRN_CONFIG_FORCE : 0u);

@@ -6,6 +6,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/moves.h"
 #include "client/cli/commands/commands.h"
+#include "proto/api/change_review.h"
 #include "proto/native/merge.h"
 
 /* ---- move -------------------------------------------------------------------------------------------------------- */
@@ -92,7 +93,7 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     if (goal.result.code != 0) {
         return cli_fail(&goal.result);
     }
-    cli_warn_replicas(goal.node_count);
+    cli_warn(warning_of_replicas((int64_t)goal.node_count));
     if (goal.was_moving && !a.cancel) {
         fprintf(stderr, "cairn: warning: %s was moving already, and this move replaces that one\n", operand);
     }

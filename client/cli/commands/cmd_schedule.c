@@ -91,7 +91,7 @@ static int confirm_existing(struct cli *cli, const char *name, const char *targe
 static int create(struct cli *cli, const struct create_args *a, const struct cairn_topic_spec *spec)
 {
     struct cairn_error error;
-    int code = cairn_admin_create_topic(cli->client, spec, cli_left_ms(cli), &error);
+    int code = topic_create(cli, spec, &error);
 
     if (code != 0 && !(code == CAIRN_ERR_TOPIC_EXISTS && a->if_missing)) {
         return cli_fail(&error);
@@ -100,7 +100,6 @@ static int create(struct cli *cli, const struct create_args *a, const struct cai
     if (rv != EXIT_OK) {
         return rv;
     }
-    cli_warn_replicas(a->replication);
     if (cli->json) {
         json_print(json_pack("{s:s, s:s, s:b}", "topic", spec->name, "target", a->target, "created",
                              code == 0 && !a->dry_run));

@@ -102,11 +102,10 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     spec.partitions = a.partitions;
     spec.replication = a.replication;
     spec.validate_only = a.validate_only;
-    rv = cairn_admin_create_topic(cli->client, &spec, cli_left_ms(cli), &error);
+    rv = topic_create(cli, &spec, &error);
     if (rv != 0 && !(rv == CAIRN_ERR_TOPIC_EXISTS && a.if_missing)) {
         return cli_fail(&error);
     }
-    cli_warn_replicas(a.replication);
     if (cli->json) {
         json_print(json_pack("{s:s, s:b}", "topic", spec.name, "created", rv == 0 && !a.validate_only));
     } else if (a.validate_only) {
@@ -415,7 +414,7 @@ static int alter_replicas(struct cli *cli, const char *name, const struct alter_
     if (rv != 0) {
         rv = cli_fail(&error);
     } else {
-        cli_warn_replicas(replicas);
+        cli_warn(warning_of_replicas(replicas));
         rv = a->wait && !a->dry_run ? moves_follow(cli, goals, n) : EXIT_OK;
     }
     free(goals);
@@ -558,7 +557,7 @@ static int alter_all(struct cli *cli, const struct alter_args *a)
         rv = moves_follow(cli, moves, n);
     }
     if (rv == EXIT_OK) {
-        cli_warn_replicas(a->replicas);
+        cli_warn(warning_of_replicas(a->replicas));
         print_all_altered(cli, a, moves, n);
     }
     free(moves);

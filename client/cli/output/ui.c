@@ -350,10 +350,9 @@ void progress_end(struct progress *p)
     }
 }
 
-void cli_warn_replicas(size_t replicas)
+void cli_warn(const char *text)
 {
-    if (replicas == 2) {
-        fprintf(stderr, "cairn: warning: a partition with two replicas goes offline if either node fails. Three "
-                        "survive the loss of one.\n");
+    if (text != NULL) {
+        fprintf(stderr, "cairn: warning: %s\n", escaped(text));
     }
 }

@@ -16,8 +16,8 @@ void table_free(struct table *t);
 /* Say that a command has succeeded: "Deleted topic NAME.", or {"topic": NAME, "deleted": true}. Returns EXIT_OK. */
 int cli_done(const struct cli *cli, const char *kind, const char *name, const char *done);
 
-/* Tells whoever asks for two replicas what that means. */
-void cli_warn_replicas(size_t replicas);
+/* Prints a warning, unless @text is NULL. */
+void cli_warn(const char *text);
 
 /* @text in a colour if the output is a terminal, otherwise without. Writes to @out, which can be a cell of a table. */
 enum colour { COLOUR_GOOD, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };

@@ -2,28 +2,35 @@
 
 #include <string.h>
 
+#include "client/cli/output/ui.h"
+#include "client/src/admin/admin_answer.h"
 #include "proto/base/units.h"
-#include "proto/record/record_batch.h"
+#include "proto/native/merge.h"
 
-const char *topic_config_warning(const char *name, const char *value)
+void cli_warn_review(const ChangeReview *review, const struct cairn_setting *settings, size_t n)
 {
     char plain[UNITS_NUMBER_SIZE];
-    uint64_t bytes = 0;
 
-    if ((strcmp(name, "max.message.bytes") != 0 && strcmp(name, "message.max.bytes") != 0) ||
-        !units_number(units_setting(name, value, plain) ? plain : value, &bytes) || bytes <= RECORD_BATCH_SIZE_MAX) {
-        return NULL;
+    for (size_t i = 0; review != NULL && i < review->n_warnings; i++) {
+        cli_warn(review->warnings[i]);
     }
-    return "Cairn refuses batches above 16 MiB, even if max.message.bytes is higher";
+    for (const struct cairn_setting *s = settings; review == NULL && s < settings + n; s++) {
+        cli_warn(warning_of_config(s->name, units_setting(s->name, s->value, plain) ? plain : s->value));
+    }
 }
 
-void topic_config_warn(const struct cairn_setting *setting)
+int topic_create(struct cli *cli, const struct cairn_topic_spec *spec, struct cairn_error *error)
 {
-    const char *text = topic_config_warning(setting->name, setting->value);
+    ProtobufCMessage *answer = NULL;
+    int rv = admin_create_topic(cli->client, spec, cli_left_ms(cli), &answer, error);
 
-    if (text != NULL) {
-        (void)fprintf(stderr, "cairn: warning: %s\n", text);
+    if (rv == 0) {
+        const ChangeReview *review = ((const Cairn__Native__CreateTopicResponse *)answer)->review;
+        cli_warn_review(review, spec->configs, spec->config_count);
+        cli_warn(review == NULL ? warning_of_replicas(spec->replication) : NULL);
     }
+    message_free(answer);
+    return rv;
 }
 
 int topic_configs_parse(const struct command *command, const struct arg_list *list, struct cairn_setting *settings,
@@ -38,7 +45,6 @@ int topic_configs_parse(const struct command *command, const struct arg_list *li
         }
         (void)snprintf(names[i], sizeof names[i], "%.*s", (int)(equals - list->items[i]), list->items[i]);
         settings[i] = (struct cairn_setting){.name = names[i], .value = equals + 1};
-        topic_config_warn(&settings[i]);
     }
     return EXIT_OK;
 }

@@ -3,12 +3,14 @@
 #define CAIRN_CLI_TOPIC_CONFIGS_H
 
 #include "client/cli/cli.h"
+#include "proto/api/change_review.h"
 
 #define TOPIC_CONFIG_NAME_SIZE 64
 
-/* For a topic config or its cluster-wide default that is accepted, but does less than in Kafka. NULL: no warning. */
-const char *topic_config_warning(const char *name, const char *value);
-void topic_config_warn(const struct cairn_setting *setting); /* prints it */
+/* Prints the warnings of a node's @review of @settings. NULL: it has sent none, and they are derived here. */
+void cli_warn_review(const ChangeReview *review, const struct cairn_setting *settings, size_t n);
+/* cairn_admin_create_topic(), which also prints the warnings. */
+int topic_create(struct cli *cli, const struct cairn_topic_spec *spec, struct cairn_error *error);
 
 /* Splits the items NAME=VALUE into @settings, which point into @list and @names. Returns EXIT_OK, or EXIT_USAGE after
  * it has printed the error. */

@@ -31,6 +31,9 @@ int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest
 int admin_restore(struct cairn_client *client, const Cairn__Native__RestoreRequest *request,
                   Cairn__Native__RestoreResponse **answer, struct cairn_error *error);
 
+/* cairn_admin_create_topic(). Free *@answer, a CreateTopicResponse, with message_free(). */
+int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
+                       ProtobufCMessage **answer, struct cairn_error *error);
 /* cairn_admin_delete_topic(). With @purge the topic does not stay restorable. */
 int admin_delete_topic(struct cairn_client *client, const char *name, bool purge, uint32_t timeout_ms,
                        struct cairn_error *error);

@@ -21,8 +21,8 @@ static Cairn__Native__KeyValue **configs_new(const struct cairn_setting *configs
     return pointers;
 }
 
-int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
-                             struct cairn_error *error)
+int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
+                       ProtobufCMessage **answer, struct cairn_error *error)
 {
     struct admin_call a = {.client = client, .call = CALL_CREATE_TOPIC, .timeout_ms = timeout_ms};
     Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
@@ -46,9 +46,18 @@ int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_top
     m.timeout_ms = timeout_ms;
     m.validate_only = spec->validate_only;
     a.repeatable = spec->validate_only;
-    rv = admin_run_packed(&a, &m.base, what, error);
-    admin_release(&a);
+    rv = admin_ask(&a, &m.base, &cairn__native__create_topic_response__descriptor, what, answer, error);
     free(m.configs);
+    return rv;
+}
+
+int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
+                             struct cairn_error *error)
+{
+    ProtobufCMessage *answer = NULL;
+    int rv = admin_create_topic(client, spec, timeout_ms, &answer, error);
+
+    protobuf_c_message_free_unpacked(answer, NULL);
     return rv;
 }
 

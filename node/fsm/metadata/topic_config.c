@@ -17,9 +17,9 @@
 #define NO_POLICY "none" /* stands alone */
 
 static const struct topic_config_key keys[] = {
-#define X(key, type, value, min, max, words, since, broker_key, target, help)                                          \
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help)                                    \
     {key, value, TOPIC_CONFIG_##type, min, max, words, since},
-#include "node/fsm/metadata/topic_config.def"
+#include "proto/base/topic_config.def"
 #undef X
 };
 
@@ -63,10 +63,8 @@ static bool is_schedule(const struct metadata_topic *t)
 
 /* The audit log inherits nothing, and topics for retries and dead letters inherit no compaction: a default that is
  * meant for users' records must not make the nodes lose their own. A schedule topic is always compacted. */
-const char *metadata_topic_config_inherited(const struct metadata_topic *t, const char *key)
+const char *topic_config_inherit(const struct metadata_topic *t, const char *key, const char *value)
 {
-    const char *value = t->cluster != NULL ? cluster_config_topic_default(t->cluster, key) : NULL;
-
     if (strcmp(key, "cleanup.policy") == 0 && is_schedule(t)) {
         return "compact";
     }
@@ -82,6 +80,11 @@ const char *metadata_topic_config_inherited(const struct metadata_topic *t, cons
         return NULL; /* it cannot be tiered */
     }
     return value;
+}
+
+const char *metadata_topic_config_inherited(const struct metadata_topic *t, const char *key)
+{
+    return topic_config_inherit(t, key, t->cluster != NULL ? cluster_config_topic_default(t->cluster, key) : NULL);
 }
 
 /* NULL: the built-in default applies. */
@@ -452,12 +455,12 @@ static void copy_to_targets(struct metadata_topic *t)
 #define FLAG(field) t->rules.field = strcmp(metadata_topic_config(t, name), "true") == 0
 #define BY_NAME (void)name
 #define UNUSED (void)name
-#define X(key, type, value, min, max, words, since, broker_key, target, help)                                          \
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help)                                    \
     {                                                                                                                  \
         const char *name = key;                                                                                        \
         target;                                                                                                        \
     }
-#include "node/fsm/metadata/topic_config.def"
+#include "proto/base/topic_config.def"
 #undef X
 }
 

@@ -50,7 +50,8 @@ uint32_t topic_batch_max_bytes(const struct metadata_topic *t); /* the smaller o
 const char *topic_config_from_kafka(const char *key, const char *value);
 const char *topic_config_to_kafka(const char *key, const char *value);
 
-struct metadata_topic;
+/* What @t inherits for @key if the cluster's default is @value. NULL, for both: nothing. */
+const char *topic_config_inherit(const struct metadata_topic *t, const char *key, const char *value);
 /* Set t->rules after a change of its configs, or of the cluster's defaults. */
 void topic_rules_derive(struct metadata_topic *t);
 

@@ -1,6 +1,8 @@
 // The cluster configs.
-import {action, actions, change, configValue, field, html, listPage, none, note, post, textOf, use, word} from './common.js'
+import {action, actions, change, configValue, field, html, listPage, many, none, note, post, sentences, textOf, use, word} from './common.js'
 import {needsOnCluster} from './rights.js'
+
+const LOSSES_SHOWN = 5
 
 // A name with * is a pattern, in which the user fills in a group, a listener or a node.
 const edit = c => change({
@@ -12,12 +14,13 @@ const edit = c => change({
   async preview({name = c.name, value}) {
     const changes = {[name]: value = value.trim()}
     if (name === c.name && value === (c.source === 'cluster' ? c.value : '')) return {}
-    await post('configs', {changes, validate_only: true})
-    const deletes = /retention|cleanup|delete\./.test(name)
+    const {losses, warnings} = await post('configs', {changes, validate_only: true})
+    const effects = losses.slice(0, LOSSES_SHOWN).map(l => [l.topic ? `Topic ${l.topic}` : 'Cluster', l.text ? `This change ${l.text}` : `May lose records: ${l.unknown}`])
     return {
-      facts: [[name, `${c.value || 'not set'} → ${value || 'default'}`]],
-      warning: deletes && 'This config decides when data is deleted, and applies to the whole cluster.',
-      confirm: deletes && name,
+      facts: [[name, `${c.value || 'not set'} → ${value || 'default'}`], ...effects,
+        ...losses.length > LOSSES_SHOWN ? [['Also affected', many(losses.length - LOSSES_SHOWN, 'more topic')]] : []],
+      warning: sentences(warnings),
+      confirm: losses.length > 0 && name,
       command: 'cairn config alter ' + word(`${name}=${value}`),
       run: () => post('configs', {changes}).then(() => `Changed ${name}.`),
     }

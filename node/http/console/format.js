@@ -45,3 +45,6 @@ export function pretty(text) {
     return token === ',' ? ',' + line() : token === ':' ? ': ' : token.trim()
   })
 }
+
+// The warnings of a node, which begin in lower case and have no final full stop.
+export const sentences = texts => texts.map(text => `${text[0].toUpperCase()}${text.slice(1)}.`).join(' ')

@@ -1,6 +1,6 @@
 // One topic: its tabs, and the changes to it.
 import {action, actions, button, bytes, bytesOf, change, column, commas, configValue, count, dot, empty, erase, field, figure, get, head, hex, html,
-  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, sum, table, textOf, time, use, useActivity,
+  loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, sentences, sum, table, textOf, time, use, useActivity,
   useHistory, word, zone} from './common.js'
 import {deadLetters} from './dead.js'
 import {deletedTopics} from './deleted.js'
@@ -54,28 +54,21 @@ const grow = ({id, name}, now) => change({
   }),
 })
 
-// What a config would delete. null: nothing, also not later.
-async function loss(id, key, value, compacted) {
-  if (key === 'remote.storage.enable') return value === 'true' ? null : 'All records that are only in the bucket'
-  if (/^(segment\.(ms|bytes)|min\.cleanable)/.test(key)) return compacted ? 'Unknown: compaction can start sooner' : null
-  if (key.startsWith('local.') || !/^(retention\.|cleanup\.policy)|compact|\.retention\./.test(key) || value === '-1') return null
-  if (key === 'retention.ms' && /^\d+$/.test(value)) {
-    // Timestamps in the future protect no record: see first_kept() in client/cli/apply/config_loss.c.
-    const [{partitions}, starts, ends] = await Promise.all([get('topics/' + id), offsetsAt(id, -2), offsetsAt(id, -1)])
-    const now = Date.now(), limit = Math.max(0, now - value), [recent, future] = await Promise.all([offsetsAt(id, limit), offsetsAt(id, now + 1)])
-    const doubtful = i => future[i] < ends[i] && !(partitions[i]?.oldest_ms >= limit)
-    const cuts = recent.map((offset, i) => doubtful(i) && future[i] === offset ? ends[i] : offset)
-    const more = cuts.some((offset, i) => doubtful(i) && offset < ends[i]) ? '; possibly more, because some timestamps are in the future' : ''
-    return `Up to ${many(sum(cuts, n => n) - sum(starts, n => n), 'record')} now, from before ${time(limit)}${more}`
-  }
-  if (key === 'retention.bytes' && /^\d+$/.test(value)) {
-    const {partitions} = await get('topics/' + id), over = sum(partitions, p => Math.max(0, (p.tiered?.total_bytes ?? p.bytes) - value))
-    return partitions.some(p => p.bytes == null) ? bytes(null) : `Up to ${bytes(over)} of the oldest records now`
-  }
-  return 'Unknown: this config can delete records'
+// Counts the records beyond the limits of a loss, which the node has found.
+async function amount(id, {retention_ms, retention_bytes, tiered}) {
+  const [{partitions}, starts, ends] = await Promise.all([get('topics/' + id), offsetsAt(id, -2), offsetsAt(id, -1)])
+  const now = Date.now(), limit = Math.max(0, now - retention_ms)
+  const [recent, future] = retention_ms < 0 ? [starts, ends] : await Promise.all([offsetsAt(id, limit), offsetsAt(id, now + 1)])
+  // Timestamps in the future protect no record: see first_kept() in client/cli/apply/config_loss.c.
+  const doubtful = i => future[i] < ends[i] && !(partitions[i]?.oldest_ms >= limit)
+  const cuts = recent.map((offset, i) => Math.max(doubtful(i) && future[i] === offset ? ends[i] : offset, !tiered && partitions[i]?.tiered?.local_start || 0))
+  const over = retention_bytes < 0 ? 0 : sum(partitions, p => Math.max(0, (p.tiered?.total_bytes ?? p.bytes) - retention_bytes))
+  return `Up to ${many(sum(cuts, n => n) - sum(starts, n => n), 'record')} now${over ? ` plus, for the size limit, ${bytes(over)} of the oldest records` : ''}${
+    cuts.some((offset, i) => doubtful(i) && offset < ends[i]) ? '; possibly more, because some timestamps are in the future' : ''}${
+    partitions.some(p => p.bytes == null) ? '; possibly more, because some leaders have not answered' : ''}`
 }
 
-const configure = ({id, name}, {key, value: now, source}, configs) => change({
+const configure = ({id, name}, {key, value: now, source}) => change({
   title: `Edit ${key} of "${name}"`,
   verb: 'Save',
   values: {value: source === 'topic' ? now : ''},
@@ -83,12 +76,14 @@ const configure = ({id, name}, {key, value: now, source}, configs) => change({
   async preview(v) {
     const value = v.value.trim()
     if (value === (source === 'topic' ? now : '')) return {}
-    const lost = await loss(id, key, value, configs.some(c => c.key === 'cleanup.policy' && c.value.includes('compact')))
+    const configs = {[key]: value}, {losses: [loss], warnings} = await post(`topics/${id}/configs`, {configs, validate_only: true})
     return {
-      facts: [[key, `${now} → ${value || 'default'}`], ['Deleted', lost ?? 'Nothing'], await readers(id)],
-      confirm: lost && name,
+      facts: [[key, `${now} → ${value || 'default'}`], loss ? ['Effect', `This change ${loss.text}`] : ['Deleted', 'Nothing'],
+        ...loss?.deletes ? [['Deleted', await amount(id, loss)]] : [], await readers(id)],
+      warning: sentences(warnings),
+      confirm: loss && name,
       command: `cairn topic alter ${word(name)} --config ${word(`${key}=${value}`)}`,
-      run: () => post(`topics/${id}/configs`, {configs: {[key]: value}}).then(() => `Changed ${key}.`),
+      run: () => post(`topics/${id}/configs`, {configs}).then(() => `Changed ${key}.`),
     }
   },
 })
@@ -136,7 +131,7 @@ function settings(at) {
       column('Config', 'mono', 'key'),
       ['Value', 'mono', c => configValue(c.key, c.value)],
       ['Source', '', c => c.source === 'default' ? none(c.source) : c.source, 'source'],
-      actions(c => action('Edit', c.key, needs('alter-configs', 'topic', at.name, () => configure(at, c, configs)))),
+      actions(c => action('Edit', c.key, needs('alter-configs', 'topic', at.name, () => configure(at, c)))),
     ], [...configs].sort((a, b) => rank(a) - rank(b))) : empty('Configs are hidden', 'They require the ACL operation describe-configs.')}`)}
     ${same('cairn topic describe ' + word(at.name))}`
 }

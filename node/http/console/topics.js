@@ -1,6 +1,6 @@
 // The list of topics.
 import {atLeast, button, bytes, change, chart, column, count, empty, field, filter, head, html, loaded, many, none, note, onPage, pager,
-  perSecond, post, query, rate, same, seconds, select, table, time, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+  perSecond, post, query, rate, same, seconds, select, sentences, table, time, topicLink, unknown, use, useActivity, word, zone} from './common.js'
 import {deletedTopics} from './deleted.js'
 import {needs, needsOnCluster} from './rights.js'
 
@@ -29,9 +29,9 @@ const create = () => change({
     const configs = [['cleanup.policy', policy], ...limits].filter(([, value]) => value)
     const request = {name, partitions: +partitions, replication: +replication, configs: Object.fromEntries(configs)}
     if (!name) return {}
-    await post('topics', {...request, validate_only: true})
+    const {warnings} = await post('topics', {...request, validate_only: true})
     return {
-      warning: [1, 2].includes(request.replication) && 'With fewer than 3 replicas, a partition goes offline when one of its nodes fails.',
+      warning: request.replication === 1 ? 'With one replica, a partition goes offline when its node fails.' : sentences(warnings),
       command: `cairn topic create ${word(name)} --partitions ${request.partitions}${replication && ` --replicas ${+replication}`}${
         configs.map(pair => ' --config ' + pair.join('=')).join('')}`,
       run: () => post('topics', request).then(() => `Created "${name}".`),

@@ -29,9 +29,9 @@ int main(void) {
 #define X(NAME, version, description) printf("[\"gate\", %%d, [%%s]]\n", version, #description);
 #include "node/fsm/cluster_features.def"
 #undef X
-#define X(key, type, value, min, max, words, since, broker_key, target, help) \
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help) \
     ROW("topic", key, type, value, min, max, words, since, #target, help)
-#include "node/fsm/metadata/topic_config.def"
+#include "proto/base/topic_config.def"
 #undef X
 #define X(ID, key, type, value, min, max, words, since, help) \
     ROW("cluster", key, type, value, min, max, words, since, "", help)

@@ -1,0 +1,194 @@
+#include "node/service/admin/service_review.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_backup.h"
+#include "node/service/service_internal.h"
+#include "proto/native/merge.h"
+
+struct change {
+    struct topic_change base;
+    const struct metadata_fsm *m;
+    const struct metadata_topic *before;
+    const struct metadata_topic *after;
+    const struct metadata_setting *defaults; /* changes of the cluster's configs */
+    uint32_t n_defaults;
+};
+
+/* The value that @settings give to @key, or else @now. NULL: it is not set. */
+static const char *changed(const struct metadata_setting *settings, uint32_t n, const char *key, const char *now)
+{
+    for (uint32_t i = n; i > 0; i--) { /* the last value of a key applies */
+        if (strcmp(settings[i - 1].key, key) == 0) {
+            return settings[i - 1].value[0] != '\0' ? settings[i - 1].value : NULL;
+        }
+    }
+    return now;
+}
+
+static const char *value_of(const struct topic_change *base, const struct loss_key *k, bool after)
+{
+    const struct change *c = (const struct change *)base;
+    const struct metadata_topic *t = after ? c->after : c->before;
+    const char *own = metadata_topic_config_set(t, k->key);
+
+    if (own != NULL) {
+        return own;
+    }
+    const char *common = cluster_config_topic_default(c->m, k->key);
+    return topic_config_inherit(t, k->key, changed(c->defaults, after ? c->n_defaults : 0, k->cluster_key, common));
+}
+
+static ChangeReview *kept_if(bool ok, ChangeReview *review)
+{
+    if (!ok) {
+        message_free(review);
+    }
+    return ok ? review : NULL;
+}
+
+static ChangeReview *review_new(const struct metadata_setting *settings, uint32_t n)
+{
+    ChangeReview *review = message_new(&cairn__native__change_review__descriptor);
+    bool ok = review != NULL;
+
+    for (uint32_t i = 0; ok && i < n; i++) {
+        ok = review_warn(review, warning_of_config(settings[i].key, settings[i].value));
+    }
+    return kept_if(ok, review);
+}
+
+ChangeReview *service_review_new_topic(const struct service_topic *t)
+{
+    ChangeReview *review = review_new(t->configs, t->n_configs);
+
+    return kept_if(review != NULL && review_warn(review, warning_of_replicas(t->replication)), review);
+}
+
+ChangeReview *service_review_topic(const struct service_topic *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *before = metadata_fsm_topic(m, &t->topic_id);
+    struct metadata_topic after = *before;
+    struct change change = {{.value = value_of}, m, before, &after, NULL, 0};
+    ChangeReview *review = review_new(t->configs, t->n_configs);
+
+    after.n_configs = 0;
+    for (const struct loss_key *k = loss_keys; k->key != NULL; k++) {
+        const char *value = changed(t->configs, t->n_configs, k->key, metadata_topic_config_set(before, k->key));
+        if (value != NULL && after.n_configs < METADATA_CONFIGS_MAX) {
+            after.configs[after.n_configs++] =
+                (struct metadata_setting){(char *)(uintptr_t)k->key, (char *)(uintptr_t)value};
+        }
+    }
+    return kept_if(review != NULL && review_topic(review, before->name, &change.base), review);
+}
+
+/* Adds what @t loses through new defaults, as far as the caller may know it. Retention and compaction continue in
+ * deleted topics, whose records nobody can count. */
+static bool review_heir(ChangeReview *review, const struct service_config *c, const struct metadata_topic *t,
+                        bool *some_hidden)
+{
+    struct change change = {{.value = value_of}, service_metadata(c->service), t, t, c->changes, c->n_changes};
+    size_t n = review->n_losses;
+
+    if (!review_topic(review, t->name, &change.base)) {
+        return false;
+    }
+    if (review->n_losses == n) {
+        return true;
+    }
+    bool is_visible = service_sees_topic(c->service, c->ctx, t->name);
+    if (is_visible && t->deleted_ms == 0 && service_may(c->service, c->ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name)) {
+        return true;
+    }
+    bool loses = review->losses[n]->deletes || review->losses[n]->compacts;
+    message_free(review->losses[--review->n_losses]);
+    *some_hidden |= loses && !is_visible;
+    if (!loses || !is_visible) {
+        return true;
+    }
+    ConfigLoss *loss =
+        review_add(review, t->name, "", t->deleted_ms != 0 ? LOSS_UNKNOWN_DELETED : LOSS_UNKNOWN_CONFIGS);
+    if (loss != NULL) {
+        loss->destructive = t->deleted_ms == 0; /* otherwise somebody has already agreed to lose its records */
+    }
+    return loss != NULL;
+}
+
+static bool review_heirs(ChangeReview *review, const struct service_config *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct list *lists[] = {metadata_fsm_topics(m), metadata_fsm_restorable_topics(m)};
+    bool some_hidden = false;
+    bool matters = false;
+    bool ok = true;
+
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        matters |= loss_rule_of(c->changes[i].key) != LOSS_NONE;
+    }
+    for (size_t i = 0; matters && i < sizeof lists / sizeof lists[0]; i++) {
+        list_for_each (pos, lists[i]) {
+            ok = ok && review_heir(review, c, list_entry(pos, struct metadata_topic, link), &some_hidden);
+        }
+    }
+    return ok && (!some_hidden || review_add(review, "", "", LOSS_UNKNOWN_HIDDEN) != NULL);
+}
+
+/* Whether any deleted topic is older than @retention_ms. @text gets the number of those that the caller may see. */
+static bool count_purged(const struct service_config *c, int64_t retention_ms, char *text, size_t size)
+{
+    bool sees_all = service_may(c->service, c->ctx, ACL_DESCRIBE, ACL_TOPIC, ACL_EVERY);
+    size_t visible = 0;
+    size_t all = 0;
+
+    list_for_each (pos, metadata_fsm_restorable_topics(service_metadata(c->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (service_wall_ms(c->service) - t->deleted_ms >= retention_ms) {
+            all++;
+            visible += service_sees_topic(c->service, c->ctx, t->name);
+        }
+    }
+    (void)snprintf(text, size, " (%zu of them now%s)", visible,
+                   sees_all && visible == all ? "" : ", plus any that ACLs hide from you");
+    return all > 0;
+}
+
+static bool review_retention(ChangeReview *review, const struct service_config *c, enum cluster_config id)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct topic_config_key *row = &cluster_config_rows[id].rule;
+    const char *from = cluster_config_text(m, id);
+    const char *set = changed(c->changes, c->n_changes, row->key, from);
+    const char *to = set != NULL ? set : row->value_default;
+    bool has_bucket = cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] != '\0';
+    const char *consequence = loss_of_cluster_config(row->key, from, to, has_bucket);
+    char text[ERRMSG_SIZE];
+    char count[80] = "";
+    bool destructive = metadata_fsm_backup(m)->n_taken > 0;
+
+    if (consequence == NULL) {
+        return true;
+    }
+    if (id == CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) {
+        destructive = count_purged(c, strtoll(to, NULL, 10), count, sizeof count);
+    }
+    (void)snprintf(text, sizeof text, "%s: %s changes from %s to %s%s", consequence, row->key, from, to, count);
+    ConfigLoss *loss = review_add(review, "", text, "");
+    if (loss != NULL) {
+        loss->destructive = destructive;
+    }
+    return loss != NULL;
+}
+
+ChangeReview *service_review_configs(const struct service_config *c)
+{
+    ChangeReview *review = review_new(c->changes, c->n_changes);
+
+    return kept_if(review != NULL && review_retention(review, c, CLUSTER_CONFIG_BACKUP_RETENTION_MS) &&
+                       review_retention(review, c, CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS) &&
+                       review_heirs(review, c),
+                   review);
+}
