@@ -11,6 +11,7 @@ import itertools
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -46,6 +47,12 @@ def say(text):
 
 
 _begin = time.monotonic()
+
+
+def newest_version():
+    """The cluster version that a new cluster of this tree's nodes reaches."""
+    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/metadata/metadata_fsm.h")) as header:
+        return int(re.search(r"#define METADATA_COMMAND_VERSION (\d+)", header.read())[1])
 
 
 def wait_until(what, condition, limit_s=20.0, interval_s=0.02):

@@ -9,6 +9,7 @@ import urllib.request
 from pathlib import Path
 
 from cairntest import Cairn, Cluster, check, wait_until
+from cairntest.cluster import newest_version
 from mirror_reverse import CONFIG, LIMIT_S, registry_url, reverse_line, same
 from mirrors import DIRECT
 from wire import Kafka
@@ -195,7 +196,7 @@ def mirror_equal(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
-            side.until("cluster upgrade", says="version 10")
+            side.until("cluster upgrade", says=f"version {newest_version()}")
         for topic in TOPICS:
             east.run(f"topic create {topic} -p 2")
         for line in "group retries charging on", "schedule create timers --target t0", "acl deny '*' --write closed":

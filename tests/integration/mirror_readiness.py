@@ -2,7 +2,7 @@
 
 import pathlib
 
-from cluster import check, wait_until
+from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 from mirrors import LIMIT_S, PASSWORD, Target, ask, properties, same, wait_equal, wait_finding
 from wire import Kafka
@@ -67,7 +67,7 @@ def pinned_offset(source, target):
 def mirror_readiness(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         source.run("topic create pay --partitions 1")
         source.run("produce --topic pay", stdin="1\n2\n3\n")
         target.run("topic create old")
@@ -84,7 +84,7 @@ def mirror_hidden_groups(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
         path = pathlib.Path(source.cluster.dir, "client.properties")
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         source.run("topic create pay --partitions 1")
         source.run("group reset-offsets billing --topic pay --to-latest --execute")
         source.run("user create mirror", stdin=PASSWORD + "\n")

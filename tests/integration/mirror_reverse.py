@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 from cairntest import Cairn, Cluster, check, native, wait_until
+from cairntest.cluster import newest_version
 from monitoring import total
 
 LIMIT_S = 120
@@ -262,7 +263,7 @@ def mirror_reverse(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
-            side.until("cluster upgrade", says="version 10")
+            side.until("cluster upgrade", says=f"version {newest_version()}")
         planned_switchover(east, west)
         forced_failover(west, east)
         partial_transaction(east, west)
@@ -296,7 +297,7 @@ def mirror_reverse_keeps_history(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
-            side.until("cluster upgrade", says="version 10")
+            side.until("cluster upgrade", says=f"version {newest_version()}")
         standby_with_less(east, west)
         done = west.attempt(f"mirror export east --source {one.bootstrap()}")
         same("the export", (done.returncode, lines_of(done.stdout)), (1, [("pay", 0, "replayed")]))
@@ -363,7 +364,7 @@ def mirror_reverse_schedules(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
-            side.until("cluster upgrade", says="version 10")
+            side.until("cluster upgrade", says=f"version {newest_version()}")
         east.run("topic create due --partitions 1")
         east.run("schedule create timers --target due --config schedule.paused=true")
         east.run("produce due", stdin="plain\n")
@@ -470,7 +471,7 @@ def mirror_replay(env):
     ):
         east, west = Cairn(one), Cairn(other)
         for side in east, west:
-            side.until("cluster upgrade", says="version 10")
+            side.until("cluster upgrade", says=f"version {newest_version()}")
         schema = diverge(east, west)
         done = east.attempt(f"{reverse_line('west', west)} --save saved")
         check(done.returncode == 0 and "no longer known" not in done.stderr, done.stderr)

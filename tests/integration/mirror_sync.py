@@ -10,7 +10,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from cluster import check, wait_until
+from cluster import check, newest_version, wait_until
 from locksmith import Locksmith
 from mirrors import DIRECT, LIMIT_S, same
 
@@ -180,7 +180,7 @@ def registry_is_removed_during_a_round(source, target, guard):
 def mirror_sync(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         set_up_source(source)
         target.run("acl allow dashboard --read pay")
         register(source, "removed", "Removed")

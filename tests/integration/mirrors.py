@@ -7,7 +7,7 @@ import subprocess
 import sys
 import urllib.request
 
-from cluster import check, free_ports, wait_until
+from cluster import check, free_ports, newest_version, wait_until
 from locksmith import Locksmith
 from monitoring import scrape, total
 
@@ -221,7 +221,7 @@ def mirror_commands(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 3) as target:
         address = source.cluster.kafka_bootstrap()
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         refusals(target, address)
         fill(source)
         check_and_create(source, target, address)
@@ -233,7 +233,7 @@ def mirror_stopped(env):
     """The source's topic is created anew. The check reports it, and its advice gets the mirror going again."""
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 1) as target:
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         source.run("topic create orders --partitions 1")
         source.run("produce --topic orders", stdin="old\n")
         target.run("mirror create old --topics orders --from " + source.cluster.kafka_bootstrap(), "socket")
@@ -348,7 +348,7 @@ def mirror_credentials(env):
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Target.of_new_cluster(env.build_dir, 2) as target:
         path = pathlib.Path(source.cluster.dir, "client.properties")
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         source.run("topic create orders --partitions 2")
         source.run("produce --topic orders", stdin="one\n")
         source.run("user create mirror", stdin=PASSWORD + "\n")

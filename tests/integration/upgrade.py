@@ -7,20 +7,18 @@ whichever programs run beside each other."""
 import argparse
 import json
 import os
-import re
 import subprocess
 import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from cluster import Cluster, TestFailure, check, say, wait_until  # noqa: E402
+from cluster import Cluster, TestFailure, check, newest_version, say, wait_until  # noqa: E402
 from locksmith import Locksmith, expose, own_network  # noqa: E402
 from members import Keeper, ends  # noqa: E402
 
 ROLLING_RESTART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "rolling-restart")
-with open(os.path.join(os.path.dirname(ROLLING_RESTART), "..", "node", "fsm", "metadata", "metadata_fsm.h")) as header:
-    NEWEST_VERSION = int(re.search(r"#define METADATA_COMMAND_VERSION (\d+)", header.read())[1])
+NEWEST_VERSION = newest_version()
 FIRST_VERSION = 2  # the cluster version of the first release: no retention, and no native call to alter a topic
 OLD_RECORDS = 1000  # a month old
 RECORDS = 2000  # acknowledged between two restarts

@@ -8,7 +8,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 
 import wire
-from cluster import wait_until
+from cluster import newest_version, wait_until
 from locksmith import Locksmith
 
 LIMIT_S = 120
@@ -33,7 +33,7 @@ def wait_equal(source, target, *options):
 def main(build_dir):
     with Locksmith.of_new_cluster(build_dir, 1) as source, Locksmith.of_new_cluster(build_dir, 3) as target:
         for side in source, target:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         origin = source.cluster.nodes[1]
         source.run("topic create orders --partitions %d" % PARTITIONS)
         write(source, CODECS)

@@ -14,7 +14,7 @@ from kafka_source import TESTS, KafkaSource
 sys.path.append(str(TESTS / "interop"))
 
 # isort: split
-from cluster import check, wait_until
+from cluster import check, newest_version, wait_until
 from identity_mocks import CLIENT, KEYS, SECRET, Msk, Sts, TokenEndpoint, install_botocore
 from locked import AUDIENCE, ISSUER, Issuer, Locked
 from mirrors import Target, same
@@ -263,7 +263,7 @@ def main(build_dir, scenario):
         )
         issuer, source = Issuer(cluster, "RS256"), Target(build_dir, cluster)
         issuer.publish()
-        target.until("cluster upgrade", "version 10")
+        target.until("cluster upgrade", f"version {newest_version()}")
         if scenario == "kafka":
             kafka(target, issuer)
         else:

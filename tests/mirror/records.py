@@ -11,7 +11,7 @@ import time
 from kafka_source import KafkaSource, java
 
 # isort: split
-from cluster import TestFailure, check, say, wait_until
+from cluster import TestFailure, check, newest_version, say, wait_until
 from locksmith import Locksmith
 
 LIMIT_S = 600
@@ -113,7 +113,7 @@ def restart_broker(source, target, number):
 
 def run(source, target):
     records = Records(source, target)
-    target.until("cluster upgrade", "version 10")
+    target.until("cluster upgrade", f"version {newest_version()}")
     records.run("prepare")
     records.run("delete 12")
     wrong_settings_name_their_cause(source, target)

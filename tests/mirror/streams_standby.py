@@ -11,7 +11,7 @@ import time
 from move import APPLICATIONS, LIMIT_S, WORDS, Applications, same
 
 # isort: split
-from cluster import TestFailure, check, free_ports, say, wait_until
+from cluster import TestFailure, check, free_ports, newest_version, say, wait_until
 from mirrors import Target
 from relay import Relay
 
@@ -55,7 +55,7 @@ def run(primary: Target, standby: Target) -> None:
     relay = add_relay(primary)
     old, new = primary.cluster.kafka_bootstrap(), standby.cluster.kafka_bootstrap()
     for side in primary, standby:
-        side.until("cluster upgrade", "version 10")
+        side.until("cluster upgrade", f"version {newest_version()}")
     for topic, partitions in {"events": 3, "words": 2, **{name + "-counts": 2 for name in APPLICATIONS}}.items():
         primary.run("topic create %s --partitions %d" % (topic, partitions))
     standby.run("mirror create east --from " + relay.address)

@@ -10,7 +10,7 @@ from kafka_source import KafkaSource
 from move import LIMIT_S, consumer, kafka, kafka_admin, poll
 
 # isort: split
-from cluster import TestFailure, check, say, wait_until
+from cluster import TestFailure, check, newest_version, say, wait_until
 from mirrors import Target
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
@@ -56,7 +56,7 @@ def run(source: KafkaSource, target: Target) -> None:
     for future in admin.create_topics(topics).values():
         future.result(LIMIT_S)
     counts = {topic: produce(old, topic) for topic in TOPICS}
-    target.until("cluster upgrade", "version 10")
+    target.until("cluster upgrade", f"version {newest_version()}")
     say(target.run("mirror check --from " + old))
     target.run("mirror create old --from " + old)
     wait_partitions(target, "following")

@@ -29,7 +29,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "../../integration")]
 
 import clients  # noqa: E402
-from cluster import check, say, wait_until  # noqa: E402
+from cluster import check, newest_version, say, wait_until  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
 from mirror_sync import call, registry_url  # noqa: E402
 from mirrors import LIMIT_S, same  # noqa: E402
@@ -262,7 +262,7 @@ def restores(build_dir, source, bucket):
     source.run("restore finish")
     read(source, "copy", 4, "rotated")
     with cluster(build_dir) as target:
-        target.until("cluster upgrade", "version 10")
+        target.until("cluster upgrade", f"version {newest_version()}")
         target.run(restore + "--topic avro")
         schemas = [line for line in source.run("schema export").splitlines(True) if "NOOP" not in line]
         target.run("schema import", stdin="".join(schemas))  # A single topic comes without them.
@@ -279,7 +279,7 @@ def conflicts(build_dir, source, bucket):
     register_other_key(source, "taken-value")
     source.run(restore + "--topic avro --as taken", status=1, says="choose another name")
     with cluster(build_dir) as target:
-        target.until("cluster upgrade", "version 10")
+        target.until("cluster upgrade", f"version {newest_version()}")
         register_other_key(target, "whole-value")
         for options in "--dry-run", "", "--topic avro --as other":
             target.run(restore + options, status=1, says='DEK 1 of subject "whole-value"')
@@ -313,7 +313,7 @@ def hosted_registry(side, faults):
 
 def mirrors(build_dir, source, _bucket):
     with cluster(build_dir) as standby:
-        standby.until("cluster upgrade", "version 10")
+        standby.until("cluster upgrade", f"version {newest_version()}")
         faults = {
             "/deks/rotated-value/versions/2": (500, {}),
             "/config/avro-value": (200, {"defaultRuleSet": rule_set()}),
@@ -366,7 +366,7 @@ def create_avro(side, topic):
 
 def moves(build_dir, _source, _bucket):
     with cluster(build_dir) as side, mock.patch.dict(TOPICS):
-        side.until("cluster upgrade", "version 10")
+        side.until("cluster upgrade", f"version {newest_version()}")
         create_avro(side, "cards")
         side.run("schedule create cards.timers --target cards")
         call(side, KEKS, {"name": "cards", "kmsType": "local-kms", "kmsKeyId": "key"})
@@ -395,7 +395,7 @@ def export(build_dir, source, _bucket):
     for text in "KEK cards of encrypted fields", *(f"the DEKs of subject {t}-value under KEK cards" for t in TOPICS):
         check("# Left out: " + text in document, document)
     with cluster(build_dir) as target:
-        target.until("cluster upgrade", "version 10")
+        target.until("cluster upgrade", f"version {newest_version()}")
         check("KEK" not in target.run("export"), "it names keys that do not exist")
         path = pathlib.Path(target.cluster.dir, "schemas.yaml")
         path.write_text(document[document.index("\nschemas:") :])
@@ -407,7 +407,7 @@ def export(build_dir, source, _bucket):
 def failover(build_dir, _source, _bucket):
     with cluster(build_dir) as old, cluster(build_dir) as new, mock.patch.dict(TOPICS):
         for side in old, new:
-            side.until("cluster upgrade", "version 10")
+            side.until("cluster upgrade", f"version {newest_version()}")
         for topic in "late", "missed":
             create_avro(old, topic)
         new.run(f"mirror create east --from {old.cluster.kafka_bootstrap()} --registry {registry_url(old)}")
@@ -456,7 +456,7 @@ def main(build_dir, *parts):
     build_dir = os.path.abspath(build_dir)
     LocalKmsDriver.register()
     with cluster(build_dir, 3) as source, tempfile.TemporaryDirectory() as bucket:
-        source.until("cluster upgrade", "version 10")
+        source.until("cluster upgrade", f"version {newest_version()}")
         source.run(f"config set bucket.url=file://{bucket} backup.pause.max.ms=5000 backup.interval.ms=3600000")
         fill(source)
         source.cluster.power_cut()
