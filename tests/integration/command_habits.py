@@ -178,7 +178,11 @@ def chosen_spellings(u):
     check(u.run(f"topic consume timed {time}") == "1\n2\n", "consume --time")
     check(u.run("consume timed --time -1h") == "", "an age does not filter")
     check(u.run("consume timed --time 90s") == "0\n1\n2\n", "--time no longer abbreviates --timeout")
-    u.run("dead discard timer --time 2h", "is short for --timeout", code=2)  # it goes on to its question
+    for command in "dead discard timer --yes", "dead redrive timer", "topic delete-records timed --all":
+        for line in "{} --time 2h", "{} --time=2h", "{} --tim 2h", "{} --ti=2h", "--time 2h {}":
+            u.run(line.format(command), "write --time -2h", code=2)
+    u.run("topic delete-records timed --before-time 2020-01-01 --time 90s", "is short for --timeout")
+    u.run("topic delete-records timed --all --timeo 90s --dry-run")
     for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time -1h --yes", 3, False):
         reset = json.loads(u.run(f"group reset-offsets timer --topic timed {option} --json"))
         check((reset["offsets"][0]["new"], reset["executed"]) == (offset, executed), f"{option}: {reset}")

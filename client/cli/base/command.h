@@ -56,6 +56,7 @@ struct command {
     const char *confirm;  /* "Delete topic": for cli_confirm_if_wanted(); NULL: it destroys nothing */
     bool confirm_always;  /* it has asked since its first release, so it uses cli_confirm_at_terminal() instead */
     bool dangerous;       /* it destroys or grants something, so it is never suggested; @confirm implies that */
+    bool time_limits_change; /* --time selects what it changes for good, so it never abbreviates --timeout */
     const struct arg *args;
     int (*run)(struct cli *cli, const struct command *command, int argc, char **argv);
 };

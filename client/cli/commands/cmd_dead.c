@@ -338,6 +338,7 @@ const struct command command_dead_describe = {
 
 const struct command command_dead_redrive = {
     .name = "dead redrive",
+    .time_limits_change = true,
     .summary = "Redeliver dead letters to their group",
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
@@ -351,6 +352,7 @@ const struct command command_dead_redrive = {
 const struct command command_dead_discard = {
     .name = "dead discard",
     .dangerous = true,
+    .time_limits_change = true,
     .summary = "Discard dead letters without retrying them",
     .operands = "GROUP",
     .examples = "  cairn dead discard billing --until 7d --dry-run\n  cairn dead discard billing --key order-7 --yes\n",

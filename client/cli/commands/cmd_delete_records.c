@@ -206,6 +206,7 @@ static int run_delete_records(struct cli *cli, const struct command *command, in
 const struct command command_topic_delete_records = {
     .name = "topic delete-records",
     .dangerous = true,
+    .time_limits_change = true,
     .summary = "Delete a topic's oldest records, or all of them, and keep the topic",
     .operands = "NAME",
     .examples = "  cairn topic delete-records orders --time -7d\n"

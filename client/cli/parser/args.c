@@ -203,8 +203,8 @@ static void aliases_add(struct slot *slots, size_t *count, int argc, char **argv
     }
 }
 
-/* The value of --time, if it is a duration that --timeout accepts. Otherwise NULL. */
-static const char *time_as_timeout(int argc, char **argv)
+/* Whether the value of --time is a duration that --timeout accepts. */
+static bool time_is_timeout(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
         const char *value = strncmp(argv[i], "--time=", strlen("--time=")) == 0 ? strchr(argv[i], '=') + 1 : NULL;
@@ -212,10 +212,10 @@ static const char *time_as_timeout(int argc, char **argv)
 
         value = strcmp(argv[i], "--time") == 0 && i + 1 < argc ? argv[i + 1] : value;
         if (value != NULL && units_duration(value, 1000, &ms) && ms <= INT32_MAX) {
-            return value;
+            return true;
         }
     }
-    return NULL;
+    return false;
 }
 
 /* --time with a duration remains an abbreviation of --timeout in the commands that were released with another spelling
@@ -227,13 +227,44 @@ static void time_hide(struct slot *slots, size_t *count, int argc, char **argv)
     if (time == NULL) {
         return;
     }
-    const char *timeout = time->arg[1].help == NULL ? time_as_timeout(argc, argv) : NULL;
-    if (timeout != NULL) {
-        (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s\n",
-                      timeout, timeout, timeout);
+    if (time->arg[1].help == NULL && time_is_timeout(argc, argv)) {
         --*count;
         slots[time - slots] = slots[*count];
     }
+}
+
+/* Notes the option that getopt has just returned, if it is --timeout in a spelling that also fits --time. */
+static void timeout_note(const struct slot *slot, char **argv)
+{
+    if (strcmp(slot->arg->name, "timeout") == 0) {
+        const char *typed = argv[optarg == argv[optind - 1] ? optind - 2 : optind - 1];
+
+        if (strcspn(typed, "=") <= strlen("--time")) {
+            ((struct cli *)slot->base)->timeout_like_time = optarg;
+        }
+    }
+}
+
+/* Whoever meant an age would get no filter at all. Returns false after an error. */
+static bool timeout_check(const struct cli *cli, const struct command *command, const void *target)
+{
+    const char *value = cli->timeout_like_time;
+    const struct arg *time = command->args;
+
+    while (time != NULL && time->name != NULL && strcmp(time->name, "time") != 0) {
+        time++;
+    }
+    if (value == NULL || time == NULL || time->name == NULL) {
+        return true;
+    }
+    if (command->time_limits_change && *(const char *const *)((const uint8_t *)target + time->offset) == NULL) {
+        (void)cli_usage(command, "--time %s is ambiguous: write --time -%s for that long ago, or --timeout %s", value,
+                        value, value);
+        return false;
+    }
+    (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s\n",
+                  value, value, value);
+    return true;
 }
 
 /* getopt takes an optional value only after "=". */
@@ -431,6 +462,7 @@ static enum args_result slots_parse(const struct command *command, struct slot *
             return ARGS_ERROR;
         }
         slot = slot_find(slots, count, value);
+        timeout_note(slot, argv);
         if (slot->alias != NULL && slot->alias->value != NULL) {
             optarg = (char *)(uintptr_t)slot->alias->value;
         }
@@ -483,6 +515,9 @@ enum args_result args_parse(struct cli *cli, const struct command *command, int 
     result = slots_parse(command, slots, count, argc, argv, false);
     if (result != ARGS_OK) {
         return result;
+    }
+    if (!timeout_check(cli, command, target)) {
+        return ARGS_ERROR;
     }
     if (named != NULL) {
         argv[--optind] = named; /* the place of an option that was read */
