@@ -1,5 +1,5 @@
 /* Reads AWS's credentials and config files and its environment variables as AWS's SDKs do, for the S3 driver and for
- * mirrors from Amazon MSK. A way to log in that Cairn lacks is an error, never a reason to take other credentials.
+ * mirrors from Amazon MSK. A way to log in that Cairn lacks is an error.
  *
  * Beyond AWS's syntax, a name may be in any case, may lack "aws_" and may follow "export", a value may be quoted, and
  * lines before the first section belong to [default]. */

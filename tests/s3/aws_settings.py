@@ -9,7 +9,7 @@ import urllib.parse
 from pathlib import Path
 from unittest.mock import patch
 
-from run import Mock, key_of, shell, temporary_keys
+from run import Mock, error, key_of, shell, temporary_keys
 from s3_servers import check
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("mirror", "interop")]
@@ -40,8 +40,15 @@ CASES = [  # the credentials file, the config file, variables, and what the refu
     (ASSUMES, "", {}, "does not exist"),
     ("[default]\nsso_session = s\n" + BASE, "", {}, "SSO"),
     ("", "[default]\ncredential_process = false\n" + OWN, {}, "credential_process"),
-    ("[default]\n" + OWN, "", {"AWS_PROFILE": "gone"}, "AWS_PROFILE"),
+    (BASE + "[other]\n" + OWN, "", {"AWS_PROFILE": "gone"}, "AWS_PROFILE"),
 ]
+ENDPOINTS = {
+    "sts.amazonaws.com": "us-east-1",
+    "sts-fips.us-west-2.amazonaws.com": "us-west-2",
+    "sts.eu-north-1.api.aws": "eu-north-1",
+    "vpce-0a1-b2.sts.eu-central-1.vpce.amazonaws.com:443/": "eu-central-1",
+    "sts.corp-1.example": "none",
+}
 REGIONS = "eu-west-1 us-gov-west-1 cn-north-1 eusc-de-east-1 us-iso-east-1 us-isob-east-1 eu-isoe-west-1 us-isof-east-1"
 
 
@@ -53,6 +60,39 @@ def logins(s3, sts):
             found.append((key_of(r), r.headers["x-amz-security-token"], r.headers["Authorization"].split("/")[2]))
     s3.requests, sts.requests = [], []
     return found
+
+
+def profiles_of_other_programs(home, s3, sts):
+    """Here botocore gives up. A node logs in as it would without the profile, and says so."""
+    file, sso = Path(home, "credentials"), "[prod]\nsso_session = s\n"
+    for text in "[default]\n" + OWN, "[only]\n" + OWN, f"[prod]\nregion = x\n[default]\n{OWN}", OWN + sso:
+        file.write_text(text)
+        with shell("s3://b", s3.url, file, AWS_PROFILE="prod") as ask:
+            ask("put a 1", text="AWS_PROFILE is ignored")
+        check([login[0] for login in logins(s3, sts)] == ["OWN"], text)
+    variables = {"AWS_PROFILE": "prod", "HOME": home, "AWS_CONTAINER_CREDENTIALS_FULL_URI": sts.url}
+    file.write_text(sso)
+    for shared in file, Path(home, "missing"), home:
+        sts.script = [temporary_keys("TASK")[0]]
+        with shell("s3://b", s3.url, "", AWS_SHARED_CREDENTIALS_FILE=str(shared), **variables) as ask:
+            ask("put a 1", text="the AWS profile is ignored")
+        check(logins(s3, sts)[-1][0] == "TASK", shared)
+
+
+def regions_of_assume_role(home, s3, sts):
+    file, keys, refusal = Path(home, "credentials"), temporary_keys("ROLE")[1], error(403, "SignatureDoesNotMatch")
+    for line, variables, script, wanted in [
+        ("", {}, [keys], ["eu-west-1"]),
+        ("region = eu-north-1\n", {}, [keys], ["eu-north-1"]),
+        ("", {"AWS_REGION": "eu-central-1"}, [keys], ["eu-central-1"]),
+        ("", {"AWS_REGION": "eu-central-1"}, [refusal, keys], ["eu-central-1", "eu-west-1"]),
+    ]:
+        file.write_text(f"{ASSUMES}endpoint_url_sts = {sts.url}\n{line}{BASE}")
+        sts.script = script
+        with shell("s3://b", s3.url, file, "eu-west-1", **variables) as ask:
+            ask("delete a")
+        got = [login[2] for login in logins(s3, sts) if login[0] in ("BASE", "ROLE")]
+        check(got == [*wanted, "eu-west-1"], (line, variables, got))
 
 
 def main(home):
@@ -86,10 +126,15 @@ def main(home):
                 ask("delete a", "FORBIDDEN" if refusal else "OK", refusal or "")
             got = logins(s3, sts)
             check(got == wanted, (credentials, config, more, file, got, wanted))
+    profiles_of_other_programs(home, s3, sts)
+    regions_of_assume_role(home, s3, sts)
     with sdk({"HOME": home}) as session, shell("s3://b", s3.url, "") as ask:
+        for host, region in ENDPOINTS.items():  # only parsed
+            check(ask("region https://" + host) == region, host)
         for region in REGIONS.split():  # creating a client sends nothing
             client = session.create_client("sts", region, aws_access_key_id="a", aws_secret_access_key="s")
             check(client.meta.endpoint_url == f"https://sts.{region}.{ask('domain ' + region)}", region)
+            check(ask("region " + client.meta.endpoint_url) == region, region)
 
 
 if __name__ == "__main__":

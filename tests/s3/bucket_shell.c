@@ -3,7 +3,8 @@
  *
  *     put NAME SIZE | get NAME OFFSET SIZE | list PREFIX AFTER FOLDERS | delete NAME | copy FROM TO | clock SKEW_MS
  *
- * "domain REGION" prints the domain of AWS in that region. "-" stands for an empty word. */
+ * "domain REGION" prints the domain of AWS in that region, and "region URL" the region of an STS endpoint.
+ * "-" stands for an empty word. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +14,7 @@
 #include "raft/env/azure/azure.h"
 #include "raft/env/env_uv.h"
 #include "raft/env/s3/s3.h"
-#include "raft/env/s3/s3_http.h"
+#include "raft/env/s3/s3_credentials.h"
 
 static struct env *env;
 static const struct bucket *bucket;
@@ -75,6 +76,9 @@ static void run_line(struct bucket *b, char *line)
         bucket_delete(b, &req, w[1], done);
     } else if (strcmp(w[0], "copy") == 0) {
         bucket_copy(b, &req, w[1], w[2], done);
+    } else if (strcmp(w[0], "region") == 0) {
+        printf("OK %s\n", s3_sts_region(w[1], "none", (char[BUCKET_URL_MAX]){0}));
+        return;
     } else if (strcmp(w[0], "domain") == 0) {
         printf("OK %s\n", s3_aws_domain(w[1]));
         return;

@@ -20,6 +20,7 @@ struct plan {
     struct aws_identity web;  /* FROM_WEB_IDENTITY */
     struct aws_identity role; /* with a role_arn, the keys of the source only serve to assume that */
     const char *region;
+    const char *passed_over; /* why the profile that the environment asks for is not used; NULL: it is */
     struct aws_config config;
 };
 
@@ -104,11 +105,30 @@ bool s3_credentials_temporary(struct s3_credentials *from, struct s3_connection 
 
 /* ---- the choice of a source ---- */
 
+/* Without an endpoint, STS is asked in the bucket's region. The SDKs sign for another endpoint with their own region,
+ * but a store that has its own STS, such as MinIO, expects the bucket's. */
+static int64_t assume_role(struct s3_connection *c, const struct plan *plan, const char *sts, struct s3_keys *keys)
+{
+    const struct aws_identity *role = &plan->role;
+    const char *own = aws_config_region(&plan->config);
+
+    if (sts != NULL && own != NULL && s3_is_region(own) && strcmp(own, plan->region) != 0) {
+        int64_t expires_ms = s3_role_assume(c, sts, own, role->role_arn, role->session_name, role->external_id, keys);
+        bool wrong_region = strstr(c->call->errmsg, "SignatureDoesNotMatch") != NULL ||
+                            strstr(c->call->errmsg, "region") != NULL || strstr(c->call->errmsg, "Malformed") != NULL;
+
+        if (expires_ms != 0 || !wrong_region) {
+            return expires_ms;
+        }
+        env_bucket_call_fail(c->call, 0, false, "%s", "");
+    }
+    return s3_role_assume(c, sts, plan->region, role->role_arn, role->session_name, role->external_id, keys);
+}
+
 static int64_t fetch_keys(struct s3_connection *c, const void *data, struct s3_keys *keys)
 {
     const struct plan *plan = data;
     const struct aws_identity *web = &plan->web;
-    const struct aws_identity *role = &plan->role;
     const char *sts = aws_config_endpoint(&plan->config, "STS");
     int64_t expires_ms = INT64_MAX;
 
@@ -123,10 +143,7 @@ static int64_t fetch_keys(struct s3_connection *c, const void *data, struct s3_k
     } else {
         *keys = *plan->keys;
     }
-    if (expires_ms == 0 || role->role_arn == NULL) {
-        return expires_ms;
-    }
-    return s3_role_assume(c, sts, plan->region, role->role_arn, role->session_name, role->external_id, keys);
+    return expires_ms == 0 || plan->role.role_arn == NULL ? expires_ms : assume_role(c, plan, sts, keys);
 }
 
 /* In the order of AWS's SDKs. These functions return what is wrong, or NULL. */
@@ -187,19 +204,38 @@ static const char *named_profile(void)
     return name != NULL ? name : aws_variable("AWS_DEFAULT_PROFILE");
 }
 
+static const char *plan_from_default_profile(struct plan *plan)
+{
+    return aws_config_select(&plan->config, NULL) ? plan_from_profile(plan)
+                                                  : "it has several profiles, but no [default]";
+}
+
+/* A node may have AWS_PROFILE only for other programs. So where that profile cannot be used, the node logs in as it
+ * would without it. Returns @fault if that is not possible either. */
+static const char *plan_instead(struct plan *plan, const char *fault, const char *(*other)(struct plan *plan))
+{
+    if (fault == NULL) {
+        return NULL;
+    }
+    plan->source = FROM_KEYS;
+    plan->role = (struct aws_identity){0};
+    plan->config.profile = NULL;
+    plan->passed_over = other(plan) == NULL ? fault : NULL;
+    return plan->passed_over != NULL ? NULL : fault;
+}
+
 static const char *plan_from_file(struct plan *plan)
 {
     struct aws_config *config = &plan->config;
 
     config->overrides = true;
     config->profile = named_profile();
-    if (config->profile != NULL && !aws_config_has_profile(config, config->profile)) {
-        return "it lacks the profile that AWS_PROFILE names";
+    if (config->profile == NULL) {
+        return plan_from_default_profile(plan);
     }
-    if (config->profile == NULL && !aws_config_select(config, NULL)) {
-        return "it has several profiles, but no [default]";
-    }
-    return plan_from_profile(plan);
+    const char *fault = aws_config_has_profile(config, config->profile) ? plan_from_profile(plan)
+                                                                        : "it lacks the profile that AWS_PROFILE names";
+    return plan_instead(plan, fault, plan_from_default_profile);
 }
 
 /* A node reads AWS's own files only if a variable asks for them. Among the SDKs' sources, a role of the profile comes
@@ -217,12 +253,13 @@ static const char *plan_without_file(struct plan *plan, char *errmsg)
         return plan_from_environment(plan);
     }
     if (rv != 0 || (name != NULL && !aws_config_has_profile(config, name))) {
-        return rv != 0 ? errmsg : "AWS's files lack the profile that AWS_PROFILE names";
+        return plan_instead(plan, rv != 0 ? errmsg : "AWS's files lack the profile that AWS_PROFILE names",
+                            plan_from_environment);
     }
     bool assumes =
         aws_config_get(config, "role_arn") != NULL && aws_config_get(config, "web_identity_token_file") == NULL;
     if (assumes || (aws_config_has_identity(config) && aws_variable("AWS_WEB_IDENTITY_TOKEN_FILE") == NULL)) {
-        return plan_from_profile(plan);
+        return plan_instead(plan, plan_from_profile(plan), plan_from_environment);
     }
     return plan_from_environment(plan);
 }
@@ -257,6 +294,10 @@ static bool make_plan(const char *file, struct plan *plan, struct env_bucket_cal
         fault = plan_from_file(plan);
         if (fault != NULL) {
             env_bucket_call_fail(call, ERR_FORBIDDEN, false, "credentials file %s: %s", file, fault);
+        } else if (plan->passed_over != NULL) {
+            (void)snprintf(call->warning, sizeof call->warning,
+                           "AWS_PROFILE is ignored, and [%.40s] of bucket.credentials.file is used: %.160s",
+                           plan->config.profile, plan->passed_over);
         }
         return fault == NULL;
     }
@@ -266,6 +307,9 @@ static bool make_plan(const char *file, struct plan *plan, struct env_bucket_cal
     if (fault != NULL) {
         env_bucket_call_fail(call, ERR_FORBIDDEN, false, "no S3 credentials: bucket.credentials.file %s, and %s",
                              file[0] != '\0' ? "is for Azure" : "is not set in cairnd.conf", fault);
+    } else if (plan->passed_over != NULL) {
+        (void)snprintf(call->warning, sizeof call->warning,
+                       "the AWS profile is ignored, and the role of EKS or ECS is used: %.180s", plan->passed_over);
     }
     return fault == NULL;
 }

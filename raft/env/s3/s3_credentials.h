@@ -64,6 +64,9 @@ int64_t s3_role_of_container(struct s3_connection *c, struct s3_keys *keys);
 int64_t s3_role_assume(struct s3_connection *c, const char *endpoint, const char *region, const char *role_arn,
                        const char *session_name, const char *external_id, struct s3_keys *keys);
 
+/* The region that an @endpoint of AWS names, in @out, or else @otherwise. */
+const char *s3_sts_region(const char *endpoint, const char *otherwise, char out[BUCKET_URL_MAX]);
+
 /* The address of a container's credentials, from the two variables, which may be NULL. Returns what is wrong, or NULL.
  */
 const char *s3_container_url(const char *relative_uri, const char *full_uri, char out[BUCKET_URL_MAX]);

@@ -262,18 +262,41 @@ static void on_element(void *data, const char *path, const char *text)
     }
 }
 
+/* sts.REGION.amazonaws.com, sts-fips.REGION.api.aws, vpce-ID.sts.REGION.vpce.amazonaws.com and so on. */
+const char *s3_sts_region(const char *endpoint, const char *otherwise, char out[BUCKET_URL_MAX])
+{
+    char *rest = out;
+
+    if (!s3_url_part(endpoint, CURLUPART_HOST, out)) {
+        return otherwise;
+    }
+    if (strcmp(out, "sts.amazonaws.com") == 0) {
+        return "us-east-1";
+    }
+    for (const char *label = strsep(&rest, "."); rest != NULL; label = strsep(&rest, ".")) {
+        if (strcmp(label, "sts") == 0 || strcmp(label, "sts-fips") == 0) {
+            const char *region = strsep(&rest, ".");
+            bool is_aws = rest != NULL && (strstr(rest, s3_aws_domain(region)) != NULL || strstr(rest, "api.a") == rest);
+
+            return is_aws && s3_is_region(region) ? region : otherwise;
+        }
+    }
+    return otherwise;
+}
+
 /* With @is_signed, @keys sign the request before they are replaced. */
 static int64_t call_sts(struct s3_connection *c, const char *endpoint, const char *region, const char *form,
                         bool is_signed, struct s3_keys *keys)
 {
     char url[BUCKET_URL_MAX];
+    char named[BUCKET_URL_MAX];
     struct s3_exchange x = {.url = endpoint != NULL ? endpoint : url};
     struct assumed a = {0};
     int64_t expires_ms = 0;
 
     (void)snprintf(url, sizeof url, "https://sts.%s.%s/", region, s3_aws_domain(region));
     s3_identity_post(&x, form);
-    if (is_signed && !s3_sign_for_sts(&x, keys, region, c->call->wall_ms)) {
+    if (is_signed && !s3_sign_for_sts(&x, keys, s3_sts_region(x.url, region, named), c->call->wall_ms)) {
         env_bucket_call_fail(c->call, ERR_FORBIDDEN, false, "STS: endpoint_url_sts must be like https://HOST");
     } else if (s3_identity_request(c, &x, "STS")) {
         bool has_keys = s3_xml_read(x.text, x.text_size, on_element, &a) && !a.cut_off &&
