@@ -277,6 +277,7 @@ static int check_and_delete(struct deletion *d, const struct bucket_delete_optio
     char time[POINT_TIME_SIZE];
 
     (void)snprintf(folder, sizeof folder, "%s/", options->cluster);
+    bucket_avoid_links(d->source->bucket, true);
     struct totals totals = count_objects(d, folder);
     if (d->error[0] != '\0') {
         return complain(FAILED, "%s", d->error);
@@ -294,7 +295,9 @@ static int check_and_delete(struct deletion *d, const struct bucket_delete_optio
                         "until that is %ld hours ago, or lower --idle-hours",
                         options->cluster, point_time_format(totals.newest_ms, time), options->idle_hours);
     }
+    bucket_avoid_links(d->source->bucket, false); /* a cluster that needs this folder may be behind a link */
     int status = options->forces ? DONE : check_other_clusters(d, totals.newest_ms);
+    bucket_avoid_links(d->source->bucket, true);
     if (status == DONE && options->executes) {
         status = delete_folder(d, folder);
     }

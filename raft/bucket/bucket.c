@@ -11,6 +11,7 @@
 
 #include "proto/base/http_policy.h"
 
+#define WARNING_PAUSE_MS 60000
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./"
 
 struct bucket {
@@ -28,6 +29,8 @@ struct bucket {
     unsigned window;      /* the current limit of @n_attempts */
     unsigned successes;   /* since @window changed */
     uint64_t progress_ms; /* when an attempt last ended */
+    uint64_t warned_ms;   /* when a warning was last logged; 0: never */
+    bool avoids_links;
     struct bucket_stats stats;
 };
 
@@ -189,6 +192,22 @@ static void adjust_window(struct bucket *b, const struct bucket_attempt *attempt
     }
 }
 
+/* A warning that comes with every call keeps its first time, so that it hides no later error. */
+static void note_warning(struct bucket *b, const struct env_bucket_call *call)
+{
+    char text[2 * ERRMSG_SIZE];
+
+    if (call->warning[0] == '\0' || strcmp(call->warning, b->stats.warning) == 0) {
+        return;
+    }
+    memcpy(b->stats.warning, call->warning, sizeof b->stats.warning);
+    b->stats.warning_ms = call->wall_ms;
+    if (b->warned_ms == 0 || b->progress_ms - b->warned_ms >= WARNING_PAUSE_MS) {
+        b->warned_ms = b->progress_ms;
+        log_event(b->env->logger, LOG_WARN, "bucket_warning", "text=%s", log_quote(text, sizeof text, call->warning));
+    }
+}
+
 static void on_attempt_finished(struct env_message *message)
 {
     struct bucket_attempt *attempt = container_of(message, struct bucket_attempt, call.finished);
@@ -200,10 +219,7 @@ static void on_attempt_finished(struct env_message *message)
         list_remove(&attempt->link);
         b->n_attempts--;
         b->progress_ms = env_now_ms(b->env);
-        if (call->warning[0] != '\0') {
-            memcpy(b->stats.warning, call->warning, sizeof b->stats.warning);
-            b->stats.warning_ms = call->wall_ms;
-        }
+        note_warning(b, call);
         adjust_window(b, attempt);
         start_queued(b);
     }
@@ -237,6 +253,7 @@ static struct bucket_attempt *attempt_new(struct bucket *b, const struct bucket_
     call->size = req->size;
     call->offset = req->offset;
     call->folders = req->folders;
+    call->avoids_links = b->avoids_links;
     call->wall_ms = b->params.clock_ms != NULL ? b->params.clock_ms(b->params.clock_data) : env_wall_ms(b->env);
     call->nonce = env_random(b->env);
     call->finished.run = on_attempt_finished;
@@ -514,6 +531,11 @@ void bucket_close(struct bucket *b)
     }
     b->driver->close(b->store);
     free(b);
+}
+
+void bucket_avoid_links(struct bucket *b, bool avoids)
+{
+    b->avoids_links = avoids;
 }
 
 const char *bucket_url(const struct bucket *b)

@@ -77,7 +77,7 @@ struct bucket_stats {
     uint64_t bytes_waiting; /* of PUTs that have not ended */
     char last_error[BUCKET_ERRMSG_SIZE];
     char warning[ERRMSG_SIZE]; /* the last one of the driver, such as keys that cannot be renewed, ... */
-    int64_t warning_ms;        /* ... and its time; 0: there was none */
+    int64_t warning_ms;        /* ... and when it first came; 0: there was none */
 };
 
 /* Does no I/O. Errors, with @errmsg (ERRMSG_SIZE): ERR_INVALID the URL or a setting; ERR_NOMEM. */
@@ -85,6 +85,10 @@ int bucket_open(struct env *env, const struct bucket_params *params, struct buck
 
 /* Cancels all requests and frees the bucket at once, whatever the store does. NULL is allowed. */
 void bucket_close(struct bucket *b);
+
+/* From now on, listings of a directory skip symbolic links to directories, with a warning, and a path through one is an
+ * error. For callers that delete whatever they find, because a link can lead to other people's files. */
+void bucket_avoid_links(struct bucket *b, bool avoids);
 
 const char *bucket_url(const struct bucket *b); /* without a slash at the end */
 const struct bucket_stats *bucket_stats(const struct bucket *b);

@@ -39,6 +39,7 @@ struct env_bucket_call {
     size_t size;                 /* GET: exactly this many bytes, at least 1 */
     uint64_t offset;             /* GET */
     bool folders;                /* LIST: names with another slash after the prefix are cut there and merged */
+    bool avoids_links;           /* LIST, DELETE: see bucket_avoid_links() */
     size_t limit;                /* LIST: the room in @objects */
     int64_t wall_ms;             /* for signatures */
     uint64_t nonce;              /* random */
@@ -51,7 +52,7 @@ struct env_bucket_call {
     uint32_t retry_after_ms;       /* how long the server wants no further attempt */
     bool exists;                   /* PUT: the store refuses to overwrite the object */
     char errmsg[ERRMSG_SIZE];      /* the cause, without the operation and the object's name */
-    char warning[ERRMSG_SIZE];     /* a problem that will make later calls fail; empty: none */
+    char warning[ERRMSG_SIZE];     /* a problem that has not made the call fail; empty: none */
     struct bucket_object *objects; /* LIST, in the order of strcmp(). Names that do not fit are left out */
     size_t n_objects;
     bool more; /* LIST: the next page may have more; implies n_objects > 0 */

@@ -44,9 +44,9 @@ static bool is_link(int folder, const char *name)
     return fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(st.st_mode);
 }
 
-/* Opens the folder that @path names up to its last slash. A symbolic link on the way could lead out of the bucket, so
- * it fails with ELOOP. */
-static int open_parent(int root, const char *path)
+/* Opens the folder that @path names up to its last slash. With @avoids_links, a symbolic link on the way fails with
+ * EMLINK. */
+static int open_parent(int root, const char *path, bool avoids_links)
 {
     int fd = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     char name[BUCKET_NAME_MAX];
@@ -54,9 +54,9 @@ static int open_parent(int root, const char *path)
     for (const char *slash = strchr(path, '/'); slash != NULL && fd >= 0; slash = strchr(path, '/')) {
         int outer = fd;
         (void)snprintf(name, sizeof name, "%.*s", (int)(slash - path), path);
-        fd = openat(outer, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+        fd = openat(outer, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (avoids_links ? O_NOFOLLOW : 0));
         if (fd < 0 && errno == ENOTDIR) {
-            errno = is_link(outer, name) ? ELOOP : ENOTDIR;
+            errno = avoids_links && is_link(outer, name) ? EMLINK : ENOTDIR;
         }
         close_keeping_errno(outer);
         path = slash + 1;
@@ -67,18 +67,19 @@ static int open_parent(int root, const char *path)
 /* What does not exist needs neither listing nor removing. */
 static void fail_unless_absent(struct env_bucket_call *call, const char *action)
 {
-    if (errno == ELOOP) {
+    if (errno == EMLINK) {
         env_bucket_call_fail(call, ERR_IO, false,
-                             "a folder of this path is a symbolic link, which is not followed: use a bind mount");
+                             "a folder of this path is a symbolic link, which a deletion does not follow: use the "
+                             "directory that holds the link's target as the bucket, or a bind mount");
     } else if (errno != ENOENT && errno != ENOTDIR) {
         fail_errno(call, action, errno);
     }
 }
 
 /* @path is empty, or ends with a slash. */
-static DIR *open_folder(int root, const char *path)
+static DIR *open_folder(int root, const char *path, bool avoids_links)
 {
-    int fd = open_parent(root, path);
+    int fd = open_parent(root, path, avoids_links);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
 
     if (dir == NULL && fd >= 0) {
@@ -145,7 +146,7 @@ static bool copy_body(int fd, int source)
 /* Removes what crashed writers have left. The file system's own clock, @now, decides. */
 static void remove_abandoned_uploads(int root, time_t now)
 {
-    DIR *dir = open_folder(root, BUCKET_FILES_UPLOADS "/");
+    DIR *dir = open_folder(root, BUCKET_FILES_UPLOADS "/", true);
     struct stat st;
 
     if (dir == NULL) {
@@ -196,7 +197,7 @@ static void store(int root, struct env_bucket_call *call, int source)
 static void remove_object(int root, struct env_bucket_call *call)
 {
     const char *last_slash = strrchr(call->name, '/');
-    int parent = open_parent(root, call->name);
+    int parent = open_parent(root, call->name, call->avoids_links);
     char folder[BUCKET_NAME_MAX];
 
     if (parent < 0 || unlinkat(parent, last_slash != NULL ? last_slash + 1 : call->name, 0) != 0) {
@@ -312,9 +313,32 @@ static void note_skipped(struct env_bucket_call *call, const char *link)
                    used == 0 ? "skipped symbolic links to directories:" : ",", link);
 }
 
+/* The folders that a listing is inside of. */
+struct parent {
+    struct stat st;
+    const struct parent *next;
+};
+
+/* A link back to one of @parents would repeat the same objects without end. */
+static bool skips_folder(int fd, const char *name, const struct parent *parents, const struct env_bucket_call *call)
+{
+    struct stat st;
+
+    if (call->avoids_links) {
+        return is_link(fd, name);
+    }
+    for (bool found = fstatat(fd, name, &st, 0) == 0; found && parents != NULL; parents = parents->next) {
+        if (parents->st.st_dev == st.st_dev && parents->st.st_ino == st.st_ino) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The names in @folder that the call's page may need. Those of folders end with a slash, so that they sort as the
  * objects in them do. Returns an errno value. */
-static int read_names(DIR *dir, const char *folder, struct env_bucket_call *call, struct names *names)
+static int read_names(DIR *dir, const char *folder, const struct parent *parents, struct env_bucket_call *call,
+                      struct names *names)
 {
     char name[BUCKET_NAME_MAX];
 
@@ -333,7 +357,7 @@ static int read_names(DIR *dir, const char *folder, struct env_bucket_call *call
         if ((size_t)length >= sizeof name || !starts_with(name, call->name) || !later) {
             continue;
         }
-        if (nested && entry->d_type != DT_DIR && is_link(dirfd(dir), entry->d_name)) {
+        if (nested && entry->d_type != DT_DIR && skips_folder(dirfd(dir), entry->d_name, parents, call)) {
             note_skipped(call, name);
         } else if (!names_add(names, name)) {
             return ENOMEM;
@@ -361,16 +385,18 @@ static void add_to_page(int root, const char *name, struct env_bucket_call *call
 }
 
 /* BUCKET_NAME_MAX bounds the recursion. */
-static void list_folder(int root, const char *folder, struct env_bucket_call *call)
+static void list_folder(int root, const char *folder, const struct parent *parents, struct env_bucket_call *call)
 {
     struct names names = {0};
-    DIR *dir = open_folder(root, folder);
+    struct parent self = {.next = parents};
+    DIR *dir = open_folder(root, folder, call->avoids_links);
 
     if (dir == NULL) {
         fail_unless_absent(call, "open a directory");
         return;
     }
-    int error = read_names(dir, folder, call, &names);
+    int fd = dirfd(dir);
+    int error = fd >= 0 && fstat(fd, &self.st) == 0 ? read_names(dir, folder, &self, call, &names) : errno;
     closedir(dir);
     if (error != 0) {
         fail_errno(call, "read a directory", error);
@@ -380,7 +406,7 @@ static void list_folder(int root, const char *folder, struct env_bucket_call *ca
     for (size_t i = 0; i < names.n; i++) {
         if (call->status == 0 && !call->more) {
             if (!call->folders && names.v[i][strlen(names.v[i]) - 1] == '/') {
-                list_folder(root, names.v[i], call);
+                list_folder(root, names.v[i], &self, call);
             } else {
                 add_to_page(root, names.v[i], call);
             }
@@ -396,14 +422,14 @@ static void list(int root, struct env_bucket_call *call)
     const char *slash = strrchr(call->name, '/');
 
     (void)snprintf(folder, sizeof folder, "%.*s", slash != NULL ? (int)(slash + 1 - call->name) : 0, call->name);
-    list_folder(root, folder, call);
+    list_folder(root, folder, NULL, call);
 }
 
 /* ---- the directory ---- */
 
 static bool is_empty(int root)
 {
-    DIR *dir = open_folder(root, "");
+    DIR *dir = open_folder(root, "", false);
     bool empty = dir != NULL;
 
     if (dir != NULL) {

@@ -260,10 +260,23 @@ static void old_uploads_are_removed(void **state)
     assert_int_equal(access(path_of(BUCKET_FILES_UPLOADS "/old"), F_OK), -1);
 }
 
-static void links_are_not_followed(void **state)
+static void links_are_followed_but_not_in_circles(void **state)
 {
     assert_int_equal(put("other/a", "x"), 0);
     assert_int_equal(symlink("other", path_of("link")), 0);
+    assert_int_equal(symlink("..", path_of("other/up")), 0);
+    assert_true(list("", "", false) == 0 && strstr(t.text, "link/a") != NULL && strstr(t.text, "up/") == NULL);
+    assert_true(list("link/a", "", false) == 0 && strcmp(t.last, "link/a") == 0);
+    bucket_delete(t.bucket, &t.req, "link/a", on_done);
+    assert_int_equal(wait_done(), 0);
+    assert_int_equal(get("other/a", 0, 1), ERR_NOT_FOUND);
+}
+
+static void links_are_avoided_on_request(void **state)
+{
+    assert_int_equal(put("other/a", "x"), 0);
+    assert_int_equal(symlink("other", path_of("link")), 0);
+    bucket_avoid_links(t.bucket, true);
     assert_int_equal(list("link/", "", false), ERR_IO);
     bucket_delete(t.bucket, &t.req, "link/a", on_done);
     assert_int_equal(wait_done(), ERR_IO);
@@ -272,6 +285,7 @@ static void links_are_not_followed(void **state)
     memcpy(strchr(t.root, '\0'), "/self", sizeof "/self"); /* the bucket itself may be a link */
     reopen((struct bucket_params){0});
     *strrchr(t.root, '/') = '\0';
+    bucket_avoid_links(t.bucket, true);
     assert_true(list("", "", false) == 0 && strcmp(t.last, "other/a") == 0 && strstr(t.text, "link") == NULL);
 }
 
@@ -372,7 +386,8 @@ int main(void)
         DIRECTORY(a_long_listing_has_pages),
         DIRECTORY(a_missing_mount_is_an_error),
         DIRECTORY(old_uploads_are_removed),
-        DIRECTORY(links_are_not_followed),
+        DIRECTORY(links_are_followed_but_not_in_circles),
+        DIRECTORY(links_are_avoided_on_request),
         DIRECTORY(a_hung_mount_blocks_neither_the_loop_nor_closing),
         SIMULATED(failed_attempts_are_retried),
         SIMULATED(an_outage_and_a_full_bucket_fail_with_their_cause),
