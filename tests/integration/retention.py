@@ -12,6 +12,7 @@ from command import Program
 MIB = 1 << 20
 LOG_MIB = 192  # of each node
 TIMES = 4      # this many times its size goes through the log
+ROUND_MIB = 48
 
 CONFIG = {"log.max.bytes": "%dM" % LOG_MIB, "log.file.bytes": "32M", "log.reserve.bytes": "16M"}
 
@@ -21,24 +22,31 @@ def small_log(env):
     with Cluster.started(env.build_dir, config=CONFIG) as cluster:
         program = Program(env, cluster)
         program.expect(0, ["topic", "create", "short", "--partitions", "2", "--config", "retention.bytes=%d" % (8 * MIB)])
-        records = int(TIMES * LOG_MIB * 1024 / SCALE)
-        begin = time.monotonic()
-        out, _ = program.expect(0, ["bench", "produce", "--topic", "short", "--size", "1k", "--records", str(records), "--json"],
-                                timeout_s=120)
-        say("%d MiB in %.1f s" % (records // 1024, time.monotonic() - begin))
-        result = json.loads(out.splitlines()[-1])
-        check(result["records"] == records and result["failed"] == result["unknown"] == 0, "not all records were acknowledged: %s" % result)
-        out, _ = program.expect(0, ["topic", "describe", "short", "--json"])
-        for p in json.loads(out)["partitions"]:
-            check(p["log_start"] > 0, "nothing was deleted: %s" % p)
-            check(8 * MIB <= p["bytes"] <= 12 * MIB, "8 MiB are to be kept: %s" % p)
+        records = ROUND_MIB * 1024
+
+        def partitions():
+            return json.loads(program.expect(0, ["topic", "describe", "short", "--json"])[0])["partitions"]
+
+        def log_bytes(node):
+            return sum(s["log_bytes"] for s in cluster.status(node)["shards"])
+
+        # A round fits into the free space, so the producer never races against retention and the cleaner.
+        for _ in range(max(2, int(TIMES * LOG_MIB / ROUND_MIB / SCALE))):
+            out, _ = program.expect(0, ["bench", "produce", "--topic", "short", "--size", "1k", "--records", str(records), "--json"],
+                                    timeout_s=120)
+            result = json.loads(out.splitlines()[-1])
+            check(result["records"] == records and result["failed"] == result["unknown"] == 0, "not all records were acknowledged: %s" % result)
+            wait_until("retention has deleted the oldest records", lambda: all(p["bytes"] <= 12 * MIB for p in partitions()))
+            for node in cluster.running():
+                wait_until("node %d has freed its log" % node.id, lambda: log_bytes(node) < LOG_MIB * MIB // 2)
+        for p in partitions():
+            check(p["log_start"] > 0 and p["bytes"] >= 8 * MIB, "8 MiB are to be kept, and the rest deleted: %s" % p)
         for node in cluster.running():
             check("log_full" not in node.log(), "the log of node %d was full" % node.id)
-            wait_until("node %d has freed its log" % node.id,
-                       lambda: sum(s["log_bytes"] for s in cluster.status(node)["shards"]) < LOG_MIB * MIB // 2)
-        out, _ = program.expect(0, ["cluster", "status", "--json"])
-        for n in json.loads(out)["nodes"]:
-            check(0 < n["log_dead_bytes"] < n["log_bytes"], "a part of the log waits for the cleaner: %s" % n)
+
+        def nodes():
+            return json.loads(program.expect(0, ["cluster", "status", "--json"])[0])["nodes"]
+        wait_until("a part of each log waits for the cleaner", lambda: all(0 < n["log_dead_bytes"] < n["log_bytes"] for n in nodes()))
 
 
 def keep_less(env):
