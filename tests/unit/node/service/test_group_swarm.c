@@ -416,8 +416,10 @@ static void run(uint64_t seed, unsigned totals[4])
     free(s);
 }
 
+#define BATCH_SEEDS 30 /* fewer may have no zombie */
+
 static unsigned long first_seed = 1;
-static unsigned long seeds = 30;
+static unsigned long seeds = BATCH_SEEDS;
 
 static void a_group_works_through_everything(void **state)
 {
@@ -427,7 +429,8 @@ static void a_group_works_through_everything(void **state)
         run(seed, totals);
     }
     print_message("%u faults, %u zombies refused, %u generations, %u commits\n", totals[0], totals[1], totals[2], totals[3]);
-    assert_true(totals[0] > 0 && totals[1] > 0 && totals[3] > 0); /* otherwise the test has proved nothing */
+    /* otherwise the test has proved nothing */
+    assert_true(seeds < BATCH_SEEDS || (totals[0] > 0 && totals[1] > 0 && totals[3] > 0));
 }
 
 int main(int argc, char **argv)
