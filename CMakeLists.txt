@@ -168,8 +168,10 @@ function(cairn_test name)
         target_link_options(${name} PRIVATE ${T_LINK_OPTIONS})
     endif()
     add_test(NAME ${name} COMMAND ${name})
-    if(NOT T_TIMEOUT)
-        set(T_TIMEOUT 300) # seconds; sanitizers on a busy machine are slow, and time decides nothing
+    if(NOT T_TIMEOUT AND CAIRN_SANITIZE)
+        set(T_TIMEOUT 300) # seconds; tests/run does not count waiting for a core
+    elseif(NOT T_TIMEOUT)
+        set(T_TIMEOUT 120)
     endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${T_TIMEOUT} LABELS unit)
 endfunction()

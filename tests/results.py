@@ -2,6 +2,7 @@
 
     results.py run FOLDER STAGE SOURCE BUILD_DIR CORES [CTEST_SELECTION...]
     results.py summary FOLDER SOURCE STAGE:EXIT_STATUS:SECONDS...
+    results.py limited SECONDS COMMAND...
 
 FOLDER/STAGE.jsonl has a line for each test that has ended, with its duration and CPU time, and FOLDER/STAGE/NAME.log
 the output of each failed one.
@@ -10,8 +11,12 @@ SOURCE identifies the state of the source tree, so that the summary can name res
 """
 
 import collections
+import contextlib
 import json
+import os
 import re
+import resource
+import signal
 import subprocess
 import sys
 from itertools import chain
@@ -20,6 +25,7 @@ from pathlib import Path
 COMPUTING = {"unit", "sim", "lint", "fuzz"}  # the labels of tests that start no real cluster
 CLUSTERS_PER_CORE = 2
 DEFAULT_TIMEOUT = 600
+POLL_SECONDS = 2
 LOW_PRIORITY_SLOWDOWN = 10  # beside a busy process, one at nice 10 gets a tenth of the core
 # How a script gives its reason for skipping, and how cmocka names a skipped case.
 SKIP = re.compile(r"(?im)^(?:\[ *[\d.]+\] )?skipped: (.+)$|^\[  SKIPPED \] (\w+)$")
@@ -53,6 +59,44 @@ def quoted(*values):
     return " ".join(f"[==[{';'.join(value) if isinstance(value, list) else value}]==]" for value in values)
 
 
+def process_tree(root):
+    """Maps @root and each of its descendants to the states of its threads."""
+    children, states = collections.defaultdict(set), collections.defaultdict(str)
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError, ValueError):  # It has ended.
+            for thread in Path("/proc", pid, "task").iterdir():
+                state, parent = (thread / "stat").read_text(errors="replace").rpartition(")")[2].split()[:2]
+                children[int(parent)].add(int(pid))
+                states[int(pid)] += state
+    pids = [root]
+    for pid in pids:
+        pids.extend(children[pid])
+    return {pid: states[pid] for pid in pids}
+
+
+def limited(seconds, *command):
+    """Runs a test at a low priority. It may compute for @seconds in each process, and be blocked for as long.
+
+    Waiting for a core does not count, so the limit needs no margin for a busy machine."""
+    seconds, blocked = int(float(seconds)), 0
+    resource.setrlimit(resource.RLIMIT_CPU, (seconds, resource.getrlimit(resource.RLIMIT_CPU)[1]))
+    with subprocess.Popen(["nice", "-n", "10", *command]) as test:
+        while blocked < seconds:
+            try:
+                status = test.wait(POLL_SECONDS)
+            except subprocess.TimeoutExpired:
+                blocked += 0 if "R" in "".join(process_tree(test.pid).values()) else POLL_SECONDS
+                continue
+            if status < 0:
+                print(f"the test was ended: {signal.strsignal(-status)}")
+            return status if status >= 0 else 128 - status
+        print(f"the test hangs: it was blocked for {seconds} s")
+        for pid in process_tree(test.pid):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+    return 1
+
+
 def ctest_command(folder, tests, cores):
     """Writes a test directory with only these tests, and returns the command that runs it.
 
@@ -67,9 +111,12 @@ def ctest_command(folder, tests, cores):
             pool = "cores" if COMPUTING.intersection(properties.get("LABELS", [])) else "clusters"
             weight = min(properties.pop("PROCESSORS", 1), slots[pool])
             properties["RESOURCE_GROUPS"] = f"{pool}:{slots[pool] if properties.pop('RUN_SERIAL', False) else weight}"
-            slowdown = LOW_PRIORITY_SLOWDOWN if pool == "cores" else 1
-            properties["TIMEOUT"] = properties.get("TIMEOUT", DEFAULT_TIMEOUT) * slowdown
-            command = [*TIMED, *(["nice", "-n", "10"] if pool == "cores" else []), *test.get("command", ["not-built"])]
+            command = test.get("command", ["not-built"])
+            seconds = properties.setdefault("TIMEOUT", DEFAULT_TIMEOUT)
+            if pool == "cores":
+                command = [sys.executable, "-B", Path(__file__).resolve(), "limited", seconds, *command]
+                properties["TIMEOUT"] *= LOW_PRIORITY_SLOWDOWN
+            command = [*TIMED, *command]
             print(f"add_test({quoted(test['name'], *command)})", file=f)
             print(f"set_tests_properties({quoted(test['name'], 'PROPERTIES', *chain(*properties.items()))})", file=f)
     options = ["-j", str(sum(slots.values())), "--resource-spec-file", (folder / "slots.json").resolve()]
@@ -151,7 +198,7 @@ def summary(folder, source, *outcomes):
         if status != "0" and not any(verdict == "failed" for verdict, _ in found):
             found.append(("failed", f"the build or ctest exited with {status}"))
         counts = collections.Counter(verdict for verdict, _ in found)
-        print(f"{stage:8}", *(f"{counts[v]:4} {v}" for v in ("passed", "failed", "skipped")), f"{seconds:>5} s")
+        print(f"{stage:13}", *(f"{counts[v]:4} {v}" for v in ("passed", "failed", "skipped")), f"{seconds:>5} s")
         notes += [f"{verdict} in {stage}: {name}" for verdict, name in found if verdict != "passed"]
         total += counts
     if older:
@@ -161,4 +208,4 @@ def summary(folder, source, *outcomes):
 
 
 if __name__ == "__main__":
-    sys.exit({"run": run, "summary": summary}[sys.argv[1]](*sys.argv[2:]))
+    sys.exit({"run": run, "summary": summary, "limited": limited}[sys.argv[1]](*sys.argv[2:]))

@@ -26,9 +26,10 @@ endforeach()
 set_tests_properties(alone_a alone_b PROPERTIES PROCESSORS 2)
 set_tests_properties(alone_c PROPERTIES RUN_SERIAL ON)
 add_test(slow_cluster sleep 100)
-add_test(slow_unit sleep 7)
+add_test(slow_blocked sh -c "sleep 1000; true")
+add_test(slow_spinning sh -c "exec yes > /dev/null")
 set_tests_properties(slow_cluster PROPERTIES TIMEOUT 1)
-set_tests_properties(slow_unit PROPERTIES TIMEOUT 6 LABELS unit)
+set_tests_properties(slow_blocked slow_spinning PROPERTIES TIMEOUT 1 LABELS unit)
 """
 
 
@@ -82,9 +83,20 @@ class Results(unittest.TestCase):
     def test_heavy_tests_take_turns(self):
         self.assertEqual(self.start("a", "-R", "alone").wait(), 0)
 
-    def test_a_low_priority_extends_the_time_limit(self):
+    def test_tests_that_never_end_fail(self):
         self.assertEqual(self.start("a", "-R", "slow").wait(), 1)
-        self.assertEqual(self.summary("a", 1), (1, ["failed in stage: slow_cluster", "1 passed, 1 failed, 0 skipped"]))
+        self.assertEqual(self.summary("a", 1)[1][-1], "0 passed, 3 failed, 0 skipped")
+
+    def test_the_limit_counts_blocking_and_computing(self):
+        for script, status, says in [
+            ("sleep 1000; true", 1, "the test hangs"),
+            ("exec yes > /dev/null", 128 + signal.SIGXCPU, "CPU time limit exceeded"),
+            ("exit 77", 77, ""),
+        ]:
+            command = [*self.program, "limited", "1", "sh", "-c", "ulimit -c 0; " + script]
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, status)
+            self.assertIn(says, done.stdout)
 
     def test_a_missing_program_fails(self):
         self.assertEqual(self.start("a", "-R", "missing").wait(), 1)

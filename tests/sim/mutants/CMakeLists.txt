@@ -9,7 +9,7 @@ if(CAIRN_MUTANTS) # CAIRN_MUTANT in its environment chooses one: for jepsen/run 
     foreach(part RANGE 1 24)
         add_test(NAME sim_mutants_${part}
                  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --build ${CMAKE_BINARY_DIR} --seeds 1000 --jobs 1 --part ${part}/24)
-        set_tests_properties(sim_mutants_${part} PROPERTIES LABELS sim TIMEOUT 14400)
+        set_tests_properties(sim_mutants_${part} PROPERTIES LABELS sim TIMEOUT 1800)
     endforeach()
 else()
     add_test(NAME sim_has_no_mutants COMMAND cairn-sim --mutant ACK_BEFORE_FSYNC --seed 1)
