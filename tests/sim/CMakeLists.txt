@@ -14,13 +14,14 @@ target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 function(sim_test name labels)
     add_test(NAME sim_${name}
              COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run --bin $<TARGET_FILE:cairn-sim> --jobs 1 ${ARGN})
-    set_tests_properties(sim_${name} PROPERTIES LABELS "sim;${labels}" TIMEOUT 3600)
+    set_tests_properties(sim_${name} PROPERTIES LABELS "sim;${labels}" TIMEOUT 900)
 endfunction()
 
-# sim_long(<name> <seeds> <option of run>...). Sanitizers are slow, so they get a tenth as many seeds, and other ones.
+# sim_long(<name> <seeds> <option of run>...). A sample: tests/sim/campaign runs the same kinds without end.
+# Sanitizers are slow, so they get a tenth as many seeds, and other ones.
 function(sim_long name seeds)
     if(CAIRN_SANITIZE)
-        math(EXPR seeds "${seeds} / 10")
+        math(EXPR seeds "(${seeds} + 9) / 10")
         list(APPEND ARGN --from 1001)
     endif()
     sim_test(${name}_long full --seeds ${seeds} ${ARGN})
@@ -35,15 +36,15 @@ else()
     set(short_seeds 50)
 endif()
 set_tests_properties(sim_cluster PROPERTIES COST 1000) # The longest test begins first.
-sim_long(cluster 200)
+sim_long(cluster 40)
 sim_test(cluster_repeats heavy --seeds 2 --twice)
-sim_long(cluster_repeats 10 --twice)
+sim_long(cluster_repeats 4 --twice)
 foreach(kind "light;--seconds=8;--extra=--light" "once;--extra=--once" "bank_old;--extra=--bank old"
              "bank_new;--extra=--bank new" "queues;--extra=--queues faults" "schedule;--extra=--schedule"
              "streams;--extra=--streams")
     list(POP_FRONT kind name)
     sim_test(${name} "" --seeds ${short_seeds} ${kind})
-    sim_long(${name} 200 ${kind})
+    sim_long(${name} 100 ${kind})
 endforeach()
 cairn_label(default sim_light sim_bank_new)
 foreach(kind "backup_bank;--extra=--backup --bank new" "backup_queues;--extra=--backup --queues faults"
@@ -53,20 +54,20 @@ foreach(kind "backup_bank;--extra=--backup --bank new" "backup_queues;--extra=--
              "tier_light;--seconds=8;--extra=--tier --light")
     list(POP_FRONT kind name)
     sim_test(${name} default --seeds 3 ${kind})
-    sim_long(${name} 200 ${kind})
+    sim_long(${name} 40 ${kind})
 endforeach()
-sim_long(tier 50 --extra=--tier)
-sim_long(backup 50 --extra=--backup)
+sim_long(tier 10 --extra=--tier)
+sim_long(backup 10 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 "--extra=--queues libcairn")
-sim_long(queues_libcairn 200 "--extra=--queues libcairn")
+sim_long(queues_libcairn 40 "--extra=--queues libcairn")
 sim_test(partial default --seeds 3 "--extra=--partial any")
-sim_long(partial 200 "--extra=--partial any")
+sim_long(partial 40 "--extra=--partial any")
 # The cost grows with the square of the nodes. Nine are enough for a metadata group that outgrows a core's inline members.
 sim_test(zones "" --seeds 1 --seconds 7 "--extra=--zones --nodes 9")
 if(NOT CAIRN_SANITIZE)
     sim_test(zones_33 slow --seeds 1 --seconds 7 "--extra=--zones --nodes 33 --light")
-    sim_test(zones_100 full --seeds 2 --seconds 7 --seed-timeout 3600 "--extra=--zones --nodes 100")
-    set_tests_properties(sim_zones_100 PROPERTIES TIMEOUT 7200 COST 3000) # a seed with I/O threads takes 20 minutes of CPU
+    sim_test(zones_100 full --seeds 1 --seconds 7 --seed-timeout 3600 "--extra=--zones --nodes 100")
+    set_tests_properties(sim_zones_100 PROPERTIES TIMEOUT 1800 COST 3000) # a seed with I/O threads takes 20 minutes of CPU
 endif()
 add_test(NAME sim_cluster_too_short COMMAND cairn-sim --seed 1 --seconds 6)
 set_tests_properties(sim_cluster_too_short PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "usage: cairn-sim")
