@@ -276,7 +276,8 @@ const char *s3_sts_region(const char *endpoint, const char *otherwise, char out[
     for (const char *label = strsep(&rest, "."); rest != NULL; label = strsep(&rest, ".")) {
         if (strcmp(label, "sts") == 0 || strcmp(label, "sts-fips") == 0) {
             const char *region = strsep(&rest, ".");
-            bool is_aws = rest != NULL && (strstr(rest, s3_aws_domain(region)) != NULL || strstr(rest, "api.a") == rest);
+            bool is_aws =
+                rest != NULL && (strstr(rest, s3_aws_domain(region)) != NULL || strstr(rest, "api.a") == rest);
 
             return is_aws && s3_is_region(region) ? region : otherwise;
         }
