@@ -7,8 +7,6 @@
 
 #include "client/src/admin_call.h"
 #include "proto/native/forward.pb-c.h"
-#include "proto/native/merge.h"
-#include "proto/native/native.pb-c.h"
 
 static void call_done(struct engine_call *call, int status, const struct frame *frame)
 {
@@ -36,9 +34,7 @@ static void set_out_of_memory(struct admin_call *a)
 /* What is sent for @a: its own call, or one that forwards it. */
 struct start {
     struct admin_call *a;
-    uint16_t call;
-    const uint8_t *message;
-    size_t message_size;
+    const void *request;
     uint32_t target;
 };
 
@@ -46,22 +42,14 @@ static void task_start(struct engine *engine, void *arg)
 {
     const struct start *start = arg;
     struct admin_call *a = start->a;
-    struct engine_call *call =
-        call_start(engine, start->call, start->message, start->message_size, a->timeout_ms * NS_PER_MS, call_done, a);
+    struct engine_call *call = call_start(engine, start->request, 0, a->timeout_ms * NS_PER_MS, call_done, a);
 
     if (call == NULL) {
         set_out_of_memory(a);
         uv_sem_post(&a->done);
         return;
     }
-    if (a->group != NULL && !call_for_group(call, a->group, 0)) {
-        call_cancel(call);
-        set_out_of_memory(a);
-        uv_sem_post(&a->done);
-        return;
-    }
-    call->repeatable = a->repeatable;
-    call->patient = a->patient;
+    call->row.retry = a->tolerates_repeats ? CALL_RETRY_PATIENT : call_row_for(a->request).retry;
     call->topic_final = true;
     call->may_be_large = true;
     if (start->target != 0 && meta_node_get(engine, start->target, a->target_address) != NULL) {
@@ -74,33 +62,29 @@ static void task_start(struct engine *engine, void *arg)
  * that the engine never dials a port for which it has no credentials; forwarded answers have them. */
 static bool is_forwarded(const struct admin_call *a)
 {
-    return a->client->admin_socket && (a->pinned || a->lists_nodes);
+    return a->client->admin_socket && (a->pinned || (call_row_for(a->request).flags & CALL_FLAG_ADDRESSES) != 0);
 }
 
 /* Starts the call, or sets a->status. */
 static void begin(struct admin_call *a, bool forwarded)
 {
     Cairn__Native__ForwardRequest m = CAIRN__NATIVE__FORWARD_REQUEST__INIT;
-    struct start start = {a, a->call, a->message, a->message_size, a->target};
-    uint8_t *packed = NULL;
+    struct start start = {a, a->request, a->target};
 
     if (forwarded) {
         m.node = a->target;
-        m.call = a->call;
-        m.message = (ProtobufCBinaryData){a->message_size, (uint8_t *)(uintptr_t)a->message};
-        packed = message_pack(&m, &start.message_size);
-        start.call = CALL_FORWARD;
-        start.message = packed;
-        start.target = 0;
+        m.call = call_row_for(a->request).call;
+        m.message.data = message_pack(a->request, &m.message.len);
+        start = (struct start){a, &m, 0};
     }
     a->buf = NULL;
-    a->under_way = (!forwarded || packed != NULL) && uv_sem_init(&a->done, 0) == 0;
+    a->under_way = (!forwarded || m.message.data != NULL) && uv_sem_init(&a->done, 0) == 0;
     if (a->under_way) {
         driver_run(&a->client->driver, task_start, &start);
     } else {
         set_out_of_memory(a);
     }
-    free(packed);
+    free(m.message.data);
 }
 
 static void await(struct admin_call *a)
@@ -134,106 +118,84 @@ static int finish(struct admin_call *a, const char *what, struct cairn_error *er
     return a->status == 0 ? 0 : error_set(error, a->status, "%.*s: %s", MIN(80, MAX(24, room)), what, a->text);
 }
 
-int admin_run(struct admin_call *a, const char *what, struct cairn_error *error)
+void admin_call_begin(struct admin_call *a)
 {
-    int rv = client_check_waits(a->client, what, error);
+    enum call_route route = call_row_for(a->request).route;
 
-    if (rv != 0) {
-        return rv;
-    }
+    assert(a->pinned || a->target != 0 || route == CALL_ROUTE_ANY || route == CALL_ROUTE_GROUP ||
+           route == CALL_ROUTE_TRANSACTION);
     begin(a, is_forwarded(a));
-    return finish(a, what, error);
 }
 
-struct admin_call *admin_calls_begin(const struct admin_call *model, const ProtobufCMessage *m,
-                                     const struct cairn_node_info *nodes, size_t count)
+int admin_call_end(struct admin_call *a, const char *what, void *answer, struct cairn_error *error)
 {
-    size_t size = protobuf_c_message_get_packed_size(m);
-    struct admin_call *calls = calloc(1, count * sizeof *calls + size + 1);
-    uint8_t *message;
-
-    if (calls == NULL) {
-        return NULL;
-    }
-    message = (uint8_t *)(calls + count);
-    protobuf_c_message_pack(m, message);
-    for (size_t i = 0; i < count; i++) {
-        struct admin_call *a = &calls[i];
-
-        *a = *model;
-        a->message = message;
-        a->message_size = size;
-        a->target = nodes[i].node;
-        a->target_address = nodes[i].address;
-        a->pinned = true;
-        a->status = ERR_CLOSED;
-        if (nodes[i].alive) {
-            begin(a, is_forwarded(a));
-        }
-    }
-    return calls;
-}
-
-void admin_call_begin(struct admin_call *a, const ProtobufCMessage *m)
-{
-    uint8_t *packed = message_pack(m, &a->message_size);
-
-    assert(!is_forwarded(a)); /* finish() might send the message again */
-    a->message = packed;
-    if (packed != NULL) {
-        begin(a, false);
-    } else {
-        set_out_of_memory(a);
-    }
-    a->message = NULL;
-    free(packed);
-}
-
-/* Decodes and releases the answer. */
-static int decode(struct admin_call *a, const ProtobufCMessageDescriptor *kind, const char *what,
-                  ProtobufCMessage **answer, struct cairn_error *error)
-{
-    *answer = protobuf_c_message_unpack(kind, NULL, a->answer_size, a->answer);
-    admin_release(a);
-    return *answer != NULL ? 0 : error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
-}
-
-int admin_call_end(struct admin_call *a, const ProtobufCMessageDescriptor *kind, const char *what,
-                   ProtobufCMessage **answer, struct cairn_error *error)
-{
+    void *response = NULL;
     int rv = finish(a, what, error);
 
-    *answer = NULL;
-    return rv != 0 ? rv : decode(a, kind, what, answer, error);
-}
-
-int admin_run_packed(struct admin_call *a, const ProtobufCMessage *m, const char *what, struct cairn_error *error)
-{
-    size_t size = protobuf_c_message_get_packed_size(m);
-    uint8_t *message = malloc(size + 1);
-    int rv;
-
-    if (message == NULL) {
-        return error_set(error, ERR_NOMEM, "%s: out of memory", what);
+    if (rv == 0 && answer != NULL) {
+        response = protobuf_c_message_unpack(call_row_for(a->request).response, NULL, a->answer_size, a->answer);
+        rv = response != NULL ? 0 : error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
     }
-    protobuf_c_message_pack(m, message);
-    a->message = message;
-    a->message_size = size;
-    rv = admin_run(a, what, error);
-    free(message);
+    if (answer != NULL) {
+        memcpy(answer, &response, sizeof response);
+    }
+    buf_release(a->buf);
+    a->buf = NULL;
     return rv;
 }
 
-void admin_release(struct admin_call *a)
+int admin_run(struct admin_call *a, const char *what, void *answer, struct cairn_error *error)
 {
-    buf_release(a->buf);
-    a->buf = NULL;
+    int rv = client_check_waits(a->client, what, error);
+
+    if (rv == 0) {
+        admin_call_begin(a);
+        return admin_call_end(a, what, answer, error);
+    }
+    if (answer != NULL) {
+        memcpy(answer, &(void *){NULL}, sizeof(void *));
+    }
+    return rv;
 }
 
-int admin_ask(struct admin_call *a, const ProtobufCMessage *m, const ProtobufCMessageDescriptor *kind, const char *what,
-              ProtobufCMessage **answer, struct cairn_error *error)
+int admin_ask(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what, void *answer,
+              struct cairn_error *error)
 {
-    int rv = admin_run_packed(a, m, what, error);
+    struct admin_call a = {.client = client, .request = request, .timeout_ms = timeout_ms};
 
-    return rv != 0 ? rv : decode(a, kind, what, answer, error);
+    return admin_run(&a, what, answer, error);
+}
+
+static struct admin_call call_to(struct cairn_client *client, const struct cairn_node_info *node, const void *request,
+                                 uint32_t timeout_ms)
+{
+    return (struct admin_call){.client = client,
+                               .request = request,
+                               .timeout_ms = timeout_ms,
+                               .target = node->node,
+                               .target_address = node->address,
+                               .pinned = true};
+}
+
+int admin_ask_node(struct cairn_client *client, const struct cairn_node_info *node, const void *request,
+                   uint32_t timeout_ms, const char *what, void *answer, struct cairn_error *error)
+{
+    struct admin_call a = call_to(client, node, request, timeout_ms);
+
+    return admin_run(&a, what, answer, error);
+}
+
+struct admin_call *admin_calls_begin(struct cairn_client *client, const void *request, uint32_t timeout_ms,
+                                     const struct cairn_node_info *nodes, size_t count)
+{
+    struct admin_call *calls = calloc(count + 1, sizeof *calls);
+
+    for (size_t i = 0; calls != NULL && i < count; i++) {
+        calls[i] = call_to(client, &nodes[i], request, timeout_ms);
+        calls[i].status = ERR_CLOSED;
+        if (nodes[i].alive) {
+            admin_call_begin(&calls[i]);
+        }
+    }
+    return calls;
 }

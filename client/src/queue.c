@@ -104,13 +104,10 @@ static int add_topic(struct cairn_queue *q, const char *name, const char *suffix
 int admin_describe_queues(struct cairn_client *client, const char *group, uint32_t timeout_ms,
                           Cairn__Native__DescribeQueuesResponse **out, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_DESCRIBE_QUEUES, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__DescribeQueuesRequest m = CAIRN__NATIVE__DESCRIBE_QUEUES_REQUEST__INIT;
 
     m.group = admin_borrow(group);
-    return admin_ask(&a, &m.base, &cairn__native__describe_queues_response__descriptor, "describe the group's queues",
-                     (ProtobufCMessage **)out, error);
+    return admin_ask(client, &m, timeout_ms, "describe the group's queues", out, error);
 }
 
 static int ask_rules(struct cairn_queue *q, struct cairn_error *error)

@@ -163,23 +163,13 @@ static void task_use(struct engine *engine, void *arg)
 static int add_group(struct cairn_producer *p, const struct membership_transaction *t, char *group, uint32_t timeout_ms,
                      struct cairn_error *error)
 {
-    struct admin_call a = {.client = p->client,
-                           .call = CALL_ADD_TO_TRANSACTION,
-                           .timeout_ms = timeout_ms,
-                           .repeatable = true,
-                           .group = t->id};
     Cairn__Native__AddToTransactionRequest m = CAIRN__NATIVE__ADD_TO_TRANSACTION_REQUEST__INIT;
-    int rv;
 
     m.transactional_id = admin_borrow(t->id);
     m.producer_id = t->producer_id;
     m.producer_epoch = t->epoch;
     m.group = group;
-    rv = admin_run_packed(&a, &m.base, "send offsets with the transaction", error);
-    if (rv == 0) {
-        admin_release(&a);
-    }
-    return rv;
+    return admin_ask(p->client, &m, timeout_ms, "send offsets with the transaction", NULL, error);
 }
 
 int cairn_producer_send_offsets(struct cairn_producer *p, struct cairn_consumer *c, uint32_t timeout_ms,

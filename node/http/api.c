@@ -29,6 +29,16 @@ json_t *api_fail(struct api_call *c, int error, const char *format, ...)
 
 /* ---- the request ---- */
 
+const ProtobufCMessageDescriptor *api_request_type(const struct api_route *route)
+{
+    return route->request != NULL ? route->request : call_row(route->call)->request;
+}
+
+const ProtobufCMessageDescriptor *api_response_type(const struct api_route *route)
+{
+    return route->response != NULL ? route->response : call_row(route->call)->response;
+}
+
 bool api_takes(const struct api_route *route, const char *name)
 {
     for (const char *word = route->takes; word != NULL; word = strchr(word, ' ')) {
@@ -223,7 +233,7 @@ static void read_target(struct api_call *c, const char *method, char *query)
         api_fail(c, ERR_NOT_FOUND, "there is no such address, or not with this method: see " API_PREFIX "openapi.json");
         return;
     }
-    c->request = message_new(route->request);
+    c->request = message_new(api_request_type(route));
     c->error = c->request == NULL ? ERR_NOMEM : 0;
     snprintf(fixed, sizeof fixed, "%s", route->fixed != NULL ? route->fixed : "");
     read_query(c, fixed, true);
@@ -281,30 +291,6 @@ void api_release(struct api_call *c)
     }
 }
 
-static void part_done(struct service_pass *part)
-{
-    api_release(part->data);
-}
-
-void api_ask(struct api_call *c, uint32_t node, uint16_t call, const void *request,
-             const ProtobufCMessageDescriptor *kind)
-{
-    api_ask_with_payload(c, node, call, request, (ProtobufCBinaryData){0}, kind);
-}
-
-void api_ask_with_payload(struct api_call *c, uint32_t node, uint16_t call, const void *request,
-                          ProtobufCBinaryData payload, const ProtobufCMessageDescriptor *kind)
-{
-    if (c->n_parts == API_PARTS_MAX) {
-        api_fail(c, ERR_TOO_BIG, "the cluster has too many nodes for this request");
-        return;
-    }
-    c->parts[c->n_parts] = (struct service_pass){
-        .node = node, .call = call, .payload = payload, .kind = kind, .done = part_done, .data = c};
-    c->pending++;
-    service_pass(c->service, c->ctx, &c->parts[c->n_parts++], request);
-}
-
 void api_run(struct api_call *c, struct service *s, const struct service_context *ctx, void (*done)(void *data),
              void *data)
 {
@@ -319,7 +305,7 @@ void api_run(struct api_call *c, struct service *s, const struct service_context
     if (c->error == 0 && c->route->ask != NULL) {
         c->route->ask(c);
     } else if (c->error == 0) {
-        api_ask(c, service_self(s), c->route->call, c->request, c->route->response);
+        api_ask(c, c->request);
     }
     api_release(c);
 }

@@ -19,7 +19,7 @@ void api_alter_access(struct api_call *c, AccessItems *remove, AccessItems *put)
     m.remove = remove;
     m.put = put;
     m.timeout_ms = API_CHANGE_TIMEOUT_MS;
-    api_ask(c, service_self(c->service), CALL_ALTER_ACCESS, &m, c->route->response);
+    api_ask(c, &m);
 }
 
 static const AccessItems *described(const struct api_call *c)

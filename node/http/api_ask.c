@@ -1,5 +1,6 @@
 /* Which nodes a request goes to. Hub thread. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/http/api_internal.h"
 #include "node/service/consumer/service_group.h"
@@ -8,9 +9,23 @@
 
 #define SAMPLING_MS 1000 /* after a tick, all nodes have its values */
 
-static void ask_node(struct api_call *c, uint32_t node)
+static void part_done(struct service_pass *part)
 {
-    api_ask(c, node, c->route->call, c->request, c->route->response);
+    api_release(part->data);
+}
+
+static void ask_node(struct api_call *c, uint32_t node, const void *request, ProtobufCBinaryData payload)
+{
+    const struct call_row row = call_row_for(request);
+
+    if (c->n_parts == API_PARTS_MAX) {
+        api_fail(c, ERR_TOO_BIG, "the cluster has too many nodes for this request");
+        return;
+    }
+    c->parts[c->n_parts] = (struct service_pass){
+        .node = node, .call = row.call, .payload = payload, .kind = row.response, .done = part_done, .data = c};
+    c->pending++;
+    service_pass(c->service, c->ctx, &c->parts[c->n_parts++], request);
 }
 
 static void ask_others(struct api_call *c, const void *request)
@@ -19,20 +34,111 @@ static void ask_others(struct api_call *c, const void *request)
 
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         if (metadata_fsm_node_at(m, i)->node != service_self(c->service)) {
-            api_ask(c, metadata_fsm_node_at(m, i)->node, c->route->call, request, c->route->response);
+            ask_node(c, metadata_fsm_node_at(m, i)->node, request, (ProtobufCBinaryData){0});
         }
     }
 }
 
-void api_ask_each(struct api_call *c, const void *request)
+static const void *field_of(const ProtobufCMessage *m, const char *name)
 {
-    api_ask(c, service_self(c->service), c->route->call, request, c->route->response);
-    ask_others(c, request);
+    return (const char *)m + protobuf_c_message_descriptor_get_field_by_name(m->descriptor, name)->offset;
 }
 
-void api_ask_all(struct api_call *c)
+static uint32_t leader_of(const struct api_call *c, const ProtobufCMessage *item)
 {
-    api_ask_each(c, c->request);
+    const ProtobufCBinaryData *id = field_of(item, "topic_id");
+    const uint32_t *partition = field_of(item, "partition");
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(c->service), (const struct uuid *)id->data);
+
+    return service_leader_of(c->service, t->partitions[*partition].group, NULL);
+}
+
+/* Each leader gets a copy of @request with its partitions, or several if they are more than a call takes. */
+static void ask_leaders(struct api_call *c, const ProtobufCMessage *request, ProtobufCBinaryData payload)
+{
+    const struct message_list all = message_list((ProtobufCMessage *)(uintptr_t)request, "partitions");
+    ProtobufCMessage *copy = malloc(request->descriptor->sizeof_message);
+    bool *sent = calloc(*all.n, sizeof *sent);
+    void *items[SERVICE_PARTS_MAX];
+
+    c->error = copy == NULL || sent == NULL ? ERR_NOMEM : c->error;
+    for (size_t first = 0; c->error == 0 && first < *all.n; first++) {
+        if (sent[first]) {
+            continue;
+        }
+        uint32_t node = leader_of(c, (*all.array)[first]);
+        memcpy(copy, request, request->descriptor->sizeof_message);
+        struct message_list part = message_list(copy, "partitions");
+        *part.array = items;
+        *part.n = 0;
+        for (size_t i = first; i < *all.n && *part.n < SERVICE_PARTS_MAX; i++) {
+            if (leader_of(c, (*all.array)[i]) == node) {
+                items[(*part.n)++] = (*all.array)[i];
+                sent[i] = true;
+            }
+        }
+        ask_node(c, node, copy, payload);
+    }
+    free(sent);
+    free(copy);
+}
+
+void api_ask_with_payload(struct api_call *c, const void *request, ProtobufCBinaryData payload)
+{
+    switch (call_row_for(request).route) {
+    case CALL_ROUTE_ANY:
+    case CALL_ROUTE_NODE:
+        ask_node(c, service_self(c->service), request, payload);
+        break;
+    case CALL_ROUTE_LEADER:
+        ask_leaders(c, request, payload);
+        break;
+    case CALL_ROUTE_GROUP:
+    case CALL_ROUTE_TRANSACTION:
+        if (metadata_fsm_coordinators(service_metadata(c->service)) == NULL) {
+            c->error = ERR_GROUP_NOT_FOUND;
+        } else {
+            ask_node(c, service_coordinator_of(c->service, call_key(request)), request, payload);
+        }
+        break;
+    case CALL_ROUTE_ALL:
+    case CALL_ROUTE_COORDINATORS:
+        ask_node(c, service_self(c->service), request, payload);
+        ask_others(c, request);
+        break;
+    }
+}
+
+void api_ask(struct api_call *c, const void *request)
+{
+    api_ask_with_payload(c, request, (ProtobufCBinaryData){0});
+}
+
+bool api_add_partitions(struct api_call *c, ProtobufCMessage *request, size_t n)
+{
+    struct message_list list = message_list(request, "partitions");
+    void **items = calloc(n, sizeof *items + list.kind->sizeof_message);
+
+    if (items == NULL) {
+        c->error = ERR_NOMEM;
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        items[i] = (char *)(items + n) + i * list.kind->sizeof_message;
+        protobuf_c_message_init(list.kind, items[i]);
+    }
+    *list.array = items;
+    *list.n = n;
+    return true;
+}
+
+/* ---- routes that make other calls than one with the client's request ---- */
+
+/* The document also has what each other node reports of itself. */
+void api_ask_status(struct api_call *c)
+{
+    api_ask(c, c->request);
+    ask_others(c, c->request);
 }
 
 void api_ask_survey(struct api_call *c)
@@ -40,7 +146,7 @@ void api_ask_survey(struct api_call *c)
     Cairn__Native__SurveyRequest *m = c->request;
 
     m->whole = true;
-    ask_node(c, service_self(c->service));
+    api_ask(c, m);
     m->whole = false;
     ask_others(c, m);
 }
@@ -48,21 +154,7 @@ void api_ask_survey(struct api_call *c)
 void api_ask_history(struct api_call *c)
 {
     ((Cairn__Native__HistoryRequest *)c->request)->end_ms = service_wall_ms(c->service) - SAMPLING_MS;
-    api_ask_all(c);
-}
-
-/* The first field of the request names the group. */
-void api_ask_coordinator(struct api_call *c)
-{
-    const ProtobufCFieldDescriptor *f = c->route->request->fields;
-    const void *at = (const char *)c->request + f->offset;
-    const char *group = f->label == PROTOBUF_C_LABEL_REPEATED ? **(char **const *)at : *(char *const *)at;
-
-    if (metadata_fsm_coordinators(service_metadata(c->service)) == NULL) {
-        c->error = ERR_GROUP_NOT_FOUND;
-    } else {
-        ask_node(c, service_coordinator_of(c->service, group));
-    }
+    api_ask(c, c->request);
 }
 
 void api_ask_group(struct api_call *c)
@@ -73,32 +165,10 @@ void api_ask_group(struct api_call *c)
     lag.groups = ((Cairn__Native__DescribeGroupsRequest *)c->request)->groups;
     lag.n_groups = 1;
     lag.long_answer = true;
-    api_ask_coordinator(c);
-    api_ask(c, c->parts[0].node, CALL_GROUP_LAG, &lag, &cairn__native__group_lag_response__descriptor);
     queues.group = lag.groups[0];
-    api_ask(c, service_self(c->service), CALL_DESCRIBE_QUEUES, &queues,
-            &cairn__native__describe_queues_response__descriptor);
-}
-
-/* Ask the leader of partition @first for it, and for as many of its further partitions as a call takes. */
-static void ask_leader(struct api_call *c, const struct metadata_topic *t, uint32_t first,
-                       Cairn__Native__ListOffsetsPartition *all)
-{
-    Cairn__Native__ListOffsetsRequest m = CAIRN__NATIVE__LIST_OFFSETS_REQUEST__INIT;
-    Cairn__Native__ListOffsetsPartition *asked[SERVICE_PARTS_MAX];
-    uint32_t node = service_leader_of(c->service, t->partitions[first].group, NULL);
-
-    for (uint32_t i = first; i < t->n_partitions && m.n_partitions < SERVICE_PARTS_MAX; i++) {
-        if (service_leader_of(c->service, t->partitions[i].group, NULL) == node) {
-            cairn__native__list_offsets_partition__init(&all[i]);
-            all[i].topic_id = (ProtobufCBinaryData){sizeof t->id, (uint8_t *)(uintptr_t)t->id.bytes};
-            all[i].partition = i;
-            all[i].timestamp_ms = ((Cairn__Native__OffsetsQuestion *)c->request)->timestamp_ms;
-            asked[m.n_partitions++] = &all[i];
-        }
-    }
-    m.partitions = asked;
-    api_ask(c, node, c->route->call, &m, c->route->response);
+    api_ask(c, c->request);
+    api_ask(c, &lag);
+    api_ask(c, &queues);
 }
 
 const struct metadata_topic *api_find_topic(struct api_call *c, const char *name)
@@ -114,18 +184,20 @@ const struct metadata_topic *api_find_topic(struct api_call *c, const char *name
 
 void api_ask_offsets(struct api_call *c)
 {
-    const struct metadata_topic *t = api_find_topic(c, ((Cairn__Native__OffsetsQuestion *)c->request)->topic);
-    Cairn__Native__ListOffsetsPartition *all = t != NULL ? calloc(t->n_partitions, sizeof *all) : NULL;
+    const Cairn__Native__OffsetsQuestion *question = c->request;
+    const struct metadata_topic *t = api_find_topic(c, question->topic);
+    Cairn__Native__ListOffsetsRequest m = CAIRN__NATIVE__LIST_OFFSETS_REQUEST__INIT;
 
-    if (t != NULL && all == NULL) {
-        c->error = ERR_NOMEM;
+    if (t == NULL || !api_add_partitions(c, &m.base, t->n_partitions)) {
+        return;
     }
-    for (uint32_t i = 0; c->error == 0 && i < t->n_partitions; i++) {
-        if (all[i].topic_id.len == 0) {
-            ask_leader(c, t, i, all);
-        }
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        m.partitions[i]->topic_id = (ProtobufCBinaryData){sizeof t->id, (uint8_t *)(uintptr_t)t->id.bytes};
+        m.partitions[i]->partition = i;
+        m.partitions[i]->timestamp_ms = question->timestamp_ms;
     }
-    free(all);
+    api_ask(c, &m);
+    free(m.partitions);
 }
 
 /* The request also carries the result. */

@@ -18,7 +18,7 @@ static void add_parameter(json_t *operation, const char *name, const char *in, j
 
 static void add_request(json_t *operation, const struct api_route *route)
 {
-    json_t *request = message_schema(route->request, true);
+    json_t *request = message_schema(api_request_type(route), true);
     bool posts = strcmp(route->method, "POST") == 0;
     json_t *body = json_object();
     const char *name;
@@ -58,10 +58,10 @@ static json_t *success_of(const struct api_route *route)
         return json_pack("{s:s, s:o}", "description", "Each line is a record, the progress, or at the end an error",
                          "content", content("application/x-ndjson", line));
     }
+    const ProtobufCMessageDescriptor *shown = route->shown != NULL ? route->shown : api_response_type(route);
     return json_pack(
         "{s:s, s:o}", "description", route->paged ? "X-Total-Count has the number of items on all pages" : "Success",
-        "content",
-        content("application/json", message_schema(route->shown != NULL ? route->shown : route->response, false)));
+        "content", content("application/json", message_schema(shown, false)));
 }
 
 static json_t *operation_of(const struct api_route *route)

@@ -18,20 +18,20 @@ struct api_route {
     const char *path; /* after the prefix. {field} is a field of the request */
     const char *summary;
     uint16_t call;
-    const ProtobufCMessageDescriptor *request;
-    const ProtobufCMessageDescriptor *response;
+    const ProtobufCMessageDescriptor *request;  /* NULL: that of @call */
+    const ProtobufCMessageDescriptor *response; /* only without a call */
     const char *takes;   /* the only fields that the client may set, with blanks between them */
     const char *fixed;   /* further fields, as in an address */
     const char *command; /* prints the same with --json */
     bool paged;          /* it also takes skip and limit */
     bool lines;          /* records */
     bool needs_no_login; /* its path has no {field} */
-    /* Hub. NULL: ask this node. */
+    /* Hub. NULL: api_ask() with the request as it is. */
     void (*ask)(struct api_call *c);
     /* The library's thread, if the first part has an answer. Returns NULL after api_fail(). NULL: that answer as it is.
      */
     json_t *(*answer)(struct api_call *c);
-    const ProtobufCMessageDescriptor *shown; /* what that is, if it is not @response */
+    const ProtobufCMessageDescriptor *shown; /* what that is, if it is not the response */
 };
 extern const struct api_route api_routes[]; /* ends with a zeroed one */
 
@@ -54,27 +54,29 @@ struct api_call {
     struct service_pass parts[API_PARTS_MAX];
 };
 
+const ProtobufCMessageDescriptor *api_request_type(const struct api_route *route);
+const ProtobufCMessageDescriptor *api_response_type(const struct api_route *route);
 bool api_takes(const struct api_route *route, const char *name);
 json_t *api_fail(struct api_call *c, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4))); /* NULL */
-void api_ask(struct api_call *c, uint32_t node, uint16_t call, const void *request,
-             const ProtobufCMessageDescriptor *kind);
-void api_ask_with_payload(struct api_call *c, uint32_t node, uint16_t call, const void *request,
-                          ProtobufCBinaryData payload, const ProtobufCMessageDescriptor *kind);
 void api_release(struct api_call *c);
 bool api_is_given(const struct api_call *c, const char *name); /* the client has set this field, even to 0 or null */
 /* Set a string of @message, or add one to a list. False: out of memory, as when @message is NULL. */
 bool api_set_text(void *message, const char *name, const char *text);
 
 /* api_ask.c */
+/* Send a native request where its row in calls.def says. Each node that gets it adds a part, this one first. A request
+ * for leaders is split among them; its partitions must exist, and be of one topic. */
+void api_ask(struct api_call *c, const void *request);
+void api_ask_with_payload(struct api_call *c, const void *request, ProtobufCBinaryData payload);
+/* Give @request a list "partitions" of @n empty items, in one block that the caller frees. False: out of memory. */
+bool api_add_partitions(struct api_call *c, ProtobufCMessage *request, size_t n);
 /* NULL: it does not exist or the client may not describe it, and the request has failed. */
 const struct metadata_topic *api_find_topic(struct api_call *c, const char *name);
-void api_ask_each(struct api_call *c, const void *request); /* every node, this one first */
-void api_ask_all(struct api_call *c);                       /* the same with the client's request */
-void api_ask_coordinator(struct api_call *c);
 void api_ask_group(struct api_call *c);
 void api_ask_history(struct api_call *c);
 void api_ask_offsets(struct api_call *c);
+void api_ask_status(struct api_call *c);
 void api_ask_survey(struct api_call *c);
 void api_ask_rights(struct api_call *c);
 

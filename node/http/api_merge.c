@@ -112,7 +112,7 @@ json_t *api_offsets(struct api_call *c)
 
 json_t *api_groups(struct api_call *c)
 {
-    void *all = message_new(c->route->response);
+    void *all = message_new(api_response_type(c->route));
     struct merge_coverage coverage = {0};
     bool ok = all != NULL;
     json_t *json;

@@ -140,11 +140,6 @@ static ProtobufCBinaryData id_of(const struct metadata_topic *t)
     return (ProtobufCBinaryData){sizeof t->id, (uint8_t *)(uintptr_t)t->id.bytes};
 }
 
-static uint32_t leader_of(const struct api_call *c, const struct metadata_topic *t, uint32_t partition)
-{
-    return service_leader_of(c->service, t->partitions[partition].group, NULL);
-}
-
 void api_ask_produce(struct api_call *c)
 {
     const struct metadata_topic *t = find_topic(c, ((Cairn__Native__NewRecord *)c->request)->topic);
@@ -167,7 +162,7 @@ void api_ask_produce(struct api_call *c)
         m.partitions = &parts;
         m.n_partitions = 1;
         m.timeout_ms = API_CHANGE_TIMEOUT_MS;
-        api_ask_with_payload(c, leader_of(c, t, part.partition), CALL_PRODUCE, &m, batch, c->route->response);
+        api_ask_with_payload(c, &m, batch);
     }
     free(memory);
 }
@@ -192,29 +187,6 @@ json_t *api_produced(struct api_call *c)
 
 /* ---- delete ---- */
 
-/* Send item @first to its leader, with as many later items for the same leader as a call takes. @sent has an entry for
- * each item, which is zero until the item is sent. */
-static void ask_leader(struct api_call *c, const struct metadata_topic *t, size_t first,
-                       Cairn__Native__DeleteRecordsPartition *sent)
-{
-    const Cairn__Native__RecordDeletion *request = c->request;
-    Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
-    Cairn__Native__DeleteRecordsPartition *parts[SERVICE_PARTS_MAX];
-    uint32_t node = leader_of(c, t, request->before[first]->partition);
-
-    for (size_t i = first; i < request->n_before && m.n_partitions < SERVICE_PARTS_MAX; i++) {
-        if (leader_of(c, t, request->before[i]->partition) == node) {
-            cairn__native__delete_records_partition__init(&sent[i]);
-            sent[i].topic_id = id_of(t);
-            sent[i].partition = request->before[i]->partition;
-            sent[i].offset = request->before[i]->offset;
-            parts[m.n_partitions++] = &sent[i];
-        }
-    }
-    m.partitions = parts;
-    api_ask(c, node, CALL_DELETE_RECORDS, &m, c->route->response);
-}
-
 static bool is_valid_deletion(struct api_call *c, const struct metadata_topic *t)
 {
     const Cairn__Native__RecordDeletion *m = c->request;
@@ -232,24 +204,20 @@ static bool is_valid_deletion(struct api_call *c, const struct metadata_topic *t
 
 void api_ask_delete_records(struct api_call *c)
 {
-    const Cairn__Native__RecordDeletion *m = c->request;
-    const struct metadata_topic *t = find_topic(c, m->topic);
-    Cairn__Native__DeleteRecordsPartition *sent;
+    const Cairn__Native__RecordDeletion *request = c->request;
+    const struct metadata_topic *t = find_topic(c, request->topic);
+    Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
 
-    if (t == NULL || !is_valid_deletion(c, t)) {
+    if (t == NULL || !is_valid_deletion(c, t) || !api_add_partitions(c, &m.base, request->n_before)) {
         return;
     }
-    sent = calloc(m->n_before, sizeof *sent);
-    if (sent == NULL) {
-        c->error = ERR_NOMEM;
-        return;
+    for (size_t i = 0; i < m.n_partitions; i++) {
+        m.partitions[i]->topic_id = id_of(t);
+        m.partitions[i]->partition = request->before[i]->partition;
+        m.partitions[i]->offset = request->before[i]->offset;
     }
-    for (size_t i = 0; c->error == 0 && i < m->n_before; i++) {
-        if (sent[i].topic_id.len == 0) {
-            ask_leader(c, t, i, sent);
-        }
-    }
-    free(sent);
+    api_ask(c, &m);
+    free(m.partitions);
 }
 
 static int by_partition(const void *a, const void *b)

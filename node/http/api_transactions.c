@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "node/http/api_internal.h"
-#include "node/service/consumer/service_group.h"
+#include "node/service/service_view.h"
 
 /* ---- list ---- */
 
@@ -12,7 +12,7 @@ void api_ask_transactions(struct api_call *c)
     Cairn__Native__ListTransactionsRequest m = CAIRN__NATIVE__LIST_TRANSACTIONS_REQUEST__INIT;
 
     m.long_answer = true;
-    api_ask_each(c, &m);
+    api_ask(c, &m);
 }
 
 /* False: out of memory. */
@@ -99,7 +99,7 @@ static void bump_epoch(struct api_call *c)
     m.producer_id = t->producer_id;
     m.producer_epoch = t->producer_epoch;
     m.timeout_ms = t->timeout_ms;
-    api_ask(c, c->parts[0].node, CALL_INIT_TRANSACTIONS, &m, &cairn__native__init_transactions_response__descriptor);
+    api_ask(c, &m);
 }
 
 void api_ask_abort(struct api_call *c)
@@ -113,5 +113,5 @@ void api_ask_abort(struct api_call *c)
         return;
     }
     c->then = bump_epoch;
-    api_ask(c, service_coordinator_of(c->service, m.transactional_id), c->route->call, &m, c->route->response);
+    api_ask(c, &m);
 }

@@ -10,22 +10,7 @@
 #include "node/service/service_bulk.h"
 #include "node/service/service_quota.h"
 #include "proto/base/block.h"
-#include "proto/native/backup.pb-c.h"
-#include "proto/native/census.pb-c.h"
-#include "proto/native/console.pb-c.h"
-#include "proto/native/forward.pb-c.h"
 #include "proto/native/merge.h"
-#include "proto/native/mirror_calls.pb-c.h"
-#include "proto/native/operate.pb-c.h"
-#include "proto/native/recover.pb-c.h"
-#include "proto/native/restore.pb-c.h"
-
-static const struct native_handler handlers[] = {
-#define X(NAME, name, number, version_min, version_max)                                                                \
-    {CALL_##NAME, &cairn__native__##name##_request__descriptor, native_##name, &service_call_##name},
-    CALL_CLIENT_TABLE(X)
-#undef X
-};
 
 void native_session_init(struct native_session *session, struct service *service, const char *listener)
 {
@@ -51,16 +36,6 @@ void native_session_init(struct native_session *session, struct service *service
     share_client_init(&session->shares);
 }
 
-static const struct native_handler *find_handler(uint16_t call)
-{
-    for (size_t i = 0; i < sizeof handlers / sizeof handlers[0]; i++) {
-        if (handlers[i].call == call) {
-            return &handlers[i];
-        }
-    }
-    return NULL;
-}
-
 /* Answers an unknown call or version with an error that lists what this node understands. */
 static int answer_unknown(struct native_session *session, const struct frame *frame, int error)
 {
@@ -75,20 +50,16 @@ static int answer_unknown(struct native_session *session, const struct frame *fr
     snprintf(text, sizeof text, "call %u version %u is not known to this node (%s)", frame->header.call,
              frame->header.call_version, service_version(session->service));
     failure.text = text;
-#define X(NAME, name, number, min, max)                                                                                \
-    if (frame->header.call == (number)) {                                                                              \
-        failure.version_min = (min);                                                                                   \
-        failure.version_max = (max);                                                                                   \
+    if (error == ERR_VERSION) {
+        failure.version_min = call_row(frame->header.call)->version_min;
+        failure.version_max = call_row(frame->header.call)->version_max;
     }
-    CALL_CLIENT_TABLE(X)
-#undef X
     native_answer(request, error, &failure.base, NULL);
     return 0;
 }
 
 int native_session_receive(struct native_session *session, struct frame *frame, char *errmsg)
 {
-    const struct native_handler *handler = find_handler(frame->header.call);
     int rv;
 
     if (frame->header.kind != FRAME_REQUEST) {
@@ -96,8 +67,9 @@ int native_session_receive(struct native_session *session, struct frame *frame, 
         buf_release(frame->buf);
         return ERR_MALFORMED;
     }
-    rv = handler == NULL ? ERR_UNKNOWN_CALL : call_check(frame->header.call, frame->header.call_version);
-    rv = rv != 0 ? answer_unknown(session, frame, rv) : native_serve(session, handler, frame, errmsg);
+    rv = call_is_peer(frame->header.call) ? ERR_UNKNOWN_CALL
+                                          : call_check(frame->header.call, frame->header.call_version);
+    rv = rv != 0 ? answer_unknown(session, frame, rv) : native_serve(session, frame, errmsg);
     if (rv != 0 && rv != ERR_CLOSED) {
         snprintf(errmsg, ERRMSG_SIZE, "%srequest %s: %s", rv == ERR_MALFORMED ? "malformed " : "",
                  call_name(frame->header.call), err_text(rv));

@@ -25,10 +25,9 @@ static void answered(struct service_question *q, int error)
     message_free(answer);
 }
 
-static int ask(struct native_session *session, struct native_call *call, void (*verb)(struct service_question *q),
-               const ProtobufCMessageDescriptor *kind)
+static int ask(struct native_session *session, struct native_call *call, void (*verb)(struct service_question *q))
 {
-    void *answer = message_new(kind);
+    void *answer = message_new(call_row(call->frame->header.call)->response);
     struct console_request *r = answer != NULL ? native_request_new(session, call, sizeof *r) : NULL;
 
     if (r == NULL) {
@@ -48,20 +47,20 @@ static int ask(struct native_session *session, struct native_call *call, void (*
 
 int native_search(struct native_session *session, struct native_call *call)
 {
-    return ask(session, call, service_search, &cairn__native__search_response__descriptor);
+    return ask(session, call, service_search);
 }
 
 int native_scan(struct native_session *session, struct native_call *call)
 {
-    return ask(session, call, service_scan, &cairn__native__scan_response__descriptor);
+    return ask(session, call, service_scan);
 }
 
 int native_activity(struct native_session *session, struct native_call *call)
 {
-    return ask(session, call, service_activity, &cairn__native__activity_response__descriptor);
+    return ask(session, call, service_activity);
 }
 
 int native_history(struct native_session *session, struct native_call *call)
 {
-    return ask(session, call, service_history, &cairn__native__history_response__descriptor);
+    return ask(session, call, service_history);
 }

@@ -14,24 +14,6 @@ struct forward_request {
     struct service_pass pass;
 };
 
-static bool can_be_forwarded(uint32_t call)
-{
-    switch (call) {
-    case CALL_CLUSTER_STATUS:
-    case CALL_CHANGE_NODE:
-    case CALL_SURVEY:
-    case CALL_REPORT:
-    case CALL_LOG_LEVEL:
-    case CALL_DESCRIBE_ACCESS:
-    case CALL_LIST_GROUPS:
-    case CALL_LIST_TRANSACTIONS:
-    case CALL_DESCRIBE_MIRRORS:
-        return true;
-    default:
-        return false;
-    }
-}
-
 static void on_answer(struct service_pass *pass)
 {
     struct forward_request *r = container_of(pass, struct forward_request, pass);
@@ -56,7 +38,7 @@ int native_forward(struct native_session *session, struct native_call *call)
         return ERR_NOMEM;
     }
     ProtobufCMessage *message = protobuf_c_message_unpack(any_message, NULL, m->message.len, m->message.data);
-    if (message == NULL || !can_be_forwarded(m->call)) {
+    if (message == NULL || m->call > UINT16_MAX || (call_row((uint16_t)m->call)->flags & CALL_FLAG_FORWARDED) == 0) {
         native_fail(&r->request, ERR_INVALID, "forward: this call cannot be forwarded, or its request is malformed");
     } else {
         r->request.long_answer = true;

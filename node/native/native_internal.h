@@ -31,13 +31,10 @@ struct native_request {
 struct native_call {
     const struct frame *frame; /* contains the payload */
     ProtobufCMessage *message; /* decoded; NULL once a request keeps it */
-    bool bulk;                 /* set by native_check_limits() */
+    bool bulk;                 /* see service_bulk.h */
 };
 
-/* Errors, with @errmsg for the client: ERR_TOO_BIG, ERR_BUSY. */
-int native_check_limits(struct native_session *session, struct native_call *call, char *errmsg) MUST_USE;
-
-/* The request's message, in the type that CALL_CLIENT_TABLE names. */
+/* The request's message, in the type that calls.def names. */
 static inline const void *native_message(const struct native_call *call)
 {
     return call->message;
@@ -46,21 +43,12 @@ static inline const void *native_message(const struct native_call *call)
 /* One handler per call: int native_produce(struct native_session *session, struct native_call *call) and so on. A
  * handler either answers exactly once, now or later, or returns an error without an answer. The connection is then
  * closed. Errors: ERR_MALFORMED the message has values that no client may send, ERR_NOMEM. */
-#define X(NAME, name, number, version_min, version_max)                                                                \
-    int native_##name(struct native_session *session, struct native_call *call) MUST_USE;
-CALL_CLIENT_TABLE(X)
-#undef X
+#define CALL(NAME, name, ...) int native_##name(struct native_session *session, struct native_call *call) MUST_USE;
+#include "proto/native/calls.def"
 
-struct native_handler {
-    uint16_t call;
-    const ProtobufCMessageDescriptor *message;
-    int (*handle)(struct native_session *session, struct native_call *call);
-    const struct service_call *row; /* the rights that it needs */
-};
 /* Decode the call, and pass it to its handler if the client may make it. Errors: those of handlers; ERR_CLOSED, with
  * the reason in @errmsg. */
-int native_serve(struct native_session *session, const struct native_handler *handler, const struct frame *frame,
-                 char *errmsg) MUST_USE;
+int native_serve(struct native_session *session, const struct frame *frame, char *errmsg) MUST_USE;
 char *native_audit_detail(const ProtobufCMessage *request) MUST_USE; /* free() it. NULL: out of memory */
 void native_audit(struct native_request *request, int status, const ProtobufCMessage *response);
 

@@ -23,13 +23,10 @@ int native_hello(struct native_session *session, struct native_call *call)
     Cairn__Native__HelloResponse response = CAIRN__NATIVE__HELLO_RESPONSE__INIT;
     struct uuid cluster_id = service_cluster_id(session->service);
     Cairn__Native__CallRange ranges[] = {
-#define X(NAME, name, number, min, max)                                                                                \
-    {.base = PROTOBUF_C_MESSAGE_INIT(&cairn__native__call_range__descriptor),                                          \
-     .call = (number),                                                                                                 \
-     .version_min = (min),                                                                                             \
+#define CALL(NAME, name, number, min, max, ...)                                                                        \
+    {PROTOBUF_C_MESSAGE_INIT(&cairn__native__call_range__descriptor), .call = (number), .version_min = (min),          \
      .version_max = (max)},
-        CALL_CLIENT_TABLE(X)
-#undef X
+#include "proto/native/calls.def"
     };
     Cairn__Native__CallRange *pointers[sizeof ranges / sizeof ranges[0]];
     struct native_request *request;

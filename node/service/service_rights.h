@@ -1,4 +1,4 @@
-/* May this client do that? service_calls.def says what each call needs, for all doors.
+/* May this client do that? service_calls.def and proto/native/calls.def say what each call needs.
  *
  * A door puts the call's row into the context and asks service_admit(). Then each verb asks service_authorize() for the
  * topics, groups and transactional ids that it touches. A door that looks something up by itself asks before it looks,

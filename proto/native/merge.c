@@ -87,21 +87,15 @@ int message_first_error(const ProtobufCMessage *message)
     return (int)error;
 }
 
-struct items {
-    const ProtobufCMessageDescriptor *kind;
-    void ***array;
-    size_t *n;
-};
-
-static struct items items_of(ProtobufCMessage *message, const char *list)
+struct message_list message_list(ProtobufCMessage *message, const char *list)
 {
     const ProtobufCFieldDescriptor *f = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, list);
     char *base = (char *)message;
 
-    return (struct items){f->descriptor, (void *)(base + f->offset), (void *)(base + f->quantifier_offset)};
+    return (struct message_list){f->descriptor, (void *)(base + f->offset), (void *)(base + f->quantifier_offset)};
 }
 
-static bool append(struct items to, void **items, size_t n)
+static bool append(struct message_list to, void **items, size_t n)
 {
     size_t room = 4; /* a power of two, so that the array seldom moves */
     void **grown;
@@ -122,7 +116,7 @@ static bool append(struct items to, void **items, size_t n)
 
 void *message_add(void *message, const char *list)
 {
-    struct items to = items_of(message, list);
+    struct message_list to = message_list(message, list);
     void *item = message_new(to.kind);
 
     if (item != NULL && !append(to, &item, 1)) {
@@ -134,9 +128,9 @@ void *message_add(void *message, const char *list)
 
 bool message_move(void *to, void *from, const char *list)
 {
-    struct items source = items_of(from, list);
+    struct message_list source = message_list(from, list);
 
-    if (!append(items_of(to, list), *source.array, *source.n)) {
+    if (!append(message_list(to, list), *source.array, *source.n)) {
         return false;
     }
     *source.n = 0;
@@ -152,7 +146,7 @@ static int compare_items(const void *a, const void *b, void *data)
 
 void message_sort(void *message, const char *list, int (*compare)(const void *, const void *), bool unique)
 {
-    struct items all = items_of(message, list);
+    struct message_list all = message_list(message, list);
     void **items = *all.array;
     size_t kept = 0;
 
@@ -171,7 +165,7 @@ void message_sort(void *message, const char *list, int (*compare)(const void *, 
 
 size_t message_page(void *message, const char *list, size_t skip, size_t limit)
 {
-    struct items all = items_of(message, list);
+    struct message_list all = message_list(message, list);
     size_t total = *all.n;
 
     *all.n = 0;

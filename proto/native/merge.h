@@ -18,6 +18,12 @@ int message_first_error(const ProtobufCMessage *message);
 size_t field_item_size(const ProtobufCFieldDescriptor *f); /* of one value, in memory */
 
 /* These work on @list, the name of a repeated field of messages. */
+struct message_list {
+    const ProtobufCMessageDescriptor *kind;
+    void ***array;
+    size_t *n;
+};
+struct message_list message_list(ProtobufCMessage *message, const char *list); /* points into @message */
 void *message_add(void *message, const char *list); /* a new item at its end. NULL: out of memory */
 bool message_move(void *to, void *from, const char *list);
 /* @compare gets two items. With @unique, only one of equal items stays. */

@@ -27,14 +27,15 @@ def source(path):
 
 KAFKA_APIS = {name: generate.Schema(os.path.join(ROOT, "proto/kafka/schema", name + ".txt"))
               for name in re.findall(r"^ +X\(\w+, (\w+),", source("node/kafka/kafka_handlers.h"), re.M)}
-NATIVE_CALLS = {name: int(number) for name, number in re.findall(r"X\(\w+, (\w+), (\d+),", source("proto/native/calls.h"))
-                if not native.PEER_HELLO <= int(number) < 128}  # CALL_PEER_END
+CALL_TABLE = source("proto/native/calls.def").replace(",\n", ",")
+NATIVE_CALLS = {name: int(number) for name, number in re.findall(r"^CALL\(\w+, (\w+), (\d+),", CALL_TABLE, re.M)}
+NATIVE_CASES = {f"{call}:{case}" for call, case in re.findall(r"^CASE\((\w+), (\w+),", CALL_TABLE, re.M)}
 ERRORS = {name: int(number) for name, number in re.findall(r"X\(ERR_(\w+), (\d+),", source("proto/base/err.h"))}
 MESSAGES = {name: re.findall(r"(repeated )?(\w+) (\w+) = (\d+);", body)
             for text in map(source, glob.glob(os.path.join(ROOT, "proto/native/*.proto"))) if "package cairn.native;" in text
             for name, body in re.findall(r"message (\w+)\s*\{(.*?)\}", re.sub("//.*", "", text), re.S)}
-MESSAGES["CommitTransactionOffsetsResponse"] = MESSAGES["CommitOffsetsResponse"]
-MESSAGES["CreatePartitionsResponse"] = MESSAGES["AlterTopicResponse"]
+for call, other in re.findall(r"^CALL\(\w+, (\w+), .* AS\((\w+)\)", CALL_TABLE, re.M):
+    MESSAGES[call.title().replace("_", "") + "Response"] = MESSAGES[other.title().replace("_", "") + "Response"]
 FORMATS = {"bool": ">b", "int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint16": ">H", "uint32": ">I",
            "float64": ">d", "uuid": "16s"}
 
@@ -112,7 +113,7 @@ class Native(Door):
             fields = self.call(NATIVE_CALLS[call], self.encode(message + "Request", values), values.get("records", b""))
         except native.NativeError as e:
             return Answer([("error", e.status), *self.flatten("Failure", e.fields)])
-        return Answer(self.flatten(message + "Response", fields))
+        return Answer(self.flatten("TopicDefinitions" if values.get("definitions") else message + "Response", fields))
 
     def sasl(self, data, mechanism=None):
         return self.ask("authenticate", mechanism=mechanism, data=data)

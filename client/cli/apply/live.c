@@ -30,11 +30,8 @@ static bool succeeded(struct live *l, int rv, const struct cairn_error *error)
     return rv == 0;
 }
 
-static const void *ask(struct live *l, uint16_t call, const ProtobufCMessage *request,
-                       const ProtobufCMessageDescriptor *kind, const char *what)
+static const void *ask(struct live *l, const ProtobufCMessage *request, const char *what)
 {
-    struct admin_call a = {
-        .client = l->cli->client, .call = call, .timeout_ms = l->cli->timeout_ms, .repeatable = true};
     ProtobufCMessage *answer;
     struct cairn_error error;
 
@@ -42,8 +39,8 @@ static const void *ask(struct live *l, uint16_t call, const ProtobufCMessage *re
         return NULL;
     }
     cli_answered(l->cli);
-    return succeeded(l, admin_ask(&a, request, kind, what, &answer, &error), &error) ? apply_keep_message(answer)
-                                                                                     : NULL;
+    int rv = admin_ask(l->cli->client, request, l->cli->timeout_ms, what, &answer, &error);
+    return succeeded(l, rv, &error) ? apply_keep_message(answer) : NULL;
 }
 
 bool live_read_topics(struct live *l)
@@ -52,7 +49,7 @@ bool live_read_topics(struct live *l)
 
     m.definitions = true;
     m.long_answer = true;
-    l->definitions = ask(l, CALL_LIST_TOPICS, &m.base, &cairn__native__topic_definitions__descriptor, "list topics");
+    l->definitions = ask(l, &m.base, "list topics");
     if (l->status == EXIT_OK && (l->definitions == NULL || l->definitions->cluster_version == 0)) {
         fail(l, EXIT_FAILED, "this command needs nodes of release 0.3.0: upgrade the cluster first");
     }
@@ -80,16 +77,14 @@ const ChangeReview *live_review(const struct live *l, const char *topic, Topic c
         alter.trial = admin_borrow(topic);
         alter.configs = changes.configs;
         alter.n_configs = changes.n_configs;
-        return live_review_of(
-            ask(&trial, CALL_ALTER_TOPIC, &alter.base, &cairn__native__alter_topic_response__descriptor, "trial"));
+        return live_review_of(ask(&trial, &alter.base, "trial"));
     }
     config.changes = changes.configs;
     config.n_changes = changes.n_configs;
     config.validate_only = true;
     config.force = true; /* the real request says whether that is needed */
     config.long_answer = true;
-    return live_review_of(
-        ask(&trial, CALL_CLUSTER_CONFIG, &config.base, &cairn__native__cluster_config_response__descriptor, "trial"));
+    return live_review_of(ask(&trial, &config.base, "trial"));
 }
 
 bool live_read_configs(struct live *l)
@@ -119,8 +114,7 @@ const Cairn__Native__DescribeAccessResponse *live_describe_access(struct live *l
                                                                   Cairn__Native__DescribeAccessRequest *m)
 {
     m->timeout_ms = l->cli->timeout_ms;
-    const Cairn__Native__DescribeAccessResponse *answer =
-        ask(l, CALL_DESCRIBE_ACCESS, &m->base, &cairn__native__describe_access_response__descriptor, "list access");
+    const Cairn__Native__DescribeAccessResponse *answer = ask(l, &m->base, "list access");
 
     if (answer != NULL && (answer->items == NULL || answer->caller == NULL || answer->n_equal != m->n_compare)) {
         (void)fputs("cairn: a node runs an older release: finish the upgrade first\n", stderr);
@@ -195,8 +189,7 @@ const Cairn__Native__DeletedTopicsResponse *live_deletions(struct live *l)
     }
     m.long_answer = true;
     m.timeout_ms = l->cli->timeout_ms;
-    return ask(l, CALL_DELETED_TOPICS, &m.base, &cairn__native__deleted_topics_response__descriptor,
-               "list deleted topics");
+    return ask(l, &m.base, "list deleted topics");
 }
 
 struct item *live_deleted_topics(struct live *l)
@@ -292,8 +285,7 @@ json_t *live_registry(struct live *l, const char *method, const json_t *body, co
     m.method = admin_borrow(method);
     m.target = target;
     m.body = (ProtobufCBinaryData){text != NULL ? strlen(text) : 0, (uint8_t *)text};
-    const Cairn__Native__RegistryResponse *in =
-        ask(l, CALL_REGISTRY, &m.base, &cairn__native__registry_response__descriptor, "schema registry");
+    const Cairn__Native__RegistryResponse *in = ask(l, &m.base, "schema registry");
     free(text);
     json_t *answer =
         in != NULL ? apply_keep_json(json_exact_load((const char *)in->body.data, in->body.len, JSON_ALLOW_NUL, NULL))

@@ -70,11 +70,10 @@ static int registry_outcome(const struct step *step, const Cairn__Native__Regist
 static void begin(struct plan *p, const struct plan_request *request, struct admin_call *call)
 {
     *call = (struct admin_call){.client = p->live.cli->client,
-                                .call = request->call,
+                                .request = request->message,
                                 .timeout_ms = p->live.cli->timeout_ms,
-                                .repeatable = true,
-                                .patient = true};
-    admin_call_begin(call, request->message);
+                                .tolerates_repeats = true};
+    admin_call_begin(call);
 }
 
 static bool is_new_warning(struct plan *p, const char *text)
@@ -116,33 +115,16 @@ static void warn_of_unconfirmed(struct plan *p, const struct step *step, const C
     }
 }
 
-static const ProtobufCMessageDescriptor *answer_type(uint16_t call)
-{
-    switch (call) {
-    case CALL_REGISTRY:
-        return &cairn__native__registry_response__descriptor;
-    case CALL_ALTER_ACCESS:
-        return &cairn__native__alter_access_response__descriptor;
-    case CALL_CREATE_TOPIC:
-        return &cairn__native__create_topic_response__descriptor;
-    case CALL_ALTER_TOPIC:
-        return &cairn__native__alter_topic_response__descriptor;
-    case CALL_CLUSTER_CONFIG:
-        return &cairn__native__cluster_config_response__descriptor;
-    default: /* only the status matters, so any empty message can decode it */
-        return &cairn__native__delete_topic_response__descriptor;
-    }
-}
-
 static int await(struct plan *p, const struct step *step, struct admin_call *call, struct cairn_error *error)
 {
+    uint16_t number = call_row_for(call->request).call;
     ProtobufCMessage *answer;
 
     cli_answered(p->live.cli);
-    int rv = admin_call_end(call, answer_type(call->call), step->what, &answer, error);
-    if (rv == 0 && call->call == CALL_REGISTRY) {
+    int rv = admin_call_end(call, step->what, &answer, error);
+    if (rv == 0 && number == CALL_REGISTRY) {
         rv = registry_outcome(step, (const Cairn__Native__RegistryResponse *)answer, error);
-    } else if (rv == 0 && call->call == CALL_ALTER_ACCESS) {
+    } else if (rv == 0 && number == CALL_ALTER_ACCESS) {
         warn_of_unconfirmed(p, step, (const Cairn__Native__AlterAccessResponse *)answer);
     } else if (rv == 0) {
         warn_of_review(p, step, answer);
@@ -161,7 +143,7 @@ static void end(struct plan *p, enum phase phase, const struct step *step, bool 
         begin(p, trial ? &step->trial : &step->real, call);
         rv = await(p, step, call, &error);
     }
-    if (rv == 0 || (!trial && is_done_already(call->call, rv)) ||
+    if (rv == 0 || (!trial && is_done_already(step->real.call, rv)) ||
         (trial && step->expected != NULL && strstr(error.text, step->expected) != NULL)) {
         return;
     }

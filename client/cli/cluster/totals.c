@@ -10,14 +10,13 @@
 #define PAGE_TOPICS 1000 /* the most that a node sends */
 
 /* Returns the number of nodes; 0: none has answered. */
-static size_t ask_nodes(struct cli *cli, uint16_t call, const ProtobufCMessage *request,
-                        const ProtobufCMessageDescriptor *response, struct admin_part **parts)
+static size_t ask_nodes(struct cli *cli, const ProtobufCMessage *request, struct admin_part **parts)
 {
     uint32_t timeout_ms = MIN(ANSWER_MS, cli_left_ms(cli) / 2 + 1);
     size_t count;
 
     cli_limit(0); /* the list itself has arrived */
-    if (admin_ask_nodes(cli->client, call, request, response, timeout_ms, "totals", parts, &count, NULL) != 0) {
+    if (admin_ask_nodes(cli->client, request, timeout_ms, "totals", parts, &count, NULL) != 0) {
         *parts = NULL;
         return 0;
     }
@@ -57,8 +56,7 @@ json_t *totals_of_topics(struct cli *cli)
     request.limit = PAGE_TOPICS;
     for (; request.skip < topics && cli_left_ms(cli) > 1; request.skip += PAGE_TOPICS) {
         struct admin_part *parts;
-        size_t count =
-            ask_nodes(cli, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor, &parts);
+        size_t count = ask_nodes(cli, &request.base, &parts);
         json_t *sums = json_object();
 
         for (size_t i = 0; i < count; i++) {
@@ -106,7 +104,7 @@ static json_t *sampled_lags(struct cli *cli)
 
     request.of_groups = true;
     request.skip = INT32_MAX; /* a node sends the groups before the page too, so these are all */
-    size_t count = ask_nodes(cli, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor, &parts);
+    size_t count = ask_nodes(cli, &request.base, &parts);
 
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__ActivityResponse *response = (void *)parts[i].answer;
@@ -130,8 +128,7 @@ json_t *totals_of_groups(struct cli *cli)
     struct admin_part *parts;
 
     request.long_answer = true;
-    size_t count =
-        ask_nodes(cli, CALL_GROUP_LAG, &request.base, &cairn__native__group_lag_response__descriptor, &parts);
+    size_t count = ask_nodes(cli, &request.base, &parts);
 
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__GroupLagResponse *response = (void *)parts[i].answer;

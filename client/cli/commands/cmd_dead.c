@@ -9,6 +9,7 @@
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
+#include "client/src/admin_call.h"
 #include "proto/schema/schema_id.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
@@ -164,7 +165,7 @@ static int go_through(struct cli *cli, struct search *s)
 
         cli_answered(cli);
         s->request.max_letters = s->args.limit - s->count < UINT32_MAX ? (uint32_t)(s->args.limit - s->count) : 0;
-        if (admin_dead_letters(cli->client, &s->request, cli_left_ms(cli), &m, &error) != 0) {
+        if (admin_ask(cli->client, &s->request, cli_left_ms(cli), "dead letters", &m, &error) != 0) {
             return cli_fail(&error);
         }
         if (s->args.schema && !m->schema && (s->request.key.len > 0 || s->request.action == LIST || s->args.dry_run)) {

@@ -10,30 +10,22 @@
 
 static int ask(struct cli *cli, const struct cairn_node_info *node, const char *level)
 {
-    struct admin_call call = {.client = cli->client,
-                              .call = CALL_LOG_LEVEL,
-                              .timeout_ms = cli_left_ms(cli),
-                              .repeatable = true,
-                              .pinned = true,
-                              .target = node->node,
-                              .target_address = node->address};
     Cairn__Native__LogLevelRequest m = CAIRN__NATIVE__LOG_LEVEL_REQUEST__INIT;
-    ProtobufCMessage *answer;
+    Cairn__Native__LogLevelResponse *now;
     struct cairn_error error;
 
     m.node = node->node;
     m.level = admin_borrow(level);
-    if (admin_ask(&call, &m.base, &cairn__native__log_level_response__descriptor, "log level", &answer, &error) != 0) {
+    if (admin_ask_node(cli->client, node, &m, cli_left_ms(cli), "log level", &now, &error) != 0) {
         return cli_fail(&error);
     }
-    const Cairn__Native__LogLevelResponse *now = (void *)answer;
     if (cli->json) {
         json_print(message_json(now));
     } else {
         printf("Node %u has the log level %s%s.\n", now->node, escaped(now->level),
                level != NULL ? " until it restarts" : "");
     }
-    message_free(answer);
+    message_free(now);
     return EXIT_OK;
 }
 

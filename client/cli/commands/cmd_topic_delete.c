@@ -60,8 +60,7 @@ static int check_state(struct cli *cli, const char *name, struct cairn_error *er
     size_t count;
 
     request.name = (char *)(uintptr_t)name;
-    int rv = admin_ask_nodes(cli->client, CALL_ACTIVITY, &request.base, &cairn__native__activity_response__descriptor,
-                             cli->timeout_ms / 2 + 1, "check topic", &parts, &count, error);
+    int rv = admin_ask_nodes(cli->client, &request, cli->timeout_ms / 2 + 1, "check topic", &parts, &count, error);
 
     if (rv != 0) {
         return rv;

@@ -4,7 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/output/json.h"
-#include "client/src/admin/admin_queues.h"
+#include "client/src/queue_describe.h"
 
 #define PRINTABLE_SIZE 100
 /* Any bytes as one line that does nothing to a terminal. Long ones are cut. */

@@ -4,7 +4,6 @@
 
 #include "client/cli/mirror/mirrors.h"
 #include "client/src/admin_call.h"
-#include "proto/native/calls.h"
 #include "proto/native/merge.h"
 
 #define ITEMS_AT_ONCE 64
@@ -13,17 +12,11 @@ static int remove_access(struct cli *cli, Cairn__Native__AccessItems *items, str
 {
     Cairn__Native__AlterAccessRequest request = CAIRN__NATIVE__ALTER_ACCESS_REQUEST__INIT;
     struct admin_call call = {
-        .client = cli->client, .call = CALL_ALTER_ACCESS, .timeout_ms = cli->timeout_ms, .repeatable = true};
-    ProtobufCMessage *answer = NULL;
+        .client = cli->client, .request = &request, .timeout_ms = cli->timeout_ms, .tolerates_repeats = true};
 
     request.remove = items;
     request.timeout_ms = cli->timeout_ms;
-    int rv = admin_ask(&call, &request.base, &cairn__native__alter_access_response__descriptor,
-                       "remove ACLs and quotas", &answer, error);
-    if (rv == 0) {
-        message_free(answer);
-    }
-    return rv;
+    return admin_run(&call, "remove ACLs and quotas", NULL, error);
 }
 
 static int remove_all(struct cli *cli, const Cairn__Native__MirrorRemovals *r, struct cairn_error *error)

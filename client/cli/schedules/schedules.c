@@ -8,26 +8,18 @@
 #include "client/cli/records/coded.h"
 #include "client/cli/records/record_print.h"
 #include "client/src/admin_call.h"
-#include "proto/native/calls.h"
 #include "proto/native/merge.h"
 
 static int ask(const struct cli *cli, const char *name, Cairn__Native__DescribeSchedulesRequest m, uint32_t timeout_ms,
                Cairn__Native__DescribeSchedulesResponse **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = cli->client,
-                           .call = CALL_DESCRIBE_SCHEDULES,
-                           .timeout_ms = timeout_ms,
-                           .repeatable = true,
-                           .patient = true};
-
     *answer = NULL;
     if ((name != NULL && name[0] == '\0') || (m.key.data != NULL && m.key.len == 0)) {
         *error = (struct cairn_error){.code = CAIRN_ERR_INVALID, .text = "the topic's name or the key is empty"};
         return error->code;
     }
     m.name = admin_borrow(name);
-    int rv = admin_ask(&a, &m.base, &cairn__native__describe_schedules_response__descriptor, "describe schedule",
-                       (ProtobufCMessage **)answer, error);
+    int rv = admin_ask(cli->client, &m, timeout_ms, "describe schedule", answer, error);
     if (rv == 0 && name != NULL && (*answer)->n_schedules != 1) {
         message_free(*answer);
         *answer = NULL;

@@ -12,8 +12,6 @@
 
 typedef Cairn__Native__DescribeAccessResponse Answer;
 
-static const ProtobufCMessageDescriptor *const answer_kind = &cairn__native__describe_access_response__descriptor;
-
 /* ---- changes ----------------------------------------------------------------------------------------------------- */
 
 static int derive(const char *password, enum scram_hash hash, struct scram_verifier *v)
@@ -165,9 +163,7 @@ static void side_init(struct side *s, struct access_side from, bool puts)
 int admin_change_access(struct cairn_client *client, struct access_side remove, struct access_side put,
                         uint32_t timeout_ms, Cairn__Native__AlterAccessResponse **response, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_ALTER_ACCESS, .timeout_ms = timeout_ms};
     Cairn__Native__AlterAccessRequest m = CAIRN__NATIVE__ALTER_ACCESS_REQUEST__INIT;
-    ProtobufCMessage *answer = NULL;
     struct side sides[2];
     int rv;
 
@@ -177,13 +173,11 @@ int admin_change_access(struct cairn_client *client, struct access_side remove, 
     m.put = &sides[1].items;
     m.timeout_ms = timeout_ms;
     rv = sides[0].error != 0 ? sides[0].error : sides[1].error;
-    rv = rv != 0 ? fail(error, rv)
-                 : admin_ask(&a, &m.base, &cairn__native__alter_access_response__descriptor, "change access", &answer,
-                             error);
-    *response = (Cairn__Native__AlterAccessResponse *)answer;
+    *response = NULL;
+    rv = rv != 0 ? fail(error, rv) : admin_ask(client, &m, timeout_ms, "change access", response, error);
     /* An older node refuses the rules of roles, and ignores their members. */
     if (rv == 0 && m.put->n_members + m.remove->n_members > 0 && !(*response)->knows_roles) {
-        protobuf_c_message_free_unpacked(answer, NULL);
+        message_free(*response);
         *response = NULL;
         rv = error_set(error, ERR_VERSION, "change access: roles need nodes of release 0.4.0; nothing was changed");
     }
@@ -341,14 +335,12 @@ static void users_in(struct result *r, const AccessItems *in)
 static int describe(struct cairn_client *client, const Cairn__Native__DescribeAccessRequest *m, const char *what,
                     struct cairn_access **out, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_DESCRIBE_ACCESS, .timeout_ms = m->timeout_ms, .repeatable = true};
     struct admin_part *part = calloc(1, sizeof *part);
     int rv = part == NULL ? fail(error, ERR_NOMEM) : ARGUMENTS(what, error, {"out", out});
     const AccessItems *in;
     struct result *r;
 
-    rv = rv != 0 ? rv : admin_ask(&a, &m->base, answer_kind, what, &part->answer, error);
+    rv = rv != 0 ? rv : admin_ask(client, m, m->timeout_ms, what, &part->answer, error);
     if (rv != 0) {
         free(part);
         return rv;
@@ -473,8 +465,7 @@ int cairn_admin_missing_acls(struct cairn_client *client, uint32_t timeout_ms, s
     cairn_access_free(*out);
     *out = NULL;
     m.missing = true;
-    rv = admin_ask_nodes(client, CALL_DESCRIBE_ACCESS, &m.base, answer_kind, timeout_ms, "missing rules", &parts,
-                         &n_parts, error);
+    rv = admin_ask_nodes(client, &m, timeout_ms, "missing rules", &parts, &n_parts, error);
     if (rv != 0) {
         return rv;
     }

@@ -5,10 +5,8 @@
 int admin_backup(struct cairn_client *client, Cairn__Native__BackupAction action, uint32_t timeout_ms,
                  Cairn__Native__BackupResponse **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_BACKUP, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__BackupRequest request = CAIRN__NATIVE__BACKUP_REQUEST__INIT;
 
     request.action = action;
-    return admin_ask(&a, &request.base, &cairn__native__backup_response__descriptor, "backup",
-                     (ProtobufCMessage **)answer, error);
+    return admin_ask(client, &request, timeout_ms, "backup", answer, error);
 }

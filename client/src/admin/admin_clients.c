@@ -20,11 +20,8 @@ static struct cairn_connections *take_node(const Cairn__Native__NodeCensus *in, 
 int cairn_admin_list_clients(struct cairn_client *client, uint32_t node, uint32_t timeout_ms,
                              struct cairn_client_list **list, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_LIST_CLIENTS, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
     Cairn__Native__ListClientsRequest m = CAIRN__NATIVE__LIST_CLIENTS_REQUEST__INIT;
-    const Cairn__Native__ListClientsResponse *in;
-    ProtobufCMessage *answer = NULL;
+    Cairn__Native__ListClientsResponse *in = NULL;
     struct cairn_node_clients *nodes;
     struct cairn_connections *next;
     size_t size = sizeof **list;
@@ -32,16 +29,15 @@ int cairn_admin_list_clients(struct cairn_client *client, uint32_t node, uint32_
 
     m.node = node;
     if (rv == 0) {
-        rv = admin_ask(&a, &m.base, &cairn__native__list_clients_response__descriptor, "list clients", &answer, error);
+        rv = admin_ask(client, &m, timeout_ms, "list clients", &in, error);
     }
     if (rv != 0) {
         return rv;
     }
-    in = (const void *)answer;
     for (size_t i = 0; i < in->n_nodes; i++) {
         size += sizeof *nodes + in->nodes[i]->n_clients * sizeof *next;
     }
-    *list = admin_result_new(answer, size);
+    *list = admin_result_new(&in->base, size);
     if (*list == NULL) {
         return error_set(error, ERR_NOMEM, "list clients: out of memory");
     }

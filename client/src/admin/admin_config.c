@@ -8,23 +8,19 @@
 int cairn_admin_get_configs(struct cairn_client *client, uint32_t timeout_ms, struct cairn_config_list **list,
                             struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_CLUSTER_CONFIG, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
-    const Cairn__Native__ClusterConfigResponse *in;
-    ProtobufCMessage *answer = NULL;
+    Cairn__Native__ClusterConfigResponse *in = NULL;
     struct cairn_config *configs;
     int rv = ARGUMENTS("get configs", error, {"list", list});
 
     m.long_answer = true;
     if (rv == 0) {
-        rv = admin_ask(&a, &m.base, &cairn__native__cluster_config_response__descriptor, "get configs", &answer, error);
+        rv = admin_ask(client, &m, timeout_ms, "get configs", &in, error);
     }
     if (rv != 0) {
         return rv;
     }
-    in = (const void *)answer;
-    *list = admin_result_new(answer, sizeof **list + in->n_configs * sizeof *configs);
+    *list = admin_result_new(&in->base, sizeof **list + in->n_configs * sizeof *configs);
     if (*list == NULL) {
         return error_set(error, ERR_NOMEM, "get configs: out of memory");
     }
@@ -49,8 +45,6 @@ void cairn_config_list_free(struct cairn_config_list *list)
 int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count,
                             unsigned flags, uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_CLUSTER_CONFIG, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__KeyValue items[CHANGES_MAX];
     Cairn__Native__KeyValue *pointers[CHANGES_MAX];
@@ -73,7 +67,5 @@ int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_sett
     m.timeout_ms = timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     m.validate_only = (flags & CAIRN_CONFIG_DRY_RUN) != 0;
     m.force = (flags & CAIRN_CONFIG_FORCE) != 0;
-    rv = admin_run_packed(&a, &m.base, "set configs", error);
-    admin_release(&a);
-    return rv;
+    return admin_ask(client, &m, timeout_ms, "set configs", NULL, error);
 }

@@ -39,7 +39,6 @@ static struct cairn_drain_info *info_build(const Cairn__Native__DrainNodeRespons
 int cairn_admin_drain_node(struct cairn_client *client, uint32_t node, enum cairn_drain change, uint32_t timeout_ms,
                            struct cairn_drain_info **info, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_DRAIN_NODE, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__DrainNodeRequest m = CAIRN__NATIVE__DRAIN_NODE_REQUEST__INIT;
     Cairn__Native__DrainNodeResponse *answer;
     char what[64];
@@ -52,14 +51,9 @@ int cairn_admin_drain_node(struct cairn_client *client, uint32_t node, enum cair
     m.node = node;
     m.change = (uint32_t)change;
     m.timeout_ms = timeout_ms;
-    rv = admin_run_packed(&a, &m.base, what, error);
+    rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {
         return rv;
-    }
-    answer = cairn__native__drain_node_response__unpack(NULL, a.answer_size, a.answer);
-    admin_release(&a);
-    if (answer == NULL) {
-        return error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
     }
     *info = info_build(answer);
     cairn__native__drain_node_response__free_unpacked(answer, NULL);

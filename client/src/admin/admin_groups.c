@@ -63,10 +63,7 @@ int cairn_admin_list_groups(struct cairn_client *client, uint32_t timeout_ms, st
     int rv = ARGUMENTS("list groups", error, {"list", list});
 
     m.long_answer = true;
-    rv = rv == 0 ? admin_ask_coordinators(client, CALL_LIST_GROUPS, &m.base,
-                                          &cairn__native__list_groups_response__descriptor, timeout_ms, "list groups",
-                                          &parts, &count, error)
-                 : rv;
+    rv = rv == 0 ? admin_ask_nodes(client, &m, timeout_ms, "list groups", &parts, &count, error) : rv;
     if (rv != 0) {
         return rv;
     }
@@ -169,24 +166,26 @@ static struct cairn_group_description *description_build(Cairn__Native__Describe
     return d;
 }
 
-/* A call about one group. The answer can contain an error for this group, which @read returns. The call is repeated
- * as long as this error may pass. */
-static int group_run(struct admin_call *a, const ProtobufCMessage *m, const char *what,
-                     int (*read)(struct admin_call *a, void *out), void *out, struct cairn_error *error)
+/* A call about one group. Its answer is in *@answer, unless it has an error for this group or for one of its offsets.
+ * The call is repeated as long as this error may pass. */
+static int group_run(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
+                     ProtobufCMessage **answer, struct cairn_error *error)
 {
-    uint64_t deadline_ns = driver_now_ns() + a->timeout_ms * NS_PER_MS;
-    int rv;
+    uint64_t deadline_ns = driver_now_ns() + timeout_ms * NS_PER_MS;
 
     for (;;) {
-        rv = admin_run_packed(a, m, what, error);
+        int rv = admin_ask(client, request, timeout_ms, what, answer, error);
+
         if (rv != 0) {
             return rv;
         }
-        rv = read(a, out);
-        admin_release(a);
+        bool lists_groups = (call_row_for(request).flags & CALL_FLAG_GROUPS) != 0;
+        rv = lists_groups && *message_list(*answer, "groups").n != 1 ? ERR_MALFORMED : message_first_error(*answer);
         if (rv == 0) {
             return 0;
         }
+        message_free(*answer);
+        *answer = NULL;
         if (!err_retriable(rv) || driver_now_ns() >= deadline_ns) {
             return rv == ERR_MALFORMED ? answer_malformed(what, error)
                                        : error_set(error, rv, "%s: %s", what, err_text(rv));
@@ -195,33 +194,12 @@ static int group_run(struct admin_call *a, const ProtobufCMessage *m, const char
     }
 }
 
-static int describe_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__DescribeGroupsResponse *answer =
-        cairn__native__describe_groups_response__unpack(NULL, a->answer_size, a->answer);
-    struct cairn_group_description **description = out;
-    int rv = ERR_MALFORMED;
-
-    if (answer != NULL && answer->n_groups == 1) {
-        rv = (int)answer->groups[0]->error;
-        if (rv == 0) {
-            *description = description_build(answer);
-            return *description != NULL ? 0 : ERR_NOMEM;
-        }
-    }
-    if (answer != NULL) {
-        cairn__native__describe_groups_response__free_unpacked(answer, NULL);
-    }
-    return rv;
-}
-
 int cairn_admin_describe_group(struct cairn_client *client, const char *group, uint32_t timeout_ms,
                                struct cairn_group_description **description, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_DESCRIBE_GROUPS, .timeout_ms = timeout_ms, .repeatable = true, .group = group};
     Cairn__Native__DescribeGroupsRequest m = CAIRN__NATIVE__DESCRIBE_GROUPS_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
+    ProtobufCMessage *answer;
     char what[160];
     int rv = ARGUMENTS("describe group", error, {"group", group}, {"description", description});
 
@@ -232,30 +210,22 @@ int cairn_admin_describe_group(struct cairn_client *client, const char *group, u
     m.long_answer = true;
     m.groups = names;
     m.n_groups = 1;
-    return group_run(&a, &m.base, what, describe_read, description, error);
+    rv = group_run(client, &m, timeout_ms, what, &answer, error);
+    if (rv != 0) {
+        return rv;
+    }
+    *description = description_build((void *)answer);
+    return *description != NULL ? 0 : answer_nomem(what, error);
 }
 
 /* ---- delete ------------------------------------------------------------------------------------------------------ */
 
-static int delete_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__DeleteGroupsResponse *answer =
-        cairn__native__delete_groups_response__unpack(NULL, a->answer_size, a->answer);
-    int rv = ERR_MALFORMED;
-
-    if (answer != NULL) {
-        rv = answer->n_groups == 1 ? (int)answer->groups[0]->error : rv;
-        cairn__native__delete_groups_response__free_unpacked(answer, NULL);
-    }
-    return rv;
-}
-
 int cairn_admin_delete_group(struct cairn_client *client, const char *group, uint32_t timeout_ms,
                              struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_DELETE_GROUPS, .timeout_ms = timeout_ms, .group = group};
     Cairn__Native__DeleteGroupsRequest m = CAIRN__NATIVE__DELETE_GROUPS_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
+    ProtobufCMessage *answer;
     char what[160];
     int rv = ARGUMENTS("delete group", error, {"group", group});
 
@@ -265,7 +235,9 @@ int cairn_admin_delete_group(struct cairn_client *client, const char *group, uin
     snprintf(what, sizeof what, "delete group %.100s", group);
     m.groups = names;
     m.n_groups = 1;
-    return group_run(&a, &m.base, what, delete_read, NULL, error);
+    rv = group_run(client, &m, timeout_ms, what, &answer, error);
+    message_free(answer);
+    return rv;
 }
 
 /* ---- lag --------------------------------------------------------------------------------------------------------- */
@@ -302,52 +274,12 @@ static struct cairn_group_lag *lag_build(Cairn__Native__GroupLagResponse *answer
     return lag;
 }
 
-static int lag_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__GroupLagResponse *answer =
-        cairn__native__group_lag_response__unpack(NULL, a->answer_size, a->answer);
-    struct cairn_group_lag **lag = out;
-    int rv = ERR_MALFORMED;
-
-    if (answer != NULL && answer->n_groups == 1) {
-        rv = (int)answer->groups[0]->error;
-        if (rv == 0) {
-            *lag = lag_build(answer);
-            return *lag != NULL ? 0 : ERR_NOMEM;
-        }
-    }
-    if (answer != NULL) {
-        cairn__native__group_lag_response__free_unpacked(answer, NULL);
-    }
-    return rv;
-}
-
-/* An older node ignores the request to acknowledge, and sends no status. */
-static int acknowledged_read(struct admin_call *a, void *out)
-{
-    struct cairn_group_lag **lag = out;
-    int rv = lag_read(a, out);
-    const Cairn__Native__GroupLagResponse *answer = rv == 0 ? admin_answer_of(*lag) : NULL;
-
-    if (answer != NULL && answer->groups[0]->status == NULL) {
-        cairn_group_lag_free(*lag);
-        *lag = NULL;
-        return ERR_VERSION;
-    }
-    return rv;
-}
-
 int admin_group_lag(struct cairn_client *client, const char *group, bool acknowledge, uint32_t timeout_ms,
                     struct cairn_group_lag **lag, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client,
-                           .call = CALL_GROUP_LAG,
-                           .timeout_ms = timeout_ms,
-                           .repeatable = true,
-                           .patient = true,
-                           .group = group};
     Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
+    ProtobufCMessage *answer;
     char what[160];
     int rv = ARGUMENTS("lag of a group", error, {"group", group}, {"lag", lag});
 
@@ -359,12 +291,21 @@ int admin_group_lag(struct cairn_client *client, const char *group, bool acknowl
     m.groups = names;
     m.n_groups = 1;
     m.acknowledge = acknowledge;
-    rv = group_run(&a, &m.base, what, acknowledge ? acknowledged_read : lag_read, lag, error);
+    rv = group_run(client, &m, timeout_ms, what, &answer, error);
+    if (rv == 0 && acknowledge && ((Cairn__Native__GroupLagResponse *)answer)->groups[0]->status == NULL) {
+        message_free(answer); /* an older node ignores the request to acknowledge, and sends no status */
+        *lag = NULL;
+        rv = ERR_VERSION;
+    }
     if (rv == ERR_VERSION && acknowledge) {
         return error_set(error, rv, "%s: acknowledging needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"",
                          what);
     }
-    return rv;
+    if (rv != 0) {
+        return rv;
+    }
+    *lag = lag_build((void *)answer);
+    return *lag != NULL ? 0 : answer_nomem(what, error);
 }
 
 int cairn_admin_group_lag(struct cairn_client *client, const char *group, uint32_t timeout_ms,
@@ -412,26 +353,11 @@ static struct cairn_group_offsets *offsets_build(const Cairn__Native__FetchOffse
     return out;
 }
 
-static int offsets_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__FetchOffsetsResponse *answer =
-        cairn__native__fetch_offsets_response__unpack(NULL, a->answer_size, a->answer);
-    struct cairn_group_offsets **offsets = out;
-
-    if (answer == NULL) {
-        return ERR_MALFORMED;
-    }
-    *offsets = offsets_build(answer);
-    cairn__native__fetch_offsets_response__free_unpacked(answer, NULL);
-    return *offsets != NULL ? 0 : ERR_NOMEM;
-}
-
 int cairn_admin_group_offsets(struct cairn_client *client, const char *group, uint32_t timeout_ms,
                               struct cairn_group_offsets **offsets, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_FETCH_OFFSETS, .timeout_ms = timeout_ms, .repeatable = true, .group = group};
     Cairn__Native__FetchOffsetsRequest m = CAIRN__NATIVE__FETCH_OFFSETS_REQUEST__INIT;
+    Cairn__Native__FetchOffsetsResponse *answer;
     char what[160];
     int rv = ARGUMENTS("offsets of a group", error, {"group", group}, {"offsets", offsets});
 
@@ -441,26 +367,16 @@ int cairn_admin_group_offsets(struct cairn_client *client, const char *group, ui
     snprintf(what, sizeof what, "offsets of group %.100s", group);
     m.long_answer = true;
     m.group = admin_borrow(group);
-    return group_run(&a, &m.base, what, offsets_read, offsets, error);
+    rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
+    if (rv != 0) {
+        return rv;
+    }
+    *offsets = offsets_build(answer);
+    message_free(answer);
+    return *offsets != NULL ? 0 : answer_nomem(what, error);
 }
 
 /* ---- set offsets ------------------------------------------------------------------------------------------------- */
-
-static int commit_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__CommitOffsetsResponse *answer =
-        cairn__native__commit_offsets_response__unpack(NULL, a->answer_size, a->answer);
-    int rv = 0;
-
-    if (answer == NULL) {
-        return ERR_MALFORMED;
-    }
-    for (size_t i = 0; i < answer->n_offsets && rv == 0; i++) {
-        rv = (int)answer->offsets[i]->error;
-    }
-    cairn__native__commit_offsets_response__free_unpacked(answer, NULL);
-    return rv;
-}
 
 /* Finds the id of @offsets[i]'s topic. If it is the same topic as before, the id is known; if not, a node is asked. */
 static int commit_topic(struct cairn_client *client, const struct cairn_topic_partition *offsets, size_t i,
@@ -485,9 +401,8 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
                              const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
                              struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_COMMIT_OFFSETS, .timeout_ms = timeout_ms, .repeatable = true, .group = group};
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
+    ProtobufCMessage *answer = NULL;
     Cairn__Native__CommitOffset *items;
     Cairn__Native__CommitOffset **pointers;
     uint8_t(*ids)[CAIRN_ID_SIZE];
@@ -521,7 +436,8 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
     m.generation = -1;
     m.offsets = pointers;
     m.n_offsets = count;
-    rv = rv == 0 ? group_run(&a, &m.base, what, commit_read, NULL, error) : rv;
+    rv = rv == 0 ? group_run(client, &m, timeout_ms, what, &answer, error) : rv;
+    message_free(answer);
     if (rv == ERR_UNKNOWN_MEMBER) {
         error_set(error, rv, "%s: the group has members: stop them, then try again", what);
     }
@@ -533,31 +449,11 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
 
 /* ---- delete offsets ---------------------------------------------------------------------------------------------- */
 
-struct offset_results {
-    int *codes;
-    size_t count;
-};
-
-static int delete_offsets_read(struct admin_call *a, void *out)
-{
-    Cairn__Native__DeleteOffsetsResponse *answer =
-        cairn__native__delete_offsets_response__unpack(NULL, a->answer_size, a->answer);
-    const struct offset_results *results = out;
-    int rv = answer != NULL && answer->n_offsets == results->count ? 0 : ERR_MALFORMED;
-
-    for (size_t i = 0; i < results->count && rv == 0; i++) {
-        results->codes[i] = (int)answer->offsets[i]->error;
-    }
-    message_free(answer);
-    return rv;
-}
-
 int admin_delete_offsets(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
                          size_t count, int *codes, uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_DELETE_OFFSETS, .timeout_ms = timeout_ms, .repeatable = true, .group = group};
     Cairn__Native__DeleteOffsetsRequest m = CAIRN__NATIVE__DELETE_OFFSETS_REQUEST__INIT;
+    Cairn__Native__DeleteOffsetsResponse *answer = NULL;
     Cairn__Native__GroupPartition *items = calloc(count + 1, sizeof *items);
     Cairn__Native__GroupPartition **pointers = calloc(count + 1, sizeof *pointers);
     uint8_t(*ids)[CAIRN_ID_SIZE] = calloc(count + 1, sizeof *ids);
@@ -579,8 +475,15 @@ int admin_delete_offsets(struct cairn_client *client, const char *group, const s
     m.partitions = pointers;
     m.n_partitions = count;
     if (rv == 0) {
-        rv = group_run(&a, &m.base, what, delete_offsets_read, &(struct offset_results){codes, count}, error);
+        rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
     }
+    if (rv == 0 && answer->n_offsets != count) {
+        rv = answer_malformed(what, error);
+    }
+    for (size_t i = 0; i < count && rv == 0; i++) {
+        codes[i] = (int)answer->offsets[i]->error;
+    }
+    message_free(answer);
     free(items);
     free(pointers);
     free(ids);

@@ -20,8 +20,7 @@ int admin_describe_mirrors(struct cairn_client *client, const char *name, uint32
 
     m.name = admin_borrow(name);
     error->code = 0;
-    rv = admin_ask_nodes(client, CALL_DESCRIBE_MIRRORS, &m.base, &cairn__native__describe_mirrors_response__descriptor,
-                         timeout_ms, "describe mirrors", &parts, &n, error);
+    rv = admin_ask_nodes(client, &m, timeout_ms, "describe mirrors", &parts, &n, error);
     if (rv != 0) {
         return rv;
     }
@@ -47,32 +46,19 @@ int admin_describe_mirrors(struct cairn_client *client, const char *name, uint32
 int admin_change_mirror(struct cairn_client *client, const Cairn__Native__ChangeMirrorRequest *request,
                         Cairn__Native__ChangeMirrorResponse **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_CHANGE_MIRROR, .timeout_ms = request->timeout_ms};
-    ProtobufCMessage *message = NULL;
     char what[WHAT_SIZE];
-    int rv;
 
-    a.repeatable = mirror_action_of(request) != MIRROR_CREATE && mirror_action_of(request) != MIRROR_DELETE;
-    a.patient = a.repeatable;
     snprintf(what, sizeof what, "change mirror %s", request->name);
-    rv = admin_ask(&a, &request->base, &cairn__native__change_mirror_response__descriptor, what, &message, error);
-    *answer = (void *)message;
-    return rv;
+    return admin_ask(client, request, request->timeout_ms, what, answer, error);
 }
 
 int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorRequest *change, uint32_t timeout_ms,
                        const char *what, Cairn__Native__CheckMirrorResponse **answer, struct cairn_error *error)
 {
-    /* Not repeatable, because it may take longer than the client waits before it asks again. */
-    struct admin_call a = {.client = client, .call = CALL_CHECK_MIRROR, .timeout_ms = timeout_ms};
     Cairn__Native__CheckMirrorRequest m = CAIRN__NATIVE__CHECK_MIRROR_REQUEST__INIT;
-    ProtobufCMessage *message = NULL;
-    int rv;
 
     m.change = change;
-    rv = admin_ask(&a, &m.base, &cairn__native__check_mirror_response__descriptor, what, &message, error);
-    *answer = (void *)message;
-    return rv;
+    return admin_ask(client, &m, timeout_ms, what, answer, error);
 }
 
 int64_t admin_transactional_producer(const struct cairn_records *records)

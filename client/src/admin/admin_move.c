@@ -1,6 +1,7 @@
 #include <cairn/operate.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
@@ -40,13 +41,13 @@ static int take_result(struct cairn_move *m, const Cairn__Native__GoalResult *r,
     return 0;
 }
 
-static int send_batch(struct admin_call *a, struct cairn_move *moves, size_t n, bool dry_run, struct cairn_error *error)
+static int send_batch(struct cairn_client *client, struct cairn_move *moves, size_t n, bool dry_run,
+                      uint32_t timeout_ms, struct cairn_error *error)
 {
     Cairn__Native__MovePartitionsRequest m = CAIRN__NATIVE__MOVE_PARTITIONS_REQUEST__INIT;
     Cairn__Native__PartitionGoal goals[BATCH_MAX];
     Cairn__Native__PartitionGoal *pointers[BATCH_MAX];
-    const Cairn__Native__MovePartitionsResponse *in;
-    ProtobufCMessage *answer = NULL;
+    Cairn__Native__MovePartitionsResponse *in = NULL;
     int rv;
 
     for (size_t i = 0; i < n; i++) {
@@ -55,26 +56,24 @@ static int send_batch(struct admin_call *a, struct cairn_move *moves, size_t n, 
     }
     m.goals = m.trials = pointers;
     *(dry_run ? &m.n_trials : &m.n_goals) = n;
-    m.timeout_ms = a->timeout_ms / 10 * 9; /* so that the node can still say why it fails */
-    rv = admin_ask(a, &m.base, &cairn__native__move_partitions_response__descriptor, "move partitions", &answer, error);
+    m.timeout_ms = timeout_ms / 10 * 9; /* so that the node can still say why it fails */
+    rv = admin_ask(client, &m, timeout_ms, "move partitions", &in, error);
     if (rv != 0) {
         return rv;
     }
-    in = (const void *)answer;
     if (in->n_results != n) {
         rv = error_set(error, ERR_VERSION, "move partitions: the node is too old for this request");
     }
     for (size_t i = 0; rv == 0 && i < n; i++) {
         rv = take_result(&moves[i], in->results[i], error);
     }
-    protobuf_c_message_free_unpacked(answer, NULL);
+    message_free(in);
     return rv;
 }
 
 int cairn_admin_start_moves(struct cairn_client *client, struct cairn_move *moves, size_t count, bool dry_run,
                             uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_MOVE_PARTITIONS, .timeout_ms = timeout_ms};
     int rv = ARGUMENTS("move partitions", error, {"moves", moves});
 
     for (size_t i = 0; rv == 0 && i < count; i++) {
@@ -86,7 +85,7 @@ int cairn_admin_start_moves(struct cairn_client *client, struct cairn_move *move
     for (size_t at = 0; rv == 0 && at < count; at += BATCH_MAX) {
         int tries = 0;
         do {
-            rv = send_batch(&a, moves + at, count - at < BATCH_MAX ? count - at : BATCH_MAX, dry_run, error);
+            rv = send_batch(client, moves + at, MIN(count - at, BATCH_MAX), dry_run, timeout_ms, error);
         } while (rv == ERR_BUSY && ++tries < TRIES_MAX);
     }
     return rv;

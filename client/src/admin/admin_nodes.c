@@ -45,15 +45,12 @@ static struct cairn_node_list *list_new(ProtobufCMessage *answer)
 static int ask(struct cairn_client *client, Cairn__Native__ChangeNodeRequest *m, uint32_t timeout_ms, const char *what,
                struct cairn_node_list **list, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_CHANGE_NODE, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
     ProtobufCMessage *answer = NULL;
     int rv = ARGUMENTS(what, error, {"list", list});
 
-    a.lists_nodes = true;
     m->timeout_ms = timeout_ms / 2; /* so that the node can still say what it has waited for */
     if (rv == 0) {
-        rv = admin_ask(&a, &m->base, &cairn__native__change_node_response__descriptor, what, &answer, error);
+        rv = admin_ask(client, m, timeout_ms, what, &answer, error);
     }
     if (rv != 0) {
         return rv;

@@ -78,11 +78,9 @@ static bool leader_known(struct leaders *l, const char *name, int32_t partition,
 static int leader_ask(struct cairn_client *client, const char *name, int32_t partition, uint32_t timeout_ms,
                       const char *what, struct leader *out, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_METADATA, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
     Cairn__Native__MetadataResponse *answer;
     char *names[1] = {(char *)(uintptr_t)name};
-    uint8_t message[CLIENT_TOPIC_NAME_MAX + 16];
     int rv;
 
     if (strlen(name) > CLIENT_TOPIC_NAME_MAX) {
@@ -90,16 +88,9 @@ static int leader_ask(struct cairn_client *client, const char *name, int32_t par
     }
     m.topics = names;
     m.n_topics = 1;
-    a.message = message;
-    a.message_size = cairn__native__metadata_request__pack(&m, message);
-    rv = admin_run(&a, what, error);
+    rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {
         return rv;
-    }
-    answer = cairn__native__metadata_response__unpack(NULL, a.answer_size, a.answer);
-    admin_release(&a);
-    if (answer == NULL) {
-        return error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
     }
     rv = leader_find(answer, name, partition, out);
     leaders_set(&client->leaders, name, answer);
@@ -114,38 +105,25 @@ struct times {
     int64_t offsets[2]; /* out; -1: there is no record at or after that time */
 };
 
-static int offsets_read(const struct admin_call *a, struct times *t)
+static int ask(struct cairn_client *client, const struct leader *leader, const void *request, uint32_t timeout_ms,
+               const char *what, void *answer, struct cairn_error *error)
 {
-    Cairn__Native__ListOffsetsResponse *answer =
-        cairn__native__list_offsets_response__unpack(NULL, a->answer_size, a->answer);
-    int rv = ERR_MALFORMED;
+    struct admin_call a = {.client = client,
+                           .request = request,
+                           .timeout_ms = timeout_ms,
+                           .target = leader->node,
+                           .target_address = leader->address};
 
-    if (answer == NULL) {
-        return rv;
-    }
-    if (answer->n_partitions == t->count) {
-        rv = 0;
-        for (size_t i = 0; i < t->count; i++) {
-            rv = answer->partitions[i]->error != 0 ? (int)answer->partitions[i]->error : rv;
-            t->offsets[i] = answer->partitions[i]->offset;
-        }
-    }
-    cairn__native__list_offsets_response__free_unpacked(answer, NULL);
-    return rv;
+    return admin_run(&a, what, answer, error);
 }
 
 static int offsets_ask(struct cairn_client *client, const struct leader *leader, int32_t partition, uint32_t timeout_ms,
                        const char *what, struct times *t, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client,
-                           .call = CALL_LIST_OFFSETS,
-                           .timeout_ms = timeout_ms,
-                           .repeatable = true,
-                           .target = leader->node,
-                           .target_address = leader->address};
     Cairn__Native__ListOffsetsRequest m = CAIRN__NATIVE__LIST_OFFSETS_REQUEST__INIT;
     Cairn__Native__ListOffsetsPartition items[2];
     Cairn__Native__ListOffsetsPartition *pointers[2] = {&items[0], &items[1]};
+    Cairn__Native__ListOffsetsResponse *answer;
     int rv;
 
     for (size_t i = 0; i < t->count; i++) {
@@ -157,26 +135,22 @@ static int offsets_ask(struct cairn_client *client, const struct leader *leader,
     }
     m.n_partitions = t->count;
     m.partitions = pointers;
-    rv = admin_run_packed(&a, &m.base, what, error);
-    if (rv == 0) {
-        rv = offsets_read(&a, t);
-        admin_release(&a);
-        if (rv != 0) {
-            error_set(error, rv, "%s: %s", what, err_text(rv));
-        }
+    rv = ask(client, leader, &m, timeout_ms, what, &answer, error);
+    if (rv != 0) {
+        return rv;
     }
-    return rv;
+    rv = answer->n_partitions == t->count ? 0 : ERR_MALFORMED;
+    for (size_t i = 0; answer->n_partitions == t->count && i < t->count; i++) {
+        rv = answer->partitions[i]->error != 0 ? (int)answer->partitions[i]->error : rv;
+        t->offsets[i] = answer->partitions[i]->offset;
+    }
+    message_free(answer);
+    return rv == 0 ? 0 : error_set(error, rv, "%s: %s", what, err_text(rv));
 }
 
 static int records_delete(struct cairn_client *client, const struct leader *leader, int32_t partition,
                           uint32_t timeout_ms, const char *what, int64_t offset, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client,
-                           .call = CALL_DELETE_RECORDS,
-                           .timeout_ms = timeout_ms,
-                           .repeatable = true,
-                           .target = leader->node,
-                           .target_address = leader->address};
     Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
     Cairn__Native__DeleteRecordsPartition item = CAIRN__NATIVE__DELETE_RECORDS_PARTITION__INIT;
     Cairn__Native__DeleteRecordsResponse *answer;
@@ -187,8 +161,7 @@ static int records_delete(struct cairn_client *client, const struct leader *lead
     item.offset = offset;
     m.partitions = &(Cairn__Native__DeleteRecordsPartition *){&item};
     m.n_partitions = 1;
-    rv = admin_ask(&a, &m.base, &cairn__native__delete_records_response__descriptor, what, (ProtobufCMessage **)&answer,
-                   error);
+    rv = ask(client, leader, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {
         return rv;
     }

@@ -8,10 +8,8 @@ int cairn_admin_recover_partition(struct cairn_client *client, const char *topic
                                   unsigned flags, uint32_t timeout_ms, struct cairn_recovery **recovery,
                                   struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_RECOVER_PARTITION, .timeout_ms = timeout_ms, .patient = true};
     Cairn__Native__RecoverPartitionRequest m = CAIRN__NATIVE__RECOVER_PARTITION_REQUEST__INIT;
-    const Cairn__Native__RecoverPartitionResponse *in;
-    ProtobufCMessage *answer = NULL;
+    Cairn__Native__RecoverPartitionResponse *in = NULL;
     struct cairn_copy *copies;
     char what[96];
     int rv = ARGUMENTS("recover partition", error, {"topic", topic}, {"recovery", recovery});
@@ -26,13 +24,11 @@ int cairn_admin_recover_partition(struct cairn_client *client, const char *topic
     m.accept_data_loss = (flags & CAIRN_RECOVER_ACCEPT_DATA_LOSS) != 0;
     m.empty = (flags & CAIRN_RECOVER_EMPTY) != 0;
     m.timeout_ms = timeout_ms;
-    a.repeatable = !m.accept_data_loss;
-    rv = admin_ask(&a, &m.base, &cairn__native__recover_partition_response__descriptor, what, &answer, error);
+    rv = admin_ask(client, &m, timeout_ms, what, &in, error);
     if (rv != 0) {
         return rv;
     }
-    in = (const void *)answer;
-    *recovery = admin_result_new(answer, sizeof **recovery + in->n_copies * sizeof *copies);
+    *recovery = admin_result_new(&in->base, sizeof **recovery + in->n_copies * sizeof *copies);
     if (*recovery == NULL) {
         return error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }

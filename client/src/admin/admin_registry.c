@@ -21,7 +21,6 @@ static struct cairn_registry_answer *answer_build(const Cairn__Native__RegistryR
 int cairn_admin_registry(struct cairn_client *client, const char *method, const char *target, const char *body,
                          uint32_t timeout_ms, struct cairn_registry_answer **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_REGISTRY, .timeout_ms = timeout_ms};
     Cairn__Native__RegistryRequest m = CAIRN__NATIVE__REGISTRY_REQUEST__INIT;
     Cairn__Native__RegistryResponse *in;
     int rv = ARGUMENTS("schema registry", error, {"method", method}, {"target", target}, {"answer", answer});
@@ -32,16 +31,9 @@ int cairn_admin_registry(struct cairn_client *client, const char *method, const 
     m.method = admin_borrow(method);
     m.target = admin_borrow(target);
     m.body = (ProtobufCBinaryData){body == NULL ? 0 : strlen(body), (uint8_t *)admin_borrow(body)};
-    a.repeatable = /* a schema that is registered twice gets the same id twice */
-        strcmp(method, "DELETE") != 0;
-    rv = admin_run_packed(&a, &m.base, "schema registry", error);
+    rv = admin_ask(client, &m, timeout_ms, "schema registry", &in, error);
     if (rv != 0) {
         return rv;
-    }
-    in = cairn__native__registry_response__unpack(NULL, a.answer_size, a.answer);
-    admin_release(&a);
-    if (in == NULL) {
-        return error_set(error, ERR_MALFORMED, "schema registry: the node's answer cannot be read");
     }
     *answer = answer_build(in);
     cairn__native__registry_response__free_unpacked(in, NULL);

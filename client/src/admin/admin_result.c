@@ -51,11 +51,28 @@ void admin_result_free(void *result)
     }
 }
 
-int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCMessage *m,
-                    const ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
-                    struct admin_part **parts, size_t *count, struct cairn_error *error)
+static int ask_one(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
+                   struct admin_part **parts, struct cairn_error *error)
 {
-    const struct admin_call model = {.client = client, .call = call, .timeout_ms = timeout_ms, .repeatable = true};
+    struct admin_call a = {.client = client, .request = request, .timeout_ms = timeout_ms};
+    ProtobufCMessage *answer;
+    int rv = admin_run(&a, what, &answer, error);
+
+    if (rv != 0) {
+        return rv;
+    }
+    *parts = malloc(sizeof **parts);
+    if (*parts == NULL) {
+        message_free(answer);
+        return error_set(error, ERR_NOMEM, "%s: out of memory", what);
+    }
+    **parts = (struct admin_part){a.node, answer};
+    return 0;
+}
+
+static int ask_all(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
+                   struct admin_part **parts, size_t *count, struct cairn_error *error)
+{
     struct cairn_cluster_status *status;
     struct admin_call *calls;
     int rv = cairn_admin_cluster_status(client, timeout_ms, &status, error);
@@ -71,10 +88,10 @@ int admin_ask_nodes(struct cairn_client *client, uint16_t call, const ProtobufCM
     }
     *count = status->node_count;
     *parts = calloc(status->node_count, sizeof **parts);
-    calls = *parts != NULL ? admin_calls_begin(&model, m, status->nodes, status->node_count) : NULL;
+    calls = *parts != NULL ? admin_calls_begin(client, request, timeout_ms, status->nodes, status->node_count) : NULL;
     for (size_t i = 0; calls != NULL && i < status->node_count; i++) {
         (*parts)[i].node = status->nodes[i].node;
-        (void)admin_call_end(&calls[i], answer, what, &(*parts)[i].answer, status->nodes[i].alive ? error : NULL);
+        (void)admin_call_end(&calls[i], what, &(*parts)[i].answer, status->nodes[i].alive ? error : NULL);
     }
     if (calls == NULL) {
         free(*parts);
@@ -98,17 +115,21 @@ static bool lacks_coordinator(const struct admin_part *parts, size_t count, cons
     return merge_lacks_coordinator(&coverage);
 }
 
-int admin_ask_coordinators(struct cairn_client *client, uint16_t call, const ProtobufCMessage *m,
-                           const ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
-                           struct admin_part **parts, size_t *count, struct cairn_error *error)
+int admin_ask_nodes(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
+                    struct admin_part **parts, size_t *count, struct cairn_error *error)
 {
+    const struct call_row row = call_row_for(request);
     uint64_t began_ns = driver_now_ns();
     uint32_t spent_ms = 0;
 
+    if (row.route != CALL_ROUTE_ALL && row.route != CALL_ROUTE_COORDINATORS) {
+        *count = 1;
+        return ask_one(client, request, timeout_ms, what, parts, error);
+    }
     for (;;) {
-        int rv = admin_ask_nodes(client, call, m, answer, timeout_ms - spent_ms, what, parts, count, error);
+        int rv = ask_all(client, request, timeout_ms - spent_ms, what, parts, count, error);
 
-        if (rv != 0 || !lacks_coordinator(*parts, *count, answer)) {
+        if (rv != 0 || row.route == CALL_ROUTE_ALL || !lacks_coordinator(*parts, *count, row.response)) {
             return rv;
         }
         spent_ms = (uint32_t)((driver_now_ns() - began_ns) / NS_PER_MS) + RETRY_MS;

@@ -10,15 +10,11 @@ struct admin_part {
     struct ProtobufCMessage *answer; /* NULL: the node did not answer */
 };
 
-/* Ask every node that is alive, all at the same time. @answer: what the answers are. Errors: no node answers at all. */
-int admin_ask_nodes(struct cairn_client *client, uint16_t call, const struct ProtobufCMessage *m,
-                    const struct ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
+/* Send @request to the nodes that its route names: one, or all that are alive, at the same time. While a coordinator is
+ * in no answer to CALL_ROUTE_COORDINATORS, as during an election, this asks again for a few seconds; merge_silent()
+ * tells whether it is still missing then. Errors: no node answers at all. */
+int admin_ask_nodes(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
                     struct admin_part **parts, size_t *count, struct cairn_error *error) MUST_USE;
-/* The same for lists that the coordinators hold. While one of them is in no answer, as during an election, this asks
- * again for a few seconds. merge_silent() tells whether it is still missing then. */
-int admin_ask_coordinators(struct cairn_client *client, uint16_t call, const struct ProtobufCMessage *m,
-                           const struct ProtobufCMessageDescriptor *answer, uint32_t timeout_ms, const char *what,
-                           struct admin_part **parts, size_t *count, struct cairn_error *error) MUST_USE;
 /* Not 0: no node that has greeted this client could reach the majority of the cluster. This is one of them. */
 uint32_t admin_cut_off_node(const struct cairn_client *client);
 void admin_parts_free(struct admin_part *parts, size_t count);

@@ -5,10 +5,7 @@
 int admin_search(struct cairn_client *client, const Cairn__Native__SearchRequest *request, uint32_t timeout_ms,
                  Cairn__Native__SearchResponse **answer, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_SEARCH, .timeout_ms = timeout_ms, .repeatable = true, .patient = true};
-    int rv = admin_ask(&a, &request->base, &cairn__native__search_response__descriptor, "search",
-                       (ProtobufCMessage **)answer, error);
+    int rv = admin_ask(client, request, timeout_ms, "search", answer, error);
 
     if (rv == 0 && (*answer)->progress == NULL) {
         message_free(*answer);

@@ -82,20 +82,21 @@ static struct cairn_cluster_status *status_build(Cairn__Native__ClusterStatusRes
     return status;
 }
 
-static int status_ask(struct admin_call *a, struct cairn_cluster_status **status, struct cairn_error *error)
+/* @node NULL: any. */
+static int status_ask(struct cairn_client *client, const struct cairn_node_info *node, uint32_t timeout_ms,
+                      struct cairn_cluster_status **status, struct cairn_error *error)
 {
-    Cairn__Native__ClusterStatusResponse *answer;
-    int rv = ARGUMENTS("cluster status", error, {"status", status});
+    static const char what[] = "cluster status";
+    Cairn__Native__ClusterStatusRequest m = CAIRN__NATIVE__CLUSTER_STATUS_REQUEST__INIT;
+    Cairn__Native__ClusterStatusResponse *answer = NULL;
+    int rv = ARGUMENTS(what, error, {"status", status});
 
-    a->lists_nodes = true;
-    rv = rv == 0 ? admin_run(a, "cluster status", error) : rv;
+    if (rv == 0) {
+        rv = node != NULL ? admin_ask_node(client, node, &m, timeout_ms, what, &answer, error)
+                          : admin_ask(client, &m, timeout_ms, what, &answer, error);
+    }
     if (rv != 0) {
         return rv;
-    }
-    answer = cairn__native__cluster_status_response__unpack(NULL, a->answer_size, a->answer);
-    admin_release(a);
-    if (answer == NULL) {
-        return error_set(error, ERR_MALFORMED, "cluster status: the node's answer cannot be read");
     }
     *status = status_build(answer);
     return *status != NULL ? 0 : error_set(error, ERR_NOMEM, "cluster status: out of memory");
@@ -104,30 +105,20 @@ static int status_ask(struct admin_call *a, struct cairn_cluster_status **status
 int cairn_admin_cluster_status(struct cairn_client *client, uint32_t timeout_ms, struct cairn_cluster_status **status,
                                struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_CLUSTER_STATUS, .timeout_ms = timeout_ms, .repeatable = true};
-    return status_ask(&a, status, error);
+    return status_ask(client, NULL, timeout_ms, status, error);
 }
 
 int cairn_admin_node_status(struct cairn_client *client, const struct cairn_node_info *node, uint32_t timeout_ms,
                             struct cairn_cluster_status **status, struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_CLUSTER_STATUS, .timeout_ms = timeout_ms, .repeatable = true, .pinned = true};
     int rv = ARGUMENTS("node status", error, {"node", node});
 
-    if (rv != 0) {
-        return rv;
-    }
-    a.target = node->node;
-    a.target_address = node->address;
-    return status_ask(&a, status, error);
+    return rv != 0 ? rv : status_ask(client, node, timeout_ms, status, error);
 }
 
 void admin_other_statuses(struct cairn_client *client, const struct cairn_cluster_status *cluster, uint32_t timeout_ms,
                           struct cairn_cluster_status **statuses)
 {
-    const struct admin_call model = {
-        .client = client, .call = CALL_CLUSTER_STATUS, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__ClusterStatusRequest m = CAIRN__NATIVE__CLUSTER_STATUS_REQUEST__INIT;
     struct cairn_node_info *nodes = calloc(cluster->node_count + 1, sizeof *nodes);
     struct admin_call *calls;
@@ -136,12 +127,12 @@ void admin_other_statuses(struct cairn_client *client, const struct cairn_cluste
         nodes[i] = cluster->nodes[i];
         nodes[i].alive = nodes[i].alive && nodes[i].node != cluster->node;
     }
-    calls = nodes != NULL ? admin_calls_begin(&model, &m.base, nodes, cluster->node_count) : NULL;
+    calls = nodes != NULL ? admin_calls_begin(client, &m, timeout_ms, nodes, cluster->node_count) : NULL;
     for (size_t i = 0; calls != NULL && i < cluster->node_count; i++) {
-        ProtobufCMessage *answer;
+        Cairn__Native__ClusterStatusResponse *answer;
 
-        if (admin_call_end(&calls[i], &cairn__native__cluster_status_response__descriptor, "", &answer, NULL) == 0) {
-            statuses[i] = status_build((void *)answer);
+        if (admin_call_end(&calls[i], "", &answer, NULL) == 0) {
+            statuses[i] = status_build(answer);
         }
     }
     free(calls);

@@ -10,16 +10,6 @@
 
 #define NODE_TIMEOUT_MS 3000u
 
-static struct admin_call call_of(struct cairn_client *client, uint32_t timeout_ms)
-{
-    return (struct admin_call){.client = client,
-                               .call = CALL_SURVEY,
-                               .timeout_ms = timeout_ms,
-                               .repeatable = true,
-                               .patient = true,
-                               .lists_nodes = true};
-}
-
 static Cairn__Native__SurveyRequest request_of(unsigned what, bool whole)
 {
     Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
@@ -29,19 +19,6 @@ static Cairn__Native__SurveyRequest request_of(unsigned what, bool whole)
     m.moving = (what & CAIRN_SURVEY_MOVING) != 0;
     m.partitions = (what & CAIRN_SURVEY_PARTITIONS) != 0;
     return m;
-}
-
-/* Asks any node, for the whole cluster. */
-static int ask_whole(struct cairn_client *client, unsigned what, uint32_t timeout_ms,
-                     Cairn__Native__SurveyResponse **out, struct cairn_error *error)
-{
-    struct admin_call a = call_of(client, timeout_ms);
-    Cairn__Native__SurveyRequest m = request_of(what, true);
-    ProtobufCMessage *answer = NULL;
-    int rv = admin_ask(&a, &m.base, &cairn__native__survey_response__descriptor, "survey the cluster", &answer, error);
-
-    *out = (void *)answer;
-    return rv;
 }
 
 /* ---- nodes that lack the call, before and during an upgrade ---- */
@@ -206,7 +183,6 @@ static struct cairn_survey *build(Cairn__Native__SurveyResponse *whole)
 static bool ask_others(struct cairn_client *client, unsigned what, uint32_t timeout_ms,
                        Cairn__Native__SurveyResponse *whole)
 {
-    const struct admin_call model = call_of(client, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS);
     Cairn__Native__SurveyRequest m = request_of(what, false);
     struct cairn_node_info *nodes = calloc(whole->n_nodes + 1, sizeof *nodes);
     struct admin_call *calls;
@@ -216,7 +192,7 @@ static bool ask_others(struct cairn_client *client, unsigned what, uint32_t time
         nodes[i] = node_of(whole->nodes[i]).info;
         nodes[i].alive = nodes[i].alive && nodes[i].node != whole->node;
     }
-    calls = nodes != NULL ? admin_calls_begin(&model, &m.base, nodes, whole->n_nodes) : NULL;
+    calls = nodes != NULL ? admin_calls_begin(client, &m, timeout_ms, nodes, whole->n_nodes) : NULL;
     ok = calls != NULL;
     for (size_t i = 0; calls != NULL && i < whole->n_nodes; i++) {
         struct cairn_error why = {0};
@@ -225,7 +201,7 @@ static bool ask_others(struct cairn_client *client, unsigned what, uint32_t time
         int rv;
 
         snprintf(text, sizeof text, "Node %u could not be asked", nodes[i].node);
-        rv = admin_call_end(&calls[i], &cairn__native__survey_response__descriptor, text, &part, &why);
+        rv = admin_call_end(&calls[i], text, &part, &why);
         if (ok && nodes[i].alive) {
             ok = rv == ERR_UNKNOWN_CALL ? add_old_node(whole, nodes[i].node)
                                         : merge_survey(whole, whole->nodes[i], (void *)part, why.text);
@@ -240,11 +216,12 @@ static bool ask_others(struct cairn_client *client, unsigned what, uint32_t time
 int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms, struct cairn_survey **survey,
                        struct cairn_error *error)
 {
+    Cairn__Native__SurveyRequest m = request_of(what, true);
     Cairn__Native__SurveyResponse *whole = NULL;
     bool ok;
     int rv = ARGUMENTS("survey the cluster", error, {"survey", survey});
 
-    rv = rv != 0 ? rv : ask_whole(client, what, timeout_ms, &whole, error);
+    rv = rv != 0 ? rv : admin_ask(client, &m, timeout_ms, "survey the cluster", &whole, error);
     if (rv == ERR_UNKNOWN_CALL && what == CAIRN_SURVEY_FINDINGS) {
         rv = ask_status(client, timeout_ms, &whole, error);
     }
@@ -252,7 +229,7 @@ int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t time
         return rv;
     }
     merge_survey_begin(whole);
-    ok = ask_others(client, what, timeout_ms, whole);
+    ok = ask_others(client, what, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS, whole);
     if (!ok) {
         message_free(whole);
     }

@@ -24,7 +24,6 @@ static Cairn__Native__KeyValue **configs_new(const struct cairn_setting *configs
 int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
                        ProtobufCMessage **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_CREATE_TOPIC, .timeout_ms = timeout_ms};
     Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
     char what[160];
     int rv;
@@ -45,8 +44,7 @@ int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spe
     m.n_configs = spec->config_count;
     m.timeout_ms = timeout_ms;
     m.validate_only = spec->validate_only;
-    a.repeatable = spec->validate_only;
-    rv = admin_ask(&a, &m.base, &cairn__native__create_topic_response__descriptor, what, answer, error);
+    rv = admin_ask(client, &m, timeout_ms, what, answer, error);
     free(m.configs);
     return rv;
 }
@@ -54,17 +52,12 @@ int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spe
 int cairn_admin_create_topic(struct cairn_client *client, const struct cairn_topic_spec *spec, uint32_t timeout_ms,
                              struct cairn_error *error)
 {
-    ProtobufCMessage *answer = NULL;
-    int rv = admin_create_topic(client, spec, timeout_ms, &answer, error);
-
-    protobuf_c_message_free_unpacked(answer, NULL);
-    return rv;
+    return admin_create_topic(client, spec, timeout_ms, NULL, error);
 }
 
 static int alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
                        size_t config_count, bool trial, uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_ALTER_TOPIC, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__AlterTopicRequest m = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
     char what[160];
     int rv = ARGUMENTS("alter topic", error, {"name", name}, {"configs", configs});
@@ -80,8 +73,7 @@ static int alter_topic(struct cairn_client *client, const char *name, const stru
     *(trial ? &m.trial : &m.name) = admin_borrow(name);
     m.n_configs = config_count;
     m.timeout_ms = timeout_ms;
-    rv = admin_run_packed(&a, &m.base, what, error);
-    admin_release(&a);
+    rv = admin_ask(client, &m, timeout_ms, what, NULL, error);
     free(m.configs);
     return rv;
 }
@@ -89,7 +81,6 @@ static int alter_topic(struct cairn_client *client, const char *name, const stru
 static int create_partitions(struct cairn_client *client, const char *name, uint32_t total, bool trial,
                              uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_CREATE_PARTITIONS, .timeout_ms = timeout_ms};
     Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
     int rv = ARGUMENTS("create partitions", error, {"name", name});
 
@@ -99,9 +90,7 @@ static int create_partitions(struct cairn_client *client, const char *name, uint
     *(trial ? &m.trial : &m.name) = admin_borrow(name);
     m.partitions = total;
     m.timeout_ms = timeout_ms;
-    rv = admin_run_packed(&a, &m.base, "create partitions", error);
-    admin_release(&a);
-    return rv;
+    return admin_ask(client, &m, timeout_ms, "create partitions", NULL, error);
 }
 
 int cairn_admin_alter_topic(struct cairn_client *client, const char *name, const struct cairn_setting *configs,
@@ -132,23 +121,18 @@ int cairn_admin_delete_topic(struct cairn_client *client, const char *name, uint
 int admin_deleted_topics(struct cairn_client *client, const Cairn__Native__DeletedTopicsRequest *request,
                          Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error)
 {
-    bool lists = request->action == DELETED_TOPICS_LIST;
-    struct admin_call a = {
-        .client = client, .call = CALL_DELETED_TOPICS, .timeout_ms = request->timeout_ms, .repeatable = lists};
     char what[160] = "list deleted topics";
 
-    if (!lists) {
+    if (request->action != DELETED_TOPICS_LIST) {
         snprintf(what, sizeof what, "%s topic %.100s", request->action == DELETED_TOPICS_PURGE ? "purge" : "undelete",
                  request->name);
     }
-    return admin_ask(&a, &request->base, &cairn__native__deleted_topics_response__descriptor, what,
-                     (ProtobufCMessage **)answer, error);
+    return admin_ask(client, request, request->timeout_ms, what, answer, error);
 }
 
 int admin_delete_topic(struct cairn_client *client, const char *name, bool purge, uint32_t timeout_ms,
                        struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_DELETE_TOPIC, .timeout_ms = timeout_ms};
     Cairn__Native__DeleteTopicRequest m = CAIRN__NATIVE__DELETE_TOPIC_REQUEST__INIT;
     char what[160];
     int rv = ARGUMENTS("delete topic", error, {"name", name});
@@ -160,9 +144,7 @@ int admin_delete_topic(struct cairn_client *client, const char *name, bool purge
     m.purge = purge;
     m.name = admin_borrow(name);
     m.timeout_ms = timeout_ms;
-    rv = admin_run_packed(&a, &m.base, what, error);
-    admin_release(&a);
-    return rv;
+    return admin_ask(client, &m, timeout_ms, what, NULL, error);
 }
 
 static void id_copy(uint8_t out[CAIRN_ID_SIZE], const ProtobufCBinaryData *id)
@@ -233,19 +215,16 @@ static struct cairn_topic_info *topic_info_build(Cairn__Native__DescribeTopicRes
 int admin_metadata(struct cairn_client *client, const char *const *topics, size_t count, uint32_t timeout_ms,
                    Cairn__Native__MetadataResponse **answer, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_METADATA, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
 
     m.topics = (char **)(uintptr_t)topics;
     m.n_topics = count;
-    return admin_ask(&a, &m.base, &cairn__native__metadata_response__descriptor, "list partitions",
-                     (ProtobufCMessage **)answer, error);
+    return admin_ask(client, &m, timeout_ms, "list partitions", answer, error);
 }
 
 int cairn_admin_describe_topic(struct cairn_client *client, const char *name, uint32_t timeout_ms,
                                struct cairn_topic_info **info, struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_DESCRIBE_TOPIC, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__DescribeTopicRequest m = CAIRN__NATIVE__DESCRIBE_TOPIC_REQUEST__INIT;
     Cairn__Native__DescribeTopicResponse *answer;
     char what[160];
@@ -257,13 +236,11 @@ int cairn_admin_describe_topic(struct cairn_client *client, const char *name, ui
     snprintf(what, sizeof what, "describe topic %.100s", name);
     m.long_answer = true;
     m.name = admin_borrow(name);
-    rv = admin_run_packed(&a, &m.base, what, error);
+    rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {
         return rv;
     }
-    answer = cairn__native__describe_topic_response__unpack(NULL, a.answer_size, a.answer);
-    admin_release(&a);
-    if (answer == NULL || answer->topic == NULL) {
+    if (answer->topic == NULL) {
         rv = error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
     } else if (answer->topic->error != 0) {
         rv = error_set(error, (int)answer->topic->error, "%s: %s", what, err_text((int)answer->topic->error));
@@ -271,9 +248,7 @@ int cairn_admin_describe_topic(struct cairn_client *client, const char *name, ui
         *info = topic_info_build(answer);
         return *info != NULL ? 0 : error_set(error, ERR_NOMEM, "%s: out of memory", what);
     }
-    if (answer != NULL) {
-        cairn__native__describe_topic_response__free_unpacked(answer, NULL);
-    }
+    message_free(answer);
     return rv;
 }
 
@@ -307,20 +282,14 @@ static struct cairn_topic_list *topic_list_build(Cairn__Native__ListTopicsRespon
 int cairn_admin_list_topics(struct cairn_client *client, uint32_t timeout_ms, struct cairn_topic_list **list,
                             struct cairn_error *error)
 {
-    struct admin_call a = {.client = client, .call = CALL_LIST_TOPICS, .timeout_ms = timeout_ms, .repeatable = true};
     Cairn__Native__ListTopicsRequest m = CAIRN__NATIVE__LIST_TOPICS_REQUEST__INIT;
     Cairn__Native__ListTopicsResponse *answer;
     int rv = ARGUMENTS("list topics", error, {"list", list});
 
     m.long_answer = true;
-    rv = rv == 0 ? admin_run_packed(&a, &m.base, "list topics", error) : rv;
+    rv = rv == 0 ? admin_ask(client, &m, timeout_ms, "list topics", &answer, error) : rv;
     if (rv != 0) {
         return rv;
-    }
-    answer = cairn__native__list_topics_response__unpack(NULL, a.answer_size, a.answer);
-    admin_release(&a);
-    if (answer == NULL) {
-        return error_set(error, ERR_MALFORMED, "list topics: the node's answer cannot be read");
     }
     *list = topic_list_build(answer);
     return *list != NULL ? 0 : error_set(error, ERR_NOMEM, "list topics: out of memory");

@@ -89,41 +89,13 @@ static struct cairn_transaction_list *list_build(const struct admin_part *parts,
     return list;
 }
 
-static int ask_coordinator(struct cairn_client *client, const char *id, uint32_t timeout_ms, struct admin_part **parts,
-                           struct cairn_error *error)
-{
-    struct admin_call a = {
-        .client = client, .call = CALL_LIST_TRANSACTIONS, .timeout_ms = timeout_ms, .repeatable = true, .group = id};
-    Cairn__Native__ListTransactionsRequest m = CAIRN__NATIVE__LIST_TRANSACTIONS_REQUEST__INIT;
-    char what[128];
-    int rv;
-
-    snprintf(what, sizeof what, "look at transactional id %.90s", id);
-    m.transactional_id = admin_borrow(id);
-    m.long_answer = true;
-    *parts = calloc(1, sizeof **parts);
-    if (*parts == NULL) {
-        return error_set(error, ERR_NOMEM, "%s: out of memory", what);
-    }
-    rv = admin_run_packed(&a, &m.base, what, error);
-    if (rv == 0) {
-        (*parts)->node = a.node;
-        (*parts)->answer = protobuf_c_message_unpack(&cairn__native__list_transactions_response__descriptor, NULL,
-                                                     a.answer_size, a.answer);
-        admin_release(&a);
-    }
-    if (rv == ERR_NOT_FOUND) {
-        error_set(error, rv, "no producer has used the transactional id %.100s", id);
-    }
-    return rv;
-}
-
 int cairn_admin_list_transactions(struct cairn_client *client, const char *id, uint32_t timeout_ms,
                                   struct cairn_transaction_list **list, struct cairn_error *error)
 {
     Cairn__Native__ListTransactionsRequest m = CAIRN__NATIVE__LIST_TRANSACTIONS_REQUEST__INIT;
     struct admin_part *parts = NULL;
-    size_t count = 1;
+    size_t count;
+    char what[128] = "list transactions";
     int rv = ARGUMENTS("list transactions", error, {"list", list});
 
     if (rv != 0) {
@@ -134,19 +106,20 @@ int cairn_admin_list_transactions(struct cairn_client *client, const char *id, u
                          "no producer can have the transactional id \"%.100s\": an id has 1 to %d bytes", id,
                          TRANSACTIONAL_ID_SIZE - 1);
     }
+    if (id != NULL) {
+        snprintf(what, sizeof what, "look at transactional id %.90s", id);
+    }
+    m.transactional_id = admin_borrow(id);
     m.long_answer = true;
-    rv = id != NULL ? ask_coordinator(client, id, timeout_ms, &parts, error)
-                    : admin_ask_coordinators(client, CALL_LIST_TRANSACTIONS, &m.base,
-                                             &cairn__native__list_transactions_response__descriptor, timeout_ms,
-                                             "list transactions", &parts, &count, error);
-    if (rv == 0) {
-        *list = list_build(parts, count);
-        rv = *list != NULL ? 0 : error_set(error, ERR_NOMEM, "list transactions: out of memory");
+    rv = admin_ask_nodes(client, &m, timeout_ms, what, &parts, &count, error);
+    if (rv != 0) {
+        return rv == ERR_NOT_FOUND && id != NULL
+                   ? error_set(error, rv, "no producer has used the transactional id %.100s", id)
+                   : rv;
     }
-    if (parts != NULL) {
-        admin_parts_free(parts, count);
-    }
-    return rv;
+    *list = list_build(parts, count);
+    admin_parts_free(parts, count);
+    return *list != NULL ? 0 : error_set(error, ERR_NOMEM, "list transactions: out of memory");
 }
 
 void cairn_transaction_list_free(struct cairn_transaction_list *list)
@@ -157,8 +130,6 @@ void cairn_transaction_list_free(struct cairn_transaction_list *list)
 int cairn_admin_abort_transaction(struct cairn_client *client, const char *id, uint32_t timeout_ms,
                                   struct cairn_error *error)
 {
-    struct admin_call a = {
-        .client = client, .call = CALL_INIT_TRANSACTIONS, .timeout_ms = timeout_ms, .repeatable = true, .group = id};
     Cairn__Native__InitTransactionsRequest m = CAIRN__NATIVE__INIT_TRANSACTIONS_REQUEST__INIT;
     struct cairn_transaction_list *list;
     int rv = ARGUMENTS("abort transaction", error, {"id", id});
@@ -175,10 +146,7 @@ int cairn_admin_abort_transaction(struct cairn_client *client, const char *id, u
         m.producer_id = list->transactions[0].producer_id;
         m.producer_epoch = list->transactions[0].producer_epoch;
         m.timeout_ms = list->transactions[0].timeout_ms;
-        rv = admin_run_packed(&a, &m.base, "abort transaction", error);
-    }
-    if (rv == 0) {
-        admin_release(&a);
+        rv = admin_ask(client, &m, timeout_ms, "abort transaction", NULL, error);
     }
     cairn_transaction_list_free(list);
     return rv;

@@ -7,21 +7,6 @@
 #define FINALIZE "finalize the upgrade"
 #define PREVIEW "preview the upgrade"
 
-static int ask(struct cairn_client *client, Cairn__Native__UpgradeClusterRequest *request, const char *what,
-               Cairn__Native__UpgradeClusterResponse **out, struct cairn_error *error)
-{
-    struct admin_call a = {.client = client,
-                           .call = CALL_UPGRADE_CLUSTER,
-                           .timeout_ms = request->timeout_ms,
-                           .repeatable = true,
-                           .patient = true};
-    ProtobufCMessage *answer = NULL;
-    int rv = admin_ask(&a, &request->base, &cairn__native__upgrade_cluster_response__descriptor, what, &answer, error);
-
-    *out = (Cairn__Native__UpgradeClusterResponse *)answer;
-    return rv;
-}
-
 /* False if finalizing might delete records, and some node would do so without asking. */
 static bool nodes_guard_records(const Cairn__Native__UpgradeClusterResponse *answer)
 {
@@ -40,7 +25,7 @@ static int finalize(struct cairn_client *client, bool allow_deletion, uint32_t t
     request.finalize = true;
     request.allow_deletion = allow_deletion;
     request.timeout_ms = timeout_ms;
-    rv = ask(client, &request, FINALIZE, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, FINALIZE, &answer, error);
     if (rv == 0 && version != NULL) {
         *version = answer->cluster_version;
     }
@@ -57,7 +42,7 @@ int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_m
     int rv;
 
     request.timeout_ms = timeout_ms;
-    rv = ask(client, &request, FINALIZE, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, FINALIZE, &answer, error);
     if (rv != 0) {
         return rv;
     }
@@ -117,7 +102,7 @@ int cairn_admin_preview_upgrade(struct cairn_client *client, uint32_t timeout_ms
     }
     request.preview = true;
     request.timeout_ms = timeout_ms;
-    rv = ask(client, &request, PREVIEW, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, PREVIEW, &answer, error);
     if (rv != 0) {
         return rv;
     }

@@ -6,43 +6,30 @@
 
 #include "proto/native/native.pb-c.h"
 
-struct engine_call *call_start(struct engine *engine, uint16_t call, const void *message, size_t message_size,
-                             uint64_t timeout_ns, void (*done)(struct engine_call *, int, const struct frame *),
-                             void *owner)
+struct engine_call *call_start(struct engine *engine, const void *request, uint32_t target, uint64_t timeout_ns,
+                               void (*done)(struct engine_call *, int, const struct frame *), void *owner)
 {
-    struct engine_call *c = calloc(1, sizeof *c + message_size);
+    const struct call_row row = call_row_for(request);
+    const char *key = row.route == CALL_ROUTE_GROUP || row.route == CALL_ROUTE_TRANSACTION ? call_key(request) : NULL;
+    size_t key_size = key != NULL ? strlen(key) + 1 : 0;
+    struct engine_call *c = calloc(1, sizeof *c + protobuf_c_message_get_packed_size(request) + key_size);
 
     if (c == NULL) {
         return NULL;
     }
     c->engine = engine;
-    c->call = call;
-    c->repeatable = true;
+    c->row = row;
+    c->target = target;
     c->deadline_ns = engine->now_ns + timeout_ns;
     c->attempt_deadline_ns = UINT64_MAX;
     c->message = (uint8_t *)(c + 1);
-    c->message_size = message_size;
-    if (message_size > 0) {
-        memcpy(c->message, message, message_size);
-    }
+    c->message_size = protobuf_c_message_pack(request, c->message);
+    c->group = key != NULL ? memcpy(c->message + c->message_size, key, key_size) : NULL;
     c->done = done;
     c->owner = owner;
     list_push_back(&engine->calls, &c->link);
     engine_wake_at(engine, 0);
     return c;
-}
-
-bool call_for_group(struct engine_call *c, const char *group, uint32_t coordinator)
-{
-    c->group = strdup(group);
-    c->target = coordinator;
-    return c->group != NULL;
-}
-
-static void call_free(struct engine_call *c)
-{
-    free(c->group);
-    free(c);
 }
 
 static void call_detach(struct engine_call *c)
@@ -57,17 +44,17 @@ static void call_detach(struct engine_call *c)
 void call_cancel(struct engine_call *c)
 {
     call_detach(c);
-    call_free(c);
+    free(c);
 }
 
 static void call_end(struct engine_call *c, int status, const struct frame *frame)
 {
     call_detach(c);
-    if (status != 0 && c->ambiguous && !c->repeatable) {
+    if (status != 0 && c->ambiguous && c->row.retry == CALL_RETRY_ONCE) {
         status = ERR_UNKNOWN_OUTCOME;
     }
     c->done(c, status, frame);
-    call_free(c);
+    free(c);
 }
 
 /* The node or coordinator that the call was sent to cannot answer it: try another one. */
@@ -153,7 +140,7 @@ static bool call_skips_status(const struct engine_call *c, const struct frame *f
     Cairn__Native__ClusterStatusResponse *m;
     bool is_empty;
 
-    if (c->call != CALL_CLUSTER_STATUS || c->pinned || c->engine->config.bootstrap_count < 2 ||
+    if (c->row.call != CALL_CLUSTER_STATUS || c->pinned || c->engine->config.bootstrap_count < 2 ||
         c->engine->now_ns + CALL_ATTEMPT_TIMEOUT_MS * NS_PER_MS >= c->deadline_ns) {
         return false;
     }
@@ -177,7 +164,7 @@ static void call_answer(struct request *r, int status, const struct frame *frame
         call_untarget(c);
         c->last_error = status;
         snprintf(c->text, sizeof c->text, "the connection was lost: %s", err_text(status));
-        if (!c->repeatable && !c->finding) {
+        if (c->row.retry == CALL_RETRY_ONCE && !c->finding) {
             call_end(c, ERR_UNKNOWN_OUTCOME, NULL);
             return;
         }
@@ -205,7 +192,7 @@ static void call_answer(struct request *r, int status, const struct frame *frame
     call_untarget(c);
     if (!c->finding && (status == ERR_UNKNOWN_OUTCOME || status == ERR_TIMEOUT)) {
         c->ambiguous = true;
-        if (!c->repeatable) {
+        if (c->row.retry == CALL_RETRY_ONCE) {
             call_end(c, ERR_UNKNOWN_OUTCOME, NULL);
             return;
         }
@@ -217,21 +204,14 @@ static void call_answer(struct request *r, int status, const struct frame *frame
     call_again(c);
 }
 
-/* Whether @c->group is a transactional id. */
-static bool call_is_transactional(const struct engine_call *c)
-{
-    return c->call == CALL_INIT_TRANSACTIONS || c->call == CALL_ADD_TO_TRANSACTION ||
-           c->call == CALL_COMMIT_TRANSACTION || c->call == CALL_LIST_TRANSACTIONS;
-}
-
 static struct request *find_request(struct engine_call *c)
 {
     Cairn__Native__FindCoordinatorRequest m = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
     struct request *r;
 
-    m.groups = &c->group;
+    m.groups = (char **)(uintptr_t)&c->group;
     m.n_groups = 1;
-    m.transactional = call_is_transactional(c);
+    m.transactional = c->row.route == CALL_ROUTE_TRANSACTION;
     r = request_new(CALL_FIND_COORDINATOR, cairn__native__find_coordinator_request__get_packed_size(&m), 0, 0);
     if (r != NULL) {
         cairn__native__find_coordinator_request__pack(&m, request_message(r));
@@ -260,7 +240,7 @@ static void call_attempt(struct engine_call *c)
         return;
     }
     c->finding = c->group != NULL && c->target == 0;
-    r = c->finding ? find_request(c) : request_new(c->call, c->message_size, 0, 0);
+    r = c->finding ? find_request(c) : request_new(c->row.call, c->message_size, 0, 0);
     if (r == NULL) {
         call_again(c);
         return;
@@ -268,7 +248,7 @@ static void call_attempt(struct engine_call *c)
     if (!c->finding && c->message_size > 0) {
         memcpy(request_message(r), c->message, c->message_size);
     }
-    quick = c->finding || (c->repeatable && !c->patient);
+    quick = c->finding || c->row.retry == CALL_RETRY_QUICK;
     r->done = call_answer;
     r->owner = c;
     r->patient = !quick;
@@ -276,7 +256,7 @@ static void call_attempt(struct engine_call *c)
     c->sent += !c->finding;
     c->last = conn->serial;
     c->attempt_deadline_ns = UINT64_MAX;
-    if (quick || c->patient) {
+    if (quick || c->row.retry == CALL_RETRY_PATIENT) {
         uint64_t wait_ms = quick ? CALL_ATTEMPT_TIMEOUT_MS << c->doublings : CALL_PARKED_TIMEOUT_MS;
         c->attempt_deadline_ns = engine->now_ns + wait_ms * NS_PER_MS;
     }
@@ -287,7 +267,7 @@ static void call_attempt(struct engine_call *c)
 /* The question for a leader waits at a silent node, and another node could answer it now. */
 static bool call_has_better_node(struct engine_call *c)
 {
-    bool waits = (c->finding || c->call == CALL_METADATA) && c->request->conn->suspect;
+    bool waits = (c->finding || c->row.call == CALL_METADATA) && c->request->conn->suspect;
     struct conn *other = waits ? conn_any(c->engine, c->last) : NULL;
 
     return other != NULL && !other->suspect;
@@ -330,7 +310,7 @@ static void call_explain_timeout(struct engine_call *c)
     } else if (ready != NULL && c->group != NULL) {
         snprintf(c->text, sizeof c->text,
                  "the %s's coordinator is offline or did not answer in time: run \"cairn cluster check\"",
-                 call_is_transactional(c) ? "transaction" : "group");
+                 c->row.route == CALL_ROUTE_TRANSACTION ? "transaction" : "group");
     } else if (ready != NULL && c->sent > 0) {
         snprintf(c->text, sizeof c->text,
                  "a node got the request, but has not completed it; there may be no quorum: run \"cairn cluster check\"");
@@ -369,7 +349,7 @@ static void call_turn(struct engine_call *c)
         c->request = NULL;
         call_untarget(c);
     }
-    if (c->request != NULL && c->patient && c->repeatable && !c->pinned && c->group == NULL) {
+    if (c->request != NULL && c->row.retry == CALL_RETRY_PATIENT && !c->pinned && c->group == NULL) {
         call_probe(c);
     }
     if (c->request == NULL && engine->now_ns >= c->retry_ns) {

@@ -1,5 +1,5 @@
-/* A call to any node or to the coordinator of a consumer group. It is repeated until its deadline. Used for
- * metadata, producer ids, list offsets, administration and everything about groups. */
+/* A call that is routed and retried as its row in calls.def says, until its deadline. Used for metadata, producer
+ * ids, list offsets, administration and everything about groups. */
 #ifndef CAIRN_CLIENT_CALL_H
 #define CAIRN_CLIENT_CALL_H
 
@@ -11,14 +11,11 @@
 struct engine_call {
     struct list link; /* engine->calls */
     struct engine *engine;
-    uint16_t call;
-    bool repeatable;  /* carrying out the call twice does no harm */
+    struct call_row row;
     bool ambiguous;   /* an attempt was sent and got no answer */
     bool topic_final; /* "no such topic" is a final answer; do not wait until the topic exists */
-    bool patient; /* the node may hold back the answer for long; the call is sent again after CALL_PARKED_TIMEOUT_MS */
     bool may_be_large; /* so a slow answer is no sign of a failed node: each attempt waits longer than the last */
-    char *group;  /* send the call to the coordinator of this consumer group, and find it first; NULL: send it to any
-                     node */
+    const char *group; /* the group or transactional id whose coordinator gets the call; NULL: it needs none */
     bool pinned;  /* only @target will do */
     bool finding; /* the request under way asks which node is the coordinator */
     uint32_t target; /* node to ask; 0: any, or not known. After the answer: the node that answered */
@@ -37,19 +34,16 @@ struct engine_call {
     size_t message_size;
     char member[MEMBERSHIP_MEMBER_ID_SIZE]; /* with ERR_MEMBER_ID_REQUIRED */
     /* Called exactly once, never inside call_start. If @status is 0, @frame is set and valid during the call. On an
-     * error, call->text explains it. The call is freed afterwards. ERR_UNKNOWN_OUTCOME: the call is not repeatable,
-     * and an attempt got no answer. */
+     * error, call->text explains it. The call is freed afterwards. ERR_UNKNOWN_OUTCOME: the call is sent only once,
+     * and that attempt got no answer. */
     void (*done)(struct engine_call *call, int status, const struct frame *frame);
     void *owner;
 };
 
-/* Copies @message. NULL: out of memory. */
-struct engine_call *call_start(struct engine *engine, uint16_t call, const void *message, size_t message_size,
-                             uint64_t timeout_ns, void (*done)(struct engine_call *, int, const struct frame *),
-                             void *owner);
-/* Send the call to the coordinator of @group (copied). @coordinator: the node that was the coordinator last, 0: not
- * known. False: out of memory; then cancel the call. */
-bool call_for_group(struct engine_call *call, const char *group, uint32_t coordinator) MUST_USE;
+/* Copies @request, which is a call's request message. @target: the node to ask first, such as the last known
+ * coordinator; 0: any. NULL: out of memory. */
+struct engine_call *call_start(struct engine *engine, const void *request, uint32_t target, uint64_t timeout_ns,
+                               void (*done)(struct engine_call *, int, const struct frame *), void *owner);
 /* Ends without @done. */
 void call_cancel(struct engine_call *call);
 

@@ -34,9 +34,9 @@
 /* a topic does not exist if nodes say so for this long; a single node may be behind for a moment */
 #define META_GONE_MS 3000
 
-#define CALL_ATTEMPT_TIMEOUT_MS 1000 /* for a repeatable call; then it is sent to another node */
+#define CALL_ATTEMPT_TIMEOUT_MS 1000 /* for CALL_RETRY_QUICK; then it is sent to another node */
 #define CALL_ATTEMPT_DOUBLINGS 2     /* of that time, for a call whose answer may be large */
-#define CALL_PARKED_TIMEOUT_MS 10000 /* for an attempt whose answer the node may hold back */
+#define CALL_PARKED_TIMEOUT_MS 10000 /* the same for CALL_RETRY_PATIENT */
 #define CALL_RETRY_MIN_MS 30
 #define CALL_RETRY_MAX_MS 500
 

@@ -450,7 +450,6 @@ static void heartbeat_done(struct engine_call *call, int status, const struct fr
 static void membership_heartbeat(struct membership *g)
 {
     Cairn__Native__GroupHeartbeatRequest m = CAIRN__NATIVE__GROUP_HEARTBEAT_REQUEST__INIT;
-    uint8_t message[2 * MEMBERSHIP_ID_MAX + MEMBERSHIP_MEMBER_ID_SIZE + 32];
 
     if (g->generation < 0 || g->state == MEMBERSHIP_JOINING || g->heartbeat != NULL) {
         return;
@@ -463,8 +462,7 @@ static void membership_heartbeat(struct membership *g)
         m.instance = g->config.instance;
         m.generation = g->generation;
         g->heartbeat =
-            membership_call(g, CALL_GROUP_HEARTBEAT, message, cairn__native__group_heartbeat_request__pack(&m, message),
-                            g->config.session_timeout_ms * NS_PER_MS, heartbeat_done, g);
+            call_start(g->engine, &m, g->coordinator, g->config.session_timeout_ms * NS_PER_MS, heartbeat_done, g);
         g->heartbeat_ns = g->engine->now_ns + g->config.heartbeat_interval_ms * NS_PER_MS;
     }
     engine_wake_at(g->engine, g->heartbeat_ns);
@@ -491,7 +489,6 @@ static void leave_send(struct membership *g)
     Cairn__Native__GroupLeaver leaver = CAIRN__NATIVE__GROUP_LEAVER__INIT;
     Cairn__Native__GroupLeaver *leavers = &leaver;
     bool is_static = g->config.instance[0] != '\0';
-    uint8_t message[MEMBERSHIP_ID_MAX + MEMBERSHIP_MEMBER_ID_SIZE + 32];
 
     if (g->member[0] == '\0' || (is_static && !g->config.managed)) {
         return;
@@ -505,8 +502,7 @@ static void leave_send(struct membership *g)
     leaver.member = g->member;
     m.members = &leavers;
     m.n_members = 1;
-    g->leave = membership_call(g, CALL_LEAVE_GROUP, message, cairn__native__leave_group_request__pack(&m, message),
-                               LEAVE_TIMEOUT_MS * NS_PER_MS, leave_done, g);
+    g->leave = call_start(g->engine, &m, g->coordinator, LEAVE_TIMEOUT_MS * NS_PER_MS, leave_done, g);
 }
 
 /* The program does not poll, so other members get its partitions until it does (KIP-62). */

@@ -266,8 +266,5 @@ int membership_plan_begin(struct membership *g, bool keep) MUST_USE;
 void membership_plan(struct membership *g);
 void membership_plan_drop(struct membership *g);
 bool membership_plan_stale(const struct membership *g); /* the topics that the leader assigned have changed */
-struct engine_call *membership_call(struct membership *g, uint16_t call, const uint8_t *message, size_t size,
-                                  uint64_t timeout_ms, void (*done)(struct engine_call *, int, const struct frame *),
-                                  void *owner);
 
 #endif

@@ -19,8 +19,7 @@ struct engine_call *membership_beat_send(struct membership *g, int32_t epoch, ui
     Cairn__Native__ConsumerHeartbeatRequest m = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
     bool letting_go = g->state == MEMBERSHIP_REVOKING || g->state == MEMBERSHIP_FLUSHING;
     const struct membership_claim *claim = letting_go ? &g->claim_before : &g->claim;
-    struct engine_call *call = NULL;
-    uint8_t *message;
+    struct engine_call *call;
 
     m.topics = calloc(g->topics.count + 1, sizeof *m.topics);
     if (m.topics == NULL) {
@@ -39,12 +38,7 @@ struct engine_call *membership_beat_send(struct membership *g, int32_t epoch, ui
     m.rebalance_timeout_ms = (int32_t)g->config.max_poll_interval_ms;
     m.session_timeout_ms = (int32_t)g->config.session_timeout_ms;
     m.interval_ms = (int32_t)g->config.heartbeat_interval_ms;
-    message = malloc(protobuf_c_message_get_packed_size(&m.base));
-    if (message != NULL) {
-        call = membership_call(g, CALL_CONSUMER_HEARTBEAT, message, protobuf_c_message_pack(&m.base, message),
-                               timeout_ns, done, g);
-    }
-    free(message);
+    call = call_start(g->engine, &m, g->coordinator, timeout_ns, done, g);
     free(m.topics);
     return call;
 }

@@ -7,19 +7,6 @@
 #include "client/src/engine/membership_wire.h"
 #include "proto/native/native.pb-c.h"
 
-struct engine_call *membership_call(struct membership *g, uint16_t call, const uint8_t *message, size_t size,
-                                  uint64_t timeout_ns, void (*done)(struct engine_call *, int, const struct frame *),
-                                  void *owner)
-{
-    struct engine_call *c = call_start(g->engine, call, message, size, timeout_ns, done, owner);
-
-    if (c != NULL && !call_for_group(c, g->config.id, g->coordinator)) {
-        call_cancel(c);
-        return NULL;
-    }
-    return c;
-}
-
 /* Join again after a pause. */
 static void join_later(struct membership *g)
 {
@@ -63,8 +50,6 @@ int membership_sync(struct membership *g, Cairn__Native__MemberAssignment **assi
     Cairn__Native__SyncGroupRequest m = CAIRN__NATIVE__SYNC_GROUP_REQUEST__INIT;
     char type[] = "consumer";
     char protocol[32];
-    uint8_t *message;
-    size_t size;
 
     snprintf(protocol, sizeof protocol, "%s", assignor_name(g->assignor));
     m.group = g->config.id;
@@ -75,19 +60,11 @@ int membership_sync(struct membership *g, Cairn__Native__MemberAssignment **assi
     m.protocol = protocol;
     m.assignments = assignments;
     m.n_assignments = count;
-    size = cairn__native__sync_group_request__get_packed_size(&m);
-    message = malloc(size + 1);
-    if (message == NULL) {
-        return ERR_NOMEM;
-    }
-    cairn__native__sync_group_request__pack(&m, message);
-    g->call = membership_call(g, CALL_SYNC_GROUP, message, size,
-                              (g->config.max_poll_interval_ms + MEMBERSHIP_CALL_TIMEOUT_MS) * NS_PER_MS, sync_done, g);
-    free(message);
+    g->call = call_start(g->engine, &m, g->coordinator,
+                         (g->config.max_poll_interval_ms + MEMBERSHIP_CALL_TIMEOUT_MS) * NS_PER_MS, sync_done, g);
     if (g->call == NULL) {
         return ERR_NOMEM;
     }
-    g->call->patient = true;
     g->state = MEMBERSHIP_SYNCING;
     return 0;
 }
@@ -175,8 +152,6 @@ void membership_ask_join(struct membership *g)
     Cairn__Native__GroupProtocol *pointers[ASSIGNOR_COUNT];
     char names[ASSIGNOR_COUNT][32];
     char type[] = "consumer";
-    uint8_t *message = NULL;
-    size_t size;
     int rv = 0;
 
     m.group = g->config.id;
@@ -196,23 +171,17 @@ void membership_ask_join(struct membership *g)
         pointers[i] = &protocols[i];
         m.n_protocols += rv == 0;
     }
-    size = cairn__native__join_group_request__get_packed_size(&m);
-    message = rv == 0 ? malloc(size + 1) : NULL;
-    if (message != NULL) {
-        cairn__native__join_group_request__pack(&m, message);
-        g->call =
-            membership_call(g, CALL_JOIN_GROUP, message, size,
-                            (g->config.max_poll_interval_ms + MEMBERSHIP_CALL_TIMEOUT_MS) * NS_PER_MS, join_done, g);
+    if (rv == 0) {
+        g->call = call_start(g->engine, &m, g->coordinator,
+                             (g->config.max_poll_interval_ms + MEMBERSHIP_CALL_TIMEOUT_MS) * NS_PER_MS, join_done, g);
     }
     for (size_t i = 0; i < m.n_protocols; i++) {
         free(protocols[i].metadata.data);
     }
-    free(message);
     if (g->call == NULL) {
         join_later(g);
         return;
     }
-    g->call->patient = true;
     g->rejoin = false;
 }
 

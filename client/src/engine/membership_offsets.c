@@ -333,10 +333,9 @@ static bool commit_send(struct membership_offsets *o, uint64_t timeout_ns)
     struct membership *g = o->group;
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     Cairn__Native__CommitTransactionOffsetsRequest with = CAIRN__NATIVE__COMMIT_TRANSACTION_OFFSETS_REQUEST__INIT;
-    const ProtobufCMessage *packed = o->transaction != NULL ? &with.base : &m.base;
+    const ProtobufCMessage *request = o->transaction != NULL ? &with.base : &m.base;
     Cairn__Native__CommitOffset *items = calloc(portion_size(o), sizeof *items);
     Cairn__Native__CommitOffset **pointers = calloc(portion_size(o), sizeof *pointers);
-    uint8_t *message = NULL;
 
     m.group = g->config.id;
     m.member = o->generation >= 0 ? g->member : m.member;
@@ -365,13 +364,8 @@ static bool commit_send(struct membership_offsets *o, uint64_t timeout_ns)
         with.producer_epoch = o->transaction->epoch;
     }
     if (items != NULL && pointers != NULL) {
-        message = malloc(protobuf_c_message_get_packed_size(packed) + 1);
+        o->call = call_start(g->engine, request, g->coordinator, timeout_ns, offsets_answer, o);
     }
-    if (message != NULL) {
-        o->call = membership_call(g, o->transaction != NULL ? CALL_COMMIT_TRANSACTION_OFFSETS : CALL_COMMIT_OFFSETS,
-                                  message, protobuf_c_message_pack(packed, message), timeout_ns, offsets_answer, o);
-    }
-    free(message);
     free(pointers);
     free(items);
     return o->call != NULL;
@@ -383,7 +377,6 @@ static bool ask_send(struct membership_offsets *o, uint64_t timeout_ns)
     Cairn__Native__FetchOffsetsRequest m = CAIRN__NATIVE__FETCH_OFFSETS_REQUEST__INIT;
     Cairn__Native__GroupPartition *items = calloc(portion_size(o), sizeof *items);
     Cairn__Native__GroupPartition **pointers = calloc(portion_size(o), sizeof *pointers);
-    uint8_t *message = NULL;
 
     m.group = g->config.id;
     m.stable = true; /* while a transaction changes an offset, nobody knows where to begin */
@@ -404,14 +397,8 @@ static bool ask_send(struct membership_offsets *o, uint64_t timeout_ns)
         pointers[m.n_partitions++] = item;
     }
     if (items != NULL && pointers != NULL) {
-        message = malloc(cairn__native__fetch_offsets_request__get_packed_size(&m) + 1);
+        o->call = call_start(g->engine, &m, g->coordinator, timeout_ns, offsets_answer, o);
     }
-    if (message != NULL) {
-        o->call =
-            membership_call(g, CALL_FETCH_OFFSETS, message, cairn__native__fetch_offsets_request__pack(&m, message),
-                            timeout_ns, offsets_answer, o);
-    }
-    free(message);
     free(pointers);
     free(items);
     return o->call != NULL;

@@ -462,8 +462,6 @@ static void meta_ask(struct engine *engine)
 {
     struct meta *meta = &engine->meta;
     Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
-    uint8_t *message = NULL;
-    size_t size;
 
     m.topics = malloc(meta->portion_max * sizeof *m.topics);
     meta->asked_again = false;
@@ -476,19 +474,13 @@ static void meta_ask(struct engine *engine)
         list_push_back(&meta->asked, &topic->ask_link);
     }
     if (m.topics != NULL) {
-        size = cairn__native__metadata_request__get_packed_size(&m);
-        message = malloc(size + 1);
-    }
-    if (message != NULL) {
-        cairn__native__metadata_request__pack(&m, message);
         meta->refresh_ns = engine->now_ns;
-        meta->refresh = call_start(engine, CALL_METADATA, message, size, 10 * NS_PER_S, meta_done, NULL);
+        meta->refresh = call_start(engine, &m, 0, 10 * NS_PER_S, meta_done, NULL);
     }
     /* Ask another node than last time. One that is cut off from its peers answers, but never learns of new leaders. */
     if (meta->refresh != NULL && meta->asked_again) {
         meta->refresh->last = meta->last_conn;
     }
-    free(message);
     free(m.topics);
     if (meta->refresh == NULL) { /* out of memory: try later */
         asked_end(engine, &meta->wanted);

@@ -366,8 +366,6 @@ static void identity_done(struct engine_call *call, int status, const struct fra
 void producer_identity(struct producer *p)
 {
     Cairn__Native__InitProducerIdRequest m = CAIRN__NATIVE__INIT_PRODUCER_ID_REQUEST__INIT;
-    uint8_t message[32];
-    size_t size;
 
     if (!p->next_epoch_wanted || p->identity_call != NULL || p->closed) {
         return;
@@ -378,11 +376,7 @@ void producer_identity(struct producer *p)
     }
     m.producer_id = p->producer_id;
     m.producer_epoch = p->producer_id >= 0 ? p->producer_epoch : -1;
-    size = cairn__native__init_producer_id_request__get_packed_size(&m);
-    assert(size <= sizeof message);
-    cairn__native__init_producer_id_request__pack(&m, message);
-    p->identity_call =
-        call_start(p->engine, CALL_INIT_PRODUCER_ID, message, size, IDENTITY_TIMEOUT_MS * NS_PER_MS, identity_done, p);
+    p->identity_call = call_start(p->engine, &m, 0, IDENTITY_TIMEOUT_MS * NS_PER_MS, identity_done, p);
     if (p->identity_call == NULL) {
         p->identity_retry_ns = p->engine->now_ns + IDENTITY_RETRY_MS * NS_PER_MS;
         engine_wake_at(p->engine, p->identity_retry_ns);

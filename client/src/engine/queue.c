@@ -9,7 +9,6 @@
 #include "client/src/engine/membership_wire.h"
 #include "client/src/engine/queue.h"
 #include "proto/base/mutant.h"
-#include "proto/native/merge.h"
 #include "proto/native/native.pb-c.h"
 
 #define TICK_NS (100 * NS_PER_MS)
@@ -17,17 +16,6 @@
 #define CALL_NS (10 * NS_PER_S)
 #define SLOW_NS (1500 * NS_PER_MS) /* after this time, the partitions of a fetch may have another leader */
 #define ACKS_MAX 800               /* in a call; with their reasons they fit in a frame */
-
-static struct engine_call *start(struct engine_queue *q, uint16_t number, const ProtobufCMessage *m,
-                                 void (*done)(struct engine_call *, int, const struct frame *), void *owner)
-{
-    size_t size;
-    uint8_t *bytes = message_pack(m, &size);
-    struct engine_call *call = bytes == NULL ? NULL : call_start(q->engine, number, bytes, size, CALL_NS, done, owner);
-
-    free(bytes);
-    return call;
-}
 
 /* The program hears only of what will not pass by itself. */
 static void complain(struct engine_queue *q, int error, const char *about, const char *text)
@@ -90,11 +78,7 @@ static void beat(struct engine_queue *q)
     m.epoch = q->epoch = q->closing ? -1 : q->epoch;
     m.topics = q->topics;
     m.n_topics = q->topic_count;
-    q->beating = start(q, CALL_CONSUMER_HEARTBEAT, &m.base, beaten, q);
-    if (q->beating != NULL && !call_for_group(q->beating, q->group, q->coordinator)) {
-        call_cancel(q->beating);
-        q->beating = NULL;
-    }
+    q->beating = call_start(q->engine, &m, q->coordinator, CALL_NS, beaten, q);
 }
 
 /* ---- jobs -------------------------------------------------------------------------------------------------------- */
@@ -304,12 +288,10 @@ static bool is_connected(struct queue_node *node)
 static struct engine_call *ask(struct queue_node *node, Cairn__Native__QueueFetchRequest *m)
 {
     bool wanted = m != NULL && (m->n_partitions > 0 || m->close) && is_connected(node);
-    struct engine_call *call = wanted ? start(node->queue, CALL_QUEUE_FETCH, &m->base, answered, node) : NULL;
+    struct engine_call *call = wanted ? call_start(node->queue->engine, m, node->id, CALL_NS, answered, node) : NULL;
 
     if (call != NULL) {
-        call->repeatable = false;
         call->pinned = true;
-        call->target = node->id;
     }
     free(m);
     return call;

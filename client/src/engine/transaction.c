@@ -77,22 +77,12 @@ static void later(struct producer *p)
     engine_wake_at(p->engine, p->transaction.retry_ns);
 }
 
-static void ask(struct producer *p, uint16_t call, const ProtobufCMessage *m,
+static void ask(struct producer *p, const ProtobufCMessage *m,
                 void (*done)(struct engine_call *call, int status, const struct frame *frame))
 {
     struct transaction *t = &p->transaction;
-    size_t size = protobuf_c_message_get_packed_size(m);
-    uint8_t *message = malloc(size + 1);
 
-    if (message != NULL) {
-        protobuf_c_message_pack(m, message);
-        t->call = call_start(p->engine, call, message, size, CALL_TIMEOUT_MS * NS_PER_MS, done, p);
-    }
-    free(message);
-    if (t->call != NULL && !call_for_group(t->call, p->config.transactional_id, t->coordinator)) {
-        call_cancel(t->call);
-        t->call = NULL;
-    }
+    t->call = call_start(p->engine, m, t->coordinator, CALL_TIMEOUT_MS * NS_PER_MS, done, p);
     if (t->call == NULL) {
         later(p);
     }
@@ -178,7 +168,7 @@ static void renew(struct producer *p)
     m.producer_id = p->producer_id;
     m.producer_epoch = p->producer_id >= 0 ? p->producer_epoch : -1;
     m.timeout_ms = p->config.transaction_timeout_ms;
-    ask(p, CALL_INIT_TRANSACTIONS, &m.base, renew_done);
+    ask(p, &m.base, renew_done);
 }
 
 static void add_done(struct engine_call *call, int status, const struct frame *frame)
@@ -240,7 +230,7 @@ static void add(struct producer *p)
         m.producer_id = p->producer_id;
         m.producer_epoch = p->producer_epoch;
         t->used = true;
-        ask(p, CALL_ADD_TO_TRANSACTION, &m.base, add_done);
+        ask(p, &m.base, add_done);
     }
     free(m.partitions);
     free(items);
@@ -317,7 +307,7 @@ static void send_commit(struct producer *p)
     m.producer_epoch = p->producer_epoch;
     m.raises = p->transaction.version_2;
     m.chain = p->transaction.chains ? p->transaction.partitions : 0;
-    ask(p, CALL_COMMIT_TRANSACTION, &m.base, commit_done);
+    ask(p, &m.base, commit_done);
 }
 
 /* ---- what the program wants -------------------------------------------------------------------------------------- */

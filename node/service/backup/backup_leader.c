@@ -166,8 +166,9 @@ void backup_run_failed(struct task *t, Cairn__Native__BackupState state, const c
 /* With this hash, the whole backup can be verified against a record outside the bucket. */
 static void audit(struct backup_leader *l)
 {
+    static const struct service_call call = {.name = "backup", .flags = SERVICE_AUDITED};
     const struct service_context own = {
-        .who = &service_identity_node, .call = &service_call_backup, .listener = "", .client = "", .address = ""};
+        .who = &service_identity_node, .call = &call, .listener = "", .client = "", .address = ""};
     char detail[SERVICE_AUDIT_DETAIL_SIZE];
     char name[OBJECT_NAME_SIZE];
     int n = snprintf(detail, sizeof detail,

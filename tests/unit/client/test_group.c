@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/native/native.pb-c.h"
 #include "tests/unit/client/check.h"
 #include "tests/unit/client/members.h"
 
@@ -277,15 +278,15 @@ static void a_node_that_is_not_to_be_connected_to_yet_is_waited_for(void **state
     struct world w;
     struct meta_node *node;
     struct engine_call *call;
+    Cairn__Native__ClusterStatusRequest m = CAIRN__NATIVE__CLUSTER_STATUS_REQUEST__INIT;
     int status = -1;
 
     world_init(&w, 1, 16);
     node = meta_node_get(&w.engine, 3, "node3:7400");
     assert_non_null(node);
     node->connect_after_ns[LANE_MAIN] = w.now_ns + 50 * NS_PER_MS;
-    call = call_start(&w.engine, CALL_CLUSTER_STATUS, NULL, 0, 2000 * NS_PER_MS, answered, &status);
+    call = call_start(&w.engine, &m, 3, 2000 * NS_PER_MS, answered, &status);
     assert_non_null(call);
-    call->target = 3;
     call->pinned = true;
     assert_true(world_run(&w, 3000, has_answer, &status));
     assert_int_equal(status, 0);

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "client/src/engine/call.h"
+#include "proto/native/native.pb-c.h"
+#include "proto/native/recover.pb-c.h"
 #include "tests/unit/client/check.h"
 #include "tests/unit/client/world.h"
 
@@ -205,7 +207,17 @@ static bool has_ended(void *status)
     return *(int *)status >= 0;
 }
 
-/* A fetch without partitions stands for any call that each node needs 3 s for. */
+/* A fetch without partitions stands for any call that each node needs w->fetch_wait_ms for. */
+static struct engine_call *start_slow_call(struct world *w, enum call_retry retry,
+                                           void (*done)(struct engine_call *, int, const struct frame *), int *result)
+{
+    Cairn__Native__FetchRequest m = CAIRN__NATIVE__FETCH_REQUEST__INIT;
+    struct engine_call *call = call_start(&w->engine, &m, 0, 10 * NS_PER_S, done, result);
+
+    call->row.retry = retry;
+    return call;
+}
+
 static void an_answer_that_is_always_slow_arrives_if_it_may_be_large(void **state)
 {
     for (int large = 0; large <= 1; large++) {
@@ -215,7 +227,7 @@ static void an_answer_that_is_always_slow_arrives_if_it_may_be_large(void **stat
 
         world_init(&w, 1, 5);
         w.fetch_wait_ms = 3000;
-        call = call_start(&w.engine, CALL_FETCH, "", 0, 10 * NS_PER_S, note_status, &status);
+        call = start_slow_call(&w, CALL_RETRY_QUICK, note_status, &status);
         call->may_be_large = large;
         assert_true(world_run(&w, 11000, has_ended, &status));
         assert_int_equal(status, large ? 0 : ERR_TIMEOUT);
@@ -241,8 +253,7 @@ static void a_patient_call_leaves_only_a_node_that_hangs(void **state)
 
         world_init(&w, 1, 5);
         w.fetch_wait_ms = hangs ? 2000 : 8000;
-        struct engine_call *call = call_start(&w.engine, CALL_FETCH, "", 0, 10 * NS_PER_S, note_node, &node);
-        call->patient = true;
+        struct engine_call *call = start_slow_call(&w, CALL_RETRY_PATIENT, note_node, &node);
         assert_false(world_run(&w, 100, has_ended, &node));
         uint32_t first = call->request->conn->greeter;
         w.node_deaf[first] = hangs;
@@ -250,6 +261,26 @@ static void a_patient_call_leaves_only_a_node_that_hangs(void **state)
         assert_int_equal(node != (int)first, hangs);
         world_close(&w);
     }
+}
+
+static void a_call_that_must_not_be_repeated_is_sent_once(void **state)
+{
+    Cairn__Native__RecoverPartitionRequest m = CAIRN__NATIVE__RECOVER_PARTITION_REQUEST__INIT;
+    struct world w;
+    int status = -1;
+
+    world_init(&w, 1, 5);
+    start_slow_call(&w, CALL_RETRY_QUICK, note_status, &status);
+    assert_true(world_run(&w, 11000, has_ended, &status)); /* it is connected now */
+    memset(w.node_deaf, true, sizeof w.node_deaf);
+    m.accept_data_loss = true;
+    status = -1;
+    struct engine_call *call = call_start(&w.engine, &m, 0, 30 * NS_PER_S, note_status, &status);
+    assert_false(world_run(&w, 2 * CALL_PARKED_TIMEOUT_MS, has_ended, &status));
+    assert_int_equal(call->sent, 1);
+    assert_true(world_run(&w, 11000, has_ended, &status));
+    assert_int_equal(status, ERR_UNKNOWN_OUTCOME);
+    world_close(&w);
 }
 
 /* The bootstrap addresses are those of nodes 1 and 2. */
@@ -264,7 +295,7 @@ static void a_sick_node_gets_calls_only_if_no_other_answers(void **state)
         world_init(&w, 1, (uint64_t)i + 1);
         w.node_sick[sick] = true;
         world_set_down(&w, (uint32_t)(3 - sick), other_is_down);
-        call_start(&w.engine, CALL_FETCH, "", 0, 10 * NS_PER_S, note_node, &node)->repeatable = false;
+        start_slow_call(&w, CALL_RETRY_ONCE, note_node, &node);
         assert_true(world_run(&w, 2000, has_ended, &node));
         assert_int_equal(node, other_is_down ? sick : 3 - sick);
         world_close(&w);
@@ -302,6 +333,7 @@ int main(void)
         cmocka_unit_test(a_producer_follows_the_topic_that_has_the_name),
         cmocka_unit_test(an_answer_that_is_always_slow_arrives_if_it_may_be_large),
         cmocka_unit_test(a_patient_call_leaves_only_a_node_that_hangs),
+        cmocka_unit_test(a_call_that_must_not_be_repeated_is_sent_once),
         cmocka_unit_test(a_sick_node_gets_calls_only_if_no_other_answers),
         cmocka_unit_test(connections_do_not_pile_up_while_all_nodes_are_slow),
     };

@@ -62,9 +62,10 @@ static void hello_tells_what_the_connection_takes(void **state)
     assert_non_null(r);
     assert_int_equal(r->node, 1);
     assert_int_equal(r->cluster_id.len, 16);
-#define X(NAME, name, number, version_min, version_max) +1
-    assert_int_equal(r->n_calls, 0 CALL_CLIENT_TABLE(X));
-#undef X
+    size_t n_calls = 0;
+#define CALL(...) n_calls++;
+#include "proto/native/calls.def"
+    assert_int_equal(r->n_calls, n_calls);
     assert_int_equal(r->payload_max_bytes, NATIVE_PAYLOAD_MAX_BYTES); /* a request of that size is not refused */
     assert_int_equal(r->message_max_bytes, FRAME_MESSAGE_MAX);
     cairn__native__hello_response__free_unpacked(r, NULL);

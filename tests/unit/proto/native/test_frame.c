@@ -122,9 +122,8 @@ static void knows_its_calls_and_their_versions(void **state)
     assert_true(call_is_peer(127));
     assert_false(call_is_peer(128));
     assert_false(call_is_peer(65535));
-#define X(NAME, name, number, version_min, version_max) assert_false(call_is_peer(number));
-    CALL_CLIENT_TABLE(X)
-#undef X
+#define CALL(NAME, name, number, ...) assert_false(call_is_peer(number));
+#include "proto/native/calls.def"
 #define X(NAME, name, number, version_min, version_max) assert_true(call_is_peer(number));
     CALL_PEER_TABLE(X)
 #undef X
