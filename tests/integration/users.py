@@ -239,6 +239,7 @@ def admin_socket_sees_all_nodes(cluster):
         socket = {"bootstrap": "unix:node%d/admin.sock" % node.id}
         wait_until("the group is listed once",
                    lambda: cluster.cairn("group list", None, profile=socket).count("billing") == 1, 120, 0.5)
+    cluster.cairn("topic delete cards --dry-run")
     with Native(cluster.nodes[1]) as client:
         check(not client.scram("alice", PASSWORD).errors(), "log in")
         for call, message in (("forward", b""), ("produce", b""), ("survey", b"\xff")):
