@@ -69,8 +69,8 @@ def use_roles(users, issuer):
 
 
 def check_table():
-    for door, names in (Kafka, wire.KAFKA_APIS), (Native, set(wire.NATIVE_CALLS) - {"authenticate"}):
-        missing = set(names) - {call for case in DOORS[door] for call in case.calls}
+    for door, names in (Kafka, wire.KAFKA_APIS), (Native, {*wire.NATIVE_CALLS, *wire.NATIVE_CASES} - {"authenticate"}):
+        missing = set(names) - {row for case in DOORS[door] for row in case.rows}
         check(not missing, "tests/integration/rights_table.py has no case for %s" % sorted(missing))
     for method, path in re.findall(r'\{"([A-Z]+)", "([^"]*)"', wire.source("node/registry/rest_routes.c")):
         check(any(c.values["method"] == method and re.fullmatch("/" + path.replace(":", "[^/]+"), c.values["target"])

@@ -1,5 +1,5 @@
 """What each call needs, written down apart from the node's own table, and the values that make its request valid (wire.py).
-rights.py fails if an API, a native call or a route of the schema registry has no case here."""
+rights.py fails if an API, a row of calls.def or a route of the schema registry has no case here."""
 from wire import NATIVE_CALLS, batch
 
 TOPIC, GROUP, TRANSACTION, SUBJECT = "secret-topic", "secret-group", "secret-transaction", "secret-subject"
@@ -11,12 +11,13 @@ COMMON = {"name": TOPIC, "topic": TOPIC, "topic_id": TOPIC_ID, "group_id": GROUP
 
 
 class Case:
-    """@needs: rights with "," for and, and "|" for or; "any" after a right: on any name. "open": not even
+    """@calls: CALL:CASE if the request has that case of calls.def.
+    @needs: rights with "," for and, and "|" for or; "any" after a right: on any name. "open": not even
     authentication. The answer of a case that @shows a text has this text only for those who have the rights."""
 
     def __init__(self, calls, needs, shows=None, since=0, until=99, **values):
-        self.calls, self.shows, self.since, self.values = calls.split(), shows, since, {**COMMON, **values}
-        self.until = until
+        self.rows, self.shows, self.since, self.values = calls.split(), shows, since, {**COMMON, **values}
+        self.calls, self.until = [row.split(":")[0] for row in self.rows], until
         self.open = needs == "open"
         self.needs = [[tuple(right.split()) for right in one.split("|")] for one in needs.split(",") if one and not self.open]
 
@@ -114,15 +115,17 @@ NATIVE = [
     Case("delete_records", "delete topic", offset=1),
     Case("list_offsets describe_topic metadata", "describe topic", topics=TOPIC),
     Case("list_topics metadata", "describe topic", TOPIC),
+    Case("list_topics:list_definitions", "describe topic", TOPIC, definitions=1),
     Case("describe_topic metadata", "describe topic, describe-configs topic", "retention.ms"),
     Case("create_topic", CREATE, name="secret-new"),
+    Case("create_topic:validate_topic", CREATE, name="secret-none", validate_only=1),
     Case("create_partitions", "alter topic", partitions=2),
     Case("alter_topic", "alter-configs topic", configs={"key": "retention.bytes", "value": "99999999"}),
     Case("delete_topic", "delete topic", **BY_NAME),
     Case("delete_topic", "delete topic", name=None),
     Case("deleted_topics", "describe topic", "secret-gone"),
-    Case("deleted_topics", "delete topic", action=1, name="secret-none", id="", new_name=""),
-    Case("deleted_topics", "delete topic", action=2, name="secret-none", id=""),
+    Case("deleted_topics:undelete_topic", "delete topic", action=1, name="secret-none", id="", new_name=""),
+    Case("deleted_topics:purge_topic", "delete topic", action=2, name="secret-none", id=""),
     Case("find_coordinator describe_groups group_lag", "describe group", groups=GROUP),
     Case("find_coordinator", "describe transactional-id", groups=TRANSACTION, transactional=1),
     Case("join_group sync_group group_heartbeat leave_group", "read group", session_timeout_ms=10000, protocol_type="consumer"),
@@ -130,15 +133,16 @@ NATIVE = [
     Case("queue_fetch", "read group, read topic", max_records=1, max_wait_ms=1, acks=[]),
     Case("describe_queues", "describe group"),
     Case("describe_schedules", "describe topic", key=None, page=None),
-    Case("describe_schedules", "read topic", key=b"k", page=None),
-    Case("describe_schedules", "read topic", key=None, limit=1),
-    Case("dead_letters", "describe group, read topic"),
+    Case("describe_schedules:find_scheduled_record", "read topic", key=b"k", page=None),
+    Case("describe_schedules:find_scheduled_record", "read topic", key=None, limit=1),
+    Case("dead_letters:list_dead_letters", "describe group, read topic"),
     Case("dead_letters", "read group, read topic", action=2),
     Case("dead_letters", "read group, read topic, write topic", action=1),
-    Case("commit_offsets", "read group, read topic", member="", generation=-1, offset=7),
+    Case("commit_offsets", "read group", generation=1),  # from no member, so it fails before any topic counts
+    Case("commit_offsets:reset_offsets", "read group, read topic", member="", generation=-1, offset=7),
     Case("fetch_offsets", "describe group, describe topic"),
-    Case("group_lag", "read group", groups=GROUP, acknowledge=True),
-    Case("fetch_offsets group_lag", "describe group, describe topic", TOPIC, partitions=[]),
+    Case("group_lag:acknowledge_loss", "read group", groups=GROUP, acknowledge=True),
+    Case("fetch_offsets group_lag:lag_of_all_groups", "describe group, describe topic", TOPIC, partitions=[]),
     Case("list_groups", "describe group | describe cluster", GROUP),
     Case("delete_offsets", "delete group, read topic"),
     Case("delete_groups", "delete group", groups=GROUP),
@@ -146,31 +150,37 @@ NATIVE = [
     Case("init_transactions commit_transaction", WRITE_TXN, producer_id=-1, producer_epoch=-1, **OTHER),
     Case("add_to_transaction", "write topic, read group, " + WRITE_TXN),
     Case("commit_transaction_offsets", "read group, read topic, " + WRITE_TXN, member="", generation=-1, in_transaction=True),
-    Case("list_transactions", "describe transactional-id"),
+    Case("list_transactions:describe_transaction", "describe transactional-id"),
     Case("list_transactions", "describe transactional-id, describe topic", TOPIC, transactional_id=None),
-    Case("list_transactions", "describe transactional-id, describe group", GROUP),
+    Case("list_transactions:describe_transaction", "describe transactional-id, describe group", GROUP),
     Case("search scan", "read topic", limit=1, end=1),
     Case("activity", "describe topic", TOPIC),
     Case("activity", "describe group | describe cluster", GROUP, name=GROUP, of_groups=1),
     Case("history", "describe topic, describe group"),
     Case("history", "describe cluster", topic=None, group=None),
     Case("survey", "describe cluster"),
-    *(Case("backup", "describe cluster", action=action) for action in (0, 4)),
+    Case("survey:survey_cluster", "describe cluster", whole=1),
+    *(Case("backup:describe_backup", "describe cluster", action=action) for action in (0, 4)),
     *(Case("backup", "alter cluster", action=action) for action in (1, 2)),
     Case("describe_mirrors", "describe cluster"),
     Case("change_mirror check_mirror", "alter cluster", action="pause"),
+    Case("change_mirror:create_or_delete_mirror", "alter cluster", action="delete"),
     Case("report", "alter cluster"),
     Case("forward", "alter cluster", **{"ForwardRequest.call": NATIVE_CALLS["cluster_status"]}),
     Case("cluster_status", ""),
     Case("cluster_status", "describe cluster", "log_bytes_max"),
-    Case("upgrade_cluster drain_node change_node list_clients", "describe cluster", node=1),
+    Case("upgrade_cluster:preview_upgrade drain_node:describe_drain change_node:list_nodes list_clients",
+         "describe cluster", node=1),
     Case("upgrade_cluster drain_node change_node move_partitions recover_partition", "alter cluster", node=1, nodes=1, finalize=1, change=2),
-    *(Case("restore", "alter cluster", action=action) for action in range(5)),
-    Case("log_level", "describe-configs cluster", node=0, level=""),
+    Case("recover_partition:recover_with_loss", "alter cluster", topic="secret-none", accept_data_loss=1),
+    *(Case("restore" + case, "alter cluster", action=action)
+      for action, case in enumerate((":restore_status", "", "", ":change_restore", ":change_restore"))),
+    Case("log_level:describe_log_level", "describe-configs cluster", node=0, level=""),
     Case("log_level", "alter-configs cluster", node=0, level="info"),
-    Case("cluster_config", "describe-configs cluster", changes=[]),
+    Case("cluster_config:describe_cluster_config", "describe-configs cluster", changes=[]),
     Case("cluster_config", "alter-configs cluster", key="moves.concurrency", value="3"),
     Case("describe_access", "describe cluster", tables=22, check=None),
+    Case("describe_access:list_missing_rights", "describe cluster", missing=1, check=None),
     Case("describe_access", "describe-configs cluster", tables=8, check=None),
     Case("describe_access", "describe cluster, describe-configs cluster", tables=8),
     Case("alter_access", "alter cluster", put={"admins": {"user": "x"}}, **ITEMS),
@@ -181,7 +191,8 @@ NATIVE = [
 
 
 def routes(method, targets, needs, shows=None, body=None):
-    return [Case("registry", needs, shows, method=method, target=target.replace("@", SUBJECT).replace("#", GUID), body=body)
+    row = "registry:delete_from_registry" if method == "DELETE" else "registry"
+    return [Case(row, needs, shows, method=method, target=target.replace("@", SUBJECT).replace("#", GUID), body=body)
             for target in targets.split()]
 
 

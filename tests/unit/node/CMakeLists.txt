@@ -34,7 +34,8 @@ foreach(name kafka_group_calls queue_calls)
     cairn_room(${name} SOURCES fixture/${name}.c LIBS cairn_test_door PkgConfig::CMOCKA)
 endforeach()
 foreach(test service/test_service service/test_service_group service/test_upgrade native/test_native
-        native/test_native_group registry/test_schemas conn/test_conn conn/test_delegate conn/test_delegate_rights)
+        native/test_native_group native/test_call_table registry/test_schemas conn/test_conn conn/test_delegate
+        conn/test_delegate_rights)
     cmake_path(GET test FILENAME name)
     cairn_test(${name} SOURCES ${test}.c LIBS cairn_test_door)
 endforeach()
