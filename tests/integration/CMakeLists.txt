@@ -65,6 +65,7 @@ scenarios("default;sanitized" group_failover queues exactly_once)
 scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors examples certificates bombs wiped_disk
           client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated
           io_threads_delegated_two_shards shards_auto roles)
+cairn_label(threads integration_io_threads_delegated_two_shards)
 scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails failure_detection mirror_readiness
           client_certificates jwks_url listener_addresses name_servers backup_clone mirror_commands mirror_credentials
           mirror_replay mirror_reverse mirror_reverse_keeps_history mirror_reverse_schedules restore restore_settings tiered_readers

@@ -171,6 +171,20 @@ def delegated_requests(env, shards):
             for pipeline in pipelines:
                 pipeline.works()
 
+        def delegations():
+            return [samples(smith, node, "cairn_connection_delegations_total") for node in nodes]
+
+        def threads_serve_throughout_changes():
+            """No connection was delegated anew, so those that are delegated in the end have been so all the time."""
+            threads_serve()
+            before = delegations()
+            smith.run("topic create passing --partitions 4")  # changes the metadata, the leaders and the shard map
+            smith.run("topic delete passing --yes")
+            for pipeline in pipelines:
+                pipeline.works()
+            return delegated() >= 2 * len(pipelines) and delegations() == before
+
+        wait_until("connections stay delegated while the metadata changes", threads_serve_throughout_changes, 120)
         for change in (
             "config set authorization=enforce --force",
             "quota alter --user ANONYMOUS --produce 10M --consume 10M --connections 100",
