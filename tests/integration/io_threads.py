@@ -142,7 +142,7 @@ class Pipeline:
 def write_transaction(smith):
     kcat = ["kcat", "-q", "-b", smith.cluster.kafka_bootstrap(), "-t", "orders"]
     lines = "".join(f"{number}\n" for number in range(50))
-    options = ["-P", "-Xtransactional.id=orders", "-Xbatch.num.messages=1"]
+    options = ["-P", "-m100", "-Xtransactional.id=orders", "-Xbatch.num.messages=1"]  # -m also limits the commit
     writer = smith.spawn([*kcat, *options], stdin=subprocess.PIPE, stderr=subprocess.PIPE)
     errors = writer.communicate(lines, 120)[1]
     check(writer.returncode == 0, "the transaction has failed: " + errors)
