@@ -29,6 +29,7 @@
 #include "node/report.h"
 #include "node/safety.h"
 #include "node/shard/partition/replay.h"
+#include "node/size_check.h"
 #include "proto/auth/oidc.h"
 #include "proto/base/address.h"
 #include "proto/bucket/key_text.h"
@@ -539,6 +540,7 @@ static int act(struct program *p, const struct config_input *input)
     if (safety_identity_warning(&p->config, p->errmsg)) {
         fprintf(stderr, "cairnd: warning: a node would not start here: %s\n", p->errmsg);
     }
+    size_check_warn(&p->config, stderr);
     printf("ok\n");
     return EXIT_SUCCESS;
 }

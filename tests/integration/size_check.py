@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""--check-config compares log.max.bytes with the logs on the disks: size_check.py BUILD_DIR"""
+
+import random
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import Cairn, Cluster, check
+
+LIMIT_S = 60
+CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "32M", "log.max.bytes": "1G"}
+LINES = (random.Random(1).randbytes(50000).hex() + "\n") * 100  # 10 MB
+
+
+def warnings(node, limit):
+    command = [word for word in node.command() if not word.startswith("--log.max.bytes=")]
+    command += [f"--log.max.bytes={limit}", "--check-config"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    check(done.returncode == 0 and done.stdout == "ok\n", done.stderr)
+    return [line for line in done.stderr.splitlines() if "log.max.bytes is below" in line]
+
+
+def warns_of_the_directory_that_holds_too_much(cairnd, names, enough, too_little):
+    """Without the reserves, `too_little` leaves 64 MiB for each directory, and `enough` 192 MiB."""
+    with Cluster(cairnd, nodes=1, shards=2, config=CONFIG) as cluster:
+        node = cluster.nodes[1]
+        dirs = [Path(cluster.dir, name) for name in names]
+        for path in dirs:
+            path.mkdir()
+        if dirs:
+            node.config["log.dirs"] = ",".join(map(str, dirs))
+        check(not warnings(node, too_little), "a warning for a new node")
+        cluster.start()
+        cluster.wait_formed(limit_s=LIMIT_S)
+        cluster.create_topic("t", 1, 1, LIMIT_S)
+        check(not warnings(node, too_little), "a warning for an empty node")
+        for _ in range(8):
+            Cairn(cluster).run("produce -t t", stdin=LINES)
+        fullest = max(dirs, key=lambda d: len(list(d.glob("*/wal-*"))), default=node.data_dir)
+        check(warnings(node, too_little), "no warning while the node runs")
+        node.kill()
+        found = warnings(node, too_little)
+        check(len(found) == 1 and f"{fullest} has about" in found[0] and "is 64 MiB" in found[0], str(found))
+        check(not warnings(node, enough), "a warning although the logs fit")
+
+
+def main():
+    cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
+    warns_of_the_directory_that_holds_too_much(cairnd, [], enough="256M", too_little="128M")
+    warns_of_the_directory_that_holds_too_much(cairnd, ["a", "b"], enough="448M", too_little="192M")
+
+
+if __name__ == "__main__":
+    main()
