@@ -49,6 +49,7 @@ void service_end(struct service *s);
 void service_free(struct service *s);
 /* The node is gone (simulation): forget all requests without answering them, before their memory is freed. */
 void service_abandon(struct service *s);
+/* Valid until the callback returns. On an I/O thread, it asserts that the routing lock is held (service_thread.h). */
 const struct metadata_fsm *service_metadata(const struct service *s);
 const char *service_version(const struct service *s);
 uint64_t service_uptime_ms(const struct service *s);

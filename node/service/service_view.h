@@ -1,6 +1,6 @@
 /* What this node knows of the cluster now. Reading it sends nothing and waits for nothing, so the answers may be old.
  *
- * Hub thread. */
+ * A function that reads service_cluster() asserts that it runs on the hub. The others also work on I/O threads. */
 #ifndef CAIRN_SERVICE_VIEW_H
 #define CAIRN_SERVICE_VIEW_H
 
@@ -9,7 +9,7 @@
 /* ---- this node -------------------------------------------------------------------------------------------------- */
 
 uint32_t service_self(const struct service *s); /* its id */
-struct env *service_env(const struct service *s); /* the hub's */
+struct env *service_env(const struct service *s); /* of its thread */
 /* The addresses that it advertises to Kafka clients. Returns how many. */
 size_t service_kafka_addresses(const struct service *s, char *out[METADATA_LISTENERS_MAX]);
 bool service_is_formed(const struct service *s); /* it is part of a cluster */
