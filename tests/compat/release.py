@@ -40,22 +40,29 @@ class Release:
     def settings(self, name):
         return dict(line.split("=", 1) for line in self.section(name))
 
-    def build(self):
-        """Builds the release from git in build/releases."""
-        source = ROOT / "build/releases" / self.commit
+    def make(self, source, targets, *options):
+        """Exports the release from git to `source`, builds the targets, and returns the build directory. It has the
+        flags and the depth of build/release, so ccache shares the objects of unchanged files."""
+        folder = source / "build/released"
         source.mkdir(parents=True, exist_ok=True)
         with open(source / "lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             archive = subprocess.check_output(["git", "-C", ROOT, "archive", self.commit])
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            options = [
-                "-DCAIRN_TESTS=OFF",
-                "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 -g",
+            ccache = (
+                "-DCAIRN_CCACHE=ON",
                 "-DCMAKE_C_COMPILER_LAUNCHER=ccache",
-            ]
-            subprocess.run(["cmake", "-GNinja", "-B", "build", "--log-level=ERROR", *options], cwd=source, check=True)
-            subprocess.run(["ninja", "-C", "build", "--quiet"], cwd=source, check=True)
-        return Build(source / "build", source)
+            )  # The second is for releases before 0.4.0.
+            configure = ["cmake", "--preset=release", "-B", folder, "--log-level=ERROR", "--no-warn-unused-cli"]
+            if not (folder / "build.ninja").exists():
+                subprocess.run([*configure, *ccache, *options], cwd=source, check=True)
+            subprocess.run(["ninja", "-C", folder, "--quiet", *targets], check=True)
+        return folder
+
+    def build(self):
+        """Builds the release's programs and library in build/releases."""
+        source = ROOT / "build/releases" / self.commit
+        return Build(self.make(source, ["cairnd", "cairn_cli", "cairn_shared"], "-DCAIRN_TESTS=OFF"), source)
 
 
 RELEASES = {path.name: Release(path.name) for path in sorted((HERE / "releases").iterdir())}
