@@ -22,7 +22,7 @@ VOLATILE |= {"once_memory_bytes", "help", "traffic", "in_sync", "status", "alarm
 VOLATILE |= {"catch_up_seconds", "stalled_seconds", "loss_in_seconds"}
 VOLATILE |= {"late_ms", "delivered", "index_bytes", "wait_text", "notes", "readiness", "offsets_age_seconds"}
 VOLATILE |= {"lag_records", "source_end", "records_per_s", "bytes_per_s", "time_left_seconds"}
-VOLATILE_OF_NODE = {"address", "leaders", "version"}
+VOLATILE_OF_NODE = {"address", "leaders", "version", "metadata_leader"}
 
 
 @contextlib.contextmanager

@@ -188,10 +188,31 @@ class Session(Cluster):
         self.servers += endpoint, proxy
         self.variables.update(TOKEN_URL=endpoint.url, LOGINS=proxy.address)
 
-    def do_open_transaction(self, name, topic):
-        """Node 1 must lead everything."""
-        with wire.Native(self.nodes[1]) as door:
+    def do_open_transaction(self, name, topic, cluster=None):
+        """Node 1 must lead everything, here or in the other cluster with this name."""
+        with wire.Native((self.others[cluster] if cluster else self).nodes[1]) as door:
             door.begin_transaction(name, topic)
+
+    def do_streams(self, group, topic, offset):
+        """Joins a streams group with one state store, waits for its task, commits the offset, and stays a member."""
+        who, tasks = (
+            {"group_id": group, "member_id": "m"},
+            {"active_tasks": [], "standby_tasks": [], "warmup_tasks": []},
+        )
+        store = {"name": f"{group}-store-changelog", "topic_configs": {"key": "cleanup.policy", "value": "compact"}}
+        join = {"subtopology_id": "0", "source_topics": topic, "state_changelog_topics": store, "member_epoch": 0}
+        join |= {"repartition_source_topics": [], "copartition_groups": [], "rebalance_timeout_ms": 600000}
+
+        def commits(node):
+            with wire.Kafka(node) as door:
+                beat = door.ask("streams_group_heartbeat", **who, **tasks, **join)
+                if beat.errors() or not beat.all("partitions"):
+                    return False
+                commit = {"name": topic, "committed_offset": int(offset)}
+                epoch = beat.all("member_epoch")[0]
+                return not door.ask("offset_commit", 9, **who, **commit, generation_id_or_member_epoch=epoch).errors()
+
+        wait_until(f"the streams group {group} commits", lambda: any(map(commits, self.running())), LIMIT_S, 0.2)
 
     def do_share(self, group, topic, *verdicts):
         """Takes the topic's first records in a share group, and acknowledges them. Node 1 must lead everything."""
