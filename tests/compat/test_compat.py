@@ -1,20 +1,26 @@
 """The checks fail when a struct grows, a constant changes, a metric or flag is renamed, or a command asks a question.
+An exception to a release's tests exempts only what it names.
 
 test_compat.py BUILD_DIR"""
 
+import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 TESTS = Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / "integration"), str(TESTS)]
 
 import abi
+import expected
 import interface
+import previous
 import scripts
 from cluster import TestFailure
 from release import RELEASES, ROOT, Build
@@ -86,6 +92,43 @@ class Breaks(unittest.TestCase):
             asking = scripts.run_step(session, "CAIRN_PROFILE=./careful " + step)[0]
             self.assertEqual(asking, ["    [asks]", "    [status 1]"])
             self.assertEqual(scripts.run_step(session, step)[0], recorded)
+
+
+class Exceptions(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.dict(os.environ, CAIRN_EXCEPTIONS_USED=str(self.folder)))
+
+    def entries(self, *lines):
+        return previous.parse([part for line in lines for part in (line, "  internal: a reason")])
+
+    def test_only_the_listed_failure_is_exempt(self):
+        script = self.folder / "old.py"
+        script.write_text("import sys\nfor word in sys.argv[1:3]:\n    int(\n        word)\nint(sys.argv[3])\n")
+        previous.exempt(self.folder, self.entries("old old.py:3 'listed'"))
+        for words, status in {"listed 1 1": 0, "listed other 1": 1, "listed 1 listed": 1}.items():
+            done = subprocess.run([sys.executable, script, *words.split()], capture_output=True, check=False)
+            self.assertEqual(done.returncode, status, words)
+        self.assertTrue((self.folder / "0").exists())
+
+    def test_only_the_listed_line_of_the_manual_is_exempt(self):
+        differs = expected.lines(runpy.run_path(TESTS / "docs/run_site.py")["differs"], {0: "listed"})
+        self.assertIsNone(differs("first\nnew\nlast", "first\nlisted\nlast", False))
+        self.assertEqual(differs("first\nnew\nother", "first\nlisted\nlast", False), "last")
+
+    def test_a_needless_entry_is_reported(self):
+        entries = self.entries("a x:1 used", "a x:2 unused", "a|b x:3 undecided", "c x:4 no such test", "b -", "d -")
+        expected.note(0)
+        self.assertEqual([e.number for e in previous.needless(entries, ["a", "b"], {"a"}, self.folder)], [1, 3, 5])
+
+    def test_an_entry_needs_a_reason(self):
+        for lines in (
+            ["a x:1 text"],
+            ["a x:1 text", "  flaky: often"],
+            ["a -", "  corrected: all"],
+            ["a x:1", "  internal: y"],
+        ):
+            self.assertRaises(TestFailure, previous.parse, lines)
 
 
 if __name__ == "__main__":
