@@ -257,13 +257,14 @@ static bool timeout_check(const struct cli *cli, const struct command *command, 
     if (value == NULL || time == NULL || time->name == NULL) {
         return true;
     }
+    const char *unit = units_number(value, &(uint64_t){0}) ? "s" : ""; /* an age needs one */
     if (command->time_limits_change && *(const char *const *)((const uint8_t *)target + time->offset) == NULL) {
-        (void)cli_usage(command, "--time %s is ambiguous: write --time -%s for that long ago, or --timeout %s", value,
-                        value, value);
+        (void)cli_usage(command, "--time %s is ambiguous: write --time -%s%s for that long ago, or --timeout %s", value,
+                        value, unit, value);
         return false;
     }
-    (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s\n",
-                  value, value, value);
+    (void)fprintf(stderr, "cairn: warning: --time %s is short for --timeout %s; for that long ago, write --time -%s%s\n",
+                  value, value, value, unit);
     return true;
 }
 
