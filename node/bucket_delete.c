@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "proto/bucket/segment.h"
 #include "raft/bucket/read/point_search.h"
 #include "raft/env/env_uv.h"
 
@@ -33,6 +34,7 @@ struct deletion {
 
 struct totals {
     uint64_t objects;
+    uint64_t own; /* those with a name that Cairn gives */
     uint64_t bytes;
     int64_t newest_ms;
 };
@@ -210,11 +212,14 @@ static int check_other_clusters(struct deletion *d, int64_t last_write_ms)
 static struct totals count_objects(struct deletion *d, const char *prefix)
 {
     struct totals totals = {0};
+    struct uuid cluster;
 
     do {
         list_page(d, prefix, false);
         for (size_t i = 0; i < d->n_page; i++) {
             totals.objects++;
+            totals.own += object_name_parse(d->page[i].name, &cluster, &(struct object_name){0}) ||
+                          segment_name_parse(d->page[i].name, &cluster, &(uint64_t){0}, &(struct segment_name){0});
             totals.bytes += d->page[i].size;
             totals.newest_ms = MAX(totals.newest_ms, d->page[i].modified_ms);
         }
@@ -277,8 +282,19 @@ static int check_and_delete(struct deletion *d, const struct bucket_delete_optio
     char time[POINT_TIME_SIZE];
 
     (void)snprintf(folder, sizeof folder, "%s/", options->cluster);
+    bool is_directory = strncmp(bucket_url(d->source->bucket), "file:", strlen("file:")) == 0;
+    uint64_t own = is_directory ? count_objects(d, folder).own : 0;
     bucket_avoid_links(d->source->bucket, true);
-    struct totals totals = count_objects(d, folder);
+    struct totals totals = d->error[0] == '\0' ? count_objects(d, folder) : (struct totals){0};
+    if (totals.own < own && (d->error[0] != '\0' ? strstr(d->error, "symbolic link") != NULL
+                                                 : bucket_stats(d->source->bucket)->warning[0] != '\0')) {
+        return complain(
+            FAILED,
+            "%" PRIu64 " objects of cluster %s are behind symbolic links, which a deletion does not "
+            "follow. Nothing was deleted. Replace each link with a bind mount, or delete its target and the "
+            "link yourself, and run the command again",
+            own - totals.own, options->cluster);
+    }
     if (d->error[0] != '\0') {
         return complain(FAILED, "%s", d->error);
     }

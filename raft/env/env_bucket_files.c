@@ -69,8 +69,7 @@ static void fail_unless_absent(struct env_bucket_call *call, const char *action)
 {
     if (errno == EMLINK) {
         env_bucket_call_fail(call, ERR_IO, false,
-                             "a folder of this path is a symbolic link, which a deletion does not follow: use the "
-                             "directory that holds the link's target as the bucket, or a bind mount");
+                             "a folder of this path is a symbolic link, which a deletion does not follow");
     } else if (errno != ENOENT && errno != ENOTDIR) {
         fail_errno(call, action, errno);
     }

@@ -39,6 +39,11 @@ def refuse_deletion(source, own, says):
             shutil.copytree(folder, both, dirs_exist_ok=True)
         old = next(source.glob("*/points")).parent.name
         delete = ("delete", both.as_uri(), "--cluster", old, "--idle-hours", "0", "--execute")
+        for moved in both / old, both / old / "points":
+            moved.symlink_to(moved.rename(both / ".larger-disk"))
+            bucket(2, "are behind symbolic links", *delete, "--force")
+            moved.unlink()
+            (both / ".larger-disk").rename(moved)
         (both / old / "link").symlink_to(source)
         bucket(1, says, *delete)
         bucket(2, "UTC, ", "verify", both.as_uri())  # it offers the clusters with times and sizes
