@@ -165,7 +165,7 @@ int native_dead_letters(struct native_session *session, struct native_call *call
     if (request == NULL) {
         return ERR_NOMEM;
     }
-    if (m->schema) {
+    if (m->schema || m->avro_bytes[0] != '\0') {
         service_decoded_dead_letters(session->service, &request->ctx, m, searched, request);
     } else {
         service_dead_letters(session->service, &request->ctx, m, searched, request);

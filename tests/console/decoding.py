@@ -261,7 +261,7 @@ def old_decimals(s, _):
             same(command, printed(f"{command} {option}"), ('"12.34"\n"0.00"\n"2633.78"\n', False))
     found, steps = s.search("amounts", schema="true", value_contains="12.34", from_offset=3)
     check(not found and "avro_bytes" in steps[-1]["warnings"][0], steps)
-    found, steps = s.search("amounts", schema="true", value_contains="12.34", from_offset=3, avro_bytes="with-length")
+    found, steps = s.search("amounts", value_contains="12.34", from_offset=3, avro_bytes="with-length")
     same("with the option", (len(found), steps[-1]["warnings"]), (1, []))
     with s.open("topics/amounts/records?schema=true") as answer:
         check("avro_bytes" in answer.headers["X-Search-Warnings"], answer.headers)

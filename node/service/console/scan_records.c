@@ -77,7 +77,7 @@ struct candidate {
 
 static bool shows_json(const SearchRequest *search)
 {
-    return search->schema || search->raw_avro;
+    return search->schema || search->raw_avro || search->avro_bytes[0] != '\0';
 }
 
 static struct record_part read_part(struct record r, bool is_key)
