@@ -112,7 +112,7 @@ static const char *judge(const struct topic_change *c, enum loss_rule rule, cons
         deletes = strcmp(from, "true") == 0;
         break;
     case LOSS_MOVES_KEYS:
-        loss->destructive = true;
+        loss->even_if_empty = true;
         return "moves keys to other partitions";
     case LOSS_OTHER_IDS:
         discards_ids = had_ids;
@@ -122,7 +122,7 @@ static const char *judge(const struct topic_change *c, enum loss_rule rule, cons
         break;
     }
     if (discards_ids) {
-        loss->destructive = true;
+        loss->even_if_empty = true;
         return "discards deduplication ids";
     }
     loss->deletes |= deletes;
@@ -150,7 +150,7 @@ ConfigLoss *review_add(ChangeReview *review, const char *topic, const char *text
 {
     ConfigLoss loss = CAIRN__NATIVE__CONFIG_LOSS__INIT;
 
-    loss.destructive = true;
+    loss.even_if_empty = true;
     loss.retention_ms = -1;
     loss.retention_bytes = -1;
     return add(review, loss, topic, text, unknown);

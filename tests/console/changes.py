@@ -208,7 +208,7 @@ def sessions(s):
 def reviews(s):
     def losses(key, value):
         review = s.api("topics/reviewed/configs", "POST", {"configs": {key: value}, "validate_only": True})
-        return [(x["text"].split(":")[0], x["destructive"], x["retention_ms"]) for x in review["losses"]]
+        return [(x["text"].split(":")[0], x["even_if_empty"], x["retention_ms"]) for x in review["losses"]]
 
     configs = {"once.by": "key", "retention.ms": "3600000"}
     created = s.api("topics", "POST", {"name": "reviewed", "partitions": 1, "replication": 2, "configs": configs})

@@ -141,7 +141,7 @@ static bool add_counted(struct cli *cli, const ConfigLoss *loss, const char *tex
     struct count c = {.loss = loss};
 
     count_topic(cli, loss->topic, &c);
-    bool destructive = loss->destructive || (loss->deletes && (c.records + c.bytes > 0 || c.why != NULL)) ||
+    bool destructive = loss->even_if_empty || (loss->deletes && (c.records + c.bytes > 0 || c.why != NULL)) ||
                        (loss->compacts && (c.has_records || c.why != NULL));
     if (c.why == NULL && (loss->compacts || loss->compacts_sooner)) {
         c.why = "what compaction removes cannot be counted";
@@ -170,11 +170,11 @@ static void add_reviewed(struct cli *cli, const ConfigLoss *loss, json_t *losses
     const char *where = loss->topic[0] != '\0' ? apply_format("topic %s: ", loss->topic) : "";
     const char *text = apply_format("%sthis change %s", where, loss->text);
     if (loss->unknown[0] != '\0') {
-        add_loss(losses, loss->topic, config_loss_unknown(loss->topic, loss->unknown), NULL, loss->destructive);
+        add_loss(losses, loss->topic, config_loss_unknown(loss->topic, loss->unknown), NULL, loss->even_if_empty);
     } else if (concerns_records(loss)) {
         (void)add_counted(cli, loss, text, losses);
     } else {
-        add_loss(losses, loss->topic, text, NULL, loss->destructive);
+        add_loss(losses, loss->topic, text, NULL, loss->even_if_empty);
     }
 }
 

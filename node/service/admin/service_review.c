@@ -113,7 +113,7 @@ static bool review_heir(ChangeReview *review, const struct service_config *c, co
     ConfigLoss *loss =
         review_add(review, t->name, "", t->deleted_ms != 0 ? LOSS_UNKNOWN_DELETED : LOSS_UNKNOWN_CONFIGS);
     if (loss != NULL) {
-        loss->destructive = t->deleted_ms == 0; /* otherwise somebody has already agreed to lose its records */
+        loss->even_if_empty = t->deleted_ms == 0; /* otherwise somebody has already agreed to lose its records */
     }
     return loss != NULL;
 }
@@ -178,7 +178,7 @@ static bool review_retention(ChangeReview *review, const struct service_config *
     (void)snprintf(text, sizeof text, "%s: %s changes from %s to %s%s", consequence, row->key, from, to, count);
     ConfigLoss *loss = review_add(review, "", text, "");
     if (loss != NULL) {
-        loss->destructive = destructive;
+        loss->even_if_empty = destructive;
     }
     return loss != NULL;
 }
