@@ -12,6 +12,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 
 static int config_error(char *errmsg, const char *problem)
 {
@@ -120,9 +121,10 @@ static void hear_formed(struct cluster *c, uint32_t node, const struct seed_list
             return; /* only the configured seeds may decide to which cluster this node belongs */
         }
         /* That cluster could be founded because this disk had pledged to exactly this list. */
-        if (identity_write_formed(&c->id, founders, rank < METADATA_VOTERS_MAX ? rank + 1 : 0,
-                                  rank < METADATA_VOTERS_MAX) != 0) {
-            env_fatal(c->env, "the identity file cannot be written");
+        int rv = identity_write_formed(&c->id, founders, rank < METADATA_VOTERS_MAX ? rank + 1 : 0,
+                                       rank < METADATA_VOTERS_MAX);
+        if (rv != 0) {
+            env_write_failed(c->env, "the identity file", rv);
         }
         log_event(c->env->logger, LOG_INFO, "form_adopted", "node=%u rank=%u from=%u", c->node, rank, node);
         mismatch_begin_probation(c);
@@ -319,6 +321,7 @@ static void decide(struct cluster *c)
     uint32_t rank = seed_list_rank(&f->seeds, c->node);
     char text[UUID_TEXT_SIZE];
     struct uuid hash;
+    int rv;
 
     if (rank == UINT32_MAX) {
         return; /* not a seed: it joins the cluster that the seeds form */
@@ -327,8 +330,9 @@ static void decide(struct cluster *c)
         if (!may_pledge(c)) {
             return;
         }
-        if (identity_write_pledge(&c->id, &f->seeds) != 0) {
-            env_fatal(c->env, "the identity file cannot be written");
+        rv = identity_write_pledge(&c->id, &f->seeds);
+        if (rv != 0) {
+            env_write_failed(c->env, "the identity file", rv);
         }
         hash = seed_list_hash(&f->seeds);
         log_event(c->env->logger, LOG_INFO, "form_pledged", "node=%u seeds=%u list=%s", c->node, f->seeds.n,
@@ -338,9 +342,10 @@ static void decide(struct cluster *c)
     if (!all_pledged(c)) {
         return;
     }
-    if (identity_write_formed(&c->id, &c->id.pledge, rank < METADATA_VOTERS_MAX ? rank + 1 : 0,
-                              rank < METADATA_VOTERS_MAX) != 0) {
-        env_fatal(c->env, "the identity file cannot be written");
+    rv = identity_write_formed(&c->id, &c->id.pledge, rank < METADATA_VOTERS_MAX ? rank + 1 : 0,
+                               rank < METADATA_VOTERS_MAX);
+    if (rv != 0) {
+        env_write_failed(c->env, "the identity file", rv);
     }
     log_event(c->env->logger, LOG_INFO, "form_founded", "node=%u rank=%u cluster=%s", c->node, rank,
               uuid_format(&c->id.cluster_id, text));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "raft/env/env_write_failed.h"
 
 void join_registration(struct cluster *c, struct registration *r)
 {
@@ -127,7 +128,7 @@ static void joined(struct cluster *c, uint64_t replica)
     rv = cluster_is_formed(c) ? identity_write_replica(&c->id, replica)
                               : identity_write_formed(&c->id, &c->join.founders, replica, false);
     if (rv != 0) {
-        env_fatal(c->env, "the identity file cannot be written");
+        env_write_failed(c->env, "the identity file", rv);
     }
     log_event(c->env->logger, LOG_INFO, "joined", "node=%u metadata_replica=%llu", c->node,
               (unsigned long long)replica);

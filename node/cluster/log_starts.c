@@ -7,6 +7,7 @@
 #include "node/cluster/log_dirs.h"
 #include "node/cluster/small_file.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 
 #define LOG_START_MAGIC 0x534c4e43U /* "CNLS" */
 #define LOG_START_FILE "start"
@@ -47,7 +48,7 @@ static bool store_log_start(const struct identity *id, uint32_t shard, const Cai
         snprintf(path, sizeof path, "%s/" LOG_START_FILE, dir);
         (void)env_path_unlink(id->env, path);
     } else if (rv != 0) {
-        env_fatal(id->env, "the file \"start\" of a log cannot be written"); /* I7 */
+        env_write_failed(id->env, "the file \"start\" of a log", rv); /* I7 */
     }
     return rv == 0;
 }

@@ -10,6 +10,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 
 bool cluster_is_own_only_seed(const struct cluster *c)
 {
@@ -36,7 +37,7 @@ void mismatch_begin_probation(struct cluster *c)
 static void check_written(struct cluster *c, int rv)
 {
     if (rv != 0 && rv != ERR_NO_SPACE && rv != ERR_BUSY && rv != ERR_NOMEM) {
-        env_fatal(c->env, "the identity file cannot be written"); /* I7 */
+        env_write_failed(c->env, "the identity file", rv); /* I7 */
     }
 }
 

@@ -12,6 +12,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/address.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 
 #define PORTS_MAGIC 0x4f504e43u /* "CNPO" */
 
@@ -137,7 +138,7 @@ static void store(struct cluster *c, uint32_t required, uint32_t unlocked)
         log_event(c->env->logger, LOG_WARN, "ports_not_written", "file=%s/ports err=%s", c->id.dir, err_name(rv));
         c->ports.retry_ms = env_now_ms(c->env) + CLUSTER_STARTS_RETRY_MS;
     } else {
-        env_fatal(c->env, "the file of ports cannot be written"); /* I7 */
+        env_write_failed(c->env, "the file of ports", rv); /* I7 */
     }
 }
 

@@ -8,6 +8,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 
 void metadata_renew(struct cluster *c, const char *why)
 {
@@ -211,6 +212,6 @@ void cluster_logs_healed(struct cluster *c)
     if (rv == 0) {
         log_event(c->env->logger, LOG_INFO, "shard_logs_healed", "node=%u", c->node);
     } else if (rv != ERR_NO_SPACE) {
-        env_fatal(c->env, "the identity file cannot be written"); /* I7 */
+        env_write_failed(c->env, "the identity file", rv); /* I7 */
     }
 }

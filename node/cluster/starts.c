@@ -17,6 +17,7 @@
 #include "node/cluster/small_file.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 #include "raft/transport/history.h"
 
 #define STARTS_MAGIC 0x54534e43u /* "CNST" */
@@ -128,7 +129,7 @@ static bool write_history(struct cluster *c, const struct start_history *history
     int rv = identity_write_history(&c->id, history);
 
     if (rv != 0 && rv != ERR_NO_SPACE && rv != ERR_BUSY && rv != ERR_NOMEM) {
-        env_fatal(c->env, "the identity file cannot be written"); /* I7 */
+        env_write_failed(c->env, "the identity file", rv); /* I7 */
     }
     return rv == 0;
 }
@@ -272,9 +273,10 @@ static int encode(struct cluster *c)
 void starts_refused(struct cluster *c)
 {
     struct starts *s = &c->starts;
+    int rv = identity_uncount_start(&c->id);
 
-    if (identity_uncount_start(&c->id) != 0) {
-        env_fatal(c->env, "the identity file cannot be written"); /* I7 */
+    if (rv != 0) {
+        env_write_failed(c->env, "the identity file", rv); /* I7 */
     }
     if (s->stale) {
         return;
@@ -304,7 +306,7 @@ static void written(struct env_work *work)
         s->changed = true;
         s->retry_ms = env_now_ms(c->env) + CLUSTER_STARTS_RETRY_MS;
     } else if (s->error != 0) {
-        env_fatal(c->env, "the file of known starts cannot be written"); /* I7 */
+        env_write_failed(c->env, "the file of known starts", s->error); /* I7 */
     }
     if (s->idle != NULL) {
         s->idle(c);

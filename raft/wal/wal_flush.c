@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "raft/env/env_write_failed.h"
 #include "raft/wal/wal_encode.h"
 
 /* Sync again through another handle, because a handle that has failed stays failed (env.h). Only for
@@ -36,7 +37,9 @@ static void flush_run(struct env_work *work)
     /* I7: a failed write or sync is final and never retried, because fsync may wrongly succeed the second time
      * (ATC'20). */
     if (rv != 0 && !(MUTANT(RETRY_FSYNC) && sync_again(flush))) {
-        env_fatal(env, "shard log: write or sync failed");
+        char path[ENV_PATH_MAX];
+        wal_path(flush->wal, "wal", flush->file->sequence, path);
+        env_write_failed(env, path, rv);
     }
 }
 

@@ -351,6 +351,7 @@ def failed_disk(env):
             disk.fail()
             records.write_all(f"failed-{disk.image.stem}")
             check(node.wait_exit(LIMIT_S) == 70, "a failed write must end the node (I7)")
+            check("write or sync failed: input/output error (IO): " in node.log(), node.log()[-600:])
             disk.unmount()
             disk.format()
             disk.mount()
