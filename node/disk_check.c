@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "node/service/service_view.h"
+#include "raft/env/env_uv_cow.h"
 
 #define INODES_MIN 10 /* replacing a small file takes and frees one, so a full file system does not stay at 0 */
 #define INODES_LOW 1000
@@ -96,4 +97,21 @@ void disk_check_register(struct disk_check *check, struct service *service, cons
 {
     *check = (struct disk_check){.hook.run = run, .config = config};
     service_on_check(service, &check->hook);
+}
+
+void disk_check_log_copy_on_write(const struct service *service, struct logger *logger)
+{
+    char quoted[2 * ENV_PATH_MAX];
+
+    for (uint32_t i = 0; i < service_shards(service); i++) {
+        const char *dir = service_log_dir(service, i);
+        const char *name = service_log_dir_shards(service, i) != 0 ? env_uv_cow_forced(dir) : NULL;
+
+        if (name != NULL) {
+            log_event(logger, LOG_WARN, "log_dir_copy_on_write",
+                      "dir=%s file_system=%s text=\"copy-on-write cannot be switched off, so the node stops if this "
+                      "file system fills up; use ext4 or XFS, or keep space free\"",
+                      log_quote(quoted, sizeof quoted, dir), name);
+        }
+    }
 }

@@ -10,6 +10,7 @@
 
 #include "raft/env/env_uv_aio.h"
 #include "raft/env/env_uv.h"
+#include "raft/env/env_uv_cow.h"
 #include "raft/env/env_uv_impl.h"
 
 #define EXACT_READ_BYTES (128u << 10)
@@ -279,6 +280,9 @@ int env_uv_file_allocate(struct env_file *file, uint64_t size, bool zeros)
     }
     if (size_now >= size) {
         return 0;
+    }
+    if (size_now == 0) {
+        (void)env_uv_cow_disable(file->fd); /* if it stays on, cairnd has warned at its start */
     }
     if (!zeros) {
         do {

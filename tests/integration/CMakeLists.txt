@@ -85,7 +85,7 @@ scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_di
 
 scripts("" size_check command_habits command_pattern command_limits undelete_offsets)
 scripts(sanitized oidc tiered_restore encryption restore_damaged backup_tools)
-scripts(slow full_disks shared_disk cpu_limit streams_groups)
+scripts(slow btrfs full_disks shared_disk cpu_limit streams_groups)
 scripts(full encryption_vault)
 scripts("slow;full" full_bucket many_partitions small_container)
 integration_test(schedule_commands "" schedule_commands.py ${CMAKE_BINARY_DIR} commands)

@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""Another program fills the Btrfs file system of a node: btrfs.py BUILD_DIR
+
+The file system is on a loop device, mounted in a namespace of this test. Without the privileges, the kernel's support
+or mkfs.btrfs, the test is skipped.
+"""
+
+import errno
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import Cairn, Cluster, check, wait_until
+
+LIMIT_S = 60
+MIB = 1 << 20
+SKIPPED = 77
+RECORDS = "".join(f"record {i}\n" for i in range(1000))
+
+
+def mount_btrfs(mount_point):
+    image = mount_point.with_suffix(".img")
+    mount_point.mkdir()
+    with open(image, "wb") as f:
+        f.truncate(500 * MIB)
+    subprocess.run(["mkfs.btrfs", "-q", image], check=True, capture_output=True)
+    return subprocess.run(["mount", "-o", "loop", image, mount_point], check=False).returncode == 0
+
+
+def fill(mount_point):
+    for step in (64 * MIB, MIB, 4096):
+        with open(mount_point / f"ballast-{step}", "ab") as f:
+            try:
+                for _ in range(10000):
+                    os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
+            except OSError as e:
+                check(e.errno == errno.ENOSPC, str(e))
+
+
+def survives_a_full_disk(cluster, mount_point):
+    node = cluster.nodes[1]
+    node.data_dir = str(mount_point / "data")
+    cluster.start()
+    cluster.wait_formed(limit_s=LIMIT_S)
+    cluster.create_topic("t", 1, 1, LIMIT_S)
+    cairn = Cairn(cluster)
+    cairn.run("produce -t t", stdin=RECORDS)
+    log = Path(node.data_dir, "shard-0")
+    wait_until("the spare file", lambda: list(log.glob("ready-*")), LIMIT_S)
+    for path in [*log.glob("wal-*"), min(log.glob("ready-*"))]:
+        wait_until(f"{path} is allocated", lambda p=path: p.stat().st_size == 8 * MIB, LIMIT_S)
+        attributes = subprocess.run(["lsattr", path], check=True, capture_output=True, text=True).stdout.split()[0]
+        check("C" in attributes, f"{path} is copied on write")
+    check("log_dir_copy_on_write" not in node.log(), "a warning although copy-on-write is off")
+
+    for i in range(2):  # the second start writes into a file that was filled with zeros
+        fill(mount_point)
+        cairn.run(f"topic alter t --config retention.ms={10**12 + i}")
+        node.kill()
+        node.start()
+        cluster.wait_formed(limit_s=LIMIT_S)
+    cairn.until("consume -t t", says="record 999")
+    cluster.check_running()
+
+
+def main():
+    if sys.argv[-1] != "--inside":
+        probe = subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False)
+        if probe.returncode != 0 or shutil.which("mkfs.btrfs") is None:
+            print("skipped: this needs a mount namespace and mkfs.btrfs")
+            return SKIPPED
+        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv, "--inside"])
+    cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
+    with Cluster(cairnd, nodes=1, config={"log.file.bytes": "8M", "log.reserve.bytes": "32M"}) as cluster:
+        mount_point = Path(cluster.dir, "disk")
+        if not mount_btrfs(mount_point):
+            print("skipped: Btrfs cannot be mounted here")
+            return SKIPPED
+        try:
+            survives_a_full_disk(cluster, mount_point)
+        finally:
+            subprocess.run(["umount", "--lazy", mount_point], check=True)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
