@@ -295,9 +295,10 @@ static bool make_plan(const char *file, struct plan *plan, struct env_bucket_cal
         if (fault != NULL) {
             env_bucket_call_fail(call, ERR_FORBIDDEN, false, "credentials file %s: %s", file, fault);
         } else if (plan->passed_over != NULL) {
-            (void)snprintf(call->warning, sizeof call->warning,
-                           "AWS_PROFILE is ignored, and [%.40s] of bucket.credentials.file is used: %.160s",
-                           plan->config.profile, plan->passed_over);
+            (void)snprintf(
+                call->warning, sizeof call->warning,
+                "AWS_PROFILE is ignored, and [%.40s] of bucket.credentials.file is used, not [%.40s]: %.120s",
+                plan->config.profile, named_profile(), plan->passed_over);
         }
         return fault == NULL;
     }
