@@ -340,8 +340,10 @@ def histories(u):
     (stored,) = [s for s in u.json("export")["schemas"] if s["subject"] == "times"]
     check(stored["compatibility"] == "FULL_TRANSITIVE" and len(stored["versions"]) == 2, stored)
     u.apply(times("times", "millis", "micros", "nanos"), status=1, says='apply it once with "compatibility: NONE"')
-    u.converges(times("resumed", "millis"))
-    u.converges(times("resumed", "millis", "micros", "nanos"))
+    u.converges(times("used", "millis"))
+    for units in ("millis", "micros", "nanos"), ("micros", "millis"):
+        u.apply(times("used", *units), status=1, says="incompatible with version 1")
+    u.converges(times("used", "millis", "micros", "nanos", compatibility="NONE"))
     u.clean()
 
 

@@ -409,12 +409,6 @@ static void remember_version(struct schemas *all, struct subject *s, struct live
     }
 }
 
-/* Whether @v repeats the past. One version on top of the stored ones is a new change, unless it brings its id. */
-static bool is_history(const struct subject *s, const struct declared_version *v)
-{
-    return v->id != 0 || s->next < s->declared->n_versions || json_array_size(s->added) > 0;
-}
-
 /* What the registry needs to skip its own compatibility check of @v. */
 static void plan_unchecked(struct plan *p, const struct declared_version *v, const char *subject)
 {
@@ -463,7 +457,7 @@ static void add_version(struct schemas *all, struct subject *s, const struct dec
     check_contract(p, name, v);
     /* The history of a new subject was judged where it was made. */
     const char *level = v->id != 0 && s->is_new ? "NONE" : level_of(p, s);
-    bool unchecked = version_check(p, v->at, version, level, is_history(s, v)) && v->id == 0;
+    bool unchecked = version_check(p, v->at, version, level, s->is_new) && v->id == 0;
     open_subject(p, s, v);
     json_t *body = apply_keep_json(json_copy(v->body));
     json_object_update_new(body, json_pack("{s:i, s:i}", "id", (int)v->id, "version", (int)v->number));
