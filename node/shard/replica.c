@@ -95,6 +95,18 @@ static int on_extracted(void *data)
     return r->kind->extracted(r);
 }
 
+static int64_t on_start(void *data)
+{
+    struct replica *r = data;
+    return r->kind->start(r);
+}
+
+static void on_forget(void *data, int64_t start)
+{
+    struct replica *r = data;
+    r->kind->forget(r, start);
+}
+
 static void set_leadership(struct replica *r, bool leading, bool ready, uint64_t term)
 {
     struct replica_leadership before = {r->leading, r->ready, r->term};
@@ -150,7 +162,7 @@ static void on_failed(void *data, int err, const char *text)
 
 static const struct group_ops group_ops = {GROUP_OPS};
 static const struct group_ops reader_ops = {GROUP_OPS, .outline = on_outline, .outlined = on_outlined,
-                                            .extracted = on_extracted};
+                                            .extracted = on_extracted, .start = on_start, .forget = on_forget};
 
 /* ---- life ------------------------------------------------------------------------------------------------------- */
 

@@ -67,6 +67,9 @@ struct replica_kind {
     int (*outline)(struct replica *r, uint64_t after);
     int (*outlined)(struct replica *r, uint64_t index, const uint8_t *bytes, size_t size);
     int (*extracted)(struct replica *r);
+    /* For the same kinds: what a follower whose log is full may free (group.h). */
+    int64_t (*start)(struct replica *r);
+    void (*forget)(struct replica *r, int64_t start);
     /* The leadership changed from @before to what is in @r now. Also called when the replica fails, is closed or is
      * deleted. */
     void (*leadership)(struct replica *r, const struct replica_leadership *before);

@@ -355,6 +355,12 @@
     X(RESIGNED_LEADER_STANDS, "a degraded replica stands for election although the others could lead")                 \
     X(FENCE_COUNTS_AS_FAULT, "a node that is fenced because of a sick metadata leader counts as sick itself")          \
     X(ELECTION_TIMES_OUT_UNSENT, "a candidate begins the next term before its requests for votes have left")           \
+    X(FULL_KEEPS_RECORDS, "a full follower keeps records that its leader has deleted")                                 \
+    X(FULL_KEEPS_DIRTY_LOG, "a full follower does not copy its leader's newer extract")                                \
+    X(FULL_KEEPS_FILES, "a full follower keeps sealed files that its leader has deleted")                              \
+    X(FULL_TAKES_COPY_ROOM, "a follower's batches use the room that is kept for compaction")                           \
+    X(FULL_FREES_TOO_MUCH, "a full follower frees records that its leader still has")                                  \
+    X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \
     X(RESIGNS_UNCOVERED, "a degraded leader resigns although too few other voters can lead")                           \
     X(FENCE_WITHOUT_BARRIER, "a node trusts its peers' metadata indexes although the leader says it is current")       \
     X(FENCED_NODE_SERVES, "a node that lacks a change of users goes on serving clients")                               \

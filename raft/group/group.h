@@ -196,6 +196,12 @@ struct group_ops {
     /* group_extract() has changed; also after restored() and the outlines. It may stand for entries that are not applied
      * yet. An error stops the replica. */
     int (*extracted)(void *data);
+    /* The next two let a follower whose log is full free entries before it gets the command that deletes them.
+     *
+     * Where the data begins that the applied commands have left in the log, as the owner counts. */
+    int64_t (*start)(void *data);
+    /* The leader's start() is @start. Forget what lies before it, and call group_trim(). */
+    void (*forget)(void *data, int64_t start);
 };
 
 /* The next part of the state. Only inside encode(). Errors: return them from encode(). */

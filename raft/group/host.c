@@ -332,25 +332,6 @@ static void count_entries(struct group *g, struct entry *const *entries, size_t 
     }
 }
 
-/* Without barriers and commands nobody could read or delete, so they get the very last room (I8). So do batches that
- * stand in their way, because the other replicas have not committed them either. */
-static bool has_room(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
-{
-    bool has_batch = false;
-
-    if (g->reserve_percent == 100 || wal_accepts_in_reserve(g->host->wal, g->reserve_percent) == 0) {
-        return true;
-    }
-    for (size_t i = 0; i < n; i++) {
-        has_batch |= entries[i]->kind == ENTRY_BATCH;
-    }
-    if (has_batch && (g->no_room_last != core_last(g->core) || commit > g->no_room_last)) {
-        g->no_room_last = core_last(g->core);
-        g->no_room_ms = g->host->now_ms;
-    }
-    return wal_has_last_room(g->host->wal) && (!has_batch || g->host->now_ms - g->no_room_ms >= GROUP_LEVEL_MS);
-}
-
 void group_take_message(struct group *g, struct core_message *m, struct entry **entries, size_t n)
 {
     struct group_host *host = g->host;
@@ -362,7 +343,7 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
         return;
     }
     /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
-    if (n > 0 && !has_room(g, m->append.commit, entries, n)) {
+    if (n > 0 && !space_takes(g, m->append.commit, entries, n)) {
         host->stats.entries_refused++;
         message_strip(m);
         n = 0;
@@ -373,6 +354,7 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
     if (m->type == CORE_APPEND) {
         g->asks = 0;
         g->abstained_ms = 0;
+        space_ask_leader(g);
     }
     rv = stand_before_vote(g, m);
     if (rv == 0) {
@@ -459,6 +441,7 @@ void group_host_receive(struct group_host *host, uint32_t node, uint64_t group, 
         group_wake(g);
     }
     if (m.type == CORE_INSTALL) {
+        space_ask_leader(g);
         install_offered(g, node, &m);
         return;
     }

@@ -164,6 +164,7 @@ struct group_extracts {
     struct extract_source source;
     uint64_t mender;         /* the member whose extract shall replace a rotten entry, ... */
     uint64_t mender_until_ms; /* ... unless nothing comes until then */
+    uint64_t pause_until_ms;  /* no extract is asked for until then: the shard log had no room for it */
     uint32_t writes;
     bool ending;          /* a head is being written */
     uint64_t cut_first;   /* the group's log begins here, also after a crash */
@@ -291,8 +292,12 @@ struct group {
     struct list kept_link;         /* of host.keeping */
     int64_t time_ms; /* newest entry time known */
     uint64_t uncommitted_bytes;
-    uint64_t no_room_last; /* batches after this entry were refused, and are not committed, */
-    uint64_t no_room_ms;   /* ... since then */
+    struct {
+        bool refuses;    /* the last entries that came were dropped */
+        uint64_t last;   /* entries after this one were refused, and are not committed, ... */
+        uint64_t ms;     /* ... since then */
+        uint64_t ask_ms; /* it does not send WORD_NO_ROOM again before this time */
+    } no_room;
     struct list queued;   /* proposals not submitted */
     struct list pending;  /* proposals submitted, by index */
     struct list barriers; /* waiters without an entry yet */
@@ -324,7 +329,11 @@ enum word_type {
     WORD_READERS, /* this follower has readers, and its commit index is @last */
     WORD_NO_READERS,
     WORD_APPLIED, /* the answer to WORD_READERS: the leader has applied the entry @last */
-    WORD_OPENED   /* this founder of a new group takes messages from now on. Older programs ignore it */
+    WORD_OPENED,  /* this founder of a new group takes messages from now on. Older programs ignore it, and the next */
+    WORD_NO_ROOM, /* this follower's log is full. The leader answers with these three: */
+    WORD_START,   /* @last is its group_ops.start() */
+    WORD_EXTRACT, /* its extract stands for the entries up to @last */
+    WORD_FLOOR    /* no sealed file below the number @last is needed */
 };
 struct word {
     uint8_t type;
@@ -383,6 +392,10 @@ struct group_host {
         uint64_t replica; /* a damaged one, whose entries before @next could be read */
         uint64_t next;
     } examined;
+    struct {
+        uint64_t group; /* while the shard log is full, only this one copies an extract, ... */
+        uint64_t until_ms; /* ... unless it stores no piece until then */
+    } extracting;
     struct list refused; /* user reads beyond the commit index: answered in the hook */
     uint32_t outstanding; /* unfinished writes and reads; the host is freed when there are none */
     bool closed;
@@ -461,6 +474,11 @@ void readers_turn(struct group *g); /* a leader announces what it has applied */
 void readers_word(struct group *g, const struct word *word);
 void readers_message(struct group *g, const struct core_message *m); /* the core has received it */
 
+/* space.c */
+bool space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n); /* from a leader */
+void space_ask_leader(struct group *g); /* a leader was heard. If the shard log is full, ask what may be freed */
+void space_word(struct group *g, const struct word *word);
+
 /* nodes.c */
 const struct transport_life *nodes_life(const struct group_host *host, uint32_t node); /* NULL: not known */
 bool nodes_lives(const struct group_host *host, uint32_t node);
@@ -538,7 +556,7 @@ int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract
 void extract_log_was_cut(struct group *g);
 
 /* install_extract.c */
-/* Fetch the extract of member @from, if it stands for the entry @index, which this replica has lost to rot. */
+/* Fetch the extract of member @from, if it stands for the entry @index, which has rotted or must make room. */
 void install_mend(struct group *g, uint64_t from, uint64_t index);
 bool install_mends(const struct group *g);
 

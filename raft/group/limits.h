@@ -56,7 +56,6 @@
 #define LADDER_MAX 64        /* snapshots that a group remembers, as places where its log can be cut */
 #define SUMMARY_SNAPSHOTS 8  /* a summary of the state log is written after so many snapshots, ... */
 #define SUMMARY_SHARE 100    /* ... if so many times its size was applied */
-#define EXTRACT_RESERVE_PERCENT 60 /* of the log's reserve: an extract needs space before it frees any */
 #define INSTALL_PARTS 4      /* parts of a state on their way to a follower at a time */
 #define INSTALL_RETRY_MS 400 /* a follower asks again when nothing came for this long */
 /* While a follower fetches a leader's snapshot, the leader keeps the log after it: for this long after each request, but
@@ -64,7 +63,12 @@
 #define INSTALL_HOLD_MS 5000
 #define INSTALL_HOLD_BYTES (64u << 20)
 
-#define SEALED_RESERVE_PERCENT 60 /* of the log's reserve: what was committed must be able to leave memory */
+/* Parts of the log's reserve. A follower's batches get GROUP_RESERVE_PERCENT, and coordinators more than these. */
+#define BLOCKING_RESERVE_PERCENT 60 /* batches without which the group can commit nothing */
+#define FREEING_RESERVE_PERCENT 70  /* commands, extracts and sealed files, which need space before they free any */
+#define NO_ROOM_ASK_MS 1000         /* a follower whose log is full asks its leader so often what it may free */
+#define NO_ROOM_PAUSE_MS 10000      /* before an extract that did not fit is copied again; above INSTALL_HOLD_MS */
+
 #define SEALED_PATIENCE_MS 500    /* if no piece of a file comes for this long, the next member is asked */
 #define SEALED_PIECE_PACES 8      /* a piece takes a round trip, so it has the bytes of several messages of a copy */
 

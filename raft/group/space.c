@@ -1,4 +1,6 @@
-/* Lets a leader know which of its replicas' logs are short of space, so that its owner can free some in time. */
+/* Replicas whose shard logs are short of space. Their leader learns of it, so that its owner can free some in time. A
+ * follower whose log is full refuses entries, and frees what its leader has freed. See README.md, "Full followers". */
+#include "proto/base/mutant.h"
 #include "raft/group/internal.h"
 
 void group_host_space(struct group_host *host, enum group_space space)
@@ -44,5 +46,113 @@ void group_tell_space(struct group *g)
     leader = nodes_living_leader(g);
     if (leader != NULL) {
         word_say(g, WORD_ASK, leader);
+    }
+}
+
+/* ---- which entries a follower takes ------------------------------------------------------------------------------ */
+
+/* Batches that the extract stands for do not count: they can be freed as soon as they are applied. */
+static bool has_batch(const struct group *g, struct entry *const *entries, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (entries[i]->kind == ENTRY_BATCH && entries[i]->index > g->extracts.now.index) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the other replicas have not committed the next entry either, although it was refused here a while ago. */
+static bool blocks_group(struct group *g, uint64_t commit)
+{
+    if (g->no_room.last != core_last(g->core) || commit > g->no_room.last) {
+        g->no_room.last = core_last(g->core);
+        g->no_room.ms = g->host->now_ms;
+    }
+    return g->host->now_ms - g->no_room.ms >= GROUP_LEVEL_MS;
+}
+
+/* Without barriers and commands nobody could read or delete, so they get the very last room (I8). So do batches that
+ * stand in their way. Other batches leave room for the next extract. */
+static bool has_room(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+{
+    const struct wal *wal = g->host->wal;
+    bool in_share = g->reserve_percent == 100 || wal_accepts_in_reserve(wal, g->reserve_percent) == 0;
+    struct wal_space space;
+
+    if (has_batch(g, entries, n)) {
+        if (in_share && (wal_has_kept_room(wal, FREEING_RESERVE_PERCENT) || MUTANT(FULL_TAKES_COPY_ROOM))) {
+            return true;
+        }
+        return blocks_group(g, commit) &&
+               (wal_accepts_in_reserve(wal, BLOCKING_RESERVE_PERCENT) == 0 || wal_has_last_room(wal));
+    }
+    if (in_share || wal_accepts_in_reserve(wal, FREEING_RESERVE_PERCENT) == 0 || wal_has_last_room(wal)) {
+        return true;
+    }
+    /* An operator may have set the limit below what the logs hold. */
+    wal_space(wal, &space);
+    return blocks_group(g, commit) && !space.by_disk && !MUTANT(FULL_REFUSES_COMMANDS);
+}
+
+bool space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+{
+    g->no_room.refuses = !has_room(g, commit, entries, n);
+    return !g->no_room.refuses;
+}
+
+/* ---- what a full follower may free ------------------------------------------------------------------------------- */
+
+void space_ask_leader(struct group *g)
+{
+    if (g->host->space != GROUP_SPACE_NEARLY_FULL || g->ops->forget == NULL || g->host->now_ms < g->no_room.ask_ms ||
+        wal_accepts(g->host->wal) == 0) {
+        return;
+    }
+    const struct core_member *leader = core_config_find(core_config(g->core), core_leader(g->core));
+    if (leader != NULL && leader->id != g->replica) {
+        g->no_room.ask_ms = g->host->now_ms + NO_ROOM_ASK_MS;
+        word_say(g, WORD_NO_ROOM, leader);
+    }
+}
+
+static void answer(struct group *g, uint64_t replica)
+{
+    const struct core_member *follower = core_config_find(core_config(g->core), replica);
+
+    if (follower == NULL || !g->ready) {
+        return;
+    }
+    word_say(g, WORD_START, follower);
+    if (g->extracts.now.index != 0) {
+        word_say(g, WORD_EXTRACT, follower);
+    }
+    if (g->sealed != NULL) {
+        word_say(g, WORD_FLOOR, follower);
+    }
+}
+
+/* Each answer follows from committed commands, so it stays true however late it comes. This replica can lead only after
+ * it has applied them too (Raft 5.4.1), unless an operator forces it to. */
+void space_word(struct group *g, const struct word *word)
+{
+    if (g->ops->forget == NULL || core_failed(g->core)) {
+        return;
+    }
+    if (word->type == WORD_NO_ROOM) {
+        answer(g, word->from);
+        return;
+    }
+    if (core_leader(g->core) != word->from) {
+        return;
+    }
+    if (word->type == WORD_START && !MUTANT(FULL_KEEPS_RECORDS)) {
+        g->ops->forget(g->data, MUTANT(FULL_FREES_TOO_MUCH) ? INT64_MAX : (int64_t)word->last);
+        group_free_space(g);
+    } else if (word->type == WORD_FLOOR && g->sealed != NULL && !MUTANT(FULL_KEEPS_FILES)) {
+        sealed_need(g, word->last, 0);
+    } else if (word->type == WORD_EXTRACT && g->no_room.refuses && word->last > g->extracts.now.index &&
+               !MUTANT(FULL_KEEPS_DIRTY_LOG)) {
+        install_mend(g, word->from, word->last);
     }
 }

@@ -347,6 +347,7 @@ void wal_space(const struct wal *wal, struct wal_space *space)
 
 void wal_keep_room(struct wal *wal, uint64_t bytes)
 {
+    wal->announced_bytes = bytes;
     wal->kept_bytes = bytes > wal->params.reserve_bytes / 2 ? bytes - wal->params.reserve_bytes / 2 : 0;
 }
 
@@ -365,6 +366,13 @@ int wal_accepts(const struct wal *wal)
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
 {
     return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent));
+}
+
+bool wal_has_kept_room(const struct wal *wal, unsigned percent)
+{
+    uint64_t bytes = wal->announced_bytes + wal->queue_bytes;
+
+    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent) + bytes) == 0;
 }
 
 void wal_stats(const struct wal *wal, struct wal_stats *stats)

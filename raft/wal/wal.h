@@ -209,6 +209,8 @@ uint64_t wal_proven_flush(const struct wal *wal);
 int wal_accepts(const struct wal *wal) MUST_USE;
 /* The same for writes that may use @percent of the reserve. */
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent) MUST_USE;
+/* Whether the write that wal_keep_room() has announced could follow all queued ones, within @percent of the reserve. */
+bool wal_has_kept_room(const struct wal *wal, unsigned percent);
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */
 bool wal_has_last_room(const struct wal *wal);
 

@@ -291,6 +291,7 @@ struct wal {
     uint32_t ready_coming; /* files being renamed or filled */
     uint64_t disk_free; /* at the last check */
     uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
+    uint64_t announced_bytes; /* its whole write */
     bool sampling;
     uint64_t switched_ns;
     uint64_t file_took_ns; /* how long it took to fill the file before the current one */

@@ -55,7 +55,8 @@ static bool fit_together(const struct batch_index *b, const struct batch_part *f
     int64_t bytes = bytes_end - first->bytes_before;
 
     growth = growth < BATCH_PART_GROWTH_MAX ? growth : BATCH_PART_GROWTH_MAX;
-    return first->index < ENTRY_EXTRACT_INDEX && bytes <= log_bytes / fraction && bytes <= BATCH_PART_BYTES * growth &&
+    return first->index >= b->cut_index && first->index < ENTRY_EXTRACT_INDEX && bytes <= log_bytes / fraction &&
+           bytes <= BATCH_PART_BYTES * growth &&
            index_end - first->index <= BATCH_PART_ENTRIES * (uint64_t)growth &&
            appended_ms - first->appended_ms <= (newest_ms - oldest->appended_ms) / fraction;
 }
@@ -149,16 +150,31 @@ static int64_t end_of(const struct batch_index *b, size_t i, const struct partit
     return i + 1 < b->n ? b->parts[i + 1].base_offset : partition_fsm_high_watermark(p);
 }
 
-static void forget_deleted(struct batch_index *b, const struct partition_fsm *p)
+void batch_index_forget(struct batch_index *b, const struct partition_fsm *p, int64_t start)
 {
     size_t n = 0;
-    while (n < b->n && end_of(b, n, p) <= partition_fsm_local_start(p)) {
+    while (n < b->n && end_of(b, n, p) <= start) {
         n++;
     }
     if (n > 0) {
         b->n -= n;
         memmove(b->parts, b->parts + n, b->n * sizeof *b->parts);
     }
+}
+
+static void forget_deleted(struct batch_index *b, const struct partition_fsm *p)
+{
+    batch_index_forget(b, p, partition_fsm_local_start(p));
+}
+
+int64_t batch_index_log_start(const struct batch_index *b, const struct partition_fsm *p)
+{
+    size_t i = batch_index_log_begin(b);
+
+    while (i < b->n && b->parts[i].index < b->cut_index) {
+        i++;
+    }
+    return i < b->n ? b->parts[i].base_offset : partition_fsm_high_watermark(p);
 }
 
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry)

@@ -50,6 +50,8 @@ struct batch_index {
     size_t capacity;
     int64_t bytes;         /* of all batches, also of deleted ones */
     int64_t bytes_checked; /* @bytes when retention_has_grown() was true last */
+    /* After a start, the outlines also list parts whose entries are gone. Those begin before this entry, and never grow. */
+    uint64_t cut_index;
 };
 
 /* A part, as lookups return it. */
@@ -65,6 +67,10 @@ void batch_index_close(struct batch_index *b);
 /* Add a committed entry that @p has applied, and forget what lies before its local start. Errors: ERR_NOMEM. */
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry) MUST_USE;
 int batch_index_add(struct batch_index *b, const struct entry *batch) MUST_USE; /* just that. Errors: ERR_NOMEM */
+/* Forget the parts that end at or before the offset @start. */
+void batch_index_forget(struct batch_index *b, const struct partition_fsm *p, int64_t start);
+/* The first offset whose entry is in the log, not in the extract; or the high watermark. */
+int64_t batch_index_log_start(const struct batch_index *b, const struct partition_fsm *p);
 /* An upper bound of the times of a batch's records, ms. */
 int64_t batch_time_max(const struct record_batch_header *h, const struct entry *entry);
 

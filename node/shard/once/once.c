@@ -161,6 +161,12 @@ static void expire(struct partition *p, const struct once_state *s)
             floor = f->end;
         }
     }
+    /* A follower whose log is full deletes expired files before it applies the floor, and a recovery loses that command. */
+    if (p->recovered) {
+        const struct sealed_file *first = sealed_files(p->replica.group);
+        uint64_t begin = first != NULL && first->begin < s->recent.first ? first->begin : s->recent.first;
+        floor = begin > floor ? begin : floor;
+    }
     if (floor > s->floor && once_of(p)->proposes == ONCE_PROPOSES_NOTHING && shard_knows_time(p->replica.shard)) {
         (void)propose(p, once_floor_entry(floor), false); /* else the next check of retention tries again */
     }

@@ -122,6 +122,24 @@ static int on_extracted(struct replica *r)
     return rv;
 }
 
+static int64_t on_start(struct replica *r)
+{
+    return partition_fsm_local_start(partition_of(r)->fsm);
+}
+
+/* The index then begins after the state's local start, as it does after the install of a snapshot. */
+static void on_forget(struct replica *r, int64_t start)
+{
+    struct partition *p = partition_of(r);
+    struct group_info info;
+
+    batch_index_forget(&p->index, p->fsm, start);
+    group_info(r->group, &info);
+    size_t first = batch_index_log_begin(&p->index);
+    group_trim(r->group, first < p->index.n ? p->index.parts[first].index : info.applied + 1);
+    compactor_consider(p);
+}
+
 /* A batch counts at the time of its append. So a replica that replays or catches up measures what its leader did. */
 static void count_batch(struct partition *p, const struct entry *entry, bool own)
 {
@@ -175,6 +193,7 @@ static int on_restoring(struct replica *r, const void *fsm)
 static void on_restored(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    struct wal_group_info log;
     assert(p->fsm != r->fsm);
     FEATURES_TELL(replacing, p);
     partition_fsm_free(p->fsm);
@@ -183,6 +202,8 @@ static void on_restored(struct replica *r)
     /* At a start, what is known of the log comes next. Otherwise the log begins after this state. */
     batch_index_close(&p->index);
     p->index.bytes = partition_fsm_bytes(p->fsm);
+    wal_group_info(wal_group_find(r->shard->wal, r->id), &log);
+    p->index.cut_index = log.first_index;
     partition_mark_watchers(p);
 }
 
@@ -225,6 +246,9 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
     if (r->ready && !before->ready) {
         partition_fsm_begin_leading(p->fsm);
         traffic_lead(&p->traffic, (int64_t)env_now_ms(r->shard->env));
+    }
+    if (r->ready && p->recovered) {
+        partition_retention_due(p);
     }
     if (!r->leading || before->term != r->term) {
         partition_end_verifying(p, ERR_NOT_LEADER);
@@ -307,6 +331,7 @@ static void partition_free(struct replica *r)
 
 static void on_forced(struct replica *r, bool salvages)
 {
+    partition_of(r)->recovered = true;
     partition_of(r)->salvages = salvages;
 }
 
@@ -391,6 +416,8 @@ const struct replica_kind partition_kind = {
     .outline = on_outline,
     .outlined = on_outlined,
     .extracted = on_extracted,
+    .start = on_start,
+    .forget = on_forget,
     .leadership = on_leadership,
     .wake = on_wake,
     .end_waiting = on_end_waiting,

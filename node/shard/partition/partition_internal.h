@@ -52,6 +52,7 @@ struct partition {
     struct list compaction_link; /* in compactor.waiting */
     struct list held_link;       /* in compactor.held or held_for_cleaner */
     int64_t overdue_bytes;       /* that producers have added since its pass is due */
+    bool recovered;              /* since this start, an operator has let it go on without the other replicas */
     bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
     uint8_t compaction_pause;    /* checks until it gets another pass */
     bool compacted_last;         /* the last check has proposed a command of compaction */

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 
@@ -87,6 +88,25 @@ static struct entry *compaction_entry(struct partition *p, int64_t now_ms)
     return memcmp(&next, partition_fsm_marks(p->fsm), sizeof next) != 0 ? partition_fsm_compact_entry(&next) : NULL;
 }
 
+/* A follower can lack records whose deletion it has not applied: its log was full, or it has installed a snapshot. If it
+ * is recovered, that command is lost. Returns one in its place, or NULL. */
+static struct entry *recovery_entry(struct partition *p)
+{
+    const struct tier_state *tier = partition_fsm_tier(p->fsm);
+    int64_t local_start = partition_fsm_local_start(p->fsm);
+    int64_t start = batch_index_log_start(&p->index, p->fsm);
+
+    if (start <= local_start || start <= p->index.extract.end) {
+        return NULL;
+    }
+    batch_index_forget(&p->index, p->fsm, start);
+    if (tier->n == 0) {
+        return partition_fsm_trim_entry(start);
+    }
+    /* The segments stay. If records after them are missing, tier_status() reports it. */
+    return local_start < partition_fsm_stored_end(p->fsm) ? partition_fsm_stored_entry(tier->epoch, NULL, start) : NULL;
+}
+
 static void check(struct partition *p)
 {
     struct retention_limits limits = p->settings.retention;
@@ -99,6 +119,11 @@ static void check(struct partition *p)
         return; /* the settings are not known yet, or another replica decides */
     }
     if (follow_state_of(p->fsm)->frozen) {
+        return;
+    }
+    entry = p->recovered ? recovery_entry(p) : NULL;
+    if (entry != NULL) {
+        propose(p, entry);
         return;
     }
     now_ms = now_by_clock(p->replica.shard);

@@ -60,6 +60,15 @@ static uint64_t last_of(const struct group *g, enum word_type type)
     if (type == WORD_APPLIED) {
         return g->applied;
     }
+    if (type == WORD_START) {
+        return (uint64_t)g->ops->start(g->data);
+    }
+    if (type == WORD_EXTRACT) {
+        return g->extracts.now.index;
+    }
+    if (type == WORD_FLOOR) {
+        return g->sealed->floor;
+    }
     return type == WORD_CLEANED ? (uint64_t)g->extracts.cleaned : core_last(g->core);
 }
 
@@ -194,6 +203,8 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
         sleep_answered(g, &word);
     } else if (word.type == WORD_READERS || word.type == WORD_NO_READERS || word.type == WORD_APPLIED) {
         readers_word(g, &word);
+    } else if (word.type >= WORD_NO_ROOM && word.type <= WORD_FLOOR) {
+        space_word(g, &word);
     } else if (word.type == WORD_ASK_CLEANED && core_config_find(core_config(g->core), word.from) != NULL) {
         word_say(g, WORD_CLEANED, core_config_find(core_config(g->core), word.from));
     } else if (word.type == WORD_CLEANED && group_peer(g, word.from) != NULL) {

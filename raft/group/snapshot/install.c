@@ -165,6 +165,9 @@ static void ask(struct group *g)
     if (g->extracts.writes > 0) {
         return; /* install_ask_on() follows */
     }
+    if (g->host->now_ms < g->extracts.pause_until_ms) {
+        return; /* a later offer asks again */
+    }
     if (g->extracts.source.replica == m.to) {
         m.type = ASK_EXTRACT;
         m.extracted -= m.extracted > 0; /* one that replaces a rotten extract need not be newer */

@@ -1,6 +1,7 @@
 /* Copies the leader's extract to a follower, before the snapshot that needs it: data first, state last. An extract has
  * only committed data, so it is right beside the follower's old state as well as beside the new one. So it also
- * replaces a rotten entry that the other members have compacted already, or a rotten extract. */
+ * replaces a rotten entry that the other members have compacted already, a rotten extract, or the entries of a follower
+ * whose log is full. */
 #include "raft/group/snapshot/install.h"
 
 #include "proto/base/mutant.h"
@@ -102,6 +103,33 @@ static bool is_well_formed(const struct group *g, uint64_t before, struct entry 
             head.end - head.first == before + n - 1 && head.index >= g->extracts.now.index);
 }
 
+/* A full log has room for one more extract, so its groups take turns. A copy that cannot go on gives its space back. */
+static bool claim_room(struct group *g)
+{
+    struct group_host *host = g->host;
+    bool is_claimed = host->now_ms < host->extracting.until_ms;
+    bool is_own = is_claimed && host->extracting.group == g->id;
+
+    if (wal_accepts(host->wal) == 0) {
+        return true;
+    }
+    if ((is_own || !is_claimed) && wal_accepts_in_reserve(host->wal, FREEING_RESERVE_PERCENT) == 0) {
+        host->extracting.group = g->id;
+        host->extracting.until_ms = host->now_ms + INSTALL_HOLD_MS;
+        return true;
+    }
+    if (is_own) {
+        return false; /* the cleaner may be about to free enough */
+    }
+    /* A leader puts compaction off while it is asked for its extract, so the long pause lets it make a smaller one. */
+    g->extracts.pause_until_ms = host->now_ms + (is_claimed ? NO_ROOM_ASK_MS : NO_ROOM_PAUSE_MS);
+    g->extracts.mender_until_ms = 0;
+    if (g->extracts.source.replica != 0) {
+        group_extract_cancel(g, g->extracts.ticket);
+    }
+    return false;
+}
+
 bool install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
 {
     struct group_extracts *x = &g->extracts;
@@ -110,8 +138,7 @@ bool install_take_extract(struct group *g, const struct state_message *m, struct
     uint32_t made = 0;
     bool taken;
 
-    if (m->part != (goes_on ? extract_added(g) : 0) || n == 0 || n > WAL_READ_ENTRIES_MAX ||
-        wal_accepts_in_reserve(g->host->wal, g->reserve_percent) != 0) {
+    if (m->part != (goes_on ? extract_added(g) : 0) || n == 0 || n > WAL_READ_ENTRIES_MAX || !claim_room(g)) {
         return false;
     }
     if (!is_well_formed(g, m->part, entries, n)) {
@@ -126,6 +153,9 @@ bool install_take_extract(struct group *g, const struct state_message *m, struct
     }
     taken = made == n && group_extract_add(g, x->ticket, own, made) == 0;
     g->host->stats.extracts_copied += taken && x->ending;
+    if (x->ending && g->host->extracting.group == g->id) {
+        g->host->extracting.until_ms = 0;
+    }
     while (made > 0) {
         entry_release(own[--made]);
     }
@@ -144,7 +174,7 @@ void install_mend(struct group *g, uint64_t from, uint64_t index)
     struct state_message m = {.type = ASK_EXTRACT, .from = g->replica, .to = from, .extracted = index - (index > 0)};
 
     if (member == NULL || g->ops->extracted == NULL || g->install != NULL || x->writes > 0 ||
-        (install_mends(g) && x->mender != from)) {
+        g->host->now_ms < x->pause_until_ms || (install_mends(g) && x->mender != from)) {
         return;
     }
     if (!install_mends(g)) {
