@@ -23,8 +23,9 @@ static int usage(void)
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --queues faults|outage|libcairn [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --partial SCENE|any [--nodes 3..7] [--trace] [--mutant NAME]\n"
+        "       cairn-sim --seed N --full [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
-        "Each kind of run but the last also takes --backup and --tier.\n"
+        "Each kind of run but the last two also takes --backup and --tier.\n"
         "S: at least %d\n"
         "LIST: "
 #define X(name, many) #name ","
@@ -54,6 +55,7 @@ int main(int argc, char **argv)
     bool once = false;
     bool schedule = false;
     bool streams = false;
+    bool full = false;
     int rv;
 
     for (int i = 1; i < argc; i++) {
@@ -76,6 +78,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--streams") == 0) {
             streams = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--full") == 0) {
+            full = true;
             continue;
         }
         if (strcmp(argv[i], "--backup") == 0) {
@@ -149,6 +155,8 @@ int main(int argc, char **argv)
         fleet_run_schedule(&params, &r);
     } else if (streams) {
         fleet_run_streams(&params, &r);
+    } else if (full) {
+        fleet_run_full(&params, &r);
     } else if (bank != NULL) {
         fleet_run_bank(&params, strcmp(bank, "old") == 0, &r);
     } else if (queues != NULL) {

@@ -63,6 +63,8 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result);
 /* The same for a short run with a topic that has once.by (fleet_once.c). */
 void fleet_run_once(const struct fleet_params *params, struct fleet_result *result);
 void fleet_run_schedule(const struct fleet_params *params, struct fleet_result *result);
+/* The same with nodes whose logs fill up (fleet_full.c). */
+void fleet_run_full(const struct fleet_params *params, struct fleet_result *result);
 /* The same with a streams group only (fleet_streams.c). */
 void fleet_run_streams(const struct fleet_params *params, struct fleet_result *result);
 /* The same for a short run with transactions only (fleet_bank.c). @old: by clients that keep their epoch. */

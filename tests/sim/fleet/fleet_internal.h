@@ -44,6 +44,7 @@ struct fleet_node {
     struct fleet_hook hooks[SHARDS_MAX];
     struct fleet_io io;
     struct fleet_disks disks;
+    uint64_t log_max_bytes; /* from its next start on; 0: more than a run writes */
 };
 
 struct fleet_members {
@@ -71,6 +72,7 @@ struct fleet_config {
     uint32_t shards;
     unsigned seeds; /* this many nodes found the cluster */
     uint64_t log_file_bytes;
+    uint64_t log_reserve_bytes; /* 0: the usual one */
     uint64_t cache_bytes;
     struct group_snapshot_limits snapshots;
     uint32_t election_timeout_ms;

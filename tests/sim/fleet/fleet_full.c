@@ -1,0 +1,595 @@
+/* cairn-sim --full: a short run with three nodes, of which at least one has a small log. One topic is written until
+ * that log is full, and then its configs are changed so that most of the data may go. What is left fits on every node,
+ * so every node must catch up and take writes again. */
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cluster/cluster.h"
+#include "node/fsm/partition/partition_check.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/native/operate.pb-c.h"
+#include "proto/native/queue.pb-c.h"
+#include "proto/record/record_builder.h"
+#include "tests/sim/fleet/fleet_backup.h"
+#include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/world/bucket.h"
+
+#define TOPIC "full"
+#define PARTITIONS_MAX 3
+#define FILE_BYTES (128 << 10)
+#define RESERVE_BYTES (1 << 20)
+#define ROOM_BYTES (3 << 20) /* for records, on a small node */
+#define VALUE_BYTES 3000
+#define BATCH_RECORDS 4
+#define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
+#define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
+#define TICK_MS 10
+#define REQUEST_MS 1000
+#define LIMIT_NS (40 * SIM_S)
+
+enum kind { DELETED, COMPACTED, TIERED, ONCE, QUEUE, KINDS };
+
+struct lane {
+    struct full *full;
+    bool busy;
+    bool refused;      /* for lack of space */
+    uint64_t acked_ns; /* when the last acknowledged batch was sent */
+    uint64_t sent_ns;
+    int64_t batch_bytes;
+    int64_t bytes; /* acknowledged */
+    int64_t held;  /* QUEUE: the offset that the member has to acknowledge; -1: none */
+};
+
+struct full {
+    struct fleet_params params;
+    struct fleet *fleet;
+    enum kind kind;
+    unsigned partitions;
+    unsigned small;      /* the index of the node that must fill up */
+    int64_t lane_bytes;  /* the client writes until each partition has so much */
+    char setting[2][32]; /* the config that the client is to set next, and its value; empty: none */
+    /* the client */
+    struct env *env;
+    struct client_net *net;
+    struct client_tick tick;
+    bool asking;
+    uint32_t next_key;
+    struct lane lanes[PARTITIONS_MAX];
+    uint8_t batch[BATCH_RECORDS * VALUE_BYTES + 1000];
+};
+
+/* As the small node knows it, or else the next one that runs. NULL: there is none yet. */
+static const struct metadata_topic *topic_of(const struct full *f)
+{
+    for (unsigned i = 0; i < f->fleet->n; i++) {
+        struct node *node = f->fleet->nodes[(f->small + i) % f->fleet->n].node;
+        if (node != NULL) {
+            return metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), TOPIC);
+        }
+    }
+    return NULL;
+}
+
+/* NULL: node @i is down, or has no such replica yet. */
+static struct partition *partition_on(const struct full *f, unsigned i, unsigned number)
+{
+    const struct metadata_topic *t = topic_of(f);
+    struct node *node = f->fleet->nodes[i].node;
+
+    if (t == NULL || node == NULL) {
+        return NULL;
+    }
+    return partition_find(shards_at(cluster_shards(node_cluster(node)), 0), t->partitions[number].group);
+}
+
+/* From 1; 0: none. */
+static unsigned leader_of(const struct full *f, unsigned number)
+{
+    for (unsigned i = 0; i < f->fleet->n; i++) {
+        const struct partition *p = partition_on(f, i, number);
+        if (p != NULL && p->replica.ready) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+/* ---- the client -------------------------------------------------------------------------------------------------- */
+
+static void on_created(void *data, int status, const struct frame *frame)
+{
+    ((struct full *)data)->asking = false;
+}
+
+static void create_topic(struct full *f)
+{
+    static const char *const settings[KINDS][3][2] = {
+        [DELETED] = {{"retention.ms", "-1"}},
+        [COMPACTED] = {{"cleanup.policy", "compact"},
+                       {"min.compaction.lag.ms", "3600000"},
+                       {"segment.bytes", "200000"}},
+        [TIERED] = {{"remote.storage.enable", "true"}, {"segment.bytes", "200000"}, {"segment.ms", "1000"}},
+        [ONCE] = {{"once.by", "key"}},
+        [QUEUE] = {{"retention.ms", "-1"}},
+    };
+    size_t n = f->kind == COMPACTED || f->kind == TIERED ? 3 : 1;
+
+    f->asking = client_create_topic(f->net, TOPIC, f->partitions, settings[f->kind], n, on_created, f) == 0;
+}
+
+static void on_altered(void *data, int status, const struct frame *frame)
+{
+    struct full *f = data;
+
+    f->asking = false;
+    if (status == 0 && frame->header.status == 0) {
+        f->setting[0][0] = '\0';
+    }
+}
+
+static void alter(struct full *f)
+{
+    Cairn__Native__ClusterConfigRequest cluster = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    Cairn__Native__AlterTopicRequest topic = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
+    bool of_cluster = strncmp(f->setting[0], "copy.", strlen("copy.")) == 0;
+    Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
+    unsigned node = client_any_node(f->net);
+
+    config.key = f->setting[0];
+    config.value = f->setting[1];
+    topic.name = (char[]){TOPIC};
+    topic.configs = cluster.changes = &(Cairn__Native__KeyValue *){&config};
+    topic.n_configs = cluster.n_changes = 1;
+    topic.timeout_ms = cluster.timeout_ms = REQUEST_MS;
+    cluster.force = true;
+    f->asking = node != 0 &&
+                client_request(f->net, node, of_cluster ? CALL_CLUSTER_CONFIG : CALL_ALTER_TOPIC,
+                               of_cluster ? &cluster.base : &topic.base, NULL, 0, 2 * REQUEST_MS, on_altered, f) == 0;
+}
+
+static void on_produced(void *data, int status, const struct frame *frame)
+{
+    struct lane *lane = data;
+
+    lane->busy = false;
+    if (status != 0 || frame->header.status != 0) {
+        return;
+    }
+    Cairn__Native__ProduceResponse *m =
+        cairn__native__produce_response__unpack(NULL, frame->header.message_length, frame->message);
+    assert(m != NULL && m->n_partitions == 1);
+    lane->refused = m->partitions[0]->error == ERR_NO_SPACE;
+    if (m->partitions[0]->error == 0) {
+        lane->acked_ns = lane->sent_ns;
+        lane->bytes += lane->batch_bytes;
+    }
+    cairn__native__produce_response__free_unpacked(m, NULL);
+}
+
+/* Compaction's oracle needs keys of one byte, and once.by new ones. */
+static size_t build_batch(struct full *f, uint8_t **bytes)
+{
+    static const uint8_t value[VALUE_BYTES];
+    struct record_builder b;
+    size_t size = 0;
+    int rv = 0;
+
+    record_builder_init(&b, f->batch, sizeof f->batch);
+    for (unsigned i = 0; i < (f->kind == ONCE ? ONCE_BATCH_RECORDS : BATCH_RECORDS) && rv == 0; i++) {
+        uint32_t key = f->next_key++;
+        uint8_t short_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
+        rv = f->kind == ONCE
+                 ? record_builder_append(&b, &key, sizeof key, value, 0, NULL, 0, env_wall_ms(f->env))
+                 : record_builder_append(&b, &short_key, 1, value, VALUE_BYTES, NULL, 0, env_wall_ms(f->env));
+    }
+    assert(rv == 0);
+    rv = record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, bytes, &size);
+    assert(rv == 0);
+    return size;
+}
+
+static void produce(struct lane *lane, unsigned number, unsigned leader, struct uuid id)
+{
+    Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
+    Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
+    struct full *f = lane->full;
+    uint8_t *bytes;
+    size_t size = build_batch(f, &bytes);
+
+    part.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
+    part.partition = number;
+    part.size = (uint32_t)size;
+    m.partitions = &(Cairn__Native__ProducePartition *){&part};
+    m.n_partitions = 1;
+    m.timeout_ms = REQUEST_MS;
+    lane->batch_bytes = (int64_t)size;
+    lane->sent_ns = sim_world_now(f->fleet->world);
+    lane->busy =
+        client_request(f->net, leader, CALL_PRODUCE, &m.base, bytes, size, 2 * REQUEST_MS, on_produced, lane) == 0;
+}
+
+static void on_taken(void *data, int status, const struct frame *frame)
+{
+    struct lane *lane = data;
+    struct record_batch_header h;
+
+    lane->busy = false;
+    lane->held = -1;
+    if (status != 0 || frame->header.status != 0) {
+        return;
+    }
+    Cairn__Native__QueueFetchResponse *m =
+        cairn__native__queue_fetch_response__unpack(NULL, frame->header.message_length, frame->message);
+    assert(m != NULL);
+    const ProtobufCBinaryData *records = m->n_partitions == 1 ? &m->partitions[0]->records : NULL;
+    struct record_iter it;
+    struct record record;
+    if (records != NULL && record_batch_peek(records->data, records->len, &h) == 0 &&
+        record_iter_init(&it, records->data, records->len, NULL) == 0 && record_iter_next(&it, &record)) {
+        lane->held = record.offset;
+        oracle_counts(lane->full->fleet->oracle)->queue_attempts++;
+    }
+    cairn__native__queue_fetch_response__free_unpacked(m, NULL);
+}
+
+/* The member is slower than the producer, so retention deletes records that it has not finished. */
+static void take(struct lane *lane, unsigned number, unsigned leader, struct uuid id)
+{
+    Cairn__Native__QueueFetchRequest m = CAIRN__NATIVE__QUEUE_FETCH_REQUEST__INIT;
+    Cairn__Native__QueuePartition part = CAIRN__NATIVE__QUEUE_PARTITION__INIT;
+    Cairn__Native__QueueAck ack = CAIRN__NATIVE__QUEUE_ACK__INIT;
+
+    ack.offset = lane->held;
+    ack.type = 1;
+    part.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
+    part.partition = number;
+    part.acks = &(Cairn__Native__QueueAck *){&ack};
+    part.n_acks = lane->held >= 0;
+    m.group = (char[]){"workers"};
+    m.member = (char[]){"a"};
+    m.partitions = &(Cairn__Native__QueuePartition *){&part};
+    m.n_partitions = 1;
+    m.max_records = 1;
+    lane->busy = client_request(lane->full->net, leader, CALL_QUEUE_FETCH, &m.base, NULL, 0, 2 * REQUEST_MS, on_taken,
+                                lane) == 0;
+}
+
+static void tick(void *data)
+{
+    struct full *f = data;
+    const struct metadata_topic *t = topic_of(f);
+
+    if (!f->asking && t == NULL) {
+        create_topic(f);
+    } else if (!f->asking && f->setting[0][0] != '\0') {
+        alter(f);
+    }
+    for (unsigned i = 0; t != NULL && i < f->partitions; i++) {
+        struct lane *lane = &f->lanes[i];
+        unsigned leader = leader_of(f, i);
+        if (!lane->busy && leader != 0 && lane->bytes < f->lane_bytes) {
+            (f->kind == QUEUE && client_random(f->net, 2) == 0 ? take : produce)(lane, i, leader, t->id);
+        }
+    }
+}
+
+static void client_starts(struct env *env, void *data)
+{
+    struct full *f = data;
+
+    f->env = env;
+    f->net = client_net_new(env, &f->fleet->workload);
+    for (unsigned i = 0; i < f->partitions; i++) {
+        f->lanes[i] = (struct lane){.full = f, .held = -1};
+    }
+    client_tick_start(&f->tick, env, TICK_MS, tick, f);
+}
+
+static void client_ended(struct sim_node *machine, enum sim_end how, void *data)
+{
+    client_net_abandon(((struct full *)data)->net);
+}
+
+/* ---- the oracle -------------------------------------------------------------------------------------------------- */
+
+static struct wal *wal_on(const struct full *f, unsigned i)
+{
+    return shard_wal(shards_at(cluster_shards(node_cluster(f->fleet->nodes[i].node)), 0));
+}
+
+static bool has_leaders(const struct full *f)
+{
+    for (unsigned i = 0; i < f->partitions; i++) {
+        if (leader_of(f, i) == 0 || partition_on(f, f->small, i) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_written(const struct full *f)
+{
+    for (unsigned i = 0; i < f->partitions; i++) {
+        if (f->lanes[i].bytes < f->lane_bytes && !f->lanes[i].refused) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* If all logs are small, the cleaner may have freed a little since the last refusal. */
+static bool is_full(const struct full *f)
+{
+    return f->lanes[0].refused || (f->fleet->nodes[f->small].node != NULL && wal_accepts(wal_on(f, f->small)) != 0);
+}
+
+static bool is_stopped(const struct full *f)
+{
+    struct node *node = f->fleet->nodes[f->small].node;
+    struct group_host_stats stats;
+
+    group_host_stats(shard_host(shards_at(cluster_shards(node_cluster(node)), 0)), &stats);
+    return stats.entries_refused > 0 || is_written(f);
+}
+
+/* Without this room, no pass could free the space of a compacted partition. */
+static void check_copy_room(const struct full *f)
+{
+    struct wal_space space;
+
+    wal_space(wal_on(f, f->small), &space);
+    for (unsigned i = 0; i < f->partitions; i++) {
+        uint64_t bytes = (uint64_t)batch_index_bytes(&partition_on(f, f->small, i)->index);
+        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + RESERVE_BYTES) {
+            oracle_violation(f->fleet->oracle, "full: a follower has no room to compact partition %u", i);
+        }
+    }
+}
+
+static bool is_set(const struct full *f)
+{
+    return f->setting[0][0] == '\0';
+}
+
+/* What the leaders keep, and room to compact the largest partition. */
+static bool live_data_fits(const struct full *f)
+{
+    int64_t largest = 0;
+    int64_t bytes = 0;
+
+    for (unsigned i = 0; i < f->partitions; i++) {
+        unsigned leader = leader_of(f, i);
+        struct partition_size size = {0};
+        if (leader == 0) {
+            return false;
+        }
+        const struct partition *p = partition_on(f, leader - 1, i);
+        FEATURES_TELL(describe, p, &size);
+        bytes += batch_index_bytes(&p->index) + size.once.disk_bytes;
+        if (f->kind == COMPACTED && batch_index_bytes(&p->index) > largest) {
+            largest = batch_index_bytes(&p->index);
+        }
+    }
+    return bytes + largest <= (int64_t)ROOM_BYTES / 100 * FITS_PERCENT;
+}
+
+/* A replica that has applied everything could lead, so it must have every record that is not deleted. */
+static void check_readable(const struct full *f, const struct partition *p, const struct group_info *info)
+{
+    const char *broken = batch_index_check(&p->index, p->fsm, true);
+    size_t first = batch_index_log_begin(&p->index);
+
+    if (broken != NULL || (first < p->index.n && p->index.parts[first].index < info->first)) {
+        oracle_violation(f->fleet->oracle, "full: a replica of group %" PRIu64 " has freed records that are needed",
+                         p->replica.id);
+    }
+}
+
+static bool all_have_caught_up(const struct full *f)
+{
+    for (unsigned i = 0; i < f->fleet->n; i++) {
+        if (f->fleet->nodes[i].node == NULL || wal_accepts(wal_on(f, i)) != 0) {
+            return false;
+        }
+        for (unsigned number = 0; number < f->partitions; number++) {
+            const struct partition *p = partition_on(f, i, number);
+            struct group_info info;
+            if (p == NULL) {
+                return false;
+            }
+            group_info(p->replica.group, &info);
+            if (info.applied < oracle_committed(f->fleet->oracle, p->replica.id)) {
+                return false;
+            }
+            check_readable(f, p, &info);
+        }
+    }
+    return true;
+}
+
+static bool all_are_acknowledged(const struct full *f)
+{
+    for (unsigned i = 0; i < f->partitions; i++) {
+        if (f->lanes[i].acked_ns <= f->fleet->workload.healed_ns) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void describe_node(const struct full *f, unsigned i)
+{
+    struct wal_space space;
+    struct group_info info;
+
+    wal_space(wal_on(f, i), &space);
+    printf("n%u: %" PRIu64 " of %" PRIu64 " bytes used, %" PRIu64 " dead; applied, log and bytes:", i + 1,
+           space.used_bytes, space.limit_bytes, space.dead_bytes);
+    for (unsigned number = 0; number < f->partitions && partition_on(f, i, number) != NULL; number++) {
+        const struct partition *p = partition_on(f, i, number);
+        group_info(p->replica.group, &info);
+        printf("  %" PRIu64 " %" PRIu64 "-%" PRIu64 " %" PRId64, info.applied, info.first, info.last,
+               batch_index_bytes(&p->index));
+    }
+    printf("\n");
+}
+
+static void await(struct full *f, bool (*reached)(const struct full *f), const char *complaint)
+{
+    struct sim_world *world = f->fleet->world;
+
+    for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); sim_world_run_for(world, 20 * SIM_MS)) {
+        if (sim_world_now(world) <= end_ns) {
+            continue;
+        }
+        for (unsigned i = 0; i < f->fleet->n; i++) {
+            if (f->fleet->nodes[i].node != NULL) {
+                describe_node(f, i);
+            }
+        }
+        oracle_violation(f->fleet->oracle, "full: %s", complaint);
+    }
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+static void restart(struct fleet *c, unsigned i)
+{
+    sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
+    fleet_node_start(&c->nodes[i]);
+}
+
+static void set(struct full *f, const char *key, uint64_t value)
+{
+    snprintf(f->setting[0], sizeof f->setting[0], "%s", key);
+    snprintf(f->setting[1], sizeof f->setting[1], "%" PRIu64, value);
+    await(f, is_set, "a config cannot be set");
+}
+
+/* With @is_away, the small node gets the records only afterwards. A tiered topic needs that, and a full bucket:
+ * otherwise its leader frees space in time. */
+static void fill(struct full *f, bool is_away)
+{
+    static const int percents[KINDS] = {[DELETED] = 150, [COMPACTED] = 110, [TIERED] = 150, [ONCE] = 60, [QUEUE] = 150};
+    struct fleet *c = f->fleet;
+
+    await(f, has_leaders, "the topic is not created");
+    if (f->kind == TIERED) {
+        c->backup->fault_ns = UINT64_MAX;
+        *sim_bucket_knobs(c->world) = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .full = true};
+    }
+    if (is_away) {
+        /* A log can be cut only at a snapshot, and a replica takes none within the megabytes that it applies at
+         * a time. At full speed, that would be a whole log of this size. */
+        set(f, "copy.max.bytes.per.second", 512 << 10);
+        set(f, "copy.unthrottled.bytes", 1024);
+        sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
+    }
+    f->lane_bytes = (int64_t)ROOM_BYTES / 100 * percents[f->kind] / f->partitions;
+    if (!is_away && fleet_draw(c, 0, 3) != 0) { /* then the small node lacks only a few batches */
+        await(f, is_stopped, "the small node refuses nothing");
+        sim_world_run_for(c->world, fleet_draw(c, 10, 60) * SIM_MS);
+    } else {
+        await(f, is_written, "the records are neither written nor refused");
+    }
+    f->lane_bytes = 0;
+    fleet_node_start(&c->nodes[f->small]);
+    await(f, is_full, "the small log does not fill up");
+    sim_world_run_for(c->world, fleet_draw(c, 0, 3000) * SIM_MS);
+    if (f->kind == COMPACTED && !is_away) {
+        check_copy_room(f);
+    }
+}
+
+/* Mostly, what is left begins before the end of the small node's log, so it is offered no snapshot. */
+static void free_space(struct full *f)
+{
+    static const char *const keys[KINDS] = {[DELETED] = "retention.bytes",
+                                            [COMPACTED] = "min.compaction.lag.ms",
+                                            [TIERED] = "local.retention.bytes",
+                                            [ONCE] = "once.window.ms",
+                                            [QUEUE] = "retention.bytes"};
+    uint64_t value = ROOM_BYTES / 100 * fleet_draw(f->fleet, 25, 50) / f->partitions;
+
+    if (f->kind == COMPACTED || f->kind == ONCE) {
+        value = 1000;
+    }
+    set(f, keys[f->kind], value);
+    if (f->kind == TIERED) {
+        sim_bucket_knobs(f->fleet->world)->full = false;
+    }
+    await(f, live_data_fits, "the leaders do not delete");
+}
+
+/* For their next starts: the small node, and the ones after it. */
+static void set_limits(struct full *f, unsigned n_small)
+{
+    for (unsigned i = 0; i < n_small; i++) {
+        f->fleet->nodes[(f->small + i) % f->fleet->n].log_max_bytes = ROOM_BYTES + RESERVE_BYTES;
+    }
+}
+
+static void run(struct bank *b, struct full *f)
+{
+    struct fleet *c = &b->fleet;
+    uint64_t scene = fleet_draw(c, 0, 7);
+    bool deletes = f->kind == DELETED || f->kind == QUEUE;
+    bool shrinks = deletes && scene == 0; /* an operator sets the limit of all nodes below what they hold */
+    unsigned n_small = f->kind != TIERED && (scene == 1 || scene == 2) ? (unsigned)scene + 1 : 1;
+    struct sim_node *client = sim_node_new(c->world, "c0");
+
+    oracle_trace(c->oracle, "full: kind %d, %u partitions, scene %" PRIu64 ", n%u is small", f->kind, f->partitions,
+                 scene, f->small + 1);
+    set_limits(f, shrinks ? 0 : n_small);
+    bank_form(b);
+    sim_node_start(client, &(struct sim_program){client_starts, client_ended, f});
+    if (shrinks) {
+        set_limits(f, 1); /* it is away, and starts with this limit */
+    }
+    fill(f, f->kind == TIERED || scene == 3 || shrinks);
+    if (shrinks) {
+        set_limits(f, c->n);
+        restart(c, (f->small + 1) % c->n);
+        restart(c, (f->small + 2) % c->n);
+    }
+    free_space(f);
+    for (uint64_t n = scene >= 6 ? fleet_draw(c, 1, 4) : 0; n > 0; n--) { /* all other scenes need no restart */
+        sim_world_run_for(c->world, fleet_draw(c, 0, 1200) * SIM_MS);
+        restart(c, scene == 6 ? f->small : (unsigned)fleet_draw(c, 0, c->n - 1));
+    }
+    await(f, all_have_caught_up, "the live data fits, but a node stays full or behind");
+    sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
+    c->workload.healed_ns = sim_world_now(c->world);
+    f->lane_bytes = INT64_MAX;
+    await(f, all_are_acknowledged, "no record is acknowledged that needs the node which was full");
+    f->lane_bytes = 0;
+    fleet_node_start(&c->nodes[(f->small + 1) % c->n]);
+    sim_node_kill(client, SIM_END_KILL);
+}
+
+void fleet_run_full(const struct fleet_params *params, struct fleet_result *result)
+{
+    struct full *f = calloc(1, sizeof *f);
+
+    assert(f != NULL);
+    f->kind = (enum kind)(params->seed % KINDS);
+    f->params = *params;
+    f->params.backup = false;
+    f->params.tier = f->kind == TIERED;
+    struct bank *b = bank_new(&f->params);
+    struct fleet *c = &b->fleet;
+    f->fleet = c;
+    f->partitions = f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, 1, PARTITIONS_MAX);
+    f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
+    c->config.shards = 1;
+    c->config.log_file_bytes = FILE_BYTES;
+    c->config.log_reserve_bytes = RESERVE_BYTES;
+    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 64 << 10, .state_percent = 50};
+    c->workload.request_timeout_ms = REQUEST_MS;
+    run(b, f);
+    bank_end(b, result);
+    free(f);
+}
