@@ -2,6 +2,7 @@
 
 The release's CMake files name the tests. Its exceptions.txt lists the failures that are no breaks."""
 
+import filecmp
 import hashlib
 import os
 import re
@@ -90,6 +91,8 @@ def install(build: Build, folder: Path) -> list[Path]:
     copies = []
     for original in map(Path, (build.cairnd, build.cairn, build.library, build.library.with_suffix(""))):
         copies.append(folder / original.relative_to(build.folder))
+        if copies[-1].exists() and filecmp.cmp(original, copies[-1], shallow=False):
+            continue  # The nodes of another run would warn that their program was replaced.
         shutil.copy(original, copies[-1].with_name("new")).replace(copies[-1])
     return copies
 
