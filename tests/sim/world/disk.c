@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/crc32c.h"
 #include "raft/env/env.h"
@@ -175,6 +176,7 @@ void sim_inode_unref(struct sim_disk *disk, struct sim_inode *inode)
         sim_inode_unref(disk, inode->stable.v[i].inode);
     }
     disk->used_bytes -= inode->charged;
+    disk->volumes[inode->volume].used_bytes -= inode->charged;
     free(inode->chunks);
     free(inode->dirty);
     free(inode->entries.v);
@@ -184,19 +186,29 @@ void sim_inode_unref(struct sim_disk *disk, struct sim_inode *inode)
 
 void sim_inode_account(struct sim_disk *disk, struct sim_inode *inode)
 {
+    struct sim_volume *volume = &disk->volumes[inode->volume];
     uint64_t want = 0;
     if (inode->names > 0 || inode->opens > 0) {
         want = (inode->size + SIM_PAGE_SIZE - 1) / SIM_PAGE_SIZE * SIM_PAGE_SIZE;
     }
     disk->used_bytes += want - inode->charged;
+    volume->used_bytes += want - inode->charged;
+    volume->peak_bytes = MAX(volume->peak_bytes, volume->used_bytes);
     inode->charged = want;
+}
+
+uint64_t sim_disk_room_bytes(const struct sim_disk *disk, const struct sim_inode *inode)
+{
+    const struct sim_volume *volume = &disk->volumes[inode->volume];
+
+    return MIN(disk->size_limit_bytes - MIN(disk->used_bytes, disk->size_limit_bytes),
+               volume->size_bytes - MIN(volume->used_bytes, volume->size_bytes));
 }
 
 /* The size to which @inode may grow, at least its present size. */
 static uint64_t size_possible(const struct sim_disk *disk, const struct sim_inode *inode)
 {
-    uint64_t room = disk->size_limit_bytes > disk->used_bytes ? disk->size_limit_bytes - disk->used_bytes : 0;
-    return inode->charged + room / SIM_PAGE_SIZE * SIM_PAGE_SIZE;
+    return inode->charged + sim_disk_room_bytes(disk, inode) / SIM_PAGE_SIZE * SIM_PAGE_SIZE;
 }
 
 void sim_disk_release(struct sim_disk *disk, struct sim_inode *inode)
@@ -542,6 +554,7 @@ void sim_disk_init(struct sim_disk *disk, struct sim_rng *rng, uint64_t *hash, s
     disk->hash = hash;
     disk->counts = counts;
     disk->size_limit_bytes = size_limit_bytes;
+    disk->volumes[disk->n_volumes++].size_bytes = UINT64_MAX;
     disk->inode_next = 1;
     disk->root = sim_inode_new(disk, true);
     disk->root->refs = 1;

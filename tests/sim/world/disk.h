@@ -19,6 +19,7 @@
 #define SIM_SECTOR_SIZE 512u
 #define SIM_CHUNK_PAGES 256u
 #define SIM_NAME_MAX 128
+#define SIM_VOLUMES_MAX 8
 
 struct sim_page {
     uint8_t *data;   /* what readers see; NULL: zeros */
@@ -53,6 +54,7 @@ struct sim_inode {
     unsigned refs;  /* names in both tables, operations in the log, open files */
     unsigned names; /* names that readers see */
     unsigned opens;
+    unsigned volume;  /* in sim_disk.volumes; that of its directory when it was created */
     uint64_t charged; /* bytes that count for the disk's limit */
     uint64_t size;
     uint64_t size_stable;
@@ -77,6 +79,13 @@ struct sim_dirop {
     bool chosen;
 };
 
+/* A directory with a capacity of its own, like a mounted file system. */
+struct sim_volume {
+    uint64_t size_bytes;
+    uint64_t used_bytes;
+    uint64_t peak_bytes;
+};
+
 struct sim_world_counts;
 
 struct sim_disk {
@@ -90,6 +99,8 @@ struct sim_disk {
     uint64_t inode_next;
     uint64_t size_limit_bytes;
     uint64_t used_bytes;
+    struct sim_volume volumes[SIM_VOLUMES_MAX]; /* the first has all other files, and no limit of its own */
+    unsigned n_volumes;
     uint64_t lies; /* writes that were lost or landed elsewhere, and flipped bits */
     uint64_t reads_failed;
     uint8_t **free_pages; /* recycled buffers */
@@ -100,6 +111,7 @@ struct sim_disk {
 void sim_disk_init(struct sim_disk *disk, struct sim_rng *rng, uint64_t *hash, struct sim_world_counts *counts,
                    uint64_t size_limit_bytes);
 void sim_disk_close(struct sim_disk *disk);
+uint64_t sim_disk_room_bytes(const struct sim_disk *disk, const struct sim_inode *inode); /* where @inode is */
 
 /* The machine loses power: each dirty page, size and name is kept, lost or torn. No file may be open. */
 void sim_disk_crash(struct sim_disk *disk);

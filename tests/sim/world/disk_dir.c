@@ -161,6 +161,7 @@ int sim_disk_create(struct sim_disk *disk, const char *path, bool is_dir, struct
         return ERR_EXISTS;
     }
     struct sim_inode *inode = sim_inode_new(disk, is_dir);
+    inode->volume = dir->volume;
     table_set(disk, &dir->entries, name, inode, true);
     op_add(disk, NULL, NULL, dir, name, inode);
     *out = inode;

@@ -394,13 +394,13 @@ int sim_dir_list(struct env *env, const char *path, void (*each)(void *data, con
 int sim_disk_free_bytes(struct env *env, const char *path, uint64_t *bytes)
 {
     struct sim_loop *loop = sim_loop_of(env);
-    const struct sim_disk *disk = &loop->node->disk;
 
     charge_call(loop);
-    if (sim_disk_lookup(&loop->node->disk, path) == NULL) {
+    const struct sim_inode *inode = sim_disk_lookup(&loop->node->disk, path);
+    if (inode == NULL) {
         return ERR_NOT_FOUND;
     }
-    *bytes = disk->size_limit_bytes > disk->used_bytes ? disk->size_limit_bytes - disk->used_bytes : 0;
+    *bytes = sim_disk_room_bytes(&loop->node->disk, inode);
     return 0;
 }
 

@@ -384,6 +384,28 @@ void sim_node_make_dirs(struct sim_node *node, const char *path)
     }
 }
 
+void sim_node_set_dir_size(struct sim_node *node, const char *path, uint64_t bytes)
+{
+    struct sim_disk *disk = &node->disk;
+
+    if (sim_disk_lookup(disk, path) == NULL) {
+        assert(disk->n_volumes < SIM_VOLUMES_MAX);
+        sim_node_make_dirs(node, path);
+        sim_disk_lookup(disk, path)->volume = disk->n_volumes++;
+    }
+    unsigned volume = sim_disk_lookup(disk, path)->volume;
+    assert(volume != 0);
+    disk->volumes[volume].size_bytes = bytes;
+}
+
+uint64_t sim_node_dir_peak(struct sim_node *node, const char *path)
+{
+    const struct sim_inode *dir = sim_disk_lookup(&node->disk, path);
+
+    assert(dir != NULL && dir->volume != 0);
+    return node->disk.volumes[dir->volume].peak_bytes;
+}
+
 void sim_node_wipe_disk(struct sim_node *node)
 {
     uint64_t size = node->disk.size_limit_bytes;

@@ -230,6 +230,10 @@ void sim_loop_stall_files(struct env *env, uint64_t until_ns); /* the same for t
 uint64_t sim_node_disk_size(const struct sim_node *node);
 uint64_t sim_node_disk_used(const struct sim_node *node);
 void sim_node_make_dirs(struct sim_node *node, const char *path); /* durable, all parts of it */
+/* Give the directory @path a capacity of its own, within that of the disk. The first call creates it, so it must not
+ * exist yet. A wiped disk and a copy have no such capacities. */
+void sim_node_set_dir_size(struct sim_node *node, const char *path, uint64_t bytes);
+uint64_t sim_node_dir_peak(struct sim_node *node, const char *path); /* the most that such a directory has ever held */
 void sim_node_wipe_disk(struct sim_node *node);                   /* not while running */
 /* Keep a copy of the disk. Of a running node, it is a snapshot that includes the page cache. */
 void sim_node_copy_disk(struct sim_node *node);
