@@ -1,6 +1,7 @@
 /* Purges deleted topics, oldest first. The metadata's leader does so when their time is over, when there are too many
  * of them, or when they would hold up a decommission. Any node does so when one of its logs needs the space. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -107,12 +108,13 @@ static void measure(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
-static bool is_on_shard(const struct control *c, const struct metadata_topic *t, uint32_t shard)
+static bool is_in_directory(const struct control *c, const struct metadata_topic *t, const char *dir)
 {
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
 
-        if (shard_map_find(c->shards, p->group) == shard && reconcile_own_replica(c, p) != NULL) {
+        if (strcmp(cluster_log_dir(c->cluster, shard_map_find(c->shards, p->group)), dir) == 0 &&
+            reconcile_own_replica(c, p) != NULL) {
             return true;
         }
     }
@@ -131,7 +133,7 @@ static void purge_for_space(struct control *c)
         if (b.n == CONTROL_PURGE_BATCH || b.n > p->purged) {
             break;
         }
-        if (is_on_shard(c, t, p->shard)) {
+        if (is_in_directory(c, t, cluster_log_dir(c->cluster, p->shard))) {
             add(c, &b, t, "log_needs_space");
         }
     }

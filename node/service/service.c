@@ -251,14 +251,24 @@ void service_complete_where(const struct service *s, uint64_t group, struct part
 
 /* ---- status ----------------------------------------------------------------------------------------------------------- */
 
+static void status_release(struct service_status *st)
+{
+    struct shard_stats *stats[SHARDS_MAX];
+
+    st->pending--;
+    if (st->pending > 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < st->n; i++) {
+        stats[i] = &st->shards[i].stats.stats;
+    }
+    shard_stats_divide_limits(stats, st->n);
+    st->done(st);
+}
+
 static void stats_done(struct shard_op *op)
 {
-    struct service_status_shard *shard = container_of(op, struct service_status_shard, stats.op);
-    struct service_status *st = shard->status;
-    st->pending--;
-    if (st->pending == 0) {
-        st->done(st);
-    }
+    status_release(container_of(op, struct service_status_shard, stats.op)->status);
 }
 
 void service_status(struct service *s, const struct service_context *ctx, struct service_status *st)
@@ -274,10 +284,7 @@ void service_status(struct service *s, const struct service_context *ctx, struct
         st->shards[i].stats.op.done = stats_done;
         shards_submit_to(set, i, &st->shards[i].stats.op);
     }
-    st->pending--;
-    if (st->pending == 0) {
-        st->done(st);
-    }
+    status_release(st);
 }
 
 void service_quorum(struct service *s, const struct service_context *ctx, struct cluster_quorum *q)

@@ -5,10 +5,8 @@
 #include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
-#include "raft/wal/wal_disk.h"
 
 #define MIB(bytes) ((bytes) >> 20)
-#define EMPTY_LOG_WEIGHT_BYTES (1 << 20) /* so that an empty log gets a share of the disk too */
 
 static enum log_space_state state_of(const struct wal_space *space, enum log_space_state before)
 {
@@ -20,57 +18,32 @@ static enum log_space_state state_of(const struct wal_space *space, enum log_spa
                                                                                                    : LOG_SPACE_ENOUGH;
 }
 
-/* ---- sharing a disk ---------------------------------------------------------------------------------------------- */
+/* ---- reports ----------------------------------------------------------------------------------------------------- */
 
-static uint64_t room_bytes(const struct wal_space *space)
+/* @limit_bytes * @part / @whole, rounded down. */
+static uint64_t scale(uint64_t limit_bytes, uint64_t part, uint64_t whole)
 {
-    return space->limit_bytes > space->used_bytes ? space->limit_bytes - space->used_bytes : 0;
+    __extension__ typedef unsigned __int128 wide;
+
+    return whole == 0 ? 0 : (uint64_t)((wide)limit_bytes * part / whole);
 }
 
-/* The other logs on the disk of @shard. Returns how many. */
-static uint32_t find_neighbours(const struct shard *shard, const struct log_usage *out[SHARDS_MAX])
+void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n)
 {
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < shard->set->count; i++) {
-        const struct log_usage *other = &shard->set->shards[i]->log_usage;
-        if (i != shard->id && other->disk == shard->log_usage.disk) {
-            out[n++] = other;
-        }
-    }
-    return n;
-}
-
-/* Shares are in proportion to the sizes of the logs, so each log is as full as the disk. What a log cannot use because
- * of its own limit goes to the others. */
-void log_space_share(const struct shard *shard, struct wal_space *space)
-{
-    const struct log_usage *others[SHARDS_MAX];
-    double weights[SHARDS_MAX];
-    uint32_t n = find_neighbours(shard, others);
-
-    wal_space(shard->wal, space);
-    double own_weight = (double)space->used_bytes + EMPTY_LOG_WEIGHT_BYTES;
-    double total_weight = own_weight;
-    double free_bytes = (double)wal_disk_room_bytes(shard->wal);
     for (uint32_t i = 0; i < n; i++) {
-        weights[i] = (double)atomic_load_explicit(&others[i]->used_bytes, memory_order_relaxed) + EMPTY_LOG_WEIGHT_BYTES;
-        total_weight += weights[i];
-    }
-    for (uint32_t round = 0; round < n; round++) { /* each log that drops out raises the shares of the rest */
-        for (uint32_t i = 0; i < n; i++) {
-            double room = (double)atomic_load_explicit(&others[i]->room_bytes, memory_order_relaxed);
-            if (room < free_bytes * weights[i] / total_weight) {
-                free_bytes -= room;
-                total_weight -= weights[i];
-                weights[i] = 0;
-            }
+        struct shard_stats *s = stats[i];
+        uint64_t before = 0;
+        uint64_t all = 0;
+
+        for (uint32_t k = 0; k < n; k++) {
+            uint64_t bytes = stats[k]->log_disk == s->log_disk ? stats[k]->log_bytes : 0;
+            before += k < i ? bytes : 0;
+            all += bytes;
         }
-    }
-    double share = free_bytes * (own_weight / total_weight);
-    if (n > 0 && share < (double)room_bytes(space)) {
-        space->limit_bytes = space->used_bytes + (uint64_t)share;
-        space->by_disk = true;
+        /* As a difference, so that rounding does not change the sum. */
+        uint64_t share = scale(s->log_bytes_max, before + s->log_bytes, all) - scale(s->log_bytes_max, before, all);
+        /* The shards were measured one after another. What each has found about itself decides whether it is full. */
+        s->log_bytes_max = s->log_full ? MIN(share, MAX(s->log_bytes, 1) - 1) : MAX(share, s->log_bytes);
     }
 }
 
@@ -164,8 +137,6 @@ void log_space_turn(struct shard *shard)
     struct wal_space space;
     wal_space(shard->wal, &space);
     take_sample(shard, &space);
-    atomic_store_explicit(&shard->log_usage.used_bytes, space.used_bytes, memory_order_relaxed);
-    atomic_store_explicit(&shard->log_usage.room_bytes, room_bytes(&space), memory_order_relaxed);
     uint64_t live_percent = live_bytes(&space) * 100 / MAX(space.limit_bytes, 1);
     atomic_store_explicit(&shard->live_percent, (uint32_t)MIN(live_percent, 100), memory_order_relaxed);
     enum log_space_state state = state_of(&space, shard->log_space);
@@ -182,7 +153,6 @@ void log_space_turn(struct shard *shard)
 
 int log_space_accepts(struct shard *shard, char *text)
 {
-    const struct log_usage *others[SHARDS_MAX];
     struct wal_space space;
     if (wal_accepts(shard->wal) == 0) {
         return 0;
@@ -190,14 +160,6 @@ int log_space_accepts(struct shard *shard, char *text)
     shard->stats.refused_full++;
     wal_space(shard->wal, &space);
     const char *kept = space.kept_bytes > 0 ? "; compaction needs the rest" : "";
-    if (!space.by_disk && find_neighbours(shard, others) > 0) {
-        snprintf(text, ERRMSG_SIZE,
-                 "shard %" PRIu32 " of the log of node %" PRIu32 " is full (%" PRIu64 " of %" PRIu64
-                 " MiB used%s): it takes no records until old ones are deleted; shorten retention, raise "
-                 "log.max.bytes (the shards divide it), or use a node with fewer shards",
-                 shard->id, shard->set->node, MIB(space.used_bytes), MIB(space.limit_bytes), kept);
-        return ERR_NO_SPACE;
-    }
     snprintf(text, ERRMSG_SIZE,
              "the %s of node %" PRIu32 " is full (%" PRIu64 " of %" PRIu64
              " MiB used%s): it takes no records until %s",
@@ -212,7 +174,7 @@ bool log_space_accepts_copies(const struct shard *shard)
 {
     struct wal_space space;
 
-    if (shard->log_space != LOG_SPACE_LOW || shard->tiered_replicas == 0) {
+    if (shard->log_space != LOG_SPACE_LOW || shard->directory->tiered_replicas == 0) {
         return shard->log_space == LOG_SPACE_ENOUGH;
     }
     wal_space(shard->wal, &space);

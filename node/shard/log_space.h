@@ -1,5 +1,5 @@
 /* Decides whether the shard's log has room for new records. Logs a line when it is nearly full, full, or has room
- * again. */
+ * again. The logs of one directory share their space, so each is as full as its directory. */
 #ifndef CAIRN_SHARD_LOG_SPACE_H
 #define CAIRN_SHARD_LOG_SPACE_H
 
@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "proto/base/err.h"
+#include "raft/wal/wal_budget.h"
 
 struct shard;
 struct wal_space;
@@ -15,7 +16,7 @@ struct wal_space;
 #define LOG_SPACE_SHORT_PERCENT 65 /* of live entries: tiered partitions begin to give up what is in the bucket */
 #define LOG_SPACE_WARN_PERCENT 80  /* log a warning */
 #define LOG_SPACE_CALM_PERCENT 78  /* the warning ends; the cleaner stops at 77 */
-#define LOG_SPACE_COPY_PERCENT 90  /* mirrors stop here if the shard has tiered replicas; otherwise at the warning */
+#define LOG_SPACE_COPY_PERCENT 90  /* mirrors stop here if the directory has tiered replicas; else at the warning */
 #define LOG_SPACE_AGAIN_PERCENT 95 /* for log lines: a log that was full has room again */
 
 enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
@@ -26,23 +27,20 @@ enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
 #define LOG_GROWTH_LEAST_PART 100    /* growth by less than this part of the limit is noise */
 #define LOG_FULL_IN_MAX_S 315360000u /* ten years: the log does not grow, or its rate is not known yet */
 
-/* The size of the live data in the log, minute by minute. */
+/* The size of the live data in the directory, minute by minute. */
 struct log_growth {
     uint64_t time_ms[LOG_GROWTH_SAMPLES];
     uint64_t bytes[LOG_GROWTH_SAMPLES];
     uint32_t n; /* samples ever taken */
 };
 
-/* What the other shards on the same disk read of this log. */
-struct log_usage {
-    uint32_t disk; /* see struct shard_log_params; set before any loop runs */
-    _Atomic uint64_t used_bytes;
-    _Atomic uint64_t room_bytes; /* if no other log grows */
+/* What the shards whose logs are in one directory share. */
+struct log_directory {
+    struct wal_budget budget;
+    uint64_t max_bytes;
+    _Atomic uint32_t tiered_replicas;
 };
 
-/* Like wal_space(), but the limit has only this log's share of the disk's free space, so that the limits of all shards
- * can be added up. For reports: a log may use the shares of the others, and is full at the same moment either way. */
-void log_space_share(const struct shard *shard, struct wal_space *space);
 /* Tells the hub if shard->disk.is_still or the space has changed whether this shard may lead. */
 void log_space_tell(struct shard *shard);
 /* Log a line if the state has changed. Each turn. */

@@ -534,13 +534,14 @@ void shard_stats_run(struct shard *shard, struct shard_op *op)
 {
     struct shard_stats_op *stats_op = container_of(op, struct shard_stats_op, op);
     struct wal_space space;
-    log_space_share(shard, &space);
+    wal_space(shard->wal, &space);
     stats_op->stats = shard->stats;
     wal_stats(shard->wal, &stats_op->stats.wal);
-    stats_op->stats.log_bytes = space.used_bytes;
+    stats_op->stats.log_bytes = space.own_bytes;
     stats_op->stats.log_bytes_max = space.limit_bytes;
+    stats_op->stats.log_disk = (uint32_t)(shard->directory - shard->set->directories);
     stats_op->stats.log_max_by_disk = space.by_disk;
-    stats_op->stats.log_dead_bytes = space.dead_bytes;
+    stats_op->stats.log_dead_bytes = space.own_dead_bytes;
     stats_op->stats.log_full_in_s = log_space_full_in_s(shard, &space);
     stats_op->stats.log_full = space.used_bytes > space.limit_bytes;
     group_host_each(shard->host, count_group, &stats_op->stats);

@@ -57,8 +57,8 @@ struct shards_ops {
 
 struct shard_log_params {
     const char *path; /* the log's own directory; created if its parent exists */
-    uint64_t max_bytes;
-    uint32_t disk; /* see struct wal_params */
+    uint64_t max_bytes; /* what it adds to the limit that all logs with the same @disk share */
+    uint32_t disk;      /* see struct wal_params; at most SHARDS_MAX */
 };
 
 struct shards_params {
@@ -144,7 +144,8 @@ struct shard_stats {
     uint64_t rotten_groups[SHARD_ROTTEN_NAMED]; /* the first of those that have them */
     uint64_t uncommitted_bytes;
     uint64_t log_bytes;
-    uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused */
+    uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused: shard_stats_divide_limits() */
+    uint32_t log_disk;      /* the same for all logs of a directory */
     bool log_max_by_disk;   /* the free space of the disk, which shards may share, sets log_bytes_max */
     uint32_t log_full;      /* 1: it is full now */
     uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
@@ -180,5 +181,9 @@ struct shard_stats_op {
     struct shard_stats stats;
 };
 void shard_stats_run(struct shard *shard, struct shard_op *op);
+/* shard_stats_run() reports the limit of the whole directory. This divides it among the directory's logs in proportion
+ * to their sizes, so that limits can be added up and each log is as full as its directory. Call it once, with the
+ * statistics of all @n shards. */
+void shard_stats_divide_limits(struct shard_stats *const *stats, uint32_t n);
 
 #endif

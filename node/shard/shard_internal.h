@@ -51,7 +51,7 @@ struct shard {
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */
     struct log_growth log_growth;
     _Atomic uint32_t live_percent; /* for the hub: see struct shard_load */
-    struct log_usage log_usage;
+    struct log_directory *directory;
     struct shard_stats stats;
     uint64_t turn_ns; /* see shard_turn_ns(); 0: not read yet */
     uint64_t replying; /* a bit for each caller that has completed operations in @replies */
@@ -82,6 +82,7 @@ struct shards {
     uint32_t count;
     uint32_t node;
     struct shard *shards[SHARDS_MAX];
+    struct log_directory directories[SHARDS_MAX + 1]; /* by shard_log_params.disk */
     struct shard_map map;
     struct crossing_queue incoming[SHARDS_MAX];
     struct env_hook incoming_hook; /* added while there are any */

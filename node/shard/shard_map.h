@@ -21,7 +21,7 @@ struct shard_map {
 
 struct shard_load {
     uint32_t partitions;
-    uint32_t live_percent; /* of the log's limit, without what can be reclaimed */
+    uint32_t live_percent; /* of the limit of the log's directory, without what can be reclaimed */
 };
 
 /* The shard to which messages and requests for @group go. */

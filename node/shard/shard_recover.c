@@ -1,5 +1,6 @@
 /* Recovers the write-ahead logs of the shards at start. No loop runs yet, and a recovery touches only its own shard and
  * that shard's loop, so logs on different disks can be recovered on different threads. */
+#include <assert.h>
 #include <stdio.h>
 
 #include "node/shard/shard_internal.h"
@@ -20,7 +21,8 @@ static int open_log(const struct shards_params *params, struct shard *shard, cha
         .pool = params->pool,
         .shard = shard->id,
         .file_size_bytes = params->log_file_bytes,
-        .size_max_bytes = params->logs[shard->id].max_bytes,
+        .size_max_bytes = shard->directory->max_bytes,
+        .budget = &shard->directory->budget,
         .reserve_bytes = params->log_reserve_bytes,
         .keeps_rotten = params->repairs != NULL,
         .tuning = params->log_tuning,
@@ -30,7 +32,6 @@ static int open_log(const struct shards_params *params, struct shard *shard, cha
     char cause[ERRMSG_SIZE];
     int rv = env_dir_make(shard->env, path);
 
-    shard->log_usage.disk = wal_params.disk;
     if (rv != 0 && rv != ERR_EXISTS) {
         snprintf(errmsg, ERRMSG_SIZE, "cannot make %.150s: %s; check the owner and the permissions of its parent", path,
                  err_text(rv));
@@ -54,6 +55,13 @@ int shards_recover(const struct shards_params *params, struct shards *set, char 
 {
     struct recovery r = {.params = params, .set = set};
 
+    for (uint32_t i = 0; i < set->count; i++) {
+        assert(params->logs[i].disk <= SHARDS_MAX);
+        struct log_directory *directory = &set->directories[params->logs[i].disk];
+        directory->budget.n_logs++;
+        directory->max_bytes += params->logs[i].max_bytes;
+        set->shards[i]->directory = directory;
+    }
     if (params->parallel != NULL) {
         params->parallel(set->count, recover_one, &r);
     }

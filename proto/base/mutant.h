@@ -345,6 +345,10 @@
     X(BOOTSTRAP_SERVES_AT_ONCE, "a lone seed on an empty disk serves before its old cluster can call it")              \
     X(LOST_LOG_BY_GROUP_ID, "a replica that was on a lost disk starts empty under its old id")                         \
     X(LOG_DIR_NOT_SYNCED, "a log is recorded before its name in one of log.dirs is durable")                           \
+    X(SPACE_HAS_FIXED_PARTS, "each log of a directory may use only an equal part of its limit")                        \
+    X(SPACE_IGNORES_OTHER_LOGS, "each log of a directory uses the whole limit")                                        \
+    X(SPACE_HELD_BY_READY_FILES, "a log keeps its ready files while another one needs their space")                    \
+    X(SPACE_HELD_BY_DEAD_ENTRIES, "a small log is not cleaned while another one fills the directory")                  \
     X(MISSING_LOG_CREATED, "a node creates an empty log where a disk is not mounted")                                  \
     X(NARROW_WITHOUT_COMPARISON, "a node calls its links narrow without asking whether the others' are wider")         \
     X(STUCK_LANE_NOT_PADDED, "a node with a stuck link sends only small packets on its idle lanes")                    \

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/wal/wal_disk.h"
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
 void wal_fatal_nomem(struct wal *wal)
@@ -289,60 +289,55 @@ void wal_group_revive(struct wal *wal, struct wal_group *g)
     mark(wal, g, false);
 }
 
-/* What is free in the current file and the next. */
-static uint64_t unwritten_bytes(const struct wal *wal)
-{
-    bool switching = wal->flush.running && wal->flush.is_switch;
-    const struct wal_file *file = switching ? wal->flush.file : wal->current;
-
-    return (file->size > file->end ? file->size - file->end : 0) + (wal->next != NULL ? wal->next->size : 0);
-}
-
 /* The disk's free space, and what this log has allocated but not written. */
 static uint64_t writable_bytes(const struct wal *wal)
 {
     uint64_t ready = wal->n_ready > WAL_READY_FILES_MIN ? wal->n_ready - WAL_READY_FILES_MIN : 0;
-    uint64_t usable = unwritten_bytes(wal) + ready * wal->params.file_size_bytes;
+    uint64_t usable = wal_unwritten_bytes(wal) + ready * wal->params.file_size_bytes;
 
     return wal->disk_free < UINT64_MAX - usable ? wal->disk_free + usable : UINT64_MAX;
 }
 
-uint64_t wal_disk_room_bytes(const struct wal *wal)
+/* Each log needs @reserve_bytes of the limit to stay free. This one needs @more_bytes too, and with @others_keep each
+ * other one its kept_bytes. Of the disk's free space, only this log's need counts. */
+static void space_of(const struct wal *wal, uint64_t reserve_bytes, uint64_t more_bytes, bool others_keep,
+                     struct wal_space *space)
 {
-    uint64_t free = writable_bytes(wal);
-    uint64_t reserve_bytes = wal->params.reserve_bytes + wal->kept_bytes;
-
-    return free > reserve_bytes ? free - reserve_bytes : 0;
-}
-
-/* @reserve_bytes of the limit, and of the disk's free space, must stay free. */
-static void space_of(const struct wal *wal, uint64_t reserve_bytes, struct wal_space *space)
-{
-    uint64_t unwritten = unwritten_bytes(wal);
-    uint64_t used = wal->stats.bytes_total - wal->n_ready * wal->params.file_size_bytes - unwritten;
+    struct wal_usage own = wal_own_usage(wal);
+    struct wal_usage all = wal_budget_usage(wal);
+    uint64_t used = all.used_bytes;
     uint64_t limit = wal->params.size_max_bytes == 0 ? UINT64_MAX : wal->params.size_max_bytes;
+    uint64_t others_kept = others_keep ? all.kept_bytes - own.kept_bytes : 0;
+    uint64_t limit_reserve = wal->params.budget->n_logs * reserve_bytes + more_bytes + others_kept;
+    uint64_t disk_reserve = reserve_bytes + more_bytes;
     uint64_t free = writable_bytes(wal);
-    uint64_t missing = free < reserve_bytes ? reserve_bytes - free : 0;
-    uint64_t by_disk = missing > 0 ? (used > missing ? used - missing : 0) : used + (free - reserve_bytes);
+    uint64_t missing = free < disk_reserve ? disk_reserve - free : 0;
+    uint64_t by_disk = missing > 0 ? (used > missing ? used - missing : 0) : used + (free - disk_reserve);
 
-    limit = limit > reserve_bytes ? limit - reserve_bytes : 0;
+    limit = limit > limit_reserve ? limit - limit_reserve : 0;
+    if (MUTANT(SPACE_HAS_FIXED_PARTS)) {
+        limit = limit / wal->params.budget->n_logs + used - own.used_bytes;
+    }
     if (by_disk < used && missing == 0) { /* the free space is unknown, or practically unlimited */
         by_disk = UINT64_MAX;
     }
-    *space = (struct wal_space){
-        .used_bytes = used, .limit_bytes = by_disk < limit ? by_disk : limit, .by_disk = by_disk < limit};
-    space->dead_bytes = used > wal->stats.bytes_live ? used - wal->stats.bytes_live : 0;
+    *space = (struct wal_space){.used_bytes = used,
+                                .dead_bytes = used - all.live_bytes,
+                                .limit_bytes = by_disk < limit ? by_disk : limit,
+                                .kept_bytes = by_disk < limit ? own.kept_bytes : all.kept_bytes,
+                                .own_bytes = own.used_bytes,
+                                .own_dead_bytes = own.used_bytes - own.live_bytes,
+                                .by_disk = by_disk < limit};
 }
 
 bool wal_has_last_room(const struct wal *wal)
 {
-    return wal->disk_free < wal->params.reserve_bytes && unwritten_bytes(wal) > wal->params.file_size_bytes / 4;
+    return wal->disk_free < wal->params.reserve_bytes && wal_unwritten_bytes(wal) > wal->params.file_size_bytes / 4;
 }
 
 void wal_space(const struct wal *wal, struct wal_space *space)
 {
-    space_of(wal, wal->params.reserve_bytes + wal->kept_bytes, space);
-    space->kept_bytes = wal->kept_bytes;
+    space_of(wal, wal->params.reserve_bytes, wal->kept_bytes, true, space);
 }
 
 void wal_keep_room(struct wal *wal, uint64_t bytes)
@@ -351,28 +346,28 @@ void wal_keep_room(struct wal *wal, uint64_t bytes)
     wal->kept_bytes = bytes > wal->params.reserve_bytes / 2 ? bytes - wal->params.reserve_bytes / 2 : 0;
 }
 
-static int accepts(const struct wal *wal, uint64_t reserve_bytes)
+static int accepts(const struct wal *wal, uint64_t reserve_bytes, uint64_t more_bytes, bool others_keep)
 {
     struct wal_space space;
-    space_of(wal, reserve_bytes, &space);
+    space_of(wal, reserve_bytes, more_bytes, others_keep, &space);
     return space.used_bytes > space.limit_bytes ? ERR_NO_SPACE : 0;
 }
 
 int wal_accepts(const struct wal *wal)
 {
-    return accepts(wal, wal->params.reserve_bytes + wal->kept_bytes);
+    return accepts(wal, wal->params.reserve_bytes, wal->kept_bytes, true);
 }
 
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
 {
-    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent));
+    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), 0, false);
 }
 
 bool wal_has_kept_room(const struct wal *wal, unsigned percent)
 {
     uint64_t bytes = wal->announced_bytes + wal->queue_bytes;
 
-    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent) + bytes) == 0;
+    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), bytes, true) == 0;
 }
 
 void wal_stats(const struct wal *wal, struct wal_stats *stats)
@@ -409,6 +404,8 @@ void wal_hook_run(struct env_hook *hook)
         wal_save_start(wal);
     }
     wal_paging_turn(wal);
+    wal_release_ready(wal);
+    wal_budget_publish(wal, false);
     if (wal->closing) {
         wal_maybe_closed(wal);
     }
@@ -437,6 +434,8 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
         goto err_memory;
     }
     wal->params = *params;
+    wal->alone.n_logs = 1;
+    wal->params.budget = params->budget != NULL ? params->budget : &wal->alone;
     wal->env = params->env;
     wal->flush.wal = wal;
     wal->inline_max_bytes = params->inline_max_bytes == 0 ? WAL_INLINE_MAX_BYTES : params->inline_max_bytes;
@@ -461,6 +460,9 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     if (rv != 0) {
         wal_free(wal);
         return rv;
+    }
+    if (!params->read_only) {
+        wal_budget_publish(wal, true);
     }
     wal->hook.run = wal_hook_run;
     env_hook_add_at(wal->env, &wal->hook, ENV_PHASE_FLUSH);

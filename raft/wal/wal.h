@@ -15,6 +15,7 @@
 #include "raft/env/env.h"
 
 struct wal;
+struct wal_budget;
 struct wal_group; /* one replica's part of the log: hard state, CREATED record, the positions of its entries */
 
 struct wal_tuning {
@@ -32,7 +33,8 @@ struct wal_params {
     struct buf_pool *pool;     /* buffers for reads */
     uint32_t shard;            /* for log lines and headers */
     uint64_t file_size_bytes; /* size of a new file, e.g. 64 MiB; a multiple of 4096. A file grows for a larger entry */
-    uint64_t size_max_bytes;   /* of all files; above it wal_accepts() returns ERR_NO_SPACE */
+    uint64_t size_max_bytes;   /* of all logs of @budget together; above it wal_accepts() returns ERR_NO_SPACE */
+    struct wal_budget *budget; /* of the logs in the same directory, which have the same sizes here; NULL: it is alone */
     uint64_t reserve_bytes;    /* free disk space (and part of size_max) kept for hard state, metadata and carrying forward */
     uint64_t cache_max_bytes;  /* recent entries kept in memory for readers and peers */
     uint32_t inline_max_bytes; /* when the log is idle, the loop itself may do a flush of up to this size; 0: the default
@@ -181,19 +183,22 @@ void wal_group_damage(struct wal *wal, struct wal_group *g);
 /* Take the mark back, because an operator accepts what is left. Durable with the next write. */
 void wal_group_revive(struct wal *wal, struct wal_group *g);
 
-/* New records are refused while more than @limit_bytes are used. */
+/* The space of all logs that share a budget. New records are refused while more than @limit_bytes are used. */
 struct wal_space {
-    uint64_t used_bytes; /* of the log's files, without what is not written yet */
+    uint64_t used_bytes; /* of the logs' files, without what is not written yet */
     uint64_t dead_bytes; /* of these: not needed any more */
     uint64_t limit_bytes;
     uint64_t kept_bytes; /* by so much, wal_keep_room() has lowered the limit */
+    uint64_t own_bytes;  /* this log's part of @used_bytes, ... */
+    uint64_t own_dead_bytes; /* ... and of @dead_bytes */
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };
 void wal_space(const struct wal *wal, struct wal_space *space);
 /* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
  */
 void wal_keep_room(struct wal *wal, uint64_t bytes);
-/* Whether new records should wait: little room is left, and the cleaner is about to free much. */
+/* Whether new records should wait: little room is left, and the cleaner of a log of the budget is about to free
+ * much. */
 bool wal_cleaner_is_behind(const struct wal *wal);
 /* For how long the present write or sync has been running. 0: there is none. */
 uint64_t wal_flush_ms(const struct wal *wal);

@@ -1,15 +1,19 @@
 /* The cleaner: it carries the live entries out of some files, so that these can be dropped. It takes the files of which
  * least is live; and when the log is quiet, old files in which the groups' entries lie scattered. It goes group by
  * group through all of them, so what it writes is sorted. A step is one read, and a part of one flush. */
+#include <stdatomic.h>
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
 static bool nearly_full(const struct wal_space *space)
 {
-    return space->used_bytes > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT;
+    uint64_t used = MUTANT(SPACE_HELD_BY_DEAD_ENTRIES) ? space->own_bytes : space->used_bytes;
+
+    return used > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT;
 }
 
 /* The largest live part of a file, in percent, for which carrying is worth the work. While there is room, waiting is
@@ -19,17 +23,19 @@ static unsigned percent_worth(const struct wal_space *space)
     if (nearly_full(space)) {
         return WAL_CARRY_LIVE_PERCENT_FULL;
     }
-    return space->dead_bytes > space->used_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;
+    return space->own_dead_bytes > space->own_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;
 }
 
 /* How many live bytes are carried together. If they fill whole files, they do not mix with new entries that die much
- * sooner. But the old files are free only when the last group is done. */
+ * sooner. But the old files are free only when the last group is done, and all logs of the budget may carry at
+ * the same time. */
 static uint64_t batch_bytes(const struct wal *wal, const struct wal_space *space)
 {
     uint64_t room = space->limit_bytes > space->used_bytes ? space->limit_bytes - space->used_bytes : 0;
+    uint64_t share = room / WAL_CARRY_ROOM_SHARE / wal->params.budget->n_logs;
     uint64_t least = wal->params.file_size_bytes / 2;
 
-    return room / WAL_CARRY_ROOM_SHARE > least ? room / WAL_CARRY_ROOM_SHARE : least;
+    return share > least ? share : least;
 }
 
 static bool may_carry(const struct wal_file *file, uint64_t now_ms)
@@ -230,7 +236,6 @@ static void carry_end(struct wal *wal)
         }
     }
     wal->carry.active = false;
-    wal->carry.ended_ms = env_now_ms(wal->env);
     wal->reclaim_due = true;
     env_wake(wal->env);
 }
@@ -253,7 +258,7 @@ bool wal_cleaner_is_behind(const struct wal *wal)
         return false;
     }
     return wal->carry.active ||
-           (wal->carry.ended_ms != 0 && env_now_ms(wal->env) < wal->carry.ended_ms + WAL_CARRY_GAP_MS);
+           env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->cleaning_until_ms, memory_order_relaxed);
 }
 
 void wal_carry_step(struct wal *wal)
@@ -267,6 +272,9 @@ void wal_carry_step(struct wal *wal)
     if (!wal->carry.active) {
         return;
     }
+    /* A deadline instead of a flag, so that a loop that hangs does not hold up the producers of the others. */
+    atomic_store_explicit(&wal->params.budget->cleaning_until_ms, env_now_ms(wal->env) + WAL_CARRY_GAP_MS,
+                          memory_order_relaxed);
     if (wal->carry.walk.done || (wal->carry.sorting && sorting_must_end(wal))) {
         carry_end(wal);
     } else {

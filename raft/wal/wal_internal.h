@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_budget.h"
 #include "raft/wal/wal_format.h"
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
@@ -292,6 +293,8 @@ struct wal {
     uint64_t disk_free; /* at the last check */
     uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
     uint64_t announced_bytes; /* its whole write */
+    struct wal_usage published; /* its part of the sums in params.budget */
+    struct wal_budget alone;    /* params.budget, if the owner gave none */
     bool sampling;
     uint64_t switched_ns;
     uint64_t file_took_ns; /* how long it took to fill the file before the current one */
@@ -310,7 +313,6 @@ struct wal {
         uint32_t steps;    /* that wait for their reads or writes */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
-        uint64_t ended_ms; /* when the last files were done; 0: never */
         struct wal_walk walk;
     } carry;
     uint32_t n_copies;       /* queued or being written */
@@ -416,6 +418,7 @@ uint64_t wal_file_size_due(const struct wal *wal); /* of the next new file */
 void wal_prepare_next(struct wal *wal);
 uint32_t wal_ready_max(const struct wal *wal); /* how many files are kept for later */
 void wal_retire(struct wal *wal, struct wal_file *file); /* keep the file for reuse, or delete it */
+void wal_release_ready(struct wal *wal); /* delete files that are kept for reuse, if their space is needed */
 void wal_tick_fire(struct timer *timer);
 
 /* wal_carry.c */

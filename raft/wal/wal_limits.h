@@ -32,6 +32,8 @@
 #define WAL_READY_FILES_MAX 64u               /* ... but no more */
 #define WAL_SPARE_FILES 1u                    /* of these, kept for a full disk: then a start and the freeing of space must
                                                * work without new disk space */
+#define WAL_BUDGET_STEP_SHARE 128u            /* a log tells the others of its directory at once when its size has changed
+                                               * by this part of a file; smaller changes wait for the tick */
 #define WAL_FREE_STEP_BYTES (1u << 20)        /* of a deleted file, freed at a time */
 #define WAL_SLOTS_MAX (1u << 20)              /* files that may exist at the same time */
 #define WAL_CARRY_BYTES (512u << 10)          /* per step of carrying forward, which is one read and one write */

@@ -123,6 +123,13 @@ static void retire_run(struct env_work *work)
     }
 }
 
+static void release_run(struct env_work *work)
+{
+    struct pool_job *job = pool_job_of(container_of(work, struct wal_job, work));
+
+    job->status = delete_file(job->job.wal, job->from, job->size);
+}
+
 static void sample_run(struct env_work *work)
 {
     struct pool_job *job = pool_job_of(container_of(work, struct wal_job, work));
@@ -257,6 +264,40 @@ uint32_t wal_ready_max(const struct wal *wal)
     return used < WAL_READY_FILES_MAX ? used : WAL_READY_FILES_MAX;
 }
 
+/* Whether the log keeps too many files for reuse. Their space may soon be needed by another log of the directory, or by
+ * the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
+ * few stay, as the room for a full disk. */
+static bool has_too_many_ready(const struct wal *wal)
+{
+    if (wal->n_ready <= WAL_SPARE_FILES || MUTANT(SPACE_HELD_BY_READY_FILES)) {
+        return false;
+    }
+    return wal_budget_is_allocated(wal, 0) ||
+           (wal->params.budget->n_logs > 1 && wal->n_ready > WAL_READY_FILES_MIN &&
+            wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
+}
+
+static void release_complete(struct wal_job *base)
+{
+    if (pool_job_of(base)->status != 0) {
+        failed(base->wal, pool_job_of(base)); /* the next recovery finds the file */
+    }
+}
+
+void wal_release_ready(struct wal *wal)
+{
+    while (!wal->closing && has_too_many_ready(wal)) {
+        struct pool_job *job = calloc(1, sizeof(*job));
+        if (job == NULL) {
+            return; /* the next turn tries again */
+        }
+        job->size = wal->params.file_size_bytes;
+        wal_path(wal, "ready", wal->ready[--wal->n_ready], job->from);
+        wal->stats.bytes_total -= job->size;
+        wal_job_start(wal, &job->job, release_run, release_complete, pool_job_destroy);
+    }
+}
+
 void wal_retire(struct wal *wal, struct wal_file *file)
 {
     struct pool_job *job = calloc(1, sizeof(*job));
@@ -319,8 +360,7 @@ static void top_up(struct wal *wal)
     struct pool_job *job;
 
     if (wal->next == NULL || wal->n_ready + wal->ready_coming >= enough || wal_accepts(wal) != 0 ||
-        (wal->params.size_max_bytes > 0 &&
-         wal->stats.bytes_total + wal->params.file_size_bytes + wal->params.reserve_bytes > wal->params.size_max_bytes)) {
+        wal_budget_is_allocated(wal, wal->params.file_size_bytes)) {
         return;
     }
     job = calloc(1, sizeof(*job));
@@ -350,6 +390,7 @@ void wal_tick_fire(struct timer *timer)
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
     wal->appended_bytes = 0;
     wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);
+    wal_budget_publish(wal, true);
     sample_start(wal);
     (void)wal_witness_write(wal);
     wal_prepare_next(wal);

@@ -71,6 +71,13 @@ def restore_space(env):
             say("the source warns about a backup that it could not restore")
             wait_until("new full copies end the warning", lambda: take_point(cairn) and not too_large(cairn), LIMIT_S)
 
+        say("two shards share the same space: each could hold its own partitions, but not both together")
+        with Cluster(env.cairnd, 1, 2, {**SMALL_LOG, "log.reserve.bytes": "30M"}) as target:
+            cairn = started(target, env)
+            words = ("restore", "--from", url, "--point", large_point, "--dry-run")
+            cairn.fails("(limited by log.max.bytes)", *words)
+            cairn(*words, "--topic", "clicks")
+
         with Cluster(env.cairnd, 1, 1, SMALL_LOG) as target:
             cairn = started(target, env)
             words = ("restore", "--from", url, "--point", large_point)

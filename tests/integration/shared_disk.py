@@ -35,7 +35,7 @@ def start(cluster, partitions):
 
 
 def free_space_counts_once(cairnd):
-    """Each shard's own limit is less than the disk, but together they are more."""
+    """log.max.bytes is more than the disk."""
     with Cluster(cairnd, nodes=1, shards=SHARDS, config={**SMALL_FILES, "log.max.bytes": "800M"}) as cluster:
         node = cluster.nodes[1]
         disk = Path(node.data_dir)
@@ -59,27 +59,59 @@ def free_space_counts_once(cairnd):
             subprocess.run(["umount", "--lazy", disk], check=True)
 
 
-def one_shard_is_full(cairnd):
+def refuses(cairn, line, data):
+    done = cairn.attempt(line, data)
+    return done.returncode != 0 and "the log of node 1 is full" in done.stderr
+
+
+def one_partition_can_use_all_space(cairnd):
+    limit = (256 - SHARDS * 8) * MIB
+    with Cluster(cairnd, nodes=1, shards=SHARDS, config={**SMALL_FILES, "log.max.bytes": "256M"}) as cluster:
+        cairn = start(cluster, 1)
+        cluster.create_topic("other", SHARDS, 1, LIMIT_S)
+        for _ in range(20):
+            cairn.run("produce -t t", stdin=LINES)
+        shards = cluster.status()["shards"]
+        check(sum(shard["log_bytes_max"] for shard in shards) == limit, str(shards))
+        check(200e6 < sum(shard["log_bytes"] for shard in shards) < limit, str(shards))
+        for partition in range(SHARDS):
+            cairn.run(f"produce -t other -p {partition}", stdin="x\n")
+        (finding,) = findings(cairn, "log_filling")
+        check(finding["text"].startswith("The log of node 1 is 8") and "are t (" in finding["text"], str(finding))
+
+        wait_until("a refusal", lambda: refuses(cairn, "produce -t t --timeout 5s", LINES), LIMIT_S)
+        for partition in range(SHARDS):
+            line = f"produce -t other -p {partition} --timeout 1s"
+            wait_until("all shards refuse", lambda line=line: refuses(cairn, line, "x" * 500000 + "\n"), LIMIT_S)
+        (finding,) = wait_until("the finding", lambda: findings(cairn, "log_full"), LIMIT_S, 0.1)
+        check(finding["text"].startswith("The log of node 1 is full"), str(finding))
+        cairn.until("cluster describe", status=None, says="The log of node 1 is full")
+
+        cluster.delete_topic("t", LIMIT_S)  # it stays restorable until its space is needed
+        for partition in range(SHARDS):
+            cairn.until(f"produce -t other -p {partition} --timeout 1s", stdin="x\n")
+            for _ in range(4):
+                cairn.run(f"produce -t other -p {partition}", stdin=LINES)
+
+
+def a_partition_must_fit_into_one_directory(cairnd):
     with Cluster(cairnd, nodes=1, shards=SHARDS, config={**SMALL_FILES, "log.max.bytes": "1G"}) as cluster:
         cairn = start(cluster, 1)
         for _ in range(7):
             cairn.run("produce -t t", stdin=LINES)
-        small = cluster.add_node()
-        small.config = {**SMALL_FILES, "log.max.bytes": "256M"}
-        small.start()
+        dirs = [Path(cluster.dir, f"disk{i}") for i in range(SHARDS)]
+        for path in dirs:
+            path.mkdir()
+        shared, divided = cluster.add_node(), cluster.add_node()
+        shared.config = {**SMALL_FILES, "log.max.bytes": "256M"}
+        divided.config = {**shared.config, "log.dirs": ",".join(map(str, dirs))}
+        shared.start()
+        divided.start()
         cluster.wait_formed(limit_s=LIMIT_S)
-        cairn.until("node decommission 1 --dry-run", says="but a shard of node 2 is limited to")
-
-        first = cluster.nodes[1]
-        first.kill()
-        first.config = small.config
-        first.start()
-        cluster.wait_formed(limit_s=LIMIT_S)
-        cairn.until("produce -t t --timeout 1s", status=None, says="use a node with fewer shards", stdin="x\n")
-        (finding,) = wait_until("the finding", lambda: findings(cairn, "log_full"), LIMIT_S, 0.1)
-        check("(limit 56 MiB) of the log of node 1 is full" in finding["text"], str(finding))
-        check(finding["fix"].startswith("raise log.max.bytes"), str(finding))
-        cairn.until("cluster describe", status=None, says="of the log of node 1 is full (its limit is")
+        line = "node decommission 1 --dry-run"
+        cairn.until(line, says="but a log directory of node 3 is limited to")
+        said = cairn.attempt(line).stderr
+        check("of node 3" in said and "of node 2" not in said, said)
 
 
 def all_logs_of_a_lost_disk_are_named(cairnd):
@@ -107,7 +139,8 @@ def main():
         os.execvp(UNSHARE[0], [*UNSHARE, sys.executable, *sys.argv, "--inside"])
     cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
     free_space_counts_once(cairnd)
-    one_shard_is_full(cairnd)
+    one_partition_can_use_all_space(cairnd)
+    a_partition_must_fit_into_one_directory(cairnd)
     all_logs_of_a_lost_disk_are_named(cairnd)
     return 0
 

@@ -218,10 +218,23 @@ static bool may_move_to(const struct removal *r, const struct cairn_survey_parti
     return false;
 }
 
-/* A replica must fit into one shard. This is only a warning, because the cluster may choose another node, and a shard
- * may outgrow its share of a disk. @survey is requested on first use. */
-static void warn_of_small_shards(const struct removal *r, uint32_t node, uint64_t shard_bytes,
-                                 struct cairn_survey **survey)
+/* The limit of the node's largest log directory. UINT64_MAX: it is not known. */
+static uint64_t largest_directory_bytes(const struct cairn_cluster_status *status)
+{
+    struct document_log_dirs dirs;
+    uint64_t bytes = 0;
+
+    document_log_dirs(admin_answer_of(status), &dirs);
+    for (size_t i = 0; i < dirs.n; i++) {
+        bytes = dirs.logs[i].log_bytes_max > bytes ? dirs.logs[i].log_bytes_max : bytes;
+    }
+    return bytes > 0 ? bytes : UINT64_MAX;
+}
+
+/* A replica must fit into one log directory. This is only a warning, because the cluster may choose another node.
+ * @survey is requested on first use. */
+static void warn_of_small_directories(const struct removal *r, uint32_t node, uint64_t dir_bytes,
+                                      struct cairn_survey **survey)
 {
     const struct cairn_survey_partition *largest = NULL;
     char sizes[2][HUMAN_SIZE];
@@ -230,21 +243,21 @@ static void warn_of_small_shards(const struct removal *r, uint32_t node, uint64_
     if (*survey == NULL &&
         cairn_admin_survey(r->cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(r->cli), survey, &error) != 0) {
         *survey = NULL;
-        fprintf(stderr, "cairn: warning: cannot check whether the partitions fit into the shards of node %u\n", node);
+        fprintf(stderr, "cairn: warning: cannot check whether the partitions fit on the disks of node %u\n", node);
         return;
     }
     for (size_t i = 0; i < (*survey)->partition_count; i++) {
         const struct cairn_survey_partition *p = &(*survey)->partitions[i];
-        if (p->measured && p->bytes > (largest != NULL ? largest->bytes : shard_bytes) && may_move_to(r, p, node)) {
+        if (p->measured && p->bytes > (largest != NULL ? largest->bytes : dir_bytes) && may_move_to(r, p, node)) {
             largest = p;
         }
     }
     if (largest != NULL) {
         fprintf(stderr,
-                "cairn: warning: %s/%u holds %s, but a shard of node %u is limited to %s, so a move there can stall.\n"
-                "  Raise log.max.bytes or add disk space on that node, or add a node with fewer shards.\n",
+                "cairn: warning: %s/%u holds %s, but a log directory of node %u is limited to %s, so a move there can "
+                "stall.\n  Raise log.max.bytes or add disk space on that node.\n",
                 largest->topic, largest->partition, human_bytes((double)largest->bytes, sizes[0]), node,
-                human_bytes((double)shard_bytes, sizes[1]));
+                human_bytes((double)dir_bytes, sizes[1]));
     }
 }
 
@@ -265,7 +278,6 @@ static int check_room(const struct removal *r)
         struct cairn_node_info info = {.node = n->node, .address = n->address, .rack = n->rack, .alive = n->alive};
         struct cairn_cluster_status *status;
         struct cairn_error error;
-        uint64_t shard_bytes = 0; /* the largest limit */
 
         if (!stays(r, n)) {
             continue;
@@ -278,10 +290,10 @@ static int check_room(const struct removal *r)
             uint64_t limit = s->log_bytes_max != 0 ? s->log_bytes_max : UINT64_MAX;
             uint64_t live = s->log_bytes - s->log_dead_bytes;
             room += limit > live ? (double)(limit - live) : 0;
-            shard_bytes = limit > shard_bytes ? limit : shard_bytes;
         }
-        if (status->shard_count > 1 && bytes > (double)shard_bytes) {
-            warn_of_small_shards(r, n->node, shard_bytes, &survey);
+        uint64_t dir_bytes = largest_directory_bytes(status);
+        if (status->shard_count > 1 && bytes > (double)dir_bytes) {
+            warn_of_small_directories(r, n->node, dir_bytes, &survey);
         }
         cairn_cluster_status_free(status);
         cli_answered(r->cli);

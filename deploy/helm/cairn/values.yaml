@@ -18,8 +18,8 @@ image:
 
 # Keys of cairnd.conf, for example: {shards: auto, topic.default.partitions: 12}
 # If each pod has a machine to itself, set "shards: auto" at the installation: a new node then gets a shard for every
-# four cores of the machine. Each shard gets an equal part of the volumes' space, and a partition must fit into one
-# part. On shared machines, set a number or nothing, because a pod without a CPU limit counts all cores.
+# four cores of the machine. On shared machines, set a number or nothing, because a pod without a CPU limit counts all
+# cores.
 config: {}
 
 # Half of the memory limit becomes memory.max.bytes. Set no CPU limit: a throttled node misses its heartbeats.

@@ -30,7 +30,7 @@ static uint32_t shards_in_directory_of(const struct service *s, uint32_t shard)
     return service_log_dir_shards(s, first);
 }
 
-/* A restore may give one log all the free space of a disk, so this is not the log's share that statistics report. */
+/* A restore may give one log all the free space of its directory, so this is not the log's share that statistics report. */
 static void measure_shard(struct shard *shard, struct shard_op *op)
 {
     wal_space(shard_wal(shard), &container_of(op, struct node_report, op)->measured);
@@ -46,9 +46,12 @@ static void shard_measured(struct task *t, void *op)
 
     assert(shard < SHARDS_MAX);
     cairn__native__log_space__init(log);
-    log->limit_bytes = space->limit_bytes;
-    log->live_bytes = space->used_bytes - space->dead_bytes;
-    log->shares_with = space->by_disk ? shards_in_directory_of(t->service, shard) : 0;
+    log->live_bytes = space->own_bytes - space->own_dead_bytes;
+    uint64_t live_bytes = space->used_bytes - space->dead_bytes;
+    uint64_t others_bytes = live_bytes - MIN(live_bytes, log->live_bytes);
+    log->limit_bytes = space->limit_bytes - MIN(space->limit_bytes, others_bytes);
+    log->shares_with = shards_in_directory_of(t->service, shard);
+    log->by_max_bytes = !space->by_disk;
     report->pointers[shard] = log;
 }
 
@@ -132,13 +135,15 @@ static void take_report(struct space_node *space, const Cairn__Native__NodeSpace
     for (uint32_t i = 0; i < space->n_logs; i++) {
         const Cairn__Native__LogSpace *log = report->logs[i];
         uint64_t limit_bytes = MIN(log->limit_bytes, LIMIT_MAX_BYTES);
-        uint64_t live_bytes = as_empty ? 0 : MIN(log->live_bytes, LIMIT_MAX_BYTES);
-        for (uint32_t other = 0; other < space->n_logs && as_empty; other++) {
+        uint64_t live_bytes = MIN(log->live_bytes, LIMIT_MAX_BYTES);
+        for (uint32_t other = 0; other < space->n_logs; other++) {
             if (other != i && (log->shares_with >> other & 1) != 0) {
                 limit_bytes += MIN(report->logs[other]->live_bytes, LIMIT_MAX_BYTES);
+                live_bytes += MIN(report->logs[other]->live_bytes, LIMIT_MAX_BYTES);
             }
         }
-        space->logs[i].room_bytes = (int64_t)(limit_bytes / 100 * fill_percent) - (int64_t)live_bytes;
+        space->logs[i].room_bytes = (int64_t)(limit_bytes / 100 * fill_percent) - (as_empty ? 0 : (int64_t)live_bytes);
+        space->logs[i].by_disk = log->shares_with != 0 && !log->by_max_bytes;
         space->logs[i].shares_with = log->shares_with;
     }
 }
@@ -159,7 +164,7 @@ void space_plan_init(struct space_plan *plan, const struct service *s, Cairn__Na
     }
 }
 
-/* What is planned for the log of @shard, and for those that take the same free disk space. */
+/* What is planned for the log of @shard, and for those that take the same space. */
 static int64_t needed_bytes(const struct space_node *space, uint32_t shard)
 {
     int64_t bytes = 0;
@@ -223,7 +228,7 @@ bool space_plan_fits(const struct space_plan *plan, char *text)
                                "node %u would need %" PRId64 " MiB in the log of shard %u, which has room for %" PRId64
                                " MiB (limited by %s)",
                                plan->nodes[i].node, (bytes + MIB - 1) / MIB, shard, MAX(log->room_bytes, 0) / MIB,
-                               log->shares_with != 0 ? "free disk space" : "log.max.bytes");
+                               log->by_disk ? "free disk space" : "log.max.bytes");
             }
         }
     }

@@ -28,6 +28,7 @@ struct space_plan {
             int64_t room_bytes;
             int64_t planned_bytes;
             uint32_t shares_with; /* as in LogSpace */
+            bool by_disk;         /* free disk space is the limit, not log.max.bytes */
         } logs[SHARDS_MAX];
     } space[METADATA_NODES_MAX];
     uint32_t n;

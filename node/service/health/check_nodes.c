@@ -120,19 +120,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     }
     const struct shard_stats *fullest = &c->survey->shards[worst].stats.stats;
     uint64_t percent = used_percent(fullest);
-    uint32_t n_shards = (uint32_t)__builtin_popcount(shards);
-    if (n_shards > 1 && n_full < n_shards && percent >= LOG_SPACE_WARN_PERCENT && !fullest->log_max_by_disk) {
-        shards = 1u << worst;
-        snprintf(log, sizeof log, "Shard %u (limit %" PRIu64 " MiB) of the log of node %u%s%s", worst,
-                 fullest->log_bytes_max >> 20, self, named ? " in " : "", named ? dir : "");
-        snprintf(fix, sizeof fix,
-                 "raise log.max.bytes, which the node's %u shards divide equally, or move large partitions to a node "
-                 "with fewer shards, or, unless the topic is tiered: cairn topic alter TOPIC --config "
-                 "retention.bytes=BYTES (per partition)",
-                 c->survey->n_shards);
-    } else {
-        snprintf(log, sizeof log, "The log of node %u%s%s", self, named ? " in " : "", named ? dir : "");
-    }
+    snprintf(log, sizeof log, "The log of node %u%s%s", self, named ? " in " : "", named ? dir : "");
     if (fullest->log_max_by_disk) {
         snprintf(fix, sizeof fix,
                  "free up or enlarge the file system of %s (df -h, df -i). The log holds %" PRIu64

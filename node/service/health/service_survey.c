@@ -49,9 +49,16 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
 
 static void release(struct service_survey *v)
 {
-    if (--v->pending == 0) {
-        v->done(v);
+    struct shard_stats *stats[SHARDS_MAX];
+
+    if (--v->pending > 0) {
+        return;
     }
+    for (uint32_t i = 0; i < v->n_shards; i++) {
+        stats[i] = &v->shards[i].stats.stats;
+    }
+    shard_stats_divide_limits(stats, v->n_shards);
+    v->done(v);
 }
 
 static void shard_done(struct shard_op *op)

@@ -214,6 +214,7 @@ static void tiered_free(struct partition *p)
         list_remove(&t->queue_link);
         list_remove(&t->link);
         t->shard->shard->tiered_replicas--;
+        t->shard->shard->directory->tiered_replicas--;
         free(t);
         p->features[FEATURE_TIER] = NULL;
     }

@@ -18,7 +18,7 @@ int64_t tier_lag_allowed(const struct tiered *t)
     struct wal_space space;
 
     wal_space(t->shard->shard->wal, &space);
-    int64_t share = (int64_t)(space.limit_bytes / LAG_LOG_PART / t->shard->shard->tiered_replicas);
+    int64_t share = (int64_t)(space.limit_bytes / LAG_LOG_PART / t->shard->shard->directory->tiered_replicas);
     return MIN(MAX(share, LAG_LEAST_BYTES), LAG_MOST_BYTES);
 }
 

@@ -225,6 +225,7 @@ void tier_add_replica(struct tier_shard *s, struct tiered *t)
 {
     t->shard = s;
     list_push_back(&s->replicas, &t->link);
+    s->shard->directory->tiered_replicas++;
     if (s->shard->tiered_replicas++ == 0 && !s->stopped) {
         env_timer_start(s->shard->env, &s->tick, TICK_MS);
     }

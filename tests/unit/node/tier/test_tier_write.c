@@ -481,6 +481,23 @@ static void a_large_backlog_does_not_hold_up_other_partitions(void **state)
 
 /* ---- full logs --------------------------------------------------------------------------------------------------- */
 
+static void an_outage_does_not_stop_mirrors_on_another_shard_of_the_directory(void **state)
+{
+    d.shards = 2;
+    d.log_max_bytes = SMALL_LOG_BYTES;
+    open_with_bucket(1, 1, 1);
+    assert_int_equal(ALTER("remote.storage.enable", "true", "retention.ms", "-1"), 0);
+    sim_bucket_knobs(d.world)->full = true;
+    while (try_write(&topic, 0, LARGE_BYTES) == 0) {
+    }
+    door_run(&d, 2000);
+    for (uint32_t i = 0; i < d.shards; i++) {
+        struct shard *shard = shard_of(1)->set->shards[i];
+        assert_int_equal(shard->log_space, LOG_SPACE_LOW);
+        assert_true(log_space_accepts_copies(shard));
+    }
+}
+
 static void an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full(void **state)
 {
     struct uuid plain;
@@ -581,6 +598,7 @@ int main(void)
         TEST(a_leader_with_old_metadata_uploads_nothing),
         TEST(a_move_copies_only_the_local_part),
         TEST(a_large_backlog_does_not_hold_up_other_partitions),
+        TEST(an_outage_does_not_stop_mirrors_on_another_shard_of_the_directory),
         TEST(an_outage_refuses_only_tiered_topics_when_the_log_is_nearly_full),
         TEST(a_follower_with_a_nearly_full_log_counts_too),
     };

@@ -262,6 +262,29 @@ static void the_bound_refuses_before_the_reserve_and_trimming_lifts_it(void **st
     fx_free(&fx);
 }
 
+/* Each start makes a fresh file, and keeps an empty one for reuse. */
+static void restarts_of_a_full_log_do_not_exceed_its_limit(void **state)
+{
+    struct fx fx;
+    uint64_t next = 1;
+
+    fx_init(&fx, 43);
+    fx.params.size_max_bytes = 80 * fx.params.file_size_bytes;
+    fx.params.reserve_bytes = 6 * fx.params.file_size_bytes;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    while (wal_accepts(fx.wal) == 0) {
+        fx_append(&fx, 1, next, 10, 1, 5000);
+        next += 10;
+    }
+    for (unsigned i = 0; i < 8; i++) {
+        fx_reopen(&fx);
+        fx_settle(&fx);
+        assert_in_range(fx_stats(&fx).bytes_total, 0, fx.params.size_max_bytes);
+    }
+    fx_free(&fx);
+}
+
 static void a_full_disk_refuses_and_recovers(void **state)
 {
     struct fx fx;
@@ -440,6 +463,7 @@ int main(void)
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
         cmocka_unit_test(deleted_groups_give_their_space_back),
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
+        cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),

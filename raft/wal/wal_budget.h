@@ -1,0 +1,39 @@
+/* The logs of one directory share one limit. Each adds its own sizes to the sums here, and reads what the others have
+ * added. The logs run on different threads. */
+#ifndef CAIRN_WAL_BUDGET_H
+#define CAIRN_WAL_BUDGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct wal;
+
+/* The owner zeroes it and sets @n_logs before the first log opens, and keeps it until the last one is freed. */
+struct wal_budget {
+    uint32_t n_logs;
+    _Atomic uint64_t used_bytes; /* these four are the sums of struct wal_usage */
+    _Atomic uint64_t live_bytes;
+    _Atomic uint64_t total_bytes;
+    _Atomic uint64_t kept_bytes;
+    _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
+};
+
+/* The rest is private to raft/wal. */
+
+struct wal_usage {
+    uint64_t used_bytes;  /* of the files, without what is not written yet */
+    uint64_t live_bytes;  /* of these: still needed */
+    uint64_t total_bytes; /* all files, including those that are kept for reuse */
+    uint64_t kept_bytes;  /* wal_keep_room() */
+};
+
+uint64_t wal_unwritten_bytes(const struct wal *wal); /* what is free in the current file and the next */
+struct wal_usage wal_own_usage(const struct wal *wal);
+/* Of all logs of the directory. The own part is exact; that of another log may be off by one step. */
+struct wal_usage wal_budget_usage(const struct wal *wal);
+/* Add the log's changes to the sums. Unless @exactly, only if they amount to a step: see WAL_BUDGET_STEP_SHARE. */
+void wal_budget_publish(struct wal *wal, bool exactly);
+/* Whether the files of all logs, with @more_bytes, reach into the reserves. */
+bool wal_budget_is_allocated(const struct wal *wal, uint64_t more_bytes);
+
+#endif
