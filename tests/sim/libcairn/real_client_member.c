@@ -192,7 +192,6 @@ static void send_late(struct member *m)
     Cairn__Native__CommitOffsetsRequest q = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     Cairn__Native__CommitOffset item = CAIRN__NATIVE__COMMIT_OFFSET__INIT;
     Cairn__Native__CommitOffset *items = &item;
-    uint8_t message[MEMBERSHIP_ID_MAX + MEMBERSHIP_MEMBER_ID_SIZE + 128];
 
     if (m->late.under_way || m->late.generation < 0 || g->generation <= m->late.generation ||
         strcmp(g->member, m->late.member) != 0 ||
@@ -208,8 +207,7 @@ static void send_late(struct member *m)
     item.partition = m->late.partition;
     item.offset = m->late.offset;
     m->driver.engine.now_ns = env_now_ns(m->driver.env);
-    m->late.under_way = membership_call(g, CALL_COMMIT_OFFSETS, message, cairn__native__commit_offsets_request__pack(&q, message),
-                                        LATE_TIMEOUT_MS * SIM_MS, on_late, m) != NULL;
+    m->late.under_way = call_start(g->engine, &q, g->coordinator, LATE_TIMEOUT_MS * SIM_MS, on_late, m) != NULL;
     oracle_counts(m->all->w->oracle)->group_late_commits++;
 }
 
