@@ -30,7 +30,8 @@ static uint32_t shards_in_directory_of(const struct service *s, uint32_t shard)
     return service_log_dir_shards(s, first);
 }
 
-/* A restore may give one log all the free space of its directory, so this is not the log's share that statistics report. */
+/* A restore may give one log all the free space of its directory, so this is not the log's share that statistics
+ * report. */
 static void measure_shard(struct shard *shard, struct shard_op *op)
 {
     wal_space(shard_wal(shard), &container_of(op, struct node_report, op)->measured);
