@@ -128,7 +128,7 @@ static void a_clock_that_jumps_deletes_nothing_for_a_day(void **state)
     assert_int_equal(log_start(), 2); /* nobody has corrected it, so it is right */
 }
 
-/* The log is 1 GiB, and its files have 4 MiB. */
+/* The two shards share 2 GiB, and their files have 4 MiB. */
 static void a_log_that_grows_is_full_at_some_time(void **state)
 {
     struct shards *shards = cluster_shards(node_cluster(d.nodes[0].node));
@@ -144,7 +144,7 @@ static void a_log_that_grows_is_full_at_some_time(void **state)
     }
     door_run(&d, HOUR_MS);
     wal_space(shard->wal, &space);
-    assert_in_range(log_space_full_in_s(shard, &space), 2 * 3600 * (1000 / 90), 2 * 3600 * (1000 / 30));
+    assert_in_range(log_space_full_in_s(shard, &space), 2 * 3600 * (2000 / 90), 2 * 3600 * (2000 / 30));
 }
 
 static void a_log_that_retention_keeps_level_is_never_full(void **state)
