@@ -217,7 +217,7 @@ void api_ask_delete_records(struct api_call *c)
         m.partitions[i]->offset = request->before[i]->offset;
     }
     api_ask(c, &m);
-    free(m.partitions);
+    free((void *)m.partitions);
 }
 
 static int by_partition(const void *a, const void *b)

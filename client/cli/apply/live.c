@@ -39,7 +39,7 @@ static const void *ask(struct live *l, const ProtobufCMessage *request, const ch
         return NULL;
     }
     cli_answered(l->cli);
-    int rv = admin_ask(l->cli->client, request, l->cli->timeout_ms, what, &answer, &error);
+    int rv = admin_ask(l->cli->client, request, l->cli->timeout_ms, what, (void *)&answer, &error);
     return succeeded(l, rv, &error) ? apply_keep_message(answer) : NULL;
 }
 

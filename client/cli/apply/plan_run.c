@@ -121,7 +121,7 @@ static int await(struct plan *p, const struct step *step, struct admin_call *cal
     ProtobufCMessage *answer;
 
     cli_answered(p->live.cli);
-    int rv = admin_call_end(call, step->what, &answer, error);
+    int rv = admin_call_end(call, step->what, (void *)&answer, error);
     if (rv == 0 && number == CALL_REGISTRY) {
         rv = registry_outcome(step, (const Cairn__Native__RegistryResponse *)answer, error);
     } else if (rv == 0 && number == CALL_ALTER_ACCESS) {

@@ -16,7 +16,7 @@ static int ask(struct cli *cli, const struct cairn_node_info *node, const char *
 
     m.node = node->node;
     m.level = admin_borrow(level);
-    if (admin_ask_node(cli->client, node, &m, cli_left_ms(cli), "log level", &now, &error) != 0) {
+    if (admin_ask_node(cli->client, node, &m, cli_left_ms(cli), "log level", (void *)&now, &error) != 0) {
         return cli_fail(&error);
     }
     if (cli->json) {

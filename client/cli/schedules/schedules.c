@@ -19,7 +19,7 @@ static int ask(const struct cli *cli, const char *name, Cairn__Native__DescribeS
         return error->code;
     }
     m.name = admin_borrow(name);
-    int rv = admin_ask(cli->client, &m, timeout_ms, "describe schedule", answer, error);
+    int rv = admin_ask(cli->client, &m, timeout_ms, "describe schedule", (void *)answer, error);
     if (rv == 0 && name != NULL && (*answer)->n_schedules != 1) {
         message_free(*answer);
         *answer = NULL;

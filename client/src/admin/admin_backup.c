@@ -8,5 +8,5 @@ int admin_backup(struct cairn_client *client, Cairn__Native__BackupAction action
     Cairn__Native__BackupRequest request = CAIRN__NATIVE__BACKUP_REQUEST__INIT;
 
     request.action = action;
-    return admin_ask(client, &request, timeout_ms, "backup", answer, error);
+    return admin_ask(client, &request, timeout_ms, "backup", (void *)answer, error);
 }

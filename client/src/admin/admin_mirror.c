@@ -49,7 +49,7 @@ int admin_change_mirror(struct cairn_client *client, const Cairn__Native__Change
     char what[WHAT_SIZE];
 
     snprintf(what, sizeof what, "change mirror %s", request->name);
-    return admin_ask(client, request, request->timeout_ms, what, answer, error);
+    return admin_ask(client, request, request->timeout_ms, what, (void *)answer, error);
 }
 
 int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorRequest *change, uint32_t timeout_ms,
@@ -58,7 +58,7 @@ int admin_check_mirror(struct cairn_client *client, Cairn__Native__ChangeMirrorR
     Cairn__Native__CheckMirrorRequest m = CAIRN__NATIVE__CHECK_MIRROR_REQUEST__INIT;
 
     m.change = change;
-    return admin_ask(client, &m, timeout_ms, what, answer, error);
+    return admin_ask(client, &m, timeout_ms, what, (void *)answer, error);
 }
 
 int64_t admin_transactional_producer(const struct cairn_records *records)

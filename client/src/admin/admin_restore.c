@@ -5,7 +5,7 @@
 int admin_restore(struct cairn_client *client, const Cairn__Native__RestoreRequest *request,
                   Cairn__Native__RestoreResponse **answer, struct cairn_error *error)
 {
-    int rv = admin_ask(client, request, request->timeout_ms, "restore", answer, error);
+    int rv = admin_ask(client, request, request->timeout_ms, "restore", (void *)answer, error);
     const Cairn__Native__RestoreJob *job = rv == 0 ? (*answer)->job : NULL;
 
     if (job != NULL && (job->spec == NULL || job->spec->point == NULL || job->spec->point->name == NULL ||

@@ -25,7 +25,7 @@ static int finalize(struct cairn_client *client, bool allow_deletion, uint32_t t
     request.finalize = true;
     request.allow_deletion = allow_deletion;
     request.timeout_ms = timeout_ms;
-    rv = admin_ask(client, &request, timeout_ms, FINALIZE, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, FINALIZE, (void *)&answer, error);
     if (rv == 0 && version != NULL) {
         *version = answer->cluster_version;
     }
@@ -42,7 +42,7 @@ int cairn_admin_finalize_upgrade(struct cairn_client *client, uint32_t timeout_m
     int rv;
 
     request.timeout_ms = timeout_ms;
-    rv = admin_ask(client, &request, timeout_ms, FINALIZE, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, FINALIZE, (void *)&answer, error);
     if (rv != 0) {
         return rv;
     }
@@ -102,7 +102,7 @@ int cairn_admin_preview_upgrade(struct cairn_client *client, uint32_t timeout_ms
     }
     request.preview = true;
     request.timeout_ms = timeout_ms;
-    rv = admin_ask(client, &request, timeout_ms, PREVIEW, &answer, error);
+    rv = admin_ask(client, &request, timeout_ms, PREVIEW, (void *)&answer, error);
     if (rv != 0) {
         return rv;
     }

@@ -198,7 +198,7 @@ static void json_annotations_change_freely(void **state)
         "{'if':{'maxLength':3@},'then':{'pattern':'a'@},'else':{'pattern':'b'@}}",
         "{'not':{'oneOf':[{'maxLength':3@},{'minLength':2@}]}}",
         "{'propertyNames':{'maxLength':3@},'contains':{'type':'string'@}}",
-        "{" DRAFT_2020 "'prefixItems':[{'type':'string'@}],'unevaluatedItems':{'type':'string'@}}",
+        ("{" DRAFT_2020 "'prefixItems':[{'type':'string'@}],'unevaluatedItems':{'type':'string'@}}"),
     };
     static const char *const annotations[] = {
         "",
