@@ -51,6 +51,9 @@ void quota_free(struct service_guard *g);
 /* An event that clients can cause without limit. Only the first of equal ones is written at once. */
 void audit_repeated(struct service *s, const struct service_context *ctx, const char *user, const char *outcome,
                     const char *detail);
+/* An event of the client of @ctx that is always written. It is stored with the refusals, so that it cannot push the
+ * changes of administrators out of the audit log. */
+void audit_each(struct service *s, const struct service_context *ctx, const char *outcome, const char *detail);
 void audit_flush(struct timer *timer);
 void audit_free(struct service_guard *g);
 

@@ -39,6 +39,8 @@ struct service_identity {
     bool first_admin;     /* the verifier was that of the node's configuration */
     uint64_t expires_ms;  /* 0: never */
     struct role_list *roles; /* of its token. Those from the cluster's table are looked up for each decision */
+    bool has_session;        /* it has presented a console session that is in the metadata */
+    uint8_t session[32];     /* the digest of that session's token */
     bool failed;
     bool offered;    /* it wanted to log in, but its listener authenticates nobody */
     bool needs_sasl; /* it cannot connect to such a listener */

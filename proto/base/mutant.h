@@ -147,6 +147,10 @@
     X(DOOR_SKIPS_CHECK, "Kafka's door serves a call without asking for its right")                                     \
     X(REMOVED_USER_STAYS, "the connections of a user who was removed live on")                                         \
     X(SNAPSHOT_LOSES_DENY, "a snapshot of the metadata leaves out the rules that deny")                                \
+    X(SNAPSHOT_LOSES_SESSIONS, "a snapshot of the metadata leaves out the sessions of the console")                    \
+    X(DELETED_USER_KEEPS_SESSION, "deleting a user does not end the sessions that it has opened with a token")         \
+    X(SESSION_WITHOUT_BARRIER, "a node whose metadata lags refuses a new session")                                     \
+    X(LOGOUT_NOT_REPEATED, "a logout without a majority never reaches the other nodes")                                \
     X(ROLE_DENY_SKIPPED, "the deny rules of a role do not count")                                                      \
     /* moves */                                                                                                        \
     X(THROTTLE_IGNORED, "bulk copies never wait for the throttle")                                                     \
