@@ -70,6 +70,9 @@ struct replica_kind {
     /* For the same kinds: what a follower whose log is full may free (group.h). */
     int64_t (*start)(struct replica *r);
     void (*forget)(struct replica *r, int64_t start);
+    /* For the same kinds: the replica is being recovered, and its log ends before its extract. Make @r->fsm a state in
+     * which the extract's records are committed. Nothing else will be applied to it. */
+    void (*skip_to_extract)(struct replica *r);
     /* The leadership changed from @before to what is in @r now. Also called when the replica fails, is closed or is
      * deleted. */
     void (*leadership)(struct replica *r, const struct replica_leadership *before);

@@ -189,6 +189,7 @@ struct env_ops {
     int (*file_sync)(struct env_file *file);
     int (*file_allocate)(struct env_file *file, uint64_t size, bool zero_fill);
     int (*file_truncate)(struct env_file *file, uint64_t size);
+    bool (*file_is_reusable)(struct env_file *file);
     int (*dir_make)(struct env *env, const char *path);
     int (*dir_list)(struct env *env, const char *path, void (*each)(void *data, const char *name), void *data);
     int (*dir_sync)(struct env *env, const char *path);
@@ -378,6 +379,8 @@ MUST_USE static inline int env_listen(struct env *env, const char *address, env_
  * no metadata; otherwise the space comes from fallocate. Durable only after a sync. */
 #define env_file_allocate(env, file, size, zero_fill) ((env)->ops->file_allocate(file, size, zero_fill))
 #define env_file_truncate(env, file, size) ((env)->ops->file_truncate(file, size))
+/* False: overwriting the file needs free space, which would not be so for a newly allocated one (env_uv_cow.h). */
+#define env_file_is_reusable(env, file) ((env)->ops->file_is_reusable(file))
 #define env_dir_make(env, path) ((env)->ops->dir_make(env, path)) /* ERR_EXISTS if it exists */
 #define env_dir_list(env, path, each, data) ((env)->ops->dir_list(env, path, each, data)) /* no "." and ".." */
 #define env_dir_sync(env, path) ((env)->ops->dir_sync(env, path)) /* makes created, renamed and removed names durable */

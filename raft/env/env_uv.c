@@ -414,6 +414,7 @@ static const struct env_ops env_uv_ops = {
     .file_sync = env_uv_file_sync,
     .file_allocate = env_uv_file_allocate,
     .file_truncate = env_uv_file_truncate,
+    .file_is_reusable = env_uv_file_is_reusable,
     .dir_make = env_uv_dir_make,
     .dir_list = env_uv_dir_list,
     .dir_sync = env_uv_dir_sync,

@@ -10,13 +10,15 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#define BTRFS_MAGIC 0x9123683e
+
 /* NULL: the file system overwrites in place. */
 static const char *cow_name(const struct statfs *fs)
 {
     static const struct {
         uint32_t magic;
         const char *name;
-    } known[] = {{0x9123683e, "btrfs"}, {0x2fc12fc1, "zfs"}, {0xca451a4e, "bcachefs"}, {0x3434, "nilfs2"}};
+    } known[] = {{BTRFS_MAGIC, "btrfs"}, {0x2fc12fc1, "zfs"}, {0xca451a4e, "bcachefs"}, {0x3434, "nilfs2"}};
 
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (known[i].magic == (uint32_t)fs->f_type) {
@@ -44,6 +46,15 @@ bool env_uv_cow_disable(int fd)
     }
     /* A file system may accept the attribute and ignore it. */
     return ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) != 0;
+}
+
+bool env_uv_cow_left_on(int fd)
+{
+    struct statfs fs;
+    int flags = 0;
+
+    return fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_MAGIC && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 &&
+           (flags & FS_NOCOW_FL) == 0;
 }
 
 const char *env_uv_cow_forced(const char *dir)

@@ -298,6 +298,11 @@ int env_uv_file_allocate(struct env_file *file, uint64_t size, bool zeros)
     return zero_fill(file, size_now, size);
 }
 
+bool env_uv_file_is_reusable(struct env_file *file)
+{
+    return !env_uv_cow_left_on(file->fd);
+}
+
 int env_uv_file_truncate(struct env_file *file, uint64_t size)
 {
     int rv;

@@ -152,6 +152,7 @@ int env_uv_file_read_pieces(struct env_file *file, struct env_piece *pieces, siz
 int env_uv_file_write(struct env_file *file, const struct iovec *iov, size_t n_iov, uint64_t offset,
                       enum env_sync sync) MUST_USE;
 int env_uv_file_sync(struct env_file *file) MUST_USE;
+bool env_uv_file_is_reusable(struct env_file *file);
 int env_uv_file_allocate(struct env_file *file, uint64_t size, bool zero_fill) MUST_USE;
 int env_uv_file_truncate(struct env_file *file, uint64_t size) MUST_USE;
 int env_uv_dir_make(struct env *env, const char *path) MUST_USE;

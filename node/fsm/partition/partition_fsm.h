@@ -41,6 +41,9 @@ void partition_fsm_free(struct partition_fsm *p);
  * ERR_MALFORMED, ERR_CORRUPT offsets do not continue, ERR_NOMEM, ERR_VERSION the command is newer than this program. */
 int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry) MUST_USE;
 
+/* The entries up to the end of a compacted copy are lost. Continue at its @end offset, with @bytes counted as applied. */
+void partition_fsm_skip(struct partition_fsm *p, int64_t end, int64_t bytes);
+
 int64_t partition_fsm_log_start(const struct partition_fsm *p);
 int64_t partition_fsm_high_watermark(const struct partition_fsm *p); /* one past the last committed record */
 /* Readers of committed records stop here: the first offset of the oldest open transaction, else the high watermark. */

@@ -45,6 +45,11 @@ struct group_force {
 };
 /* Errors: ERR_NOT_FOUND there is no such replica; ERR_EXISTS it has the term already. */
 int group_force_check(struct group_host *host, const struct group_force *f) MUST_USE;
+/* Whether @g has copied an extract of entries that it would lack if its log ended at @last. */
+bool group_lacks_extracted(const struct group *g, uint64_t last);
+/* Replace the log of such a replica by a snapshot at the end of its extract, with the encoded @state. Close the replica
+ * and call group_force() in the same turn. */
+void group_force_snapshot(struct group *g, const struct group_force *f, const uint8_t *state, size_t size);
 /* Make the replica the only member of its group. It must be checked and closed. Resume it after @done. */
 void group_force(struct group_host *host, const struct group_force *f, void (*done)(void *data), void *data);
 

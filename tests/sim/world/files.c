@@ -311,6 +311,11 @@ int sim_file_allocate(struct env_file *file, uint64_t size, bool zero_fill)
     return resize(file, size); /* holes read as zeros, so they count as written zeros */
 }
 
+bool sim_file_is_reusable(struct env_file *file)
+{
+    return true;
+}
+
 int sim_file_truncate(struct env_file *file, uint64_t size)
 {
     charge_call(file->loop);

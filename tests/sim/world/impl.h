@@ -298,6 +298,7 @@ int sim_file_read(struct env_file *file, void *data, size_t size, uint64_t offse
 int sim_file_read_pieces(struct env_file *file, struct env_piece *pieces, size_t n);
 int sim_file_write(struct env_file *file, const struct iovec *iov, size_t n_iov, uint64_t offset, enum env_sync sync);
 int sim_file_sync(struct env_file *file);
+bool sim_file_is_reusable(struct env_file *file);
 int sim_file_allocate(struct env_file *file, uint64_t size, bool zero_fill);
 int sim_file_truncate(struct env_file *file, uint64_t size);
 int sim_dir_make(struct env *env, const char *path);

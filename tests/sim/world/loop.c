@@ -588,6 +588,7 @@ const struct env_ops sim_ops = {
     .file_sync = sim_file_sync,
     .file_allocate = sim_file_allocate,
     .file_truncate = sim_file_truncate,
+    .file_is_reusable = sim_file_is_reusable,
     .dir_make = sim_dir_make,
     .dir_list = sim_dir_list,
     .dir_sync = sim_dir_sync,
