@@ -114,7 +114,7 @@ uint32_t cluster_self(const struct cluster *c);           /* this node's id */
 const struct uuid *cluster_disk(const struct cluster *c); /* this data directory's id */
 const char *cluster_data_dir(const struct cluster *c);
 const char *cluster_log_dir(const struct cluster *c, uint32_t shard); /* the one of log.dirs, or data.dir, with its log */
-bool cluster_has_log_dirs(const struct cluster *c);                   /* the node was created with log.dirs */
+bool cluster_has_log_dirs(const struct cluster *c);                   /* the node uses log.dirs */
 const struct tls_library *cluster_tls_library(const struct cluster *c); /* NULL: this node has no TLS (simulation) */
 struct shards *cluster_shards(struct cluster *c);
 struct transport *cluster_transport(struct cluster *c);

@@ -31,13 +31,15 @@ struct identity {
     struct seed_list founders; /* the list whose hash is the cluster id */
     uint64_t metadata_replica; /* 0: none yet */
     bool founder;
-    uint32_t n_wals; /* 0 (the shard logs are not recorded yet) or @shards */
+    uint32_t n_wals; /* the logs of the shards from this one on are new, and not recorded yet */
     struct uuid wal_uuids[SHARDS_MAX];
     bool contested; /* it was stopped because another cluster expects it as a member (mismatch.c) */
     int64_t bootstrap_wall_ms; /* 0: it has joined, or is established by now (mismatch.c) */
     struct start_history history;
-    bool has_log_dirs;                       /* it was created with log.dirs (log_dirs.h) */
+    bool has_log_dirs;                       /* it uses log.dirs (log_dirs.h) */
     char log_dirs[SHARDS_MAX][ENV_PATH_MAX]; /* with @has_log_dirs: where the log of each shard was last found */
+    uint32_t plain_logs; /* with @has_log_dirs: this many logs are from the time without it, and keep their names */
+    bool may_grow;       /* it has seen NODE_GROWTH_VERSION */
     /* not in the file */
     struct env_lock *log_locks[SHARDS_MAX];
     struct uuid wals_found[SHARDS_MAX];
@@ -62,6 +64,9 @@ int identity_open(struct identity *id, const struct identity_params *params, cha
 /* Whether log.dirs fits this node, or a new one. It locks and writes nothing, and leaves a damaged identity, and a node
  * without log.dirs, to identity_open(). Errors: ERR_CONFIG, ERR_NOMEM, with @errmsg, which has @size bytes. */
 int identity_check_dirs(const struct identity_params *params, char *errmsg, size_t size) MUST_USE;
+/* Check that @params describes the node @id, or a new one if id->boot is 0. Change @id, in memory, to what a start
+ * would make of it: its number of shards, and the places of its logs. Errors: ERR_CONFIG, with @errmsg. */
+int identity_match(struct identity *id, const struct identity_params *params, char *errmsg, size_t size) MUST_USE;
 /* Only read the file @name in id->dir, with id->env. Errors: those of small_file_load(). */
 int identity_read(struct identity *id, const char *name) MUST_USE;
 int identity_check_starts(const struct identity *id) MUST_USE; /* the same for the file `starts` (starts.c) */
@@ -78,8 +83,8 @@ static inline bool identity_formed(const struct identity *id)
     return !uuid_is_nil(&id->cluster_id);
 }
 
-/* Check the shard logs that were found: the first start records them, later ones compare them. Errors: ERR_DISK_WIPED a
- * log is not the recorded one, ERR_IO. */
+/* Check the shard logs that were found: new ones are recorded, and the others compared. Errors: ERR_DISK_WIPED a log is
+ * not the recorded one, ERR_IO. */
 int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t n, char *errmsg) MUST_USE;
 /* Record the logs that have lost track of their groups as they are now. Until then each start finds them so again. */
 int identity_accept_wals(struct identity *id) MUST_USE;
@@ -93,6 +98,7 @@ void identity_allow_wals(struct identity *id);
  * that only compare the numbers refuse it, too. */
 int identity_uncount_start(struct identity *id) MUST_USE;
 int identity_write_history(struct identity *id, const struct start_history *history) MUST_USE;
+int identity_write_may_grow(struct identity *id) MUST_USE;
 int identity_write_contested(struct identity *id) MUST_USE;
 int identity_write_established(struct identity *id) MUST_USE; /* clears @contested and @bootstrap_wall_ms */
 int identity_write_pledge(struct identity *id, const struct seed_list *list) MUST_USE;

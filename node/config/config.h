@@ -108,8 +108,9 @@ int config_load(struct config *c, const struct config_input *input, char *errmsg
  * @errmsg. */
 int config_check(const struct config *c, char *errmsg) MUST_USE;
 
-/* After config_check(): give "shards = auto" its value. That is @stored, the number in the node's identity, or for a new
- * node (0) a part of the cores. Errors: ERR_CONFIG with @errmsg, if the logs of that many shards do not fit. */
+/* After config_check(): give shards its value, if it is "auto" or not set. That is @stored, the number that an existing
+ * node needs. For a new node (0), "auto" is a part of the cores.
+ * Errors: ERR_CONFIG with @errmsg, if the logs of that many shards do not fit. */
 int config_resolve_shards(struct config *c, uint32_t stored, char *errmsg) MUST_USE;
 
 /* Check that the directories and the log file can be written, or created where that is allowed. Leaves no files.

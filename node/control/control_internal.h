@@ -69,6 +69,8 @@ struct local {
     uint64_t members_settled;   /* newest replica id for which the group's members were seen to match the metadata */
     bool changing;              /* its members are being changed; otherwise new ones wait for their turn */
     bool blocked;               /* ... but that gets no further, so it keeps no other group waiting */
+    bool preferred;             /* this node is its preferred leader; counted in control.preferred_leaders */
+    uint32_t shard;
     struct list failed_link;    /* in reconcile.failed */
     UT_hash_handle hh;
 };
@@ -112,7 +114,9 @@ const struct metadata_replica *reconcile_own_replica(const struct control *c, co
 
 /* ---- disks.c ------------------------------------------------------------------------------------------------- */
 
-/* The shard for a new local replica of @group: with log.dirs, one on the emptiest disk. */
+/* Keeps control.preferred_leaders up to date. */
+void disks_note_preferred(struct control *c, struct local *l, bool preferred);
+/* The shard for a new local replica of @group: one on the emptiest disk. */
 uint32_t disks_choose_shard(const struct control *c, uint64_t group);
 /* The local replica of @group has moved away. If it returns, it gets its disk again, because the rollback plan of
  * kafka-reassign-partitions names that disk. */
@@ -247,6 +251,7 @@ struct control {
     uint64_t memory_bytes;
     struct reconcile reconcile;
     struct former_shard former_shards[FORMER_SHARDS];
+    uint32_t preferred_leaders[SHARDS_MAX]; /* partitions of each shard that this node is meant to lead */
     struct replace replace;
     struct list copies; /* struct copy_op under way */
     struct missing missing;

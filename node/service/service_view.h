@@ -26,7 +26,7 @@ bool service_links(const struct service *s, struct transport_stats *out); /* to 
 uint32_t service_shards(const struct service *s); /* how many */
 uint32_t service_shard_of(const struct service *s, uint64_t group); /* where its local replica is, if there is one */
 const char *service_log_dir(const struct service *s, uint32_t shard); /* the one of log.dirs, or data.dir, with its log */
-bool service_has_log_dirs(const struct service *s);                   /* the node was created with log.dirs */
+bool service_has_log_dirs(const struct service *s);                   /* the node uses log.dirs */
 /* One bit for each shard in the directory of @shard; but 0 unless @shard is the first of them. So a loop over the shards
  * visits each directory once. */
 uint32_t service_log_dir_shards(const struct service *s, uint32_t shard);

@@ -348,6 +348,9 @@
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \
     X(BOOTSTRAP_SERVES_AT_ONCE, "a lone seed on an empty disk serves before its old cluster can call it")              \
     X(LOST_LOG_BY_GROUP_ID, "a replica that was on a lost disk starts empty under its old id")                         \
+    X(COORDINATOR_BY_FORMULA, "a node with more shards looks for a coordinator by its group id")                       \
+    X(GROWTH_FORGETS_LOST_LOG, "a start that adds a log forgets that another one has lost its replicas")               \
+    X(GROWTH_HIDES_OLD_COPY, "the history of starts is ignored if the number of logs has changed")                     \
     X(LOG_DIR_NOT_SYNCED, "a log is recorded before its name in one of log.dirs is durable")                           \
     X(SPACE_HAS_FIXED_PARTS, "each log of a directory may use only an equal part of its limit")                        \
     X(SPACE_IGNORES_OTHER_LOGS, "each log of a directory uses the whole limit")                                        \

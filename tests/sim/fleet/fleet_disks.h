@@ -9,6 +9,8 @@ struct fleet_node;
 struct fleet_disks {
     struct cluster_log_dir dirs[SHARDS_MAX]; /* of this start */
     unsigned starts;
+    uint32_t added;      /* shards, beyond those that every node begins with */
+    bool may_grow;       /* its identity allows more */
     bool has_logs;       /* a start has succeeded */
     bool missing;        /* at this start, an empty mount point stands in for one disk */
     uint64_t used_bytes; /* before this start */

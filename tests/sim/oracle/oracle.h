@@ -111,6 +111,8 @@
     X(producers_forgotten) /* by partitions, after a day without records */                                            \
     X(copies_refused)      /* an old copy of a node's disk was put back, and the others would not have it */           \
     X(snapshots_restored)  /* ... and that copy was made while the node ran */                                         \
+    X(shards_added)        /* starts with more shards than before */                                                   \
+    X(logs_lost_growing)   /* ... at which one of the old logs had lost track of its replicas */                       \
     X(disks_missing)       /* starts that were refused because one of log.dirs was not mounted */                      \
     X(wipes)               /* a node's disk was emptied */                                                             \
     X(wiped_refused)       /* ... and it would not go on as the one it had been */                                     \
