@@ -1,6 +1,8 @@
 /* The configs of the whole cluster. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_review.h"
@@ -8,10 +10,12 @@
 #include "proto/native/merge.h"
 
 #define TIMEOUT_MS 10000u /* if the client names none */
+#define GROUP_PREFIX "group."
 
 struct config_request {
     struct native_request request;
     struct service_config config;
+    bool only_groups; /* the client has no right on the cluster's own configs */
     struct metadata_setting changes[SERVICE_CONFIG_CHANGES_MAX];
 };
 
@@ -19,6 +23,61 @@ struct listed {
     Cairn__Native__ClusterConfig config; /* first */
     enum cluster_config id;
 };
+
+/* ---- rights ---- */
+
+static bool is_of_groups(enum cluster_config id)
+{
+    return id < CLUSTER_CONFIGS && strncmp(cluster_config_rows[id].rule.key, GROUP_PREFIX "*.", strlen(GROUP_PREFIX "*.")) == 0;
+}
+
+static bool concerns_only_groups(const Cairn__Native__ClusterConfigRequest *m)
+{
+    for (size_t i = 0; i < m->n_changes; i++) {
+        if (!is_of_groups(cluster_config_find(m->changes[i]->key, NULL))) {
+            return false;
+        }
+    }
+    return m->n_changes > 0 || is_of_groups(cluster_config_find(m->wanted, NULL)) ||
+           (cluster_config_find(m->wanted, NULL) == CLUSTER_CONFIGS &&
+            strncmp(m->wanted, GROUP_PREFIX, strlen(GROUP_PREFIX)) == 0);
+}
+
+/* A right on the cluster covers all configs. As in Kafka's API, a right on a group covers those of the group. */
+static int authorize(struct service *s, struct config_request *r, const Cairn__Native__ClusterConfigRequest *m,
+                     char *text)
+{
+    const struct service_context *ctx = &r->request.ctx;
+    enum acl_operation operation = ctx->call->cluster;
+    char group[CLUSTER_CONFIG_KEY_SIZE] = "";
+    bool by_group = concerns_only_groups(m) && !service_has_right(s, ctx, operation, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    int rv = 0;
+
+    if (!by_group || (m->n_changes == 0 && !service_may_some(s, ctx, operation, ACL_GROUP))) {
+        (void)snprintf(text, ERRMSG_SIZE, "user %.100s is not authorized for \"%s\" on the cluster", ctx->who->principal,
+                       acl_operation_name(operation));
+        return service_authorize(s, ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    }
+    r->only_groups = !service_may(s, ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    for (size_t i = 0; rv == 0 && i < MAX(m->n_changes, 1); i++) {
+        if (is_of_groups(cluster_config_find(m->n_changes > 0 ? m->changes[i]->key : m->wanted, group))) {
+            rv = service_authorize(s, ctx, ACL_GROUP, group);
+        }
+    }
+    (void)snprintf(text, ERRMSG_SIZE, "user %.100s is not authorized for \"%s\" on the cluster, or on group \"%.60s\"",
+                   ctx->who->principal, acl_operation_name(operation), group);
+    return rv == ERR_GROUP_FORBIDDEN ? ERR_FORBIDDEN : rv;
+}
+
+/* @group "": the row with the default. */
+static bool is_visible(const struct config_request *r, enum cluster_config id, const char *group)
+{
+    return !r->only_groups ||
+           (is_of_groups(id) &&
+            (group[0] == '\0' || service_may(r->config.service, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_GROUP, group)));
+}
+
+/* ---- the list ---- */
 
 /* @set NULL: the row with its default. */
 static void describe(struct listed *listed, enum cluster_config id, const struct metadata_setting *set)
@@ -41,17 +100,20 @@ static int by_key(const void *a, const void *b)
 }
 
 /* Fills @listed, and @sorted with pointers into it. Returns how many there are. */
-static size_t list_configs(const struct metadata_fsm *m, struct listed *listed, Cairn__Native__ClusterConfig **sorted)
+static size_t list_configs(const struct config_request *r, struct listed *listed, Cairn__Native__ClusterConfig **sorted)
 {
+    const struct metadata_fsm *m = service_metadata(r->config.service);
     size_t n = 0;
 
     for (enum cluster_config id = 0; id < CLUSTER_CONFIGS; id++) {
-        describe(&listed[n++], id, NULL);
+        if (is_visible(r, id, "")) {
+            describe(&listed[n++], id, NULL);
+        }
     }
     cluster_config_for_each (set, m) {
         char name[CLUSTER_CONFIG_KEY_SIZE];
         enum cluster_config id = cluster_config_find(set->key, name);
-        if (id < CLUSTER_CONFIGS) {
+        if (id < CLUSTER_CONFIGS && is_visible(r, id, name)) { /* a key without a name is visible only if all rows are */
             describe(&listed[name[0] == '\0' ? id : n++], id, set);
         }
     }
@@ -89,7 +151,7 @@ static void answer_list(struct config_request *r, Cairn__Native__ClusterConfigRe
     if (listed == NULL || response->configs == NULL) {
         native_fail(&r->request, ERR_NOMEM, NULL);
     } else {
-        response->n_configs = list_configs(m, listed, response->configs);
+        response->n_configs = list_configs(r, listed, response->configs);
         for (size_t i = 0; i < response->n_configs; i++) {
             listed[i].config.inherited = (char *)(uintptr_t)service_config_inherited(r->config.service, listed[i].id);
         }
@@ -143,9 +205,15 @@ int native_cluster_config(struct native_session *session, struct native_call *ca
 {
     const Cairn__Native__ClusterConfigRequest *m = native_message(call);
     struct config_request *r = native_request_new(session, call, sizeof *r);
+    char text[ERRMSG_SIZE];
 
     if (r == NULL) {
         return ERR_NOMEM;
+    }
+    int rv = authorize(session->service, r, m, text);
+    if (rv != 0) {
+        native_fail(&r->request, rv, text);
+        return 0;
     }
     if (m->n_changes > SERVICE_CONFIG_CHANGES_MAX) {
         native_fail(&r->request, ERR_TOO_BIG, "at most 64 configs in one request");
