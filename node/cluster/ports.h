@@ -34,6 +34,8 @@ struct cluster_port {
 struct cluster_certificate {
     struct tls_context *context; /* NULL: there is none. Valid in this turn */
     char refusal[ERRMSG_SIZE];   /* why the present files are not used; empty: they are */
+    char lost_hosts[ERRMSG_SIZE]; /* named by an earlier certificate and not by this one, separated by commas */
+    uint64_t lost_until_ms;       /* they are reported until then */
 };
 
 const struct cluster_port *cluster_port(const struct cluster *c, unsigned port);

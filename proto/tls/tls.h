@@ -48,6 +48,7 @@ struct tls_context {
     const struct tls_library *library;
     uint8_t digest[SHA256_SIZE]; /* of its files */
     char name[TLS_NAME_SIZE];    /* of the certificate; empty: there is none */
+    char *hosts;                 /* its DNS names and IP addresses, separated by commas; NULL: there are none */
     int64_t from_ms, until_ms;   /* the certificate and its chain are valid in this time */
     int64_t trusted_until_ms;    /* when the first trusted authority expires; INT64_MAX: there is none */
     /* TLS_PEER only: hashes of the authorities' keys, which show whether two nodes would accept each other */

@@ -24,5 +24,7 @@ struct tls_order {
 int tls_issue(const struct tls_order *order, struct tls_pair *out, char *errmsg) MUST_USE;
 void tls_pair_close(struct tls_pair *pair);
 bool tls_issued_by(const char *certificate, const struct tls_pair *authority); /* by its first certificate */
+/* The hosts of @certificate, as in tls_order. The caller frees them. NULL: it is damaged, or out of memory. */
+char *tls_hosts_of(const char *certificate);
 
 #endif
