@@ -107,7 +107,7 @@ KAFKA = [
 ITEMS = {"acls": [], "credentials": [], "admins": [], "quotas": [], "members": []}
 
 NATIVE = [
-    Case("hello", "open"),
+    Case("hello whoami", "open"),
     Case("produce", "write topic", transactional_id=None, size=len(batch()), records=batch()),
     Case("produce", "write topic, " + WRITE_TXN, size=len(batch()), records=batch()),
     Case("fetch", "read topic"),

@@ -121,6 +121,7 @@ struct consumer {
     struct list chunks;               /* shared: ready for the program */
     bool attention;     /* shared: somebody changed something */
     uint64_t seeks;     /* shared: of all partitions */
+    char refusal[ERRMSG_SIZE]; /* shared: the text of the last chunk with ERR_AUTHENTICATION, or "" */
     uint64_t meta_generation;
     uint64_t wake_ns; /* the earliest retry */
     unsigned requests;

@@ -25,6 +25,7 @@ struct meta_node {
     struct conn *lanes[LANE_COUNT];        /* NULL: not connected */
     uint64_t connect_after_ns[LANE_COUNT]; /* back-off */
     unsigned connect_failures[LANE_COUNT];
+    uint64_t refused_ns; /* since when it refuses the client's login; 0: it does not */
     bool doubted; /* it cannot be reached or does not answer: ask which nodes lead its partitions now */
     bool lost;    /* the program was told that the node is lost */
     UT_hash_handle hh;

@@ -17,6 +17,7 @@ struct access_feature {
     uint8_t passwords[GUARD_PASSWORDS][GUARD_DIGEST_SIZE];
     /* tokens */
     struct oauth_keys oauth_keys;
+    struct oauth_keys services_keys; /* of the second issuer */
     struct list sessions; /* service_session.h */
     /* single sign-on */
     struct oidc_discovery *oidc; /* NULL: it is off */

@@ -47,6 +47,7 @@ struct service_login_step {
     struct role_list *roles; /* of a valid token, until the identity takes them */
     char *token;       /* a copy for @claim, while the step waits for a download of keys */
     uint64_t download; /* the number of that download */
+    struct oauth_keys *keys; /* of the token's issuer */
     uint8_t digest[32];
     struct service_wait wait;
     struct env_work work;
