@@ -139,7 +139,9 @@ bool cluster_node_presumed_alive(const struct cluster *c, uint32_t node);
 bool cluster_node_missed(const struct cluster *c, uint32_t node);
 /* @node and another node do not reach each other, although a third one hears both. */
 bool cluster_node_link_cut(const struct cluster *c, uint32_t node);
-/* alive, and connected for at least @ms */
+/* This node does not hear @node, but another node does. */
+bool cluster_node_heard_by_others(const struct cluster *c, uint32_t node);
+/* alive, and connected without a break for at least @ms */
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* At least one log of @node is full, or its disk stands still. */
 bool cluster_node_full(const struct cluster *c, uint32_t node);
@@ -250,6 +252,8 @@ enum cluster_subject {
     CLUSTER_ASK_PROBE,
     CLUSTER_ASK_HISTORY,
     CLUSTER_ASK_STALLS,
+    CLUSTER_ASK_DRAIN,
+    CLUSTER_ASK_LINKS,
     CLUSTER_SUBJECTS
 };
 

@@ -18,6 +18,7 @@ enum node_condition {
     NODE_SHARD_BLOCKED = 32, /* the loop of a shard does not run, so the whole node has fallen silent */
     NODE_DISK_SLOW = 64,     /* a shard's flushes take DISK_SLOW_MS, and much longer than those of most peers */
     NODE_RECOVERING = 128,   /* it has or lately had a fault of its own, so it gets no leadership back */
+    NODE_FLAPPING = 1 << 14, /* most peers lose it for a moment, again and again */
     NODE_STOPPING = 256      /* not a fault: it received SIGTERM */
 };
 #define DISK_SLOW_MS 250

@@ -365,6 +365,12 @@
     X(SHARED_PAUSE_IS_SLOW_DISK, "after a pause of all disks, the node with the fewest flushes is blamed")             \
     X(RESIGNED_LEADER_STANDS, "a degraded replica stands for election although the others could lead")                 \
     X(FENCE_COUNTS_AS_FAULT, "a node that is fenced because of a sick metadata leader counts as sick itself")          \
+    X(DRAIN_IGNORES_LINKS, "a drain counts on nodes that cannot reach each other")                                     \
+    X(DRAIN_JUDGED_LOCALLY, "each node judges a drain by what it can reach itself")                                    \
+    X(DRAIN_TRUSTS_SICK_NODES, "a drain counts on a node whose links or disk do not work")                             \
+    X(FLAPPING_UNNOTICED, "a node that is away again and again does not count as sick")                                \
+    X(FLAPPING_BY_ONE_PEER, "a node counts as flapping on the word of one peer")                                       \
+    X(BREAK_KEEPS_UPTIME, "a node gets leaderships back right after a short break")                                    \
     X(ELECTION_TIMES_OUT_UNSENT, "a candidate begins the next term before its requests for votes have left")           \
     X(FULL_KEEPS_RECORDS, "a full follower keeps records that its leader has deleted")                                 \
     X(FULL_KEEPS_DIRTY_LOG, "a full follower does not copy its leader's newer extract")                                \

@@ -33,6 +33,7 @@ struct ping {
     uint64_t data_bytes;
     bool data_paused;
     bool wants_padding;
+    bool receiver_flaps;
     uint32_t stalls;
     struct transport_report report;
 };

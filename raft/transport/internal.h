@@ -118,6 +118,7 @@ struct life {
     bool died; /* the owner has to be told */
     bool is_sure;
     uint64_t boot;      /* of the process that was met */
+    uint64_t refused_ms; /* when its port last refused a connection; 0: the last attempt ended otherwise */
     uint64_t closed_ms; /* when its side last closed a link; 0: never */
     uint64_t ended_ms;  /* when the last link to it or from it ended */
     /* Time in which this loop stood still does not count in these two. */
@@ -149,6 +150,10 @@ struct quality {
     uint32_t calm_ticks; /* since the last stall */
     uint32_t redials;
     uint32_t redial_in; /* stalls */
+    /* absences */
+    uint32_t absences;     /* in the present series */
+    uint32_t steady_ticks; /* since the last one */
+    bool sees_flapping;    /* according to the peer's newest report */
     /* losses */
     struct env_segments window;
     uint32_t lossy_windows;

@@ -40,6 +40,10 @@ struct transport_quality {
     bool is_heard;            /* its pings or its answers arrive on the urgent lane; the data lanes may be down */
     bool is_lossy;            /* the urgent lane has lost 5 % of its segments, twice for 10 s */
     bool is_lossless;         /* it has lately lost less than 1 % of its packets */
+    bool is_stopped;          /* its port refuses connections, and nothing suggests that a firewall does that */
+    bool flaps;               /* it has repeatedly been silent for a moment, also lately */
+    bool sees_flapping;       /* it reports that of this node */
+    uint64_t steady_ms;       /* since the last such silence; UINT64_MAX: there was none lately */
     uint32_t stalls_out;      /* of the lanes to the peer; 0: they are not stuck */
     uint32_t stalls_in;       /* of the lanes from the peer, as it reports */
     uint64_t delivered_bytes; /* that the peer has read from the data lane */

@@ -179,7 +179,10 @@ struct cairn_upgrade_preview {
 enum cairn_drain {
     CAIRN_DRAIN_TELL,  /* change nothing */
     CAIRN_DRAIN_BEGIN, /* the node gives all leaderships away, and gets none */
-    CAIRN_DRAIN_END    /* it may lead again */
+    CAIRN_DRAIN_END,   /* it may lead again */
+    /* Like CAIRN_DRAIN_BEGIN, but like CAIRN_DRAIN_TELL while a drain would not make the node safe to stop. Nodes before
+     * release 0.5.0 always begin. */
+    CAIRN_DRAIN_BEGIN_IF_SAFE
 };
 
 struct cairn_node_state {
