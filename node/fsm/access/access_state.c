@@ -222,7 +222,7 @@ static int check(const struct access *a, const Cairn__Native__AccessChange *chan
 }
 
 /* Every release deletes a user by removing both verifiers and the administrator, whichever of them exist. */
-static bool deletes_user(const AccessItems *remove, const char *user)
+bool access_deletes_user(const AccessItems *remove, const char *user)
 {
     unsigned mechanisms = 0;
 
@@ -242,7 +242,8 @@ static void limit_deleted_members(struct access *a, const AccessItems *remove, i
         size_t at;
         size_t end;
         access_memberships(a, remove->admins[i]->user, &at, &end);
-        for (bool deleted = at < end && deletes_user(remove, remove->admins[i]->user); deleted && at < end; at++) {
+        bool deleted = at < end && access_deletes_user(remove, remove->admins[i]->user);
+        for (; deleted && at < end; at++) {
             RoleMember *member = (RoleMember *)a->tables[ACCESS_MEMBERS].items[at];
             *removed += !member->deny_only;
             member->deny_only = true;

@@ -35,6 +35,9 @@ int access_apply(struct access *a, const Cairn__Native__AccessChange *change, in
 /* Encode the next item, a change that access_apply() restores; *done if there is none. Errors: ERR_NOMEM. */
 int access_encode(const struct access *a, struct snapshot *s, bool *done) MUST_USE;
 
+/* Whether @remove, which has @user among its administrators, deletes that user. */
+bool access_deletes_user(const AccessItems *remove, const char *user);
+
 /* The position of the first item of @table that is not before @key. */
 size_t access_seek(const struct access *a, enum access_table table, const void *key);
 /* Whether one of the items would replace the other. */

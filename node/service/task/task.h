@@ -86,6 +86,9 @@ void task_on_worker(struct task *t, void (*run)(void *data), task_cb *cb, void *
 /* As cluster_propose(). Cancelling the task does not withdraw the command. */
 typedef void task_reply_cb(struct task *t, int error, const struct metadata_reply *reply);
 void task_propose(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms, task_reply_cb *cb);
+/* The same, but @cb also waits until the other live nodes have applied the command. */
+void task_propose_everywhere(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms,
+                             task_reply_cb *cb);
 
 /* A bucket request that is cancelled with its task, in whose memory it is:
  *     bucket_get(bucket, &r->request, name, 0, size, task_bucket_cb(t, r, object_read)); */

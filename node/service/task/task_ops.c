@@ -177,15 +177,28 @@ static void proposal_done(struct cluster_proposal *proposal, int error, const st
     task_op_complete(&o->op, o->cb != NULL ? proposal_deliver : NULL, o);
 }
 
-void task_propose(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms, task_reply_cb *cb)
+static void propose(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms, bool everywhere,
+                    task_reply_cb *cb)
 {
     struct proposal_op *o = task_op_new(t, sizeof *o, NULL, NULL);
 
     if (o != NULL) {
         o->cb = cb;
-        o->proposal = (struct cluster_proposal){.done = proposal_done, .timeout_ms = timeout_ms};
+        o->proposal =
+            (struct cluster_proposal){.done = proposal_done, .timeout_ms = timeout_ms, .everywhere = everywhere};
         cluster_propose(service_cluster(t->service), command, &o->proposal);
     }
+}
+
+void task_propose(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms, task_reply_cb *cb)
+{
+    propose(t, command, timeout_ms, false, cb);
+}
+
+void task_propose_everywhere(struct task *t, Cairn__Command__MetadataCommand *command, uint32_t timeout_ms,
+                             task_reply_cb *cb)
+{
+    propose(t, command, timeout_ms, true, cb);
 }
 
 /* ---- buckets ---- */
