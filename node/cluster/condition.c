@@ -58,6 +58,21 @@ static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
     return is_slow ? NODE_DISK_SLOW : 0;
 }
 
+/* Until the metadata is confirmed, the ports' modes are only a guess. */
+static uint32_t judge_listeners(const struct cluster *c)
+{
+    uint32_t bits = c->condition.listener_unreachable ? NODE_LISTENER_UNREACHABLE : 0;
+
+    for (uint32_t i = 0; c->metadata.confirmed && i < c->n_listeners; i++) {
+        if (c->ports.all[i].mode == TLS_REQUIRED &&
+            !tls_usable(c->certificates.of[TLS_SERVER].context, env_wall_ms(c->env)) &&
+            !MUTANT(EXPIRED_CERTIFICATE_LEADS)) {
+            bits |= NODE_CERTIFICATE_INVALID;
+        }
+    }
+    return bits;
+}
+
 /* At first the metadata leader may be the sick node, and it can only resign if the others count as healthy. */
 static uint32_t judge_outdated(struct condition *k, uint32_t outdated)
 {
@@ -88,10 +103,15 @@ static void log_change(const struct cluster *c, uint32_t before, const char *blo
     static const struct {
         enum node_condition bit;
         const char *why;
-    } faults[] = {{NODE_LINKS_STUCK, "links_stuck"}, {NODE_LINKS_NARROW, "links_narrow"},
-                  {NODE_BEHIND, "metadata_behind"},  {NODE_FENCED, "fenced"},
-                  {NODE_DISK_HANGS, "disk_hangs"},   {NODE_SHARD_BLOCKED, "shard_blocked"},
-                  {NODE_DISK_SLOW, "disk_slow"}};
+    } faults[] = {{NODE_LINKS_STUCK, "links_stuck"},
+                  {NODE_LINKS_NARROW, "links_narrow"},
+                  {NODE_BEHIND, "metadata_behind"},
+                  {NODE_FENCED, "fenced"},
+                  {NODE_DISK_HANGS, "disk_hangs"},
+                  {NODE_SHARD_BLOCKED, "shard_blocked"},
+                  {NODE_DISK_SLOW, "disk_slow"},
+                  {NODE_LISTENER_UNREACHABLE, "listener_unreachable"},
+                  {NODE_CERTIFICATE_INVALID, "certificate_invalid"}};
     const struct condition *k = &c->condition;
     struct logger *logger = c->env->logger;
     char quoted[ERRMSG_SIZE];
@@ -135,6 +155,7 @@ void condition_tick(struct cluster *c)
         report.flush_ms = MAX(report.flush_ms, shard.flush_high_ms);
     }
     bits |= judge_stuck_links(c);
+    bits |= judge_listeners(c);
     bits |= narrow_tick(c, commits_late);
     uint32_t outdated = outdated_tick(c);
     uint32_t faults = bits | judge_outdated(k, outdated);
@@ -196,4 +217,9 @@ void cluster_set_resigning(struct cluster *c, bool resigning)
 void cluster_set_stopping(struct cluster *c)
 {
     c->condition.stopping = true;
+}
+
+void cluster_set_listener_unreachable(struct cluster *c, bool unreachable)
+{
+    c->condition.listener_unreachable = unreachable;
 }

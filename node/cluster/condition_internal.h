@@ -68,6 +68,7 @@ struct condition {
     uint32_t bits; /* enum node_condition */
     bool resigning;
     bool stopping;
+    bool listener_unreachable;
     uint32_t recovery_ticks; /* how long it waits after this fault, ... */
     uint32_t left_ticks;     /* ... and what is left of that */
     uint32_t relapse_ticks;  /* a fault before these have passed doubles the wait */

@@ -52,8 +52,11 @@ void metrics_peers(struct metrics *m)
         peer_family(m, &peer_rows[i]);
     }
     metrics_value(&m->text, "cairn_node_degraded", METRICS_GAUGE,
-                  "1 while this node gives up leaderships, for a fault of its links, a disk or its metadata.",
+                  "1 while this node gives up leaderships, for a fault of its links, disks, metadata or listeners.",
                   service_has_fault(m->service));
+    metrics_value(&m->text, "cairn_node_unreachable", METRICS_GAUGE,
+                  "1 while clients cannot connect, because a listener is unreachable or the certificate is not valid.",
+                  service_is_unreachable(m->service));
     metrics_value(&m->text, "cairn_node_fenced", METRICS_GAUGE,
                   "1 while this node refuses clients, because it lacks a change of access or a shard is blocked.",
                   service_is_fenced(m->service, NULL));

@@ -45,9 +45,14 @@ bool service_is_cut_off(const struct service *s)
     return cluster_is_cut_off(service_cluster(s));
 }
 
+bool service_is_unreachable(const struct service *s)
+{
+    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_UNREACHABLE) != 0;
+}
+
 bool service_is_degraded(const struct service *s)
 {
-    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_DEGRADED) != 0;
+    return (cluster_node_condition(service_cluster(s), service_self(s)) & NODE_DEGRADED & ~NODE_UNREACHABLE) != 0;
 }
 
 bool service_has_fault(const struct service *s)

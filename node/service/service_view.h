@@ -17,7 +17,11 @@ bool service_is_formed(const struct service *s); /* it is part of a cluster */
 bool service_is_current(const struct service *s);
 /* See node/cluster/condition.h. */
 bool service_is_cut_off(const struct service *s);
-bool service_is_degraded(const struct service *s);
+/* This node does not hear some running nodes, or most nodes, so others may know leaders that it does not. */
+bool service_misses_peers(const struct service *s);
+bool service_node_behind_cut(const struct service *s, uint32_t node); /* most nodes hear it, but this one does not */
+bool service_is_unreachable(const struct service *s); /* for new clients: see NODE_UNREACHABLE */
+bool service_is_degraded(const struct service *s);    /* for another reason than that */
 bool service_has_fault(const struct service *s); /* it is degraded, or one of its disks hangs */
 bool service_is_behind(const struct service *s);
 const char *service_no_leader_reason(const struct service *s); /* a static text for ERR_LEADER_NOT_READY */

@@ -381,6 +381,11 @@
     X(RECOVERY_IGNORES_EXTRACT, "a recovered replica goes on with a log that ends before its extract")                 \
     X(RESIGNS_UNCOVERED, "a degraded leader resigns although too few other voters can lead")                           \
     X(FENCE_WITHOUT_BARRIER, "a node trusts its peers' metadata indexes although the leader says it is current")       \
+    X(UNREACHABLE_NODE_LEADS, "a node keeps leading although nobody can reach one of its listeners")                   \
+    X(PROBE_ACCEPTS_ANY_NODE, "a listener counts as reachable although another node answers at its address")           \
+    X(PROBE_WITHOUT_COMPARISON, "a listener counts as faulty although it is unreachable on all nodes")                 \
+    X(EXPIRED_CERTIFICATE_LEADS, "a node keeps leading although its certificate has expired")                          \
+    X(CUT_LINK_KEEPS_CLIENTS, "a node keeps clients to which it cannot name a leader behind a cut link")               \
     X(FENCED_NODE_SERVES, "a node that lacks a change of users goes on serving clients")                               \
     X(IDENTITY_NOT_SYNCED, "a node acts on its identity before it is durable")
 

@@ -105,6 +105,11 @@ void stream_connect(struct stream *s, struct streams *all, struct env_conn *sock
 void stream_connect_to(struct stream *s, struct streams *all, struct env_conn *socket,
                        const struct tls_context *context, const char *host, const struct stream_ops *ops, void *data);
 const char *stream_peer(const struct stream *s); /* "host:port" of the other side; valid until it is closed */
+/* Inside opened() of an accepted stream: the first byte that its owner will read. -1: the stream is encrypted. */
+static inline int stream_first_byte(const struct stream *s)
+{
+    return s->tls == NULL && s->kept_size > 0 ? s->kept[0] : -1;
+}
 void stream_resume(struct stream *s); /* read again, after alloc() gave no memory */
 void stream_write(struct stream *s, struct env_write *write, const struct iovec *iov, size_t n_iov);
 void stream_close(struct stream *s, env_closed_cb closed, void *data);

@@ -47,6 +47,17 @@ static void check_condition(struct check *c, uint32_t node)
                   (condition & NODE_FENCED) != 0 ? ": it lacks a change of users, ACLs or configs, and refuses clients"
                                                  : "");
     }
+    if ((condition & NODE_CERTIFICATE_INVALID) != 0) {
+        check_add(c, CHECK_ERROR, "certificate_invalid",
+                  "cairn cluster cert --dir DIR --renew, and copy the files to its tls.dir; it needs no restart",
+                  "Node %u has no valid certificate, so clients cannot connect: it has expired or is missing, or that "
+                  "node's clock is wrong",
+                  node);
+    }
+    if ((condition & NODE_LISTENER_UNREACHABLE) != 0) {
+        check_add(c, CHECK_ERROR, "listener_unreachable", "check advertised.listeners and the firewall of that node",
+                  "Node %u cannot be reached on one of its listeners", node);
+    }
     if (condition == NODE_RECOVERING) {
         check_add(c, CHECK_NOTE, "node_recovering", "nothing; the node_degraded line in its log gives the cause",
                   "Node %u has had a fault lately, and gets its leaderships back later", node);

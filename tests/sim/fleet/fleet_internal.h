@@ -25,6 +25,7 @@ struct fleet_node {
     struct node *node; /* NULL: down */
     struct env *env;
     struct standin certificates;
+    char kafka_advertised[32]; /* from its next start on; empty: the bound address */
     uint64_t begun_ns; /* when it was started */
     bool stopping;
     bool rotten;  /* its disk has lied, so it may refuse to start */
@@ -77,6 +78,8 @@ struct fleet_config {
     struct group_snapshot_limits snapshots;
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
+    bool probes; /* the nodes probe each other's listeners */
+    bool tls;    /* they have certificates, whatever the seed is */
     bool disk_errors;
     bool read_errors; /* reads from one node's disk fail */
     bool stalls;      /* a node without its peers may also have a disk that stalls for seconds */
@@ -119,7 +122,7 @@ struct fleet {
 /* In these runs the nodes have certificates, and TLS between them is switched on and off. */
 static inline bool fleet_has_tls(const struct fleet *c)
 {
-    return c->params->seed % 7 == 6;
+    return c->config.tls || c->params->seed % 7 == 6;
 }
 
 /* fleet_mix.c: what is drawn from the seed. */

@@ -46,6 +46,8 @@ static void fill_params(const struct fleet_node *n, struct env *env, char *peer,
     p->listeners[1].protocol = CONN_KAFKA;
     snprintf(p->listeners[1].name, sizeof p->listeners[1].name, "kafka");
     snprintf(p->listeners[1].address, sizeof p->listeners[1].address, "n%u:9093", n->i + 1);
+    (void)snprintf(p->listeners[1].advertised, sizeof p->listeners[1].advertised, "%s", n->kafka_advertised);
+    p->probes_listeners = c->config.probes;
     p->memory_max_bytes = 192u << 20;
     p->connections_max = 1000;
     p->idle_timeout_ms = 600000;

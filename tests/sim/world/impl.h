@@ -93,6 +93,7 @@ struct sim_node {
     struct sim_world *world;
     size_t id;
     char host[SIM_HOST_MAX];
+    unsigned blocked_port; /* 0: none */
     struct sim_rng rng; /* what the program draws */
     struct sim_disk disk;
     struct sim_disk *copy; /* of an earlier time; NULL: none */

@@ -256,7 +256,8 @@ static void syn_fire(struct sim_world *world, struct sim_event *event)
         connect_answer(world, event, ERR_NOT_FOUND, 0);
         return;
     }
-    if (sim_net_blocked(world, from, to) || sim_net_blocked(world, to, from)) {
+    if (sim_net_blocked(world, from, to) || sim_net_blocked(world, to, from) ||
+        (to->blocked_port != 0 && c->port == to->blocked_port)) {
         syn_again(world, event);
         c->retry_ns *= 2;
         return;

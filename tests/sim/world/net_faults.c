@@ -1,4 +1,5 @@
 /* What the harness does to the links between machines: cut, partition, slow down, narrow, break, reset. */
+#include <stdio.h>
 #include <string.h>
 
 #include "tests/sim/world/net.h"
@@ -93,6 +94,21 @@ void sim_net_forget(struct sim_world *world, struct sim_node *from, struct sim_n
     if (busiest != NULL) {
         busiest->out.forgotten = true;
         busiest->other->out.forgotten = true;
+    }
+}
+
+void sim_net_block_port(struct sim_world *world, struct sim_node *node, unsigned port)
+{
+    char address[ENV_ADDRESS_MAX];
+
+    node->blocked_port = port;
+    (void)snprintf(address, sizeof address, "%s:%u", node->host, port);
+    list_for_each (l, &world->pairs) {
+        struct sim_pair *pair = list_entry(l, struct sim_pair, link);
+        if (strcmp(pair->points[0].peer, address) == 0) {
+            pair->points[0].out.forgotten = true;
+            pair->points[1].out.forgotten = true;
+        }
     }
 }
 
