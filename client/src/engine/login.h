@@ -33,6 +33,7 @@ struct login {
     /* zero at first */
     uint64_t nonces;
     unsigned refusals; /* in a row */
+    uint64_t refused_ns;       /* the first of them */
     char refusal[ERRMSG_SIZE]; /* the last one */
     struct scram_keys keys;
 };
