@@ -121,7 +121,7 @@ struct transport *cluster_transport(struct cluster *c);
 const char *cluster_peer_address(const struct cluster *c); /* as bound */
 /* Damage has hit the shard log of @group, and nobody knows which replicas. So one that is missing there may have voted. */
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group);
-/* Whether this node's replica of @group may be in any shard, and not only in its default one. */
+/* Whether a new replica of @group may go to any shard of this node, and not only to its default one. */
 bool cluster_chooses_shard(const struct cluster *c, uint64_t group);
 /* Every replica that such logs may have lost has a successor by now. */
 void cluster_logs_healed(struct cluster *c);

@@ -440,6 +440,7 @@ struct cluster {
     uint32_t version_max;
     uint64_t new_logs; /* not 0: shard logs are missing, and the cluster has not allowed the empty ones yet */
     char new_logs_text[ERRMSG_SIZE]; /* which ones, if it refuses */
+    uint64_t growth_retry_ms;        /* growth.c does not write the identity again before this time */
     char rack[64];
     char advertised[ENV_ADDRESS_MAX];
     struct cluster_listener listeners[METADATA_LISTENERS_MAX];

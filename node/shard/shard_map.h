@@ -1,5 +1,5 @@
 /* Which shard holds the replica of a Raft group on this node. By default it is the group's id modulo the number of
- * shards, but a node with several disks assigns new partitions itself (node/control/disks.c).
+ * shards. But a node assigns new partitions itself (node/control/disks.c), and replicas stay when shards are added.
  *
  * The map is not stored: at startup, each replica is assigned to the shard whose log has it. Hub thread; I/O
  * threads read it under the routing lock (shard_caller.h). */
@@ -14,9 +14,9 @@
 struct shard_assignment;
 
 struct shard_map {
-    ROUTING_VALUE(struct shard_assignment *, table); /* by group id; only partitions, and only with several shards */
+    ROUTING_VALUE(struct shard_assignment *, table); /* by group id; only with several shards */
     ROUTING_VALUE(uint64_t, revision);
-    uint32_t partitions[SHARDS_MAX]; /* entries for each shard */
+    uint32_t partitions[SHARDS_MAX]; /* entries for each shard, without coordinators */
 };
 
 struct shard_load {
@@ -31,7 +31,7 @@ uint32_t shard_map_default(const struct shards *set, uint64_t group);
 uint64_t shard_map_revision(const struct shards *set);
 struct shard_load shard_map_load(const struct shards *set, uint32_t shard);
 
-/* Does nothing if @group is assigned already, or is no partition. Errors: ERR_NOMEM. */
+/* Does nothing if @group is assigned already. Errors: ERR_NOMEM. */
 int shard_map_assign(struct shards *set, uint64_t group, uint32_t shard) MUST_USE;
 /* Only after the replica's deletion is durable. */
 void shard_map_remove(struct shards *set, uint64_t group);
