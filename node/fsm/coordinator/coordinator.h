@@ -147,6 +147,7 @@ struct coordinator_sync {
     struct blob *protocol_type_out;
     struct blob *protocol_out;
     struct blob *assignment; /* NULL: empty */
+    bool managed;            /* the coordinator has made @assignment; otherwise it is opaque */
 };
 
 /* Heartbeat. Errors: ERR_REBALANCE, ERR_UNKNOWN_MEMBER, ERR_ILLEGAL_GENERATION, ERR_FENCED_INSTANCE,
