@@ -43,6 +43,7 @@ struct transport_quality {
     bool is_stopped;          /* its port refuses connections, and nothing suggests that a firewall does that */
     bool flaps;               /* it has repeatedly been silent for a moment, also lately */
     bool sees_flapping;       /* it reports that of this node */
+    uint32_t last_condition;  /* of its last report, however old */
     uint64_t steady_ms;       /* since the last such silence; UINT64_MAX: there was none lately */
     uint32_t stalls_out;      /* of the lanes to the peer; 0: they are not stuck */
     uint32_t stalls_in;       /* of the lanes from the peer, as it reports */
