@@ -58,6 +58,8 @@ void control_change_node(struct control *c, uint32_t node, enum metadata_node_ch
                          struct cluster_proposal *proposal);
 /* Whether @n has been missing for heal.after.ms. */
 bool control_node_dead(const struct control *c, const struct metadata_node *n);
+/* Whether @node is healthy and will stay: it is not drained, starting, stopping or degraded. Its logs may be full. */
+bool control_node_steady(const struct control *c, uint32_t node);
 /* Whether @n leaves or is dead, and something keeps the cluster from emptying it. @why says what, and @help is the
  * command that helps; both have ERRMSG_SIZE. */
 bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help);
@@ -76,11 +78,23 @@ struct control_move {
     uint32_t replicas;
     uint64_t if_group; /* not 0: ERR_REFUSED unless the partition has this group and @if_revision */
     uint64_t if_revision;
+    /* With a @node: its replica is to be on @shard. Without @nodes and @replicas, the partition then keeps its nodes. */
+    struct control_disk_goal {
+        uint32_t node;
+        uint32_t shard;
+        uint64_t placed_replica; /* this replica is there already; 0: none is */
+        uint64_t bytes;          /* of the replica, for the caller */
+    } disk;
     bool was_moving; /* a result */
     int error; /* set before the call: the move is left out */
     char text[ERRMSG_SIZE];
 };
 int control_move(struct control *c, struct control_move *moves, size_t n, Cairn__Command__MetadataCommand **out) MUST_USE;
+
+/* Also finds the coordinators' groups. NULL: there is no such partition. */
+const struct metadata_partition *control_partition(const struct control *c, const char *topic, uint32_t partition);
+/* The id of the replica of @group that is on this node now. 0: there is none. */
+uint64_t control_local_replica(const struct control *c, uint64_t group);
 
 /* Propose the highest cluster version that all nodes know. The caller sets @proposal->done. */
 void control_finalize(struct cluster *cluster, struct cluster_proposal *proposal);

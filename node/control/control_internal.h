@@ -147,9 +147,6 @@ void replace_propose(struct control *c, uint64_t group, uint64_t replica, const 
 void copies_serve(void *data, uint32_t node, uint64_t id, const uint8_t *bytes, size_t size);
 void copies_free(struct control *c);
 
-/* goals.c: also finds the coordinators' groups. NULL: there is no such partition. */
-const struct metadata_partition *goals_partition(const struct control *c, const char *topic, uint32_t partition);
-
 /* ---- moves.c: gives the groups that this node leads the members that the metadata wants ---------------------- */
 
 struct moves {

@@ -45,7 +45,7 @@ static int check_nodes(const struct control *c, const struct metadata_partition 
     return 0;
 }
 
-const struct metadata_partition *goals_partition(const struct control *c, const char *topic, uint32_t partition)
+const struct metadata_partition *control_partition(const struct control *c, const char *topic, uint32_t partition)
 {
     const struct metadata_topic *coordinators = metadata_fsm_coordinators(c->metadata);
     const struct metadata_topic *t = metadata_fsm_topic_named(c->metadata, topic);
@@ -57,7 +57,7 @@ const struct metadata_partition *goals_partition(const struct control *c, const 
 
 static const struct metadata_partition *partition_of(const struct control *c, const struct control_move *m)
 {
-    return m->group != 0 ? metadata_fsm_stored_partition(c->metadata, m->group) : goals_partition(c, m->topic, m->partition);
+    return m->group != 0 ? metadata_fsm_stored_partition(c->metadata, m->group) : control_partition(c, m->topic, m->partition);
 }
 
 /* What the cluster's nodes have; counted when it is needed for the first time. */
@@ -65,6 +65,15 @@ struct nodes {
     struct placement_node all[METADATA_NODES_MAX];
     uint32_t n;
 };
+
+static void keep_wanted_nodes(const struct metadata_partition *p, struct control_move *m)
+{
+    for (uint32_t i = 0; i < p->n_replicas && m->n_nodes < METADATA_REPLICAS_MAX; i++) {
+        if (!p->replicas[i].removing) {
+            m->nodes[m->n_nodes++] = p->replicas[i].node;
+        }
+    }
+}
 
 static int choose(const struct control *c, const struct metadata_partition *p, struct nodes *nodes,
                   struct control_move *m)
@@ -76,11 +85,7 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
     if (nodes->n == 0) {
         nodes->n = placement_gather(c, nodes->all);
     }
-    for (uint32_t i = 0; i < p->n_replicas && m->n_nodes < METADATA_REPLICAS_MAX; i++) {
-        if (!p->replicas[i].removing) {
-            m->nodes[m->n_nodes++] = p->replicas[i].node;
-        }
-    }
+    keep_wanted_nodes(p, m);
     if (m->replicas <= m->n_nodes) {
         m->n_nodes = placement_shrink(nodes->all, nodes->n, m->nodes, m->n_nodes, m->replicas);
     } else if (placement_extend(nodes->all, nodes->n, m->n_nodes, m->replicas, p->group, m->nodes)) {
@@ -117,6 +122,10 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     if (m->replicas > 0) {
         return choose(c, p, nodes, m);
     }
+    if (m->disk.node != 0) {
+        keep_wanted_nodes(p, m);
+        return 0;
+    }
     if (!p->moves) {
         return refuse(m, ERR_NOT_FOUND, "the partition does not move");
     }
@@ -124,7 +133,8 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     return 0;
 }
 
-static Cairn__Command__PartitionMove *goal_new(const struct control *c, const struct control_move *m)
+/* @has_nodes: the caller gave @m nodes or their number. */
+static Cairn__Command__PartitionMove *goal_new(const struct control *c, const struct control_move *m, bool has_nodes)
 {
     const struct metadata_partition *p = partition_of(c, m);
     Cairn__Command__PartitionMove *goal = calloc(1, sizeof *goal);
@@ -133,7 +143,10 @@ static Cairn__Command__PartitionMove *goal_new(const struct control *c, const st
     }
     cairn__command__partition_move__init(goal);
     goal->nodes = calloc(m->n_nodes, sizeof goal->nodes[0]);
-    if (goal->nodes == NULL) {
+    goal->disk = m->disk.node != 0 ? calloc(1, sizeof *goal->disk) : NULL;
+    if (goal->nodes == NULL || (m->disk.node != 0 && goal->disk == NULL)) {
+        free(goal->disk);
+        free(goal->nodes);
         free(goal);
         return NULL;
     }
@@ -141,6 +154,15 @@ static Cairn__Command__PartitionMove *goal_new(const struct control *c, const st
     goal->n_nodes = m->n_nodes;
     goal->group = p->group;
     goal->revision = p->revision;
+    if (goal->disk == NULL) {
+        goal->cancel = !has_nodes && metadata_fsm_version(c->metadata) >= METADATA_DISK_MOVES_VERSION;
+        return goal;
+    }
+    cairn__command__disk_goal__init(goal->disk);
+    goal->disk->node = m->disk.node;
+    goal->disk->shard = m->disk.shard;
+    goal->disk->placed_replica = m->disk.placed_replica;
+    goal->n_nodes = has_nodes ? m->n_nodes : 0; /* so that requests to several nodes do not refuse each other */
     return goal;
 }
 
@@ -168,18 +190,22 @@ int control_move(struct control *c, struct control_move *moves, size_t n, Cairn_
     command->move_partitions = body;
     body->moves = calloc(n > 0 ? n : 1, sizeof body->moves[0]);
     for (size_t i = 0; i < n; i++) {
+        bool has_nodes = moves[i].n_nodes > 0 || moves[i].replicas > 0;
         moves[i].error = moves[i].error != 0 ? moves[i].error : check_move(c, &nodes, &moves[i]);
         if (moves[i].error != 0) {
             continue;
         }
         if (body->moves != NULL) {
-            body->moves[body->n_moves] = goal_new(c, &moves[i]);
+            body->moves[body->n_moves] = goal_new(c, &moves[i], has_nodes);
         }
         if (body->moves == NULL || body->moves[body->n_moves] == NULL) {
             cairn__command__metadata_command__free_unpacked(command, NULL);
             return ERR_NOMEM;
         }
         body->n_moves++;
+        if (moves[i].disk.node != 0) {
+            command->version = METADATA_DISK_MOVES_VERSION;
+        }
     }
     if (body->moves != NULL) {
         qsort(body->moves, body->n_moves, sizeof body->moves[0], by_group);

@@ -3,7 +3,10 @@
  *
  * The order of a move: add the new replicas as learners; wait until they are level; then promote one and remove one,
  * directly after each other. Dead replicas are removed before living ones, and before their successors are promoted,
- * unless that would leave two voters. A leader that has to go hands over last. */
+ * unless that would leave two voters. A leader that has to go hands over last.
+ *
+ * A replica changes its disk by a renewal: it is removed, gets a new id, and is added again. Voters are renewed last,
+ * one at a time, and only while at least two others are level. */
 #ifndef CAIRN_MOVE_PLAN_H
 #define CAIRN_MOVE_PLAN_H
 
@@ -13,6 +16,8 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "raft/core/core_config.h"
 
+#define MOVE_RENEWAL_VOTERS_MIN 3
+
 struct move_member {
     uint64_t replica;
     uint32_t node;
@@ -20,6 +25,7 @@ struct move_member {
     bool alive;
     bool level; /* it lives, and has synced everything that was committed a second ago */
     bool may_lead; /* else its node gives away what it leads: it is drained, for example */
+    bool steady;   /* its node is healthy, and is not about to stop */
 };
 
 struct move_view {
@@ -48,6 +54,7 @@ struct move_step {
     uint64_t replica;
     uint32_t node;
     const char *why; /* for people; static */
+    bool renews;     /* it is the removal of a voter that is to be renewed, or prepares that, or waits for it */
 };
 
 struct move_step move_plan(const struct move_view *v);

@@ -43,6 +43,12 @@ struct local *reconcile_find(const struct control *c, uint64_t group)
     return l;
 }
 
+uint64_t control_local_replica(const struct control *c, uint64_t group)
+{
+    const struct local *l = reconcile_find(c, group);
+    return l != NULL ? l->replica : 0;
+}
+
 static void local_fail(struct control *c, struct local *l)
 {
     l->state = LOCAL_FAILED;

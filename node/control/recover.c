@@ -319,7 +319,7 @@ static void survey(struct control_recover *r)
 static void survey_partition(struct cluster_barrier *barrier, int error)
 {
     struct control_recover *r = container_of(barrier, struct control_recover, barrier);
-    const struct metadata_partition *p = goals_partition(r->control, r->topic, r->partition);
+    const struct metadata_partition *p = control_partition(r->control, r->topic, r->partition);
 
     if (error != 0) {
         fail(r, ERR_REFUSED,

@@ -38,7 +38,7 @@
     X(DELETE_ACLS, delete_acls, READS)                                                                                 \
     X(DESCRIBE_CONFIGS, describe_configs, DESCRIBES)                                                                   \
     X(ALTER_CONFIGS, alter_configs, CHANGES)                                                                           \
-    X(ALTER_REPLICA_LOG_DIRS, alter_replica_log_dirs, READS)                                                           \
+    X(ALTER_REPLICA_LOG_DIRS, alter_replica_log_dirs, CHANGES)                                                         \
     X(DESCRIBE_LOG_DIRS, describe_log_dirs, DESCRIBES)                                                                 \
     X(SASL_AUTHENTICATE, sasl_authenticate, CHANGES)                                                                   \
     X(CREATE_PARTITIONS, create_partitions, CHANGES)                                                                   \

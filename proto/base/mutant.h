@@ -163,6 +163,9 @@
     X(MOVE_REMOVES_EARLY, "an old replica is removed before the new one is level")                                     \
     X(MOVE_REMOVES_LIVING, "a living replica is removed while a dead one stays")                                       \
     X(MOVE_LEAVES_TWO, "a dead voter of three is removed before its successor votes")                                  \
+    X(RENEW_TWO_TOGETHER, "a voter leaves for another disk while the successor of another one has no vote yet")        \
+    X(RENEW_KEEPS_ID, "a replica that has left for another disk comes back with its old id")                           \
+    X(RENEW_UNPACED, "voters leave for other disks without regard to moves.paused and moves.concurrency")              \
     X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
     X(TWO_CHANGES_AT_ONCE, "one entry promotes a learner and removes a voter")                                         \
     /* values that are written once */                                                                                 \

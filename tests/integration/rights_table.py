@@ -172,6 +172,8 @@ NATIVE = [
     Case("upgrade_cluster:preview_upgrade drain_node:describe_drain change_node:list_nodes list_clients",
          "describe cluster", node=1),
     Case("upgrade_cluster drain_node change_node move_partitions recover_partition", "alter cluster", node=1, nodes=1, finalize=1, change=2),
+    Case("move_replicas", "alter cluster", node=0, dry_run=0),
+    Case("move_replicas:plan_replica_moves", "describe cluster", node=0, dry_run=1),
     Case("recover_partition:recover_with_loss", "alter cluster", topic="secret-none", accept_data_loss=1),
     *(Case("restore" + case, "alter cluster", action=action)
       for action, case in enumerate((":restore_status", "", "", ":change_restore", ":change_restore"))),

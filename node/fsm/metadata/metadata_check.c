@@ -57,8 +57,11 @@ static const char *check_replica(const struct metadata_fsm *m, const struct meta
         return "a wanted replica is listed after one that is being removed";
     }
     /* Only a partition that moves is ever reported as finished. */
-    if (!p->moves && (r->adding || r->removing || r->returning)) {
+    if (!p->moves && (r->adding || r->removing || r->returning || r->wanted_shard != 0)) {
         return "a replica is added or removed without a move";
+    }
+    if (r->renew && (r->removing || r->wanted_shard == 0)) {
+        return "a replica is to be renewed, but is being removed or has no wanted shard";
     }
     sum->replica_ids[sum->n_replica_ids++] = r->replica;
     if (p->topic->deleted_ms == 0) {

@@ -510,6 +510,8 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
             uint64_t replica[] = {r->replica, r->node, r->founder, r->adding, r->removing, r->returning, r->founded_as};
             crc = crc32c(crc, replica, sizeof replica);
             crc = crc32c(crc, &r->disk_id, sizeof r->disk_id);
+            uint8_t disk_goal[] = {r->renew, r->wanted_shard};
+            crc = r->wanted_shard == 0 ? crc : crc32c(crc, disk_goal, sizeof disk_goal);
         }
     }
     return digest_settings(crc, t->configs, t->n_configs);

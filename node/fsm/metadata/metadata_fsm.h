@@ -103,9 +103,11 @@ struct metadata_replica {
     struct uuid disk_id; /* the disk on which it may be founded or stored */
     bool founder;
     /* While the partition moves. Replicas that are not being removed are the goal. */
-    bool adding;    /* not part of the set of replicas that the move began with */
-    bool removing;
-    bool returning; /* was being removed and is wanted again, so its group may already have removed it */
+    bool adding : 1; /* not part of the set of replicas that the move began with */
+    bool removing : 1;
+    bool returning : 1;   /* is wanted, but its group may have removed it: it was being removed, or renewed */
+    bool renew : 1;       /* is to be replaced by a successor on the same node, which opens on @wanted_shard */
+    uint8_t wanted_shard; /* plus 1; 0: its node chooses */
     uint64_t founded_as; /* the founder that it succeeds on a new disk, which entry 1 still names; 0: none */
 };
 

@@ -37,6 +37,32 @@ static struct metadata_replica *replica_on(struct metadata_partition *p, const s
     return NULL;
 }
 
+/* The move only gives one replica another disk. */
+static bool keeps_nodes(const Cairn__Command__PartitionMove *move)
+{
+    return move->disk != NULL && move->n_nodes == 0;
+}
+
+static bool disk_goal_fits(const struct metadata_partition *p, const Cairn__Command__PartitionMove *move,
+                           struct metadata_reply *reply)
+{
+    const struct metadata_replica *r = metadata_replica_on(p, move->disk->node);
+    bool is_wanted = keeps_nodes(move) && r != NULL && !r->removing;
+
+    for (size_t i = 0; i < move->n_nodes; i++) {
+        is_wanted |= move->nodes[i] == move->disk->node;
+    }
+    if (move->disk->shard >= UINT8_MAX) {
+        metadata_refuse(reply, ERR_INVALID, "no node has a shard %u", move->disk->shard);
+        return false;
+    }
+    if (!is_wanted) {
+        metadata_refuse(reply, ERR_BUSY, "%s/%u has just left node %u: try again", p->topic->name, p->partition,
+                        move->disk->node);
+    }
+    return is_wanted;
+}
+
 static bool move_fits(const struct metadata_fsm *m, const Cairn__Command__PartitionMove *move,
                       struct metadata_reply *reply)
 {
@@ -46,6 +72,12 @@ static bool move_fits(const struct metadata_fsm *m, const Cairn__Command__Partit
     if (p == NULL) {
         metadata_refuse(reply, ERR_UNKNOWN_TOPIC, "no partition has group %llu", (unsigned long long)move->group);
         return false;
+    }
+    if (move->disk != NULL && !disk_goal_fits(p, move, reply)) {
+        return false;
+    }
+    if (keeps_nodes(move)) {
+        return true;
     }
     if (p->revision != move->revision) {
         metadata_refuse(reply, ERR_BUSY, "the replicas of %s/%u have just been changed by somebody else: try again",
@@ -104,13 +136,34 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     memcpy(p->replicas, next, n * sizeof next[0]);
     p->n_replicas = n;
     p->revision = index;
-    for (uint32_t i = 0; i < n; i++) {
-        p->moves |= next[i].adding || next[i].removing;
+    for (struct metadata_replica *r = p->replicas; r < p->replicas + n; r++) {
+        p->moves |= r->adding || r->removing;
+        if (r->removing || move->cancel) { /* it stays returning, because its group may have removed it already */
+            r->renew = false;
+            r->wanted_shard = 0;
+        }
     }
     p->automatic = p->moves && move->automatic;
     if (!p->moves) {
         p->preferred_node = p->replicas[0].node; /* only the order was changed */
     }
+    metadata_partition_changed(m, p);
+}
+
+/* Replicas from the id @first_new on were issued by this command, so their nodes open them on the wanted shard. */
+static void aim_at_disk(struct metadata_fsm *m, const Cairn__Command__PartitionMove *move, uint64_t first_new,
+                        uint64_t index)
+{
+    struct metadata_partition *p = metadata_find_partition(m, move->group);
+    struct metadata_replica *r = &p->replicas[metadata_replica_on(p, move->disk->node) - p->replicas];
+
+    metadata_partition_changing(m, p);
+    r->renew = r->replica < first_new && r->replica != move->disk->placed_replica;
+    r->returning |= r->renew && !MUTANT(RENEW_KEEPS_ID);
+    r->wanted_shard = (uint8_t)(move->disk->shard + 1);
+    p->moves = true;
+    p->automatic = false; /* or the cluster might cancel it */
+    p->revision = index;
     metadata_partition_changed(m, p);
 }
 
@@ -128,8 +181,14 @@ int metadata_apply_move_partitions(struct metadata_fsm *m, const Cairn__Command_
             return 0;
         }
     }
+    uint64_t first_new = m->replica_next;
     for (size_t i = 0; i < c->n_moves; i++) {
-        aim(m, c->moves[i], index);
+        if (!keeps_nodes(c->moves[i])) {
+            aim(m, c->moves[i], index);
+        }
+        if (c->moves[i]->disk != NULL) {
+            aim_at_disk(m, c->moves[i], first_new, index);
+        }
     }
     return 0;
 }
@@ -147,7 +206,8 @@ int metadata_apply_finish_move(struct metadata_fsm *m, const Cairn__Command__Met
     }
     metadata_partition_changing(m, p);
     while (n < p->n_replicas && !p->replicas[n].removing) { /* they are listed first */
-        p->replicas[n].adding = p->replicas[n].returning = false;
+        p->replicas[n].adding = p->replicas[n].returning = p->replicas[n].renew = false;
+        p->replicas[n].wanted_shard = 0;
         p->replicas[n].founder = false; /* the group exists: whoever is still empty gets its log from the others */
         p->replicas[n].founded_as = 0;
         n++;
@@ -185,7 +245,7 @@ int metadata_apply_replace_replica(struct metadata_fsm *m, const Cairn__Command_
             r->node = n->node;
             r->disk_id = n->disk_id;
             r->founder = false;
-            r->returning = false;
+            r->returning = r->renew = false; /* the successor opens on the wanted shard */
             p->revision = p->revision == 0 ? 0 : index; /* older programs do not count it */
             metadata_partition_changed(m, p);
             reply->value = (int64_t)r->replica;

@@ -126,7 +126,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
         r->founded_as = r->founder ? r->replica : r->founded_as;
         r->replica = m->replica_next++;
         r->disk_id = n->disk_id;
-        r->founder = r->returning = false;
+        r->founder = r->returning = r->renew = false;
     }
 }
 

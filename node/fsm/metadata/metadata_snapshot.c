@@ -152,6 +152,8 @@ static int put_partition(const struct metadata_partition *p, struct snapshot *s)
         replicas[i].adding = p->replicas[i].adding;
         replicas[i].removing = p->replicas[i].removing;
         replicas[i].returning = p->replicas[i].returning;
+        replicas[i].renew = p->replicas[i].renew;
+        replicas[i].wanted_shard = p->replicas[i].wanted_shard;
         replicas[i].founded_as = p->replicas[i].founded_as;
         pointers[i] = &replicas[i];
     }
@@ -492,6 +494,8 @@ static int take_partition(struct metadata_fsm *m, const Cairn__State__MetadataPa
         r->adding = from->replicas[i]->adding;
         r->removing = from->replicas[i]->removing;
         r->returning = from->replicas[i]->returning;
+        r->renew = from->replicas[i]->renew;
+        r->wanted_shard = (uint8_t)from->replicas[i]->wanted_shard;
         r->founded_as = from->replicas[i]->founded_as;
         if (!get_uuid(&from->replicas[i]->disk_id, &r->disk_id)) {
             return ERR_MALFORMED;

@@ -27,6 +27,9 @@ static void current(struct cluster_barrier *barrier, int error)
     struct service_move *m = container_of(barrier, struct service_move, barrier);
     Cairn__Command__MetadataCommand *command = NULL;
 
+    if (m->prepare != NULL) {
+        m->prepare(m);
+    }
     if (error != 0) {
         finish(m, error, SERVICE_NO_QUORUM);
         return;

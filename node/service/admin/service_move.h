@@ -13,6 +13,8 @@ struct service_move {
     uint32_t n;
     bool validate_only;
     uint32_t timeout_ms;
+    /* May be NULL. Runs once when the metadata is as current as it gets, and may change @moves and @n. */
+    void (*prepare)(struct service_move *m);
     void (*done)(struct service_move *m);
     /* used by the service */
     struct service *service;

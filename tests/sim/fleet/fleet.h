@@ -42,6 +42,7 @@ struct fleet_params {
     bool libcairn; /* with --queues: the members of the share group use libcairn */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool moves; /* partitions move; otherwise drawn from the seed */
+    bool renewals; /* replicas move to other shards of their nodes */
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool backup; /* fleet_backup.h */
     bool tier;   /* fleet_tier.h */

@@ -72,6 +72,7 @@
     X(probes_answered) /* ... without an error */                                                                      \
     X(topics_created)                                                                                                  \
     X(topics_deleted)                                                                                                  \
+    X(renewals) /* successors that were opened on another shard of their node */                                       \
     X(moves)                                                                                                           \
     X(drains)                                                                                                          \
     X(decommissions)                                                                                                   \
@@ -221,6 +222,8 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct node *node);
  * all are in the same state. @n nodes; NULL: a node that is gone for good. If false, gives the first reason. */
 bool oracle_converged(struct oracle *o, struct node *const *nodes, unsigned n, char *why, size_t size);
 
+/* From now on, no change of members may leave a group with fewer than two voters. */
+void oracle_expect_two_voters(struct oracle *o);
 /* True if the members of each group are voters, and each of them is the replica that its node has. */
 bool oracle_members_whole(struct oracle *o, struct node *const *nodes, unsigned n, char *why, size_t size);
 

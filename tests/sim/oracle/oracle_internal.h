@@ -75,6 +75,8 @@ struct seen_group {
     uint64_t members[CORE_MEMBERS_MAX];
     uint32_t n_members;
     uint64_t members_term; /* of that leader */
+    uint64_t removed[CORE_MEMBERS_MAX]; /* the last replicas that such a configuration has lost */
+    uint32_t n_removed;
     UT_hash_handle hh;
 };
 
@@ -241,6 +243,7 @@ struct oracle {
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];
+    bool two_voters; /* oracle_expect_two_voters() */
     uint32_t older_version;
     bool one_clock_off; /* at most */
     struct uuid cluster_id;

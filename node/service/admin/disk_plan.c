@@ -1,0 +1,219 @@
+#include "node/service/admin/disk_plan.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/service/service_internal.h"
+#include "node/shard/log_space.h"
+
+#define RENEWAL_REPLICAS_MIN 3
+#define PLAIN_PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+
+static bool has_shard(uint32_t shards, uint32_t shard)
+{
+    return (shards >> shard & 1) != 0;
+}
+
+static int by_group(const void *left, const void *right)
+{
+    const struct disk_plan_replica *a = left;
+    const struct disk_plan_replica *b = right;
+
+    return (a->group > b->group) - (a->group < b->group);
+}
+
+static int largest_first(const void *left, const void *right)
+{
+    const struct disk_plan_replica *a = left;
+    const struct disk_plan_replica *b = right;
+
+    return a->bytes != b->bytes ? (a->bytes < b->bytes) - (a->bytes > b->bytes) : by_group(a, b);
+}
+
+/* The shard that an earlier request has chosen for @r, if it has not got there yet. Otherwise SHARDS_MAX. */
+static uint32_t pending_shard(const struct disk_plan *plan, const struct metadata_replica *r)
+{
+    return r != NULL && r->renew && r->wanted_shard <= plan->n_shards ? r->wanted_shard - 1U : SHARDS_MAX;
+}
+
+/* Within one disk a replica needs no room, because its old copy is deleted first. */
+static int64_t needed_bytes(const struct disk_plan *plan, const struct disk_plan_replica *replica, uint32_t shard)
+{
+    return replica == NULL || plan->disk[replica->shard] == plan->disk[shard] ? 0 : replica->bytes;
+}
+
+static void reserve(struct disk_plan *plan, const struct disk_plan_replica *replica, uint32_t shard)
+{
+    plan->room_bytes[plan->disk[shard]] -= needed_bytes(plan, replica, shard);
+    plan->load[shard]++;
+}
+
+int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards)
+{
+    size_t n = 0;
+
+    *plan = (struct disk_plan){.service = s, .n_shards = service_shards(s)};
+    for (uint32_t i = 0; i < plan->n_shards; i++) {
+        n += shards[i].n_replicas;
+    }
+    plan->largest = calloc(2 * n + 1, sizeof *plan->largest);
+    if (plan->largest == NULL) {
+        return ERR_NOMEM;
+    }
+    plan->by_group = plan->largest + n;
+    for (uint32_t i = 0; i < plan->n_shards; i++) {
+        const struct shard_stats *stats = shards[i].stats;
+
+        assert(stats->log_disk < SHARDS_MAX);
+        plan->disk[i] = stats->log_disk;
+        plan->load[i] = shards[i].n_replicas;
+        plan->room_bytes[stats->log_disk] += (int64_t)(stats->log_bytes_max / 100 * LOG_SPACE_WARN_PERCENT) -
+                                             (int64_t)(stats->log_bytes - stats->log_dead_bytes);
+        for (const struct replica_size *r = shards[i].replicas; r < shards[i].replicas + shards[i].n_replicas; r++) {
+            plan->largest[plan->n_replicas++] = (struct disk_plan_replica){r->group, r->bytes, i};
+        }
+    }
+    memcpy(plan->by_group, plan->largest, n * sizeof *plan->largest);
+    qsort(plan->largest, n, sizeof *plan->largest, largest_first);
+    qsort(plan->by_group, n, sizeof *plan->by_group, by_group);
+    for (const struct disk_plan_replica *replica = plan->largest; replica < plan->largest + n; replica++) {
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), replica->group);
+        uint32_t shard = pending_shard(plan, p != NULL ? metadata_replica_on(p, service_self(s)) : NULL);
+
+        if (shard != SHARDS_MAX) {
+            reserve(plan, replica, shard);
+        }
+    }
+    return 0;
+}
+
+void disk_plan_close(struct disk_plan *plan)
+{
+    free(plan->largest);
+}
+
+/* Of @targets, the shard with the fewest replicas on the disk with the most room. SHARDS_MAX: none has enough. */
+static uint32_t best_shard(const struct disk_plan *plan, const struct disk_plan_replica *replica, uint32_t targets)
+{
+    uint32_t best = SHARDS_MAX;
+    int64_t best_bytes = 0;
+
+    for (uint32_t i = 0; i < plan->n_shards; i++) {
+        int64_t left_bytes = plan->room_bytes[plan->disk[i]] - needed_bytes(plan, replica, i);
+
+        if (!has_shard(targets, i) || left_bytes <= 0) {
+            continue;
+        }
+        if (left_bytes > best_bytes || (left_bytes == best_bytes && plan->load[i] <= plan->load[best])) {
+            best = i; /* among equals the last one, because shard 0 also serves the connections */
+            best_bytes = left_bytes;
+        }
+    }
+    return best;
+}
+
+/* Whether the goal of @m, or else that of the partition, has a replica on @node. @r is the one that is there. */
+static bool is_wanted(const struct control_move *m, const struct metadata_replica *r, uint32_t node)
+{
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        if (m->nodes[i] == node) {
+            return true;
+        }
+    }
+    return m->n_nodes == 0 && r != NULL && !r->removing;
+}
+
+/* @is_there: the replica is on a shard that was asked for. */
+static int check_replica(struct service *s, const struct metadata_partition *p, bool is_there, struct control_move *m)
+{
+    uint32_t self = service_self(s);
+    const struct metadata_replica *r = metadata_replica_on(p, self);
+    uint32_t replicas = m->n_nodes > 0 ? m->n_nodes : metadata_partition_wanted(p);
+
+    if (!is_wanted(m, r, self)) {
+        snprintf(m->text, sizeof m->text, "node %u has no replica of this partition, or is giving it up", self);
+        return ERR_NOT_FOUND;
+    }
+    int rv = metadata_fsm_require(service_metadata(s), METADATA_DISK_MOVES_VERSION, "moves between disks", m->text);
+    if (rv != 0) {
+        return rv;
+    }
+    if (metadata_is_coordinator(p->group) || !cluster_chooses_shard(service_cluster(s), p->group)) {
+        snprintf(m->text, sizeof m->text, "this replica moves only with its whole log, while node %u is stopped", self);
+    } else if (p->topic->deleted_ms != 0) {
+        snprintf(m->text, sizeof m->text, "its topic is deleted; to free the space now: cairn topic purge");
+    } else if (!is_there && r != NULL && !r->adding && replicas < RENEWAL_REPLICAS_MIN) {
+        snprintf(m->text, sizeof m->text,
+                 "the partition has fewer than 3 replicas, so it must leave node %u and return: cairn partition move "
+                 "TOPIC/PARTITION --to OTHER_NODES --wait, and then again with --to NODES --node %u --dir DIR",
+                 self, self);
+    } else {
+        return 0;
+    }
+    return ERR_REFUSED;
+}
+
+int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, uint32_t targets,
+                    struct control_move *m)
+{
+    struct service *s = plan->service;
+    const struct metadata_replica *r = metadata_replica_on(p, service_self(s));
+    const struct disk_plan_replica key = {.group = p->group};
+    const struct disk_plan_replica *replica = bsearch(&key, plan->by_group, plan->n_replicas, sizeof key, by_group);
+    uint64_t local = control_local_replica(service_control(s), p->group);
+    uint32_t pending = pending_shard(plan, r);
+
+    m->disk = (struct control_disk_goal){.node = service_self(s), .shard = service_shard_of(s, p->group)};
+    m->disk.bytes = replica != NULL ? (uint64_t)replica->bytes : 0;
+    bool is_there = r != NULL && has_shard(targets, m->disk.shard);
+    if (is_there && m->n_nodes == 0 &&
+        (!p->moves || r->removing || (!r->renew && local == r->replica) ||
+         metadata_fsm_version(service_metadata(s)) < METADATA_DISK_MOVES_VERSION)) {
+        return ERR_EXISTS;
+    }
+    int rv = check_replica(s, p, is_there, m);
+    if (rv != 0) {
+        return rv;
+    }
+    if (is_there) {
+        m->disk.placed_replica = local; /* this takes an earlier request back */
+        return 0;
+    }
+    if (pending != SHARDS_MAX && has_shard(targets, pending)) {
+        m->disk.shard = pending; /* its room is reserved */
+        return 0;
+    }
+    uint32_t best = best_shard(plan, replica, targets);
+    if (best == SHARDS_MAX) {
+        snprintf(m->text, sizeof m->text,
+                 "with its %" PRIu64 " MiB the target would be %d%% full or more: free space there, or add a disk",
+                 m->disk.bytes >> 20, LOG_SPACE_WARN_PERCENT);
+        return ERR_NO_SPACE;
+    }
+    m->disk.shard = best;
+    reserve(plan, replica, best);
+    return 0;
+}
+
+bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, size_t size)
+{
+    for (const struct disk_plan_replica *r = plan->largest; r < plan->largest + plan->n_replicas && r->bytes > 0; r++) {
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(plan->service), r->group);
+        struct control_move m = {0};
+
+        if (!has_shard(shards, r->shard) || p == NULL || p->moves || disk_plan_place(plan, p, ~shards, &m) != 0) {
+            continue;
+        }
+        const char *dir = service_log_dir(plan->service, m.disk.shard);
+        char shard[16];
+        bool is_plain = dir[strspn(dir, PLAIN_PATH_CHARACTERS)] == '\0'; /* a shell takes it as one word */
+
+        snprintf(shard, sizeof shard, "%u", m.disk.shard);
+        return (size_t)snprintf(command, size, "cairn partition move %s/%u --node %u %s %s", p->topic->name,
+                                p->partition, m.disk.node, is_plain ? "--dir" : "--shard", is_plain ? dir : shard) < size;
+    }
+    return false;
+}

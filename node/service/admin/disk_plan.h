@@ -1,0 +1,47 @@
+/* Decides whether, and to which shard, replicas of this node can move. It works on one measurement of the shards, and
+ * deducts the room of each replica that it has placed. Sets of shards have one bit for each. Hub thread. */
+#ifndef CAIRN_SERVICE_DISK_PLAN_H
+#define CAIRN_SERVICE_DISK_PLAN_H
+
+#include "node/control/control.h"
+#include "node/service/service.h"
+#include "node/shard/partition/partition_lag.h"
+
+/* What one shard has reported. */
+struct disk_plan_shard {
+    const struct shard_stats *stats; /* after shard_stats_divide_limits() */
+    const struct replica_size *replicas;
+    uint32_t n_replicas;
+};
+
+struct disk_plan_replica {
+    uint64_t group;
+    int64_t bytes;
+    uint32_t shard;
+};
+
+struct disk_plan {
+    struct service *service;
+    uint32_t n_shards;
+    uint32_t disk[SHARDS_MAX];         /* of each shard */
+    uint32_t load[SHARDS_MAX];         /* replicas of each shard */
+    int64_t room_bytes[SHARDS_MAX];    /* of each disk, until it is nearly full */
+    struct disk_plan_replica *largest; /* all replicas, the largest first */
+    struct disk_plan_replica *by_group;
+    size_t n_replicas;
+};
+
+/* @shards has an item for each shard of the node. Errors: ERR_NOMEM. */
+int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards) MUST_USE;
+void disk_plan_close(struct disk_plan *plan);
+
+/* Sets @m->disk so that this node's replica of @p gets to one of @targets. @m->nodes may name new nodes for @p.
+ * Errors, with @m->text: ERR_EXISTS it is there already, and @m->disk says where; ERR_NOT_FOUND this node has no such
+ * replica; ERR_NO_SPACE; ERR_REFUSED it cannot be renewed; those of metadata_fsm_require(). */
+int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, uint32_t targets,
+                    struct control_move *m) MUST_USE;
+
+/* Writes the command that moves the largest possible replica from @shards to another disk. False: there is none. */
+bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, size_t size);
+
+#endif
