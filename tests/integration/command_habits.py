@@ -183,6 +183,7 @@ def chosen_spellings(u):
             u.run(line.format(command), "write --time -2h", code=2)
     u.run("dead discard timer --time 2", "write --time -2s", code=2)
     u.run("topic delete-records timed --before-time 2020-01-01 --time 90s", "is short for --timeout")
+    u.run("topic delete-records timed --before-offset 0 --time 90s", "is short for --timeout")
     u.run("topic delete-records timed --all --timeo 90s --dry-run")
     for option, offset, executed in (time + " --no-dry-run", 1, True), ("--time -1h --yes", 3, False):
         reset = json.loads(u.run(f"group reset-offsets timer --topic timed {option} --json"))

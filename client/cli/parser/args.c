@@ -245,20 +245,34 @@ static void timeout_note(const struct slot *slot, char **argv)
     }
 }
 
+static const struct arg *arg_named(const struct command *command, const char *name)
+{
+    for (const struct arg *arg = command->args; arg != NULL && arg->name != NULL; arg++) {
+        if (strcmp(arg->name, name) == 0) {
+            return arg;
+        }
+    }
+    return NULL;
+}
+
+static bool has_text(const struct command *command, const void *target, const char *name)
+{
+    const struct arg *arg = arg_named(command, name);
+
+    return arg != NULL && *(const char *const *)((const uint8_t *)target + arg->offset) != NULL;
+}
+
 /* Whoever meant an age would get no filter at all. Returns false after an error. */
 static bool timeout_check(const struct cli *cli, const struct command *command, const void *target)
 {
     const char *value = cli->timeout_like_time;
-    const struct arg *time = command->args;
 
-    while (time != NULL && time->name != NULL && strcmp(time->name, "time") != 0) {
-        time++;
-    }
-    if (value == NULL || time == NULL || time->name == NULL) {
+    if (value == NULL || arg_named(command, "time") == NULL) {
         return true;
     }
     const char *unit = units_number(value, &(uint64_t){0}) ? "s" : ""; /* an age needs one */
-    if (command->time_limits_change && *(const char *const *)((const uint8_t *)target + time->offset) == NULL) {
+    if (command->time_limits_change && !has_text(command, target, "time") &&
+        !has_text(command, target, "before-offset")) {
         (void)cli_usage(command, "--time %s is ambiguous: write --time -%s%s for that long ago, or --timeout %s", value,
                         value, unit, value);
         return false;
