@@ -272,6 +272,7 @@
     X(MIRROR_IDLE_NOTES_NOTHING, "an idle mirror does not follow the source's log start")                              \
     X(FOLLOWER_ADMITS_WRITERS, "a mirrored partition admits producers before its first PartitionFollow")               \
     X(ORPHANS_OF_SOURCE_ABORTED, "the open transactions of a mirror's source are aborted as orphans")                  \
+    X(OPENS_IN_SOURCE_EPOCH, "a promoted partition admits writers in a leader epoch that its source has used")         \
     X(SOURCE_EPOCH_TAKEN_AS_OWN, "a leader epoch of a mirror's source is looked up in the own list")                   \
     X(PRODUCER_IDS_FROM_ONE, "producer ids do not move to the cluster's own range")                                    \
     X(OPEN_KEEPS_OWN_PRODUCERS, "a promotion keeps the source's producers whose ids this cluster has issued")          \

@@ -186,10 +186,10 @@ enum core_catch_up_status core_catch_up_status(const struct core *core, uint64_t
 int core_transfer(struct core *core, uint64_t replica) MUST_USE;
 uint64_t core_transferee(const struct core *core);
 
-/* Stop leading without a successor. The replica becomes a follower in the next term. Unlike core_transfer(), this needs
- * neither the followers nor the disk. The group must have another member.
+/* Stop leading without a successor. The replica becomes a follower in @term, which is above the present one. Unlike
+ * core_transfer(), this needs neither the followers nor the disk.
  * Errors: ERR_NOT_LEADER, ERR_SHUTDOWN. */
-int core_resign(struct core *core) MUST_USE;
+int core_resign(struct core *core, uint64_t term) MUST_USE;
 
 /* A hint to the processor: the core is about to be used. */
 void core_prefetch(const struct core *core);

@@ -484,7 +484,7 @@ int core_receive(struct core *core, const struct core_message *m, struct entry *
 
 /* libraft has no call for this, but a leader that hears of a later term becomes a follower in it. Raft allows that at any
  * time: it is the same as an election that another replica has begun and lost. */
-int core_resign(struct core *core)
+int core_resign(struct core *core, uint64_t term)
 {
     int rv = core_enter(core);
 
@@ -494,13 +494,9 @@ int core_resign(struct core *core)
     if (!core_is_leader(core)) {
         return core_leave(core, ERR_NOT_LEADER);
     }
-    struct core_message later = {.type = CORE_APPEND_RESULT, .term = core->raft.current_term + 1};
+    /* libraft compares the term before it looks at the sender, so this also works in a group of one. */
+    struct core_message later = {.type = CORE_APPEND_RESULT, .from = core->raft.id, .term = term};
 
-    for (uint32_t i = 0; i < core->config->n; i++) {
-        if (core->config->members[i].id != core->raft.id) {
-            later.from = core->config->members[i].id;
-        }
-    }
-    assert(later.from != 0); /* a group of one has nobody else who could lead */
+    assert(term > core->raft.current_term);
     return core_leave(core, step_append_result(core, &later, 0, 0));
 }

@@ -427,6 +427,7 @@ bool wheel_stalled(struct group_host *host); /* true if the loop has stalled; th
 /* stand.c */
 void stand_turn(struct group_host *host);
 void stand_due(struct group *g); /* stand for election, if it is time to */
+void stand_now(struct group *g);  /* a follower without a leader stands in one of the next turns */
 void stand_soon(struct group *g); /* in one of the next turns: wake, and stand if it is time to */
 int stand_before_vote(struct group *g, const struct core_message *m) MUST_USE; /* the core is about to get this request */
 void stand_after_vote(struct group *g, const struct core_message *m);          /* the core has answered it */

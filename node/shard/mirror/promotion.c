@@ -1,10 +1,14 @@
 #include "node/shard/mirror/promotion.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_transaction.h"
 #include "proto/base/mutant.h"
+#include "raft/group/election/resign.h"
+
+#define EPOCH_DISTANCE 1000 /* more than the source's elections since it wrote the last copied batch */
 
 /* Whether the topic was reversed, and the partition has not begun to follow since. */
 static bool awaits_fence(const struct partition *p)
@@ -77,6 +81,23 @@ static struct entry *open_entry(const struct partition *p)
     return follow_open_entry(&forgotten, p->settings.keeps_aborted);
 }
 
+/* A consumer that has read records of the source which were never copied asks where their leader epoch ends (KIP-320).
+ * It learns of the truncation only if this cluster's writers never had that epoch (follow_epoch_end()). So the term
+ * first moves away from the source's. The random part keeps two clusters apart that have copied no batch between their
+ * promotions. False: it is far enough already. */
+static bool skip_source_epochs(struct partition *p)
+{
+    int64_t source = follow_state_of(p->fsm)->source_epoch;
+    int64_t term = (int64_t)p->replica.term;
+
+    if (llabs(term - source) >= EPOCH_DISTANCE || source > INT32_MAX / 2 || MUTANT(OPENS_IN_SOURCE_EPOCH)) {
+        return false;
+    }
+    uint64_t extra = env_random(p->replica.shard->env) % (8 * (uint64_t)EPOCH_DISTANCE);
+    group_skip_terms(p->replica.group, (uint64_t)(source + EPOCH_DISTANCE) + extra);
+    return true;
+}
+
 /* After an error, the next applied entry or check for old records tries again. */
 static void promotion_wake(struct partition *p)
 {
@@ -95,7 +116,7 @@ static void promotion_wake(struct partition *p)
         }
         return;
     }
-    if (abort_transactions(p) == 0 && partition_propose(p, open_entry(p)) == 0) {
+    if (!skip_source_epochs(p) && abort_transactions(p) == 0 && partition_propose(p, open_entry(p)) == 0) {
         follow_proposed(p->fsm, FOLLOW_OPENED);
     }
 }

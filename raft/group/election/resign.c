@@ -33,7 +33,7 @@ static void resign_all(struct group_host *host)
             continue;
         }
         group_unconfirm(g);
-        int rv = core_resign(g->core);
+        int rv = core_resign(g->core, core_term(g->core) + 1);
         assert(rv == 0 || rv == ERR_SHUTDOWN);
         group_after(g);
         n++;
@@ -42,6 +42,22 @@ static void resign_all(struct group_host *host)
         host->stats.resignations += n;
         log_event(host->env->logger, LOG_WARN, "leaders_resigned", "node=%u groups=%u", host->params.node, n);
     }
+}
+
+void group_skip_terms(struct group *g, uint64_t term)
+{
+    if (g->state != GROUP_OPEN || g->fail_err != 0 || !group_still_leads(g)) {
+        return;
+    }
+    assert(term < core_term(g->core) + GROUP_TERM_REACH); /* the others would take it for a forced recovery */
+    group_wake(g);
+    group_unconfirm(g);
+    int rv = core_resign(g->core, term);
+    assert(rv == 0 || rv == ERR_SHUTDOWN);
+    if (rv == 0) {
+        stand_now(g);
+    }
+    group_after(g);
 }
 
 /* The wait also lets the other nodes notice if they have the same trouble, as when shared storage pauses. */

@@ -13,6 +13,9 @@ struct group_host;
 /* Call it every TRANSPORT_SIGNAL_MS, after group_host_nodes(). */
 void group_host_degraded(struct group_host *host, bool degraded);
 
+/* A leader resigns, and stands for election after @term, which is above its own. Other replicas do nothing. */
+void group_skip_terms(struct group *g, uint64_t term);
+
 /* Whether a leader on this host has lately waited for more than a second to commit an entry. */
 bool group_host_commits_late(const struct group_host *host);
 

@@ -47,7 +47,7 @@ void stand_soon(struct group *g)
     }
 }
 
-static void stand_now(struct group *g)
+void stand_now(struct group *g)
 {
     g->stand_ms = g->host->now_ms;
     g->stand_put_off = STAND_PUT_OFF_MAX;
