@@ -40,6 +40,7 @@ struct fleet_params {
     bool trace;
     bool light; /* the same faults, but only the clients for storage and moves, and a short end: for large campaigns */
     bool libcairn; /* with --queues: the members of the share group use libcairn */
+    bool grow;    /* nodes get more disks and shards, at the end together with a lost log */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
     bool moves; /* partitions move; otherwise drawn from the seed */
     bool renewals; /* replicas move to other shards of their nodes */

@@ -85,6 +85,7 @@ struct fleet_config {
     bool stalls;      /* a node without its peers may also have a disk that stalls for seconds */
     bool wipe; /* one node loses its disk */
     bool copy; /* at the end one node gets an old copy of its disk */
+    bool grows; /* nodes get more disks and shards between starts */
     bool lies; /* one node's disk lies */
     unsigned liar; /* the node whose disk does either, from 1; 0: none */
     bool
@@ -155,6 +156,8 @@ void fleet_day_goes_by(struct fleet *c);
 void fleet_sleeps(struct fleet *c);            /* all nodes run, and nobody has work */
 void fleet_repairs(struct fleet *c);           /* likewise */
 void fleet_put_back_copy(struct fleet *c);     /* likewise; the last step of a run */
+/* All nodes run, and every group has its members. Returns the node that has lost a log, and has yet to be filled. */
+struct fleet_node *fleet_grow_with_lost_log(struct fleet *c);
 /* Whether the nodes scrub their logs, again and again. */
 static inline bool fleet_scrubs(const struct fleet *c)
 {
