@@ -27,7 +27,6 @@ struct workload {
     bool upgrades;          /* the cluster begins with the previous version, so clients must need nothing newer */
     bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */
-    bool renewals;          /* replicas move to other shards of their nodes */
     bool keys_in_transactions; /* the keeper has a transactional producer too */
     bool clocks_lie;        /* all clocks are wrong by days at some time, so the age of records decides nothing */
     uint32_t batch_gap_ms;  /* mean time between two batches that a producer sends to a partition */
@@ -72,7 +71,6 @@ extern const struct client_kind client_real_members; /* of a consumer group */
 extern const struct client_kind client_admin;        /* creates the topics, and deletes one */
 extern const struct client_kind client_locksmith;    /* switches TLS between nodes on and off */
 extern const struct client_kind client_mover;        /* moves partitions between nodes */
-extern const struct client_kind client_renewer;      /* moves replicas between the shards of a node */
 extern const struct client_kind client_pedant;       /* raises epochs and sends records again, more often than any real
                                                         client */
 extern const struct client_kind client_expiring;     /* writes to a topic that keeps little */
