@@ -20,6 +20,7 @@ struct group_remains {
     bool damaged;              /* it has stopped, or its extract has rot that nobody repairs */
     struct core_config config; /* empty if it has stopped */
     struct entry *newest;      /* the last batch or command up to @last, or NULL; the caller releases it */
+    int64_t extract_mark;      /* not 0: @last is the end of its extract, which has this mark */
     /* used by the host */
     struct group_host *host;
     uint8_t kind;
@@ -45,7 +46,8 @@ struct group_force {
 };
 /* Errors: ERR_NOT_FOUND there is no such replica; ERR_EXISTS it has the term already. */
 int group_force_check(struct group_host *host, const struct group_force *f) MUST_USE;
-/* Whether @g has copied an extract of entries that it would lack if its log ended at @last. */
+/* Whether @g has copied an extract, and has not applied the entries that it stands for, and its log up to @last does
+ * not continue beyond them. */
 bool group_lacks_extracted(const struct group *g, uint64_t last);
 /* Replace the log of such a replica by a snapshot at the end of its extract, with the encoded @state. Close the replica
  * and call group_force() in the same turn. */
