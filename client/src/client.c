@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/un.h>
 
+#include "client/src/client_tokens.h"
 #include "client/src/credentials.h"
 #include "proto/base/address.h"
 
@@ -109,8 +110,14 @@ static void leaders_close(struct leaders *l)
 int cairn_client_open(const char *bootstrap, const struct cairn_options *options, struct cairn_client **out,
                       struct cairn_error *error)
 {
+    return client_open_with_tokens(bootstrap, options, NULL, out, error);
+}
+
+int client_open_with_tokens(const char *bootstrap, const struct cairn_options *options, struct token_source *tokens,
+                            struct cairn_client **out, struct cairn_error *error)
+{
     struct cairn_client *client;
-    struct credentials credentials = {.mechanism = -1};
+    struct credentials credentials = {.tokens = tokens, .mechanism = -1};
     struct engine_config config;
     struct tls_options tls = {0};
     int rv = ARGUMENTS("open client", error, {"bootstrap", bootstrap}, {"out", out});
@@ -242,6 +249,9 @@ int cairn_client_close(struct cairn_client *client)
     driver_stop(&client->driver);
     driver_tls_free(client->tls);
     leaders_close(&client->leaders);
+    if (client->login != NULL && client->login->tokens != NULL && client->login->tokens->close != NULL) {
+        client->login->tokens->close(client->login->tokens);
+    }
     credentials_close(client->login);
     fork_guard_close(&client->fork);
     free(client);

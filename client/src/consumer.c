@@ -438,8 +438,9 @@ static int poll_chunk(struct cairn_consumer *c, struct chunk *chunk, struct cair
     int rv = chunk->status;
 
     if (rv != 0) {
+        bool has_text = rv == ERR_AUTHENTICATION && c->engine->refusal[0] != '\0';
         error_set(error, rv, "read %.100s partition %u at offset %lld: %s%s", p->topic, p->partition,
-                  (long long)p->position, err_text(rv),
+                  (long long)p->position, has_text ? c->engine->refusal : err_text(rv),
                   rv == ERR_OFFSET_OUT_OF_RANGE ? ": seek, or set on_out_of_range" : "");
         chunk_free(chunk);
         return rv;

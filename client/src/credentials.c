@@ -13,6 +13,7 @@
 
 struct owned_login {
     struct login login;
+    struct token_source file;
     char token_file[];
 };
 
@@ -40,11 +41,10 @@ static int read_token(struct login *login, char errmsg[ERRMSG_SIZE])
     return 0;
 }
 
-static void renew_token(struct login *login)
+static int reread_token(struct token_source *source, const uint8_t *cluster_id, char *token, char *errmsg)
 {
-    char errmsg[ERRMSG_SIZE];
-
-    (void)read_token(login, errmsg);
+    (void)read_token(&container_of(source, struct owned_login, file)->login, errmsg);
+    return 0;
 }
 
 /* Returns which option is missing or does not go with the others, or NULL. */
@@ -65,7 +65,7 @@ static const char *mismatch(const struct credentials *c, bool has_token, bool ne
 /* Returns what is wrong, possibly in @text, or NULL. */
 static const char *fill(struct login *login, const struct credentials *c, char text[2 * ERRMSG_SIZE])
 {
-    bool has_token = c->token != NULL || c->token_file != NULL;
+    bool has_token = c->token != NULL || c->token_file != NULL || c->tokens != NULL;
     char errmsg[ERRMSG_SIZE];
     const char *wrong;
 
@@ -78,8 +78,13 @@ static const char *fill(struct login *login, const struct credentials *c, char t
     if (RAND_bytes(login->secret, sizeof login->secret) != 1) {
         return "the system gives no random bytes";
     }
+    if (c->tokens != NULL) {
+        login->tokens = c->tokens;
+        return NULL;
+    }
     if (c->token_file != NULL) {
-        login->renew_token = renew_token;
+        login->tokens = &container_of(login, struct owned_login, login)->file;
+        *login->tokens = (struct token_source){.get = reread_token, .origin = "token_file"};
         if (read_token(login, errmsg) != 0) {
             snprintf(text, 2 * ERRMSG_SIZE, "option token_file: %.120s cannot be read: %s", c->token_file, errmsg);
             return text;
@@ -112,7 +117,8 @@ int credentials_open(const struct credentials *c, struct login **out, struct cai
     const char *wrong;
 
     *out = NULL;
-    if (c->user == NULL && c->password == NULL && c->token == NULL && c->token_file == NULL && c->mechanism < 0) {
+    if (c->user == NULL && c->password == NULL && c->token == NULL && c->token_file == NULL && c->tokens == NULL &&
+        c->mechanism < 0) {
         return 0;
     }
     own = calloc(1, sizeof *own + strlen(path) + 1);

@@ -12,6 +12,7 @@ struct credentials {
     const char *password;
     const char *token;
     const char *token_file;
+    struct token_source *tokens; /* instead of these two; borrowed */
     int mechanism;  /* enum login_mechanism; -1: not set */
     bool encrypted; /* the client uses TLS */
 };

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/src/client.h"
+#include "client/src/client_tokens.h"
 #include "proto/base/units.h"
 
 struct option_pair {
@@ -34,6 +35,34 @@ void cairn_options_free(struct cairn_options *options)
         free(pair);
     }
     free(options);
+}
+
+const char *options_get(const struct cairn_options *options, const char *name)
+{
+    const struct option_pair *pair = options != NULL ? options->pairs : NULL;
+
+    while (pair != NULL && strcmp(pair->name, name) != 0) {
+        pair = pair->next;
+    }
+    return pair != NULL ? pair->value : NULL;
+}
+
+char *options_take(struct cairn_options *options, const char *name)
+{
+    if (options_get(options, name) == NULL) {
+        return NULL;
+    }
+    struct option_pair **at = &options->pairs;
+    while (strcmp((*at)->name, name) != 0) {
+        at = &(*at)->next;
+    }
+    struct option_pair *pair = *at;
+    char *value = pair->value;
+
+    *at = pair->next;
+    free(pair->name);
+    free(pair);
+    return value;
 }
 
 int cairn_options_set(struct cairn_options *options, const char *name, const char *value)

@@ -170,6 +170,9 @@ static void hello_apply(struct conn *conn, const Cairn__Native__HelloResponse *m
     if (m->payload_max_bytes > 0 && m->payload_max_bytes < conn->payload_max) {
         conn->payload_max = m->payload_max_bytes;
     }
+    if (m->cluster_id.len == sizeof conn->login.cluster_id) {
+        memcpy(conn->login.cluster_id, m->cluster_id.data, sizeof conn->login.cluster_id);
+    }
     conn->greeter = m->node;
     engine->reached_majority = engine->reached_majority || !m->is_cut_off;
     engine->cut_off_node = engine->reached_majority ? 0 : m->node;

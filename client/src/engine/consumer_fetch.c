@@ -1,4 +1,5 @@
 /* The consumer's requests to leaders and followers, and what their answers mean. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -460,6 +461,23 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
     return r != NULL;
 }
 
+/* The partition goes on if the login works again, so the program decides whether to wait. */
+static void partition_refused(struct consumer_partition *p, const char *refusal)
+{
+    struct consumer *c = p->consumer;
+    const struct chunk *last = list_empty(&c->chunks) ? NULL : list_entry(c->chunks.prev, struct chunk, link);
+
+    if (p->follower != 0) {
+        consumer_follower_failed(p);
+        return;
+    }
+    (void)snprintf(c->refusal, sizeof c->refusal, "%s", refusal);
+    if (last == NULL || last->status != ERR_AUTHENTICATION || last->partition->paused) { /* one error is enough */
+        consumer_tell(p, ERR_AUTHENTICATION);
+    }
+    consumer_later(p, false);
+}
+
 /* Returns the connection to the leader or the follower of @p, if @p must ask now. */
 static struct conn *partition_due(struct consumer *c, struct consumer_partition *p)
 {
@@ -479,11 +497,11 @@ static struct conn *partition_due(struct consumer *c, struct consumer_partition 
     }
     node = consumer_follower_node(p);
     node = node != NULL ? node : meta_leader(engine, p->meta, p->partition);
-    if (node == NULL) {
-        return NULL; /* new metadata will start a turn */
-    }
-    conn = meta_conn(engine, node, LANE_FETCH);
-    if (conn == NULL) {
+    conn = node != NULL ? meta_conn(engine, node, LANE_FETCH) : NULL;
+    const char *refusal = conn == NULL ? login_refusal(engine, node) : NULL;
+    if (refusal != NULL) {
+        partition_refused(p, refusal);
+    } else if (conn == NULL && node != NULL) { /* without a node, new metadata will start a turn */
         consumer_wake_at(c, engine->now_ns + CONSUMER_RETRY_MIN_MS * NS_PER_MS);
     }
     return conn;

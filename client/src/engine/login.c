@@ -10,14 +10,45 @@
 
 /* A node may hear of a new user a moment after the others. So only this many refusals end the calls that wait. */
 #define REFUSALS_FINAL 3
+/* Consumers and producers have more patience. One node may lag this far behind a change of users (I16). */
+#define REFUSED_BY_ALL_MS 3000
+#define REFUSED_BY_ONE_MS 10000
+#define REFUSAL_PAUSE_MS 5000 /* longer than the client waits between two attempts */
+
+static bool span_is_current(const struct refusal_span *span, uint64_t now_ns)
+{
+    return span->last_ns != 0 && now_ns < span->last_ns + REFUSAL_PAUSE_MS * NS_PER_MS;
+}
+
+static void span_extend(struct refusal_span *span, uint64_t now_ns)
+{
+    if (!span_is_current(span, now_ns)) {
+        span->first_ns = now_ns;
+    }
+    span->last_ns = now_ns;
+}
+
+static bool span_lasts(const struct refusal_span *span, uint64_t now_ns, uint64_t duration_ms)
+{
+    return span_is_current(span, now_ns) && span->last_ns >= span->first_ns + duration_ms * NS_PER_MS;
+}
 
 static void fail(struct conn *conn, int error, const char *text)
 {
     struct engine *engine = conn->engine;
+    struct login *login = engine->config.login;
 
     snprintf(engine->trouble, sizeof engine->trouble, "%.60s: %.190s", conn->address, text);
     conn_drop(conn, err_retriable(error) ? error : ERR_CLOSED);
-    if (error == ERR_AUTHENTICATION && ++engine->config.login->refusals >= REFUSALS_FINAL) {
+    if (error != ERR_AUTHENTICATION) {
+        return;
+    }
+    memcpy(login->refusal, engine->trouble, sizeof login->refusal);
+    if (conn->node != NULL) {
+        span_extend(&conn->node->refused, engine->now_ns);
+    }
+    span_extend(&login->refused, engine->now_ns);
+    if (++login->refusals >= REFUSALS_FINAL) {
         calls_refuse(engine, error, engine->trouble);
     }
 }
@@ -25,6 +56,11 @@ static void fail(struct conn *conn, int error, const char *text)
 static void succeed(struct conn *conn, uint64_t lifetime_ms)
 {
     lifetime_ms = lifetime_ms < UINT32_MAX ? lifetime_ms : UINT32_MAX;
+    struct meta_node *node = meta_node_get(conn->engine, conn->greeter, NULL);
+    if (node != NULL) {
+        node->refused.last_ns = 0;
+    }
+    conn->engine->config.login->refused.last_ns = 0;
     conn->engine->config.login->refusals = 0;
     conn->login.again_ns = lifetime_ms == 0 ? 0 : conn->engine->now_ns + lifetime_ms * NS_PER_MS / 4 * 3;
     if (conn->state == CONN_GREETING) {
@@ -70,8 +106,13 @@ static void send_secret(struct conn *conn)
         fail(conn, ERR_AUTHENTICATION, "PLAIN and OAUTHBEARER need TLS");
         return;
     }
-    if (login->renew_token != NULL) {
-        login->renew_token(login);
+    if (login->tokens != NULL) {
+        char errmsg[ERRMSG_SIZE];
+        int rv = login->tokens->get(login->tokens, conn->login.cluster_id, login->token, errmsg);
+        if (rv != 0) {
+            fail(conn, rv, errmsg);
+            return;
+        }
     }
     size = login->mechanism == LOGIN_PLAIN ? asprintf(&data, "%c%s%c%s", 0, login->user, 0, login->password)
                                            : asprintf(&data, "n,,\1auth=Bearer %s\1\1", login->token);
@@ -162,4 +203,26 @@ void login_turn(struct conn *conn)
     } else {
         engine_wake_at(conn->engine, conn->login.again_ns);
     }
+}
+
+static bool has_connection(const struct engine *engine)
+{
+    list_for_each (pos, &engine->conns) {
+        if (list_entry(pos, struct conn, link)->state == CONN_READY) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *login_refusal(const struct engine *engine, const struct meta_node *node)
+{
+    const struct login *login = engine->config.login;
+
+    if (login == NULL) {
+        return NULL;
+    }
+    bool by_node = node != NULL && span_lasts(&node->refused, engine->now_ns, REFUSED_BY_ONE_MS);
+    bool by_all = span_lasts(&login->refused, engine->now_ns, REFUSED_BY_ALL_MS) && !has_connection(engine);
+    return by_node || by_all ? login->refusal : NULL;
 }

@@ -2,6 +2,7 @@
 #ifndef CAIRN_CLIENT_LOGIN_H
 #define CAIRN_CLIENT_LOGIN_H
 
+#include "client/src/engine/meta.h"
 #include "proto/auth/sasl.h"
 #include "proto/auth/scram.h"
 #include "proto/base/err.h"
@@ -11,13 +12,14 @@ enum login_mechanism { LOGIN_SCRAM_SHA_256, LOGIN_SCRAM_SHA_512, LOGIN_PLAIN, LO
 
 struct conn;
 struct engine;
-struct meta_node;
 
 /* Provides a current token before each login, on the engine's thread. */
 struct token_source {
     /* @cluster_id: the 16 bytes that the node has sent in its greeting. @token has room for SASL_TOKEN_MAX bytes and a
      * NUL. Errors, with @errmsg: ERR_AUTHENTICATION there will be no token; ERR_BUSY there may be one later. */
     int (*get)(struct token_source *source, const uint8_t *cluster_id, char *token, char *errmsg);
+    void (*close)(struct token_source *source); /* may be NULL */
+    const char *origin;                         /* for people: where the tokens come from */
 };
 
 /* Who the client is. The engine borrows it, and changes its last part. */
@@ -26,14 +28,13 @@ struct login {
     char user[ACCESS_USER_SIZE];
     char password[SASL_PASSWORD_SIZE];
     char token[SASL_TOKEN_MAX + 1];
-    void (*renew_token)(struct login *login); /* before each use of @token; may be NULL */
-    struct token_source *tokens;              /* likewise */
-    bool encrypted;                           /* the connections have TLS */
-    uint8_t secret[SASL_SECRET_SIZE];         /* random; nonces are made from it */
+    struct token_source *tokens;      /* renews @token; may be NULL */
+    bool encrypted;                   /* the connections have TLS */
+    uint8_t secret[SASL_SECRET_SIZE]; /* random; nonces are made from it */
     /* zero at first */
     uint64_t nonces;
     unsigned refusals; /* in a row */
-    uint64_t refused_ns;       /* the first of them */
+    struct refusal_span refused;
     char refusal[ERRMSG_SIZE]; /* the last one */
     struct scram_keys keys;
 };

@@ -442,6 +442,8 @@ static void heartbeat_done(struct engine_call *call, int status, const struct fr
         membership_left_behind(g, status);
     } else if (status == ERR_FENCED_INSTANCE) {
         membership_end(g, status, err_text(status));
+    } else if (status == ERR_AUTHENTICATION && login_refusal(g->engine, NULL) != NULL) {
+        membership_end(g, status, call->text); /* a member without partitions has nothing else that would fail */
     }
     engine_wake_at(g->engine, 0);
     consumer_unlock(g->consumer);

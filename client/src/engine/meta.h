@@ -18,6 +18,12 @@ struct engine_call;
 /* Fetches have their own connections, so that a large answer does not delay an acknowledgement. */
 enum meta_lane { LANE_MAIN, LANE_FETCH, LANE_COUNT };
 
+/* A series of refusals of the client's login, without a success or a long pause between them. */
+struct refusal_span {
+    uint64_t first_ns;
+    uint64_t last_ns; /* 0: there is none */
+};
+
 struct meta_node {
     uint32_t id;
     bool alive; /* as some node reported it */
@@ -25,7 +31,7 @@ struct meta_node {
     struct conn *lanes[LANE_COUNT];        /* NULL: not connected */
     uint64_t connect_after_ns[LANE_COUNT]; /* back-off */
     unsigned connect_failures[LANE_COUNT];
-    uint64_t refused_ns; /* since when it refuses the client's login; 0: it does not */
+    struct refusal_span refused;
     bool doubted; /* it cannot be reached or does not answer: ask which nodes lead its partitions now */
     bool lost;    /* the program was told that the node is lost */
     UT_hash_handle hh;

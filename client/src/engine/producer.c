@@ -98,8 +98,18 @@ void producer_end(struct producer *p, struct batch *b, int status, int64_t base_
     producer_trim(p, b->partition);
 }
 
-/* For people: why a batch could not be sent in time. */
-static void producer_explain(struct batch *b)
+static const char *partition_refusal(struct producer *p, const struct producer_partition *pp)
+{
+    const struct meta_topic *topic = pp->topic->meta;
+    bool is_known = topic != NULL && pp->partition < topic->partition_count;
+
+    return login_refusal(p->engine,
+                         is_known ? meta_node_get(p->engine, topic->partitions[pp->partition].leader, NULL) : NULL);
+}
+
+/* Says why a batch could not be sent in time. Even with a refused login it has waited that long, because a new token
+ * would have saved it. */
+static void producer_explain(struct producer *p, struct batch *b)
 {
     const struct producer_partition *pp = b->partition;
     const char *last = pp->last_text != NULL ? pp->last_text
@@ -109,6 +119,11 @@ static void producer_explain(struct batch *b)
 
     if (b->text != NULL || (b->status != ERR_UNKNOWN_OUTCOME && b->status != ERR_TIMEOUT)) {
         return;
+    }
+    const char *refusal = partition_refusal(p, pp);
+    if (refusal != NULL) {
+        last = refusal;
+        b->status = b->status == ERR_TIMEOUT ? ERR_AUTHENTICATION : b->status;
     }
     snprintf(text, sizeof text, "%s; the last attempt for the partition ended with: %s", err_text(b->status), last);
     b->text = strdup(text); /* if there is no memory, there is only the code */
@@ -142,7 +157,7 @@ static void producer_tell(struct producer *p)
     }
     list_for_each (pos, &told) {
         struct batch *b = list_entry(pos, struct batch, link);
-        producer_explain(b);
+        producer_explain(p, b);
         if (host->delivered != NULL) {
             host->delivered(host, b);
         }

@@ -403,6 +403,10 @@ static void tick(struct engine_queue *q)
         if (node != NULL && (!is_connected(node) || (node->fetching != NULL && now_ns - node->fetch_ns > SLOW_NS))) {
             meta_topic_refresh(q->engine, q->parts.items[i].topic);
         }
+        const char *refusal = node != NULL && !is_connected(node) ? login_refusal(q->engine, leader) : NULL;
+        if (refusal != NULL) {
+            complain(q, ERR_AUTHENTICATION, q->parts.items[i].topic->name, refusal);
+        }
     }
     list_for_each_safe (pos, &q->ready) {
         struct job *job = list_entry(pos, struct job, link);
