@@ -38,12 +38,12 @@ static bool dead(const struct move_view *v, const struct move_member *m)
 
 static struct move_step step(enum move_kind kind, uint64_t replica, uint32_t node)
 {
-    return (struct move_step){kind, replica, node, NULL};
+    return (struct move_step){.kind = kind, .replica = replica, .node = node};
 }
 
 static struct move_step wait(const char *why)
 {
-    return (struct move_step){MOVE_WAIT, 0, 0, why};
+    return (struct move_step){.kind = MOVE_WAIT, .why = why};
 }
 
 /* Whether a majority of the voters would be level after @changed was promoted or removed. */

@@ -113,7 +113,8 @@ static void create(struct model *m)
     p = &metadata_fsm_topic_named(m->fsm, "t")->partitions[0];
     m->group = p->group;
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        m->members[m->n++] = (struct move_member){p->replicas[i].replica, p->replicas[i].node, true, true, true, true};
+        m->members[m->n++] =
+            (struct move_member){p->replicas[i].replica, p->replicas[i].node, true, true, true, true, true};
     }
     m->self = m->members[0].replica;
 }
@@ -199,7 +200,8 @@ static void obey(struct model *m, const struct move_step *step)
         for (uint32_t i = 0; i < m->n_left; i++) {
             assert_int_not_equal(m->left[i], step->replica); /* it never returns */
         }
-        m->members[m->n++] = (struct move_member){step->replica, step->node, false, !m->down[step->node], false, true};
+        m->members[m->n++] =
+            (struct move_member){step->replica, step->node, false, !m->down[step->node], false, true, true};
         return;
     case MOVE_PROMOTE:
         assert_true(at != NULL && !at->voter && at->level);
@@ -356,7 +358,7 @@ static void the_leader_that_leaves_hands_over_to_a_node_that_may_lead(void **sta
 
         for (uint32_t i = 1; i <= 4; i++) {
             v.listed[i - 1] = (struct metadata_replica){.replica = i, .node = i, .removing = i == 1, .adding = i == 4};
-            v.members[i - 1] = (struct move_member){i, i, true, true, true, i == fit};
+            v.members[i - 1] = (struct move_member){i, i, true, true, true, i == fit, true};
         }
         step = move_plan(&v);
         assert_int_equal(step.kind, MOVE_HAND_OVER);
@@ -371,7 +373,7 @@ static struct move_view replacing_a_dead_voter(void)
 
     for (uint32_t i = 1; i <= 4; i++) {
         v.listed[i - 1] = (struct metadata_replica){.replica = i, .node = i, .removing = i == 1, .adding = i == 4};
-        v.members[i - 1] = (struct move_member){i, i, i != 4, i != 1, i != 1, i != 1};
+        v.members[i - 1] = (struct move_member){i, i, i != 4, i != 1, i != 1, i != 1, true};
     }
     return v;
 }
