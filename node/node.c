@@ -12,6 +12,7 @@
 #include "node/registry/rest.h"
 #include "node/service/access/service_login.h"
 #include "node/service/admin/service_config.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/keyring/service_keyring.h"
 #include "node/service/queue/service_queue.h"
 #include "node/service/task/task.h"
@@ -207,6 +208,9 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     }
     cluster_on_enforce(control_cluster(n->control), enforce, n);
     service_secure(n->service, &params->security);
+    if (params->probes_listeners) {
+        service_probes_enable(n->service);
+    }
     service_keyring_open(n->service, &params->keyring);
     service_set_topic_defaults(n->service, params->control.default_partitions, params->control.default_replication,
                                params->auto_create_topics);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/service_rights.h"
 
 static bool must_authenticate(const struct conn *conn)
@@ -61,6 +62,7 @@ static void count_newcomer(struct conn *conn)
     }
     if (c->stats.newcomers >= c->params.gate.newcomers_max && !make_room(conn)) {
         c->stats.refused++;
+        service_probes_note_refusal(c->service);
         conn_close(conn, "connections.unauthenticated.max is reached");
         return;
     }
@@ -98,7 +100,9 @@ void conn_gate_opened(void *data)
     struct conn *conn = data;
     char reason[ERRMSG_SIZE];
 
-    if (!service_client_enter(conn->conns->service, &conn->entry, conn->stream.tls, reason)) {
+    if (stream_first_byte(&conn->stream) == PROBE_FIRST_BYTE) {
+        conn->probe.has_begun = true;
+    } else if (!service_client_enter(conn->conns->service, &conn->entry, conn->stream.tls, reason)) {
         conn_close(conn, reason);
     } else if (must_authenticate(conn)) {
         count_newcomer(conn);
@@ -149,7 +153,7 @@ void conn_gate_sweep(struct conns *c)
 
     list_for_each_safe (pos, &c->open) {
         struct conn *conn = list_entry(pos, struct conn, link);
-        bool open = conn->stream.state == STREAM_OPEN;
+        bool open = conn->stream.state == STREAM_OPEN && !conn->probe.has_begun;
         if (open && !service_client_stays(c->service, &conn->entry, reason) &&
             !service_is_changing(c->service, conn->ctx)) {
             conn_close(conn, reason);

@@ -8,6 +8,7 @@
 #include "node/native/native.h"
 #include "node/service/service_client.h"
 #include "proto/native/frame.h"
+#include "proto/native/listener_probe.h"
 
 /* Beyond its own requests under way, a connection draws on a number that all share. A longer queue inside the node would
  * raise no throughput, but would leave the CPU's caches, and so lower it. */
@@ -127,6 +128,12 @@ struct conn {
     struct list newcomer;
     uint64_t knocked_ms; /* when it became one */
     size_t newcomer_bytes;
+    struct {
+        bool has_begun; /* the connection brings a probe, so its session gets no bytes */
+        uint8_t size;   /* of @request so far */
+        uint8_t request[PROBE_REQUEST_SIZE];
+        uint8_t response[PROBE_RESPONSE_SIZE];
+    } probe;
     const struct conn_door *door;
     union {
         struct {
@@ -198,6 +205,9 @@ void conn_leave(struct conn *conn); /* ... and out of them, into @ended */
 void conn_touch(struct conn *conn); /* it was just used */
 void conn_accept(struct env_listener *listener, void *data, struct env_conn *socket);
 void conn_flush(struct conn *conn);
+/* In place of the stream's alloc() and read(), for a probe. */
+void conn_probe_alloc(struct conn *conn, uint8_t **base, size_t *len);
+void conn_probe_read(struct conn *conn, ssize_t n);
 void conn_go_on(struct conn *conn);
 void conn_turn(struct env_hook *hook);
 void conn_sweep(struct timer *timer);

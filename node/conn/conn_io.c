@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/service_thread.h"
 
 #define RETRY_MS 2 /* see conns.retry */
@@ -166,6 +167,10 @@ static void on_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t
     struct conn *conn = data;
     int rv;
 
+    if (conn->probe.has_begun) {
+        conn_probe_alloc(conn, base, len);
+        return;
+    }
     *len = 0;
     if (!list_empty(&conn->serve)) {
         conn->reading = false; /* until its frames are handled */
@@ -212,6 +217,10 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
 {
     struct conn *conn = data;
 
+    if (conn->probe.has_begun) {
+        conn_probe_read(conn, n);
+        return;
+    }
     if (n < 0 && !conn->pending) {
         conn_close(conn, n == -ERR_TLS ? conn->io->why : NULL);
         return;
@@ -502,6 +511,7 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
     c->stats.accepted++;
     if (!conn_place_free(c, env_conn_peer(c->env, socket)) || (conn = calloc(1, sizeof *conn)) == NULL) {
         c->stats.refused++;
+        service_probes_note_refusal(c->service);
         env_conn_close(c->env, socket, NULL, NULL);
         return;
     }

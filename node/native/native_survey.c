@@ -7,6 +7,7 @@
 #include "node/native/native_internal.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/health/service_check.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/service_guard.h"
 #include "node/service/service_rights.h"
 #include "proto/auth/oidc.h"
@@ -63,6 +64,19 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
         out->nodes[out->n_nodes++] = &nodes[i];
     }
     return out->n_nodes == n;
+}
+
+/* For the probes of "cairn cluster check". */
+static bool list_listeners(struct survey_request *r, Cairn__Native__SurveyResponse *out)
+{
+    out->listeners = take(r, out->n_nodes * METADATA_LISTENERS_MAX, sizeof *out->listeners);
+    for (size_t i = 0; out->listeners != NULL && i < out->n_nodes; i++) {
+        const Cairn__Native__ListenerReport *report = service_listener_report(r->survey.service, out->nodes[i]->node);
+        for (size_t k = 0; report != NULL && k < report->n_listeners; k++) {
+            out->listeners[out->n_listeners++] = report->listeners[k];
+        }
+    }
+    return out->listeners != NULL;
 }
 
 static void describe(const struct service *s, struct listed_partition *l)
@@ -231,6 +245,7 @@ static void surveyed(struct service_survey *v)
     }
     if ((m->whole && !list_nodes(r, &response)) ||
         ((m->partitions || m->moving) && !(list_partitions(r, m, &response) && list_decisions(r, &response))) ||
+        (m->whole && m->findings && !list_listeners(r, &response)) ||
         (m->findings && !list_findings(r, m->whole, &response))) {
         native_fail(&r->request, ERR_NOMEM, NULL);
         return;

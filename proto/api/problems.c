@@ -31,6 +31,8 @@ struct rule {
 /* The first rule that fits decides. No code may be its own indirect cause. */
 static const struct rule rules[] = {
     {"cluster_mismatch", "node_down", SAME_NODE, NULL},
+    {"certificate_invalid", "node_not_asked certificate_expires certificate_refused", SAME_NODE, NULL},
+    {"listener_unreachable", "node_not_asked", SAME_NODE, NULL},
     {"disk_hangs", "node_down metadata_behind", SAME_NODE, NULL},
     {"link_slow", "node_down metadata_behind", SAME_NODE, NULL},
     {"log_full", "at_risk", ANYWHERE, "have room"},

@@ -260,8 +260,7 @@ static int find_place(const void *key, const void *item)
     return by_place(key, *(void *const *)item);
 }
 
-/* The worst come first, and equal ones become one. The first @kept are in order already. */
-static void order_findings(Cairn__Native__SurveyResponse *whole, size_t kept)
+void merge_order_findings(Cairn__Native__SurveyResponse *whole, size_t kept)
 {
     Cairn__Native__Finding **all = whole->findings;
 
@@ -295,7 +294,7 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
 void merge_survey_begin(Cairn__Native__SurveyResponse *whole)
 {
     message_sort(whole, "partitions", by_place, false);
-    order_findings(whole, 0);
+    merge_order_findings(whole, 0);
     for (size_t i = 0; i < whole->n_nodes; i++) {
         take_logs(whole->nodes[i], whole->nodes[i]->node == whole->node ? whole : NULL);
     }
@@ -366,10 +365,21 @@ static bool add_finding(Cairn__Native__SurveyResponse *whole, uint32_t severity,
     return f->code != NULL && f->text != NULL && f->fix != NULL;
 }
 
-static bool add_not_asked(Cairn__Native__SurveyResponse *whole, const char *why)
+/* The other nodes may know why nobody can connect to @node. */
+static bool add_not_asked(Cairn__Native__SurveyResponse *whole, uint32_t node, const char *why)
 {
-    return add_finding(whole, SEVERITY_WARNING, "node_not_asked", why,
-                       "check its CPU limit, its log, and its address and version: cairn node list");
+    const char *fix = "check its CPU limit, its log, and its address and version: cairn node list";
+    char subject[32];
+
+    (void)snprintf(subject, sizeof subject, "Node %u ", node);
+    for (size_t i = 0; i < whole->n_findings; i++) {
+        const Cairn__Native__Finding *f = whole->findings[i];
+        if ((strcmp(f->code, "certificate_invalid") == 0 || strcmp(f->code, "listener_unreachable") == 0) &&
+            strncmp(f->text, subject, strlen(subject)) == 0) {
+            fix = f->fix;
+        }
+    }
+    return add_finding(whole, SEVERITY_WARNING, "node_not_asked", why, fix);
 }
 
 /* Only the settings that both nodes use count. Older nodes send none. */
@@ -400,7 +410,7 @@ bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNod
 {
     size_t ordered = whole->n_findings;
 
-    if (part != NULL ? !message_move(whole, part, "findings") : node->alive && !add_not_asked(whole, why)) {
+    if (part != NULL ? !message_move(whole, part, "findings") : node->alive && !add_not_asked(whole, node->node, why)) {
         return false;
     }
     if (part != NULL && !compare_token_settings(whole, part)) {
@@ -410,6 +420,6 @@ bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNod
         take_logs(node, part);
         take_partitions(whole, part);
     }
-    order_findings(whole, ordered);
+    merge_order_findings(whole, ordered);
     return part == NULL || take_decisions(whole, part);
 }

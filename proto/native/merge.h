@@ -54,5 +54,7 @@ void merge_sort_lag(Cairn__Native__GroupLag *lag);
 void merge_survey_begin(Cairn__Native__SurveyResponse *whole);
 bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNode *node,
                   Cairn__Native__SurveyResponse *part, const char *why);
+/* The worst come first, and equal ones become one. The first @kept are in order already. */
+void merge_order_findings(Cairn__Native__SurveyResponse *whole, size_t kept);
 
 #endif

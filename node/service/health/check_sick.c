@@ -4,6 +4,7 @@
 
 #include "node/cluster/condition.h"
 #include "node/service/health/service_check.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/service_internal.h"
 #include "node/shard/disk_watch.h"
 #include "raft/transport/quality.h"
@@ -13,6 +14,23 @@
 #define FIX_STUCK "check the MTU of the whole path (ping -M do -s 1472 OTHER_NODE), and firewalls between the nodes"
 #define FIX_LOSSY "check the network card, cable and switch port: ip -s link; ethtool -S DEVICE"
 #define FIX_HANGS "check the disk (dmesg; iostat -x 1); if it does not recover, stop that node with kill -9"
+
+static void check_listeners(struct check *c, uint32_t node)
+{
+    const Cairn__Native__ListenerReport *report = service_listener_report(c->service, node);
+    char why[PROBE_TEXT_SIZE];
+
+    for (size_t i = 0; report != NULL && i < report->n_listeners; i++) {
+        const Cairn__Native__ProbedListener *l = report->listeners[i];
+        if (probe_has_failed(l->outcome)) {
+            check_add(c, CHECK_ERROR, "listener_unreachable",
+                      "check advertised.listeners in its cairnd.conf, and the firewalls, DNS records and load "
+                      "balancers for that address",
+                      "Node %u is unreachable on its listener \"%s\" at %s, which works on other nodes: %s", node,
+                      l->name, l->address, probe_failure_text(l, why));
+        }
+    }
+}
 
 /* What a node says about itself. Its peers repeat it, because it may be unable to answer the check. */
 static void check_condition(struct check *c, uint32_t node)
@@ -54,10 +72,7 @@ static void check_condition(struct check *c, uint32_t node)
                   "node's clock is wrong",
                   node);
     }
-    if ((condition & NODE_LISTENER_UNREACHABLE) != 0) {
-        check_add(c, CHECK_ERROR, "listener_unreachable", "check advertised.listeners and the firewall of that node",
-                  "Node %u cannot be reached on one of its listeners", node);
-    }
+    check_listeners(c, node);
     if (condition == NODE_RECOVERING) {
         check_add(c, CHECK_NOTE, "node_recovering", "nothing; the node_degraded line in its log gives the cause",
                   "Node %u has had a fault lately, and gets its leaderships back later", node);

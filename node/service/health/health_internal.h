@@ -25,6 +25,7 @@ struct health_feature {
     uint64_t first_new_group; /* partitions from this id on were created in the last few seconds; 0: not known */
     uint64_t next_new_group;  /* replaces it at @settle_ms */
     uint64_t settle_ms;
+    bool probes_listeners;
     uint64_t refusal_logged_ms[16]; /* when a client may be named again, by a hash of its connection */
 };
 

@@ -15,6 +15,7 @@
 #include "node/fsm/schema/registry.h"
 #include "node/service/console/service_console.h"
 #include "node/service/consumer/service_group.h"
+#include "node/service/health/service_probes.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_guard.h"
 #include "node/service/service_internal.h"
@@ -280,6 +281,14 @@ static void sample_a_group(const struct job_kind *kind)
     AWAIT(was_cancelled() && has_succeeded(kind));
 }
 
+static void probe_listeners(const struct job_kind *kind)
+{
+    for (unsigned i = 0; i < d.n; i++) {
+        service_probes_enable(service_of(i));
+    }
+    AWAIT(was_cancelled() && has_succeeded(kind) && service_listener_report(service_of(0), 2) != NULL);
+}
+
 /* The first row whose prefix fits the job's name applies. */
 static const struct scenario {
     const char *prefix;
@@ -295,6 +304,7 @@ static const struct scenario {
     {"retention_hold", hold_retention},
     {"tier_location", change_bucket},
     {"audit_log", write_audit_record},
+    {"listener_probes", probe_listeners},
     {"lag_monitor", sample_a_group},
     {"console_history", sample_a_group},
 };

@@ -1,0 +1,265 @@
+/* The job that runs the rounds of service_probes.h. */
+#include "node/service/health/service_probes.h"
+
+#include <string.h>
+
+#include "node/cluster/condition.h"
+#include "node/service/health/health_internal.h"
+#include "node/service/health/probe_conn.h"
+#include "node/service/health/probe_rules.h"
+#include "node/service/task/job.h"
+#include "node/service/task/peer.h"
+#include "proto/base/mutant.h"
+#include "proto/native/merge.h"
+
+#define REPORT_ROUNDS_MAX 3                       /* an older report is dropped */
+#define REFUSAL_ROUNDS (2 * PROBE_FAULT_ROUNDS)   /* after a refusal, no listener becomes faulty for so long */
+#define FIRST_PROGRAM_VERSION 11                  /* programs that know only older cluster versions ignore reports */
+
+typedef Cairn__Native__ListenerReport Report;
+typedef Cairn__Native__ProbedListener Listener;
+
+struct listener_list {
+    Listener items[METADATA_LISTENERS_MAX];
+    Listener *pointers[METADATA_LISTENERS_MAX];
+};
+
+struct probes {
+    struct probe_conns conns;
+    struct probe_peers peers;
+    struct listener_list listeners; /* of this node */
+    Report own;                     /* has them, and no results */
+    uint32_t refusal_rounds;        /* that are left of REFUSAL_ROUNDS */
+};
+
+static struct probes *probes_of(const struct service *s)
+{
+    const struct job *job = job_find(s, &listener_probes_job, 0);
+
+    return job != NULL ? job->instance->state : NULL;
+}
+
+/* The peer with this id, or the place where it belongs. */
+static struct probe_peer *place_of(struct probe_peers *peers, uint32_t node)
+{
+    struct probe_peer *p = peers->items;
+
+    while (p < peers->items + peers->n && p->node < node) {
+        p++;
+    }
+    return p;
+}
+
+static struct probe_peer *find_peer(struct probe_peers *peers, uint32_t node)
+{
+    struct probe_peer *p = place_of(peers, node);
+
+    return p < peers->items + peers->n && p->node == node ? p : NULL;
+}
+
+/* A peer that has restarted may have other listeners, or may no longer allow probes. */
+static void drop_outdated_report(const struct service *s, struct probe_peer *p)
+{
+    if (p->report_rounds > REPORT_ROUNDS_MAX ||
+        !cluster_node_up_for(service_cluster(s), p->node, (uint32_t)(env_now_ms(s->env) - p->report_ms))) {
+        message_free(p->report);
+        *p = (struct probe_peer){.node = p->node, .has_reached = p->has_reached};
+    }
+}
+
+void health_handle_listeners(struct task *t, void *request)
+{
+    const Report *report = request;
+    uint32_t node = ((const struct peer_request *)t->state)->node;
+    struct probes *all = probes_of(t->service);
+
+    if (all != NULL && report->n_listeners <= METADATA_LISTENERS_MAX && all->peers.n < METADATA_NODES_MAX) {
+        struct probe_peer *p = place_of(&all->peers, node);
+        if (find_peer(&all->peers, node) == NULL) {
+            memmove(p + 1, p, (size_t)(all->peers.items + all->peers.n - p) * sizeof *p);
+            *p = (struct probe_peer){.node = node};
+            all->peers.n++;
+        }
+        drop_outdated_report(t->service, p);
+        message_free(p->report);
+        p->report = message_copy(report);
+        p->report_ms = env_now_ms(t->service->env);
+        p->report_rounds = 0;
+    }
+    peer_respond_bytes(t, (const uint8_t *)"", 0);
+}
+
+static void probe_done(struct probe_conns *conns, uint32_t node, const char *listener, struct probe_result result)
+{
+    struct probe_peer *p = find_peer(&container_of(conns, struct probes, conns)->peers, node);
+
+    for (size_t i = 0; p != NULL && p->report != NULL && i < p->report->n_listeners; i++) {
+        if (strcmp(p->report->listeners[i]->name, listener) == 0) {
+            probe_rules_record(&p->history[i], result);
+        }
+    }
+}
+
+static void age_reports(const struct service *s, struct probe_peers *peers)
+{
+    uint32_t kept = 0;
+
+    for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
+        p->report_rounds++;
+        drop_outdated_report(s, p);
+        if (p->report != NULL || metadata_fsm_node(service_metadata(s), p->node) != NULL) {
+            peers->items[kept++] = *p;
+        }
+    }
+    peers->n = kept;
+}
+
+/* Bad links also fail probes, and have their own finding. */
+static void judge_listeners(struct service *s, struct probes *all)
+{
+    uint32_t condition = cluster_node_condition(service_cluster(s), all->peers.self);
+    bool has_other_cause = all->refusal_rounds > 0 || (condition & NODE_LINKS_BAD) != 0;
+    bool any_fault = false;
+
+    all->refusal_rounds -= all->refusal_rounds > 0;
+    for (uint32_t i = 0; i < all->own.n_listeners; i++) {
+        Listener *l = all->own.listeners[i];
+        struct probe_result fault = probe_rules_judge(&all->peers, i, l->name);
+        bool is_new = fault.outcome != PROBE_NONE && l->outcome == PROBE_NONE;
+        char text[PROBE_TEXT_SIZE];
+
+        if (is_new && has_other_cause) {
+            continue;
+        }
+        l->outcome = fault.outcome;
+        l->answered_node = fault.answered_node;
+        any_fault |= fault.outcome != PROBE_NONE;
+        if (is_new) {
+            log_event(s->env->logger, LOG_ERROR, "listener_unreachable", "listener=%s address=%s text=\"%s\"", l->name,
+                      l->address, probe_failure_text(l, text));
+        }
+    }
+    cluster_set_listener_unreachable(service_cluster(s), any_fault && !MUTANT(UNREACHABLE_NODE_LEADS));
+}
+
+/* The call belongs to the instance, so that a peer that does not respond delays no round. */
+static void send_report(struct task *instance, struct probes *all, uint32_t node)
+{
+    const struct probe_peer *p = find_peer(&all->peers, node);
+    struct listener_list results;
+    Report report = all->own;
+
+    report.results = results.pointers;
+    for (size_t i = 0; p != NULL && p->is_neighbor && i < p->report->n_listeners; i++) {
+        struct probe_result result = probe_rules_result(p, i);
+        results.items[i] = (Listener)CAIRN__NATIVE__PROBED_LISTENER__INIT;
+        results.items[i].name = p->report->listeners[i]->name;
+        results.items[i].outcome = result.outcome;
+        results.items[i].answered_node = result.answered_node;
+        results.pointers[report.n_results++] = &results.items[i];
+    }
+    task_call(instance, &(struct peer_call){.name = PEER_LISTENERS, .request = &report, .node = node}, NULL);
+}
+
+static void run_round(struct task *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct probes *all = job_state(t);
+
+    probe_conns_expire(&all->conns);
+    age_reports(t->service, &all->peers);
+    probe_rules_next_round(&all->peers);
+    judge_listeners(t->service, all);
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(m, i);
+        if (n->node != all->peers.self && n->version_max >= FIRST_PROGRAM_VERSION &&
+            cluster_node_alive(service_cluster(t->service), n->node)) {
+            send_report(job_of(t)->instance, all, n->node);
+        }
+    }
+    for (const struct probe_peer *p = all->peers.items; p < all->peers.items + all->peers.n; p++) {
+        for (size_t i = 0; p->report != NULL && i < p->report->n_listeners; i++) {
+            if (probe_rules_is_due(&all->peers, p, i)) {
+                probe_conns_start(&all->conns, p->report->listeners[i]);
+            }
+        }
+    }
+}
+
+static void probes_init(struct task *t)
+{
+    struct cluster *cluster = service_cluster(t->service);
+    struct probes *all = t->state;
+    uint32_t n;
+    const struct cluster_listener *listeners = cluster_listeners(cluster, &n);
+
+    all->conns = (struct probe_conns){.env = t->service->env, .cluster = *cluster_uuid(cluster), .done = probe_done};
+    list_init(&all->conns.items);
+    all->peers.self = cluster_self(cluster);
+    all->own = (Report)CAIRN__NATIVE__LISTENER_REPORT__INIT;
+    all->own.listeners = all->listeners.pointers;
+    for (uint32_t i = 0; i < n; i++) {
+        Listener *l = &all->listeners.items[i];
+        *l = (Listener)CAIRN__NATIVE__PROBED_LISTENER__INIT;
+        l->node = all->peers.self;
+        l->name = (char *)(uintptr_t)listeners[i].name;
+        l->address = (char *)(uintptr_t)listeners[i].address;
+        all->own.listeners[all->own.n_listeners++] = l;
+    }
+}
+
+static void probes_stop(struct task *t)
+{
+    struct probes *all = t->state;
+
+    (t->status == TASK_ABANDONED ? probe_conns_abandon : probe_conns_close)(&all->conns);
+}
+
+static void probes_free(struct task *t)
+{
+    struct probes *all = t->state;
+
+    for (uint32_t i = 0; i < all->peers.n; i++) {
+        message_free(all->peers.items[i].report);
+    }
+}
+
+static uint64_t is_wanted(struct service *s, uint64_t key)
+{
+    return s->health->probes_listeners && service_is_current(s);
+}
+
+const struct job_kind listener_probes_job = {
+    .name = "listener_probes",
+    .where = JOB_ON_EVERY_NODE,
+    .generation = is_wanted,
+    .steps = (const struct job_step[]){{"probe", run_round}, {0}},
+    .pause_ms = PROBE_ROUND_MS,
+    .instance = {.size = sizeof(struct probes), .init = probes_init, .stop = probes_stop, .free = probes_free},
+};
+
+void service_probes_enable(struct service *s)
+{
+    s->health->probes_listeners = true;
+}
+
+void service_probes_note_refusal(struct service *s)
+{
+    struct probes *all = probes_of(s);
+
+    if (all != NULL) {
+        all->refusal_rounds = REFUSAL_ROUNDS;
+    }
+}
+
+const Report *service_listener_report(const struct service *s, uint32_t node)
+{
+    struct probes *all = probes_of(s);
+
+    if (all == NULL || node == all->peers.self) {
+        return all != NULL ? &all->own : NULL;
+    }
+    const struct probe_peer *p = find_peer(&all->peers, node);
+
+    return p != NULL && cluster_node_alive(service_cluster(s), node) ? p->report : NULL;
+}

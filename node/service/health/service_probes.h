@@ -1,0 +1,19 @@
+/* Nodes probe each other's advertised listeners, because no other traffic shows that clients cannot connect. In each
+ * round, a node sends every peer a report with its own listeners, and with the results of its probes of that peer. It
+ * probes only addresses from such reports, so a node with an older program, or without probes, is never probed. Each
+ * node judges its own listeners (probe_rules.h), and gives up its leaderships while one is faulty. Hub thread. */
+#ifndef CAIRN_SERVICE_PROBES_H
+#define CAIRN_SERVICE_PROBES_H
+
+#include "proto/native/listener_probe.h"
+
+struct service;
+
+void service_probes_enable(struct service *s);
+/* This node has refused a connection because of its limits. So probes may fail now, although its addresses work. */
+void service_probes_note_refusal(struct service *s);
+/* The listeners of @node, which may be this one, and their faults. Valid until the end of the turn. NULL: that node is
+ * down, or one of the two does not take part. */
+const Cairn__Native__ListenerReport *service_listener_report(const struct service *s, uint32_t node);
+
+#endif

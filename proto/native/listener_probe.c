@@ -1,0 +1,88 @@
+/* See listener_probe.h. */
+#include "proto/native/listener_probe.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/crc32c.h"
+#include "proto/base/cursor.h"
+
+#define REQUEST_MAGIC (0x3f4e4300U | PROBE_FIRST_BYTE)  /* "CN?" after the first byte */
+#define RESPONSE_MAGIC (0x214e4300U | PROBE_FIRST_BYTE) /* "CN!" */
+
+static uint32_t load_u32_le(const uint8_t *bytes)
+{
+    struct cursor c;
+
+    cursor_init(&c, bytes, sizeof(uint32_t));
+    return cursor_u32(&c);
+}
+
+static void store_u32_le(uint8_t *bytes, uint32_t value)
+{
+    struct writer w;
+
+    writer_init(&w, bytes, sizeof value);
+    writer_u32(&w, value);
+}
+
+static uint32_t name_checksum(const char *listener)
+{
+    return crc32c(0, listener, strlen(listener));
+}
+
+void probe_encode_request(const struct uuid *cluster, uint8_t request[PROBE_REQUEST_SIZE])
+{
+    store_u32_le(request, REQUEST_MAGIC);
+    store_u32_le(request + 4, crc32c(0, cluster, sizeof *cluster));
+}
+
+bool probe_respond(const uint8_t request[PROBE_REQUEST_SIZE], const struct uuid *cluster, uint32_t node,
+                   const char *listener, uint8_t response[PROBE_RESPONSE_SIZE])
+{
+    bool knows_cluster = load_u32_le(request + 4) == crc32c(0, cluster, sizeof *cluster);
+
+    store_u32_le(response, RESPONSE_MAGIC);
+    store_u32_le(response + 4, knows_cluster ? node : 0);
+    store_u32_le(response + 8, knows_cluster ? name_checksum(listener) : 0);
+    return load_u32_le(request) == REQUEST_MAGIC;
+}
+
+struct probe_result probe_decode_response(const uint8_t response[PROBE_RESPONSE_SIZE], uint32_t node,
+                                          const char *listener)
+{
+    uint32_t answered = load_u32_le(response + 4);
+
+    if (load_u32_le(response) != RESPONSE_MAGIC) {
+        return (struct probe_result){.outcome = PROBE_OTHER_PROGRAM};
+    }
+    if (answered != node) {
+        return (struct probe_result){answered == 0 ? PROBE_OTHER_CLUSTER : PROBE_OTHER_NODE, answered};
+    }
+    bool is_same = load_u32_le(response + 8) == name_checksum(listener);
+
+    return (struct probe_result){.outcome = is_same ? PROBE_REACHED : PROBE_OTHER_LISTENER};
+}
+
+const char *probe_failure_text(const Cairn__Native__ProbedListener *listener, char text[PROBE_TEXT_SIZE])
+{
+    switch (listener->outcome) {
+    case PROBE_TIMEOUT:
+        return "no response in time";
+    case PROBE_REFUSED:
+        return "the connection is refused";
+    case PROBE_UNKNOWN_HOST:
+        return "the host name does not resolve";
+    case PROBE_OTHER_PROGRAM:
+        return "another program answers there";
+    case PROBE_OTHER_CLUSTER:
+        return "another cluster answers there";
+    case PROBE_OTHER_LISTENER:
+        return "another listener of that node answers there";
+    case PROBE_OTHER_NODE:
+        (void)snprintf(text, PROBE_TEXT_SIZE, "node %u answers there", listener->answered_node);
+        return text;
+    default:
+        return "the connection fails or is closed";
+    }
+}
