@@ -382,6 +382,7 @@
     X(FULL_TAKES_COPY_ROOM, "a follower's batches use the room that is kept for compaction")                           \
     X(FULL_FREES_TOO_MUCH, "a full follower frees records that its leader still has")                                  \
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \
+    X(FULL_LACKS_SNAPSHOTS, "a follower that catches up takes no snapshots at which its log could be cut")             \
     X(RECOVERY_IGNORES_EXTRACT, "a recovered replica goes on with a log that ends before its extract")                 \
     X(RESIGNS_UNCOVERED, "a degraded leader resigns although too few other voters can lead")                           \
     X(FENCE_WITHOUT_BARRIER, "a node trusts its peers' metadata indexes although the leader says it is current")       \
