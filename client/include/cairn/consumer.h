@@ -108,7 +108,7 @@ CAIRN_API int cairn_consumer_resume(struct cairn_consumer *consumer, const char 
  * Errors: CAIRN_ERR_OFFSET_OUT_OF_RANGE (only with on_out_of_range=error; seek to continue), CAIRN_ERR_UNKNOWN_TOPIC.
  * CAIRN_ERR_CORRUPT, CAIRN_ERR_MALFORMED and CAIRN_ERR_UNSUPPORTED_CODEC mean that a batch cannot be read; the text
  * names its partition and offset. The next polls fetch the batch again or, with the option on_damaged=skip, continue
- * after it. */
+ * after it. CAIRN_ERR_AUTHENTICATION means that the client's login has been refused for several seconds. */
 CAIRN_API int cairn_consumer_poll(struct cairn_consumer *consumer, uint32_t timeout_ms, struct cairn_records **records,
                                   struct cairn_error *error);
 

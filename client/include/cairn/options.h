@@ -59,7 +59,8 @@
  *   max_block_ms             how long cairn_producer_send may wait for room in the buffer or for the topic's metadata;
  *                            0: it never waits. Default: 60000
  *   delivery_timeout_ms      a batch without an answer ends after this time: with CAIRN_ERR_UNKNOWN_OUTCOME if it was
- *                            ever sent, otherwise with CAIRN_ERR_TIMEOUT. Default: 30000
+ *                            ever sent, otherwise with CAIRN_ERR_TIMEOUT, or CAIRN_ERR_AUTHENTICATION if the client's
+ *                            login is refused. Default: 30000
  *   in_flight_max            how many batches of a partition may be sent without an answer, 1 to 5. Default: 5
  *   transactional_id         the name under which the producer has transactions (<cairn/producer.h>). Default: empty,
  *                            so it has none

@@ -73,7 +73,7 @@ CAIRN_API int cairn_queue_open(struct cairn_client *client, const char *group, c
 
 /* *job is NULL if none came within @timeout_ms. After an error, the queue tries again by itself. Errors:
  * CAIRN_ERR_GROUP_NOT_FOUND (the name is that of an ordinary group), CAIRN_ERR_TOPIC_FORBIDDEN,
- * CAIRN_ERR_GROUP_FORBIDDEN, CAIRN_ERR_TOO_MANY_QUEUES, CAIRN_ERR_CORRUPT. */
+ * CAIRN_ERR_GROUP_FORBIDDEN, CAIRN_ERR_TOO_MANY_QUEUES, CAIRN_ERR_CORRUPT, CAIRN_ERR_AUTHENTICATION. */
 CAIRN_API int cairn_queue_take(struct cairn_queue *queue, uint32_t timeout_ms, struct cairn_job **job,
                                struct cairn_error *error);
 /* Readable while cairn_queue_take should be called. Do not read or close it. */
