@@ -129,6 +129,7 @@ static void fill_security(struct program *p)
     if (scram_parse(c->admin_verifier, &s->admin_verifier)) {
         snprintf(s->admin, sizeof s->admin, "%s", c->admin_user);
     }
+    const char *delimiter = strcmp(c->oauth_roles_delimiter, "space") == 0 ? " " : c->oauth_roles_delimiter;
     s->msk = &env_msk_iam;
     s->oauth = (struct service_oauth){
         .keys_file = c->oauth_keys_file[0] != '\0' ? c->oauth_keys_file : NULL,
@@ -140,7 +141,23 @@ static void fill_security(struct program *p)
         .audience = c->oauth_audience,
         .subject_claim = c->oauth_subject_claim,
         .roles_claim = c->oauth_roles_claim,
+        .roles_delimiter = delimiter,
     };
+    s->services = (struct service_oauth){
+        .keys_file = c->services_keys_file[0] != '\0' ? c->services_keys_file : NULL,
+        .jwks_url = c->services_jwks_url[0] != '\0' ? c->services_jwks_url : NULL,
+        .downloader = &env_curl,
+        .jwks_ca_file = c->services_jwks_ca_file[0] != '\0' ? c->services_jwks_ca_file : NULL,
+        .jwks_refresh_ms = c->oauth_jwks_refresh_ms,
+        .issuer = c->services_issuer,
+        .audience = c->services_audience,
+        .subject_claim = c->services_user_claim,
+        .roles_claim = c->services_roles_claim,
+        .roles_delimiter = delimiter,
+        .prefix = strcmp(c->services_prefix, "none") == 0 ? "" : c->services_prefix,
+    };
+    s->login_client_id = c->login_client_id[0] != '\0' ? c->login_client_id : NULL;
+    s->login_scope = c->login_scope;
     p->oidc = (struct oidc_settings){
         .issuer = c->oauth_issuer,
         .client_id = c->oidc_client_id,

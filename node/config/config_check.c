@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/config/config_internal.h"
+#include "proto/auth/jwt.h"
 #include "proto/auth/oidc.h"
 #include "proto/auth/scram.h"
 #include "raft/env/env_download.h"
@@ -276,6 +277,50 @@ static bool can_be_console(const char *url)
     return n == 0 || last == strstr(url, "//") + 2 || (n == strlen("index.html") && memcmp(last, "index.html", n) == 0);
 }
 
+static int check_login(const struct config *c, char *errmsg)
+{
+    if (c->login_client_id[0] == '\0') {
+        return 0;
+    }
+    if (c->oauth_keys_file[0] == '\0' && c->oauth_jwks_url[0] == '\0') {
+        MSG("oauth.login.client.id needs sasl.oauthbearer.jwks.endpoint.url or oauth.keys.file to verify its tokens");
+        return ERR_CONFIG;
+    }
+    if (!oidc_url_valid(c->oauth_issuer)) {
+        MSG("oauth.login.client.id needs an https:// URL in oauth.issuer; http:// is allowed only for this machine");
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
+static int check_services(const struct config *c, char *errmsg)
+{
+    bool has_keys = c->services_keys_file[0] != '\0' || c->services_jwks_url[0] != '\0';
+
+    if (has_keys != (c->services_issuer[0] != '\0') || has_keys != (c->services_audience[0] != '\0')) {
+        MSG("a second issuer needs oauth.services.issuer, oauth.services.audience, and oauth.services.jwks.url or "
+            "oauth.services.keys.file");
+        return ERR_CONFIG;
+    }
+    if (has_keys && strcmp(c->services_issuer, c->oauth_issuer) == 0) {
+        MSG("oauth.services.issuer must differ from oauth.issuer; for another audience, add it to oauth.audience");
+        return ERR_CONFIG;
+    }
+    if (c->services_jwks_url[0] != '\0' && !env_download_url_valid(c->services_jwks_url)) {
+        MSG("oauth.services.jwks.url must be an https:// or http:// URL; for a file, use oauth.services.keys.file");
+        return ERR_CONFIG;
+    }
+    if (c->services_jwks_ca_file[0] != '\0' && strncmp(c->services_jwks_url, "https://", 8) != 0) {
+        MSG("oauth.services.jwks.ca.file needs an https:// URL in oauth.services.jwks.url");
+        return ERR_CONFIG;
+    }
+    if (!oauth_is_printable(c->services_prefix)) {
+        MSG("oauth.services.prefix must be printable ASCII");
+        return ERR_CONFIG;
+    }
+    return 0;
+}
+
 static int check_oidc(const struct config *c, char *errmsg)
 {
     const struct {
@@ -307,7 +352,7 @@ static int check_oidc(const struct config *c, char *errmsg)
             "https://HOST/PREFIX/ behind a proxy. There is no callback path");
         return ERR_CONFIG;
     }
-    if (strcmp(c->oidc_client_id, c->oauth_audience) == 0) {
+    if (jwt_audience_listed(c->oauth_audience, c->oidc_client_id)) {
         MSG("console.oidc.client.id must differ from oauth.audience, or ID tokens would count as access tokens: "
             "register another client for the console");
         return ERR_CONFIG;
@@ -335,6 +380,12 @@ int config_check(const struct config *c, char *errmsg)
     }
     if (rv == 0) {
         rv = check_oidc(c, errmsg);
+    }
+    if (rv == 0) {
+        rv = check_login(c, errmsg);
+    }
+    if (rv == 0) {
+        rv = check_services(c, errmsg);
     }
     if (rv == 0 && c->raft_election_timeout_ms <= 2 * c->raft_heartbeat_ms) {
         MSG("raft.election.timeout.ms = %" PRIu32 ": too short; allowed: more than %" PRIu32

@@ -16,7 +16,7 @@
 #include "proto/native/operate.pb-c.h"
 
 #define ANSWER_MEMORY_BYTES (128u << 20)
-#define TOKEN_SETTINGS_SIZE 256
+#define TOKEN_SETTINGS_SIZE 640
 
 struct survey_request {
     struct native_request request;
@@ -203,11 +203,19 @@ static char *token_settings(const struct service *s, char out[TOKEN_SETTINGS_SIZ
     const struct service_oauth *oauth = &s->guard->params.oauth;
     const struct oidc_settings *oidc = s->guard->params.oidc;
     bool has_bearer = service_oauth_enabled(oauth);
+    const struct service_oauth *services = &s->guard->params.services;
+    bool has_services = service_oauth_enabled(services);
     const char *const settings[][2] = {{"oauth.roles.claim", service_roles_claim(s)},
                                        {"oauth.issuer", has_bearer || oidc != NULL ? oauth->issuer : NULL},
                                        {"oauth.audience", has_bearer ? oauth->audience : NULL},
                                        {"sasl.oauthbearer.sub.claim.name", has_bearer ? oauth->subject_claim : NULL},
-                                       {"console.oidc.user.claim", oidc != NULL ? oidc->user_claim : NULL}};
+                                       {"console.oidc.user.claim", oidc != NULL ? oidc->user_claim : NULL},
+                                       {"oauth.roles.delimiter", oauth->roles_delimiter},
+                                       {"oauth.services.issuer", has_services ? services->issuer : NULL},
+                                       {"oauth.services.audience", has_services ? services->audience : NULL},
+                                       {"oauth.services.prefix", has_services ? services->prefix : NULL},
+                                       {"oauth.services.user.claim", has_services ? services->subject_claim : NULL},
+                                       {"oauth.services.roles.claim", has_services ? services->roles_claim : NULL}};
     size_t at = 0;
 
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {

@@ -75,7 +75,7 @@ bool service_has_users(const struct service *s)
     const struct access *a = service_access_state(s);
 
     return a->tables[ACCESS_CREDENTIALS].n + a->tables[ACCESS_ADMINS].n > 0 || s->guard->params.admin[0] != '\0' ||
-           service_oauth_enabled(&s->guard->params.oauth) || s->guard->params.oidc != NULL;
+           service_accepts_tokens(&s->guard->params) || s->guard->params.oidc != NULL;
 }
 
 const char *service_roles_claim(const struct service *s)

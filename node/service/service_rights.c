@@ -304,7 +304,11 @@ int service_admit(struct service *s, const struct service_context *ctx, struct s
     }
     if (service_must_authenticate(s, ctx)) {
         return turn_away(s, ctx, ERR_AUTHENTICATION,
-                         "this listener requires authentication: give a user and a password, a token or a certificate",
+                         s->guard->params.login_client_id != NULL
+                             ? "this listener requires authentication: run \"cairn login\", or give a user and a "
+                               "password, a token or a certificate"
+                             : "this listener requires authentication: give a user and a password, a token or a "
+                               "certificate",
                          text);
     }
     rv = who->one_request ? 0 : service_admit_connection(s, ctx, who, text);

@@ -1,5 +1,6 @@
 #include "proto/auth/jwt.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -119,43 +120,156 @@ static const json_t *find_claim(json_t *object, const char *path)
     return found;
 }
 
+/* Cuts the next item from *@rest, without the blanks around it. *@rest becomes NULL after the last item. */
+static const char *next_item(const char **rest, const char *delimiter, size_t *length)
+{
+    const char *begin = *rest;
+    const char *end = strstr(begin, delimiter);
+
+    *rest = end != NULL ? end + strlen(delimiter) : NULL;
+    end = end != NULL ? end : begin + strlen(begin);
+    while (begin < end && *begin == ' ') {
+        begin++;
+    }
+    while (begin < end && end[-1] == ' ') {
+        end--;
+    }
+    *length = (size_t)(end - begin);
+    return begin;
+}
+
+bool jwt_audience_listed(const char *list, const char *audience)
+{
+    bool found = strcmp(list, audience) == 0;
+
+    while (list != NULL && !found) {
+        size_t length;
+        const char *item = next_item(&list, ",", &length);
+
+        found = length == strlen(audience) && memcmp(item, audience, length) == 0;
+    }
+    return found && audience[0] != '\0';
+}
+
+static bool has_audience(const json_t *claims, const struct jwt *jwt)
+{
+    const json_t *audiences = json_object_get(claims, "aud");
+
+    if (jwt->nonce != NULL) {
+        return jwks_lists(claims, "aud", jwt->audience);
+    }
+    /* Amazon Cognito's access tokens name only the client that they were issued to. */
+    if (audiences == NULL && jwks_says(claims, "token_use", "access")) {
+        return jwt_audience_listed(jwt->audience, jwks_text(claims, "client_id"));
+    }
+    for (size_t i = 0; i < json_array_size(audiences); i++) {
+        const char *audience = json_string_value(json_array_get(audiences, i));
+
+        if (audience != NULL && jwt_audience_listed(jwt->audience, audience)) {
+            return true;
+        }
+    }
+    return jwt_audience_listed(jwt->audience, jwks_text(claims, "aud"));
+}
+
+static const char *or_empty(const char *text)
+{
+    return text != NULL ? text : "";
+}
+
+static bool is_reserved(const struct jwt *jwt, const char *name)
+{
+    size_t length = strlen(or_empty(jwt->reserved));
+
+    return length > 0 && strncmp(name, jwt->reserved, length) == 0;
+}
+
+static const char too_many_roles[] = "the token has more than 256 roles, or more than 16 KiB of them: let the issuer "
+                                     "send only the roles for this cluster";
+
+static const char *add_role(json_t *roles, const struct jwt *jwt, const char *name, size_t length)
+{
+    if (length == 0) {
+        return NULL;
+    }
+    if (json_array_size(roles) == ROLE_LIST_MAX) {
+        return too_many_roles;
+    }
+    json_t *role = json_sprintf("%s%.*s", or_empty(jwt->prefix), (int)length, name);
+    if (json_array_append_new(roles, role) != 0) {
+        return err_text(ERR_NOMEM);
+    }
+    return is_reserved(jwt, json_string_value(role))
+               ? "a role of the token begins with oauth.services.prefix, which is reserved for the other issuer"
+               : NULL;
+}
+
+/* RFC 9068, 2.2.3: scope is a list with blanks. Entra ID calls it scp. */
+static const char *roles_delimiter(const struct jwt *jwt)
+{
+    if (or_empty(jwt->roles_delimiter)[0] != '\0') {
+        return jwt->roles_delimiter;
+    }
+    return strcmp(jwt->roles_claim, "scope") == 0 || strcmp(jwt->roles_claim, "scp") == 0 ? " " : NULL;
+}
+
+static const char *collect_roles(const json_t *claim, const struct jwt *jwt, json_t *roles)
+{
+    size_t count = json_is_array(claim) ? json_array_size(claim) : (size_t)(claim != NULL && !json_is_null(claim));
+    const char *delimiter = roles_delimiter(jwt);
+    const char *wrong = NULL;
+
+    if (json_is_string(claim) && delimiter != NULL) {
+        for (const char *rest = json_string_value(claim); rest != NULL && wrong == NULL;) {
+            size_t length;
+            const char *name = next_item(&rest, delimiter, &length);
+
+            wrong = add_role(roles, jwt, name, length);
+        }
+        return wrong;
+    }
+    for (size_t i = 0; i < count && wrong == NULL; i++) {
+        const char *name = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
+
+        wrong = name != NULL ? add_role(roles, jwt, name, strlen(name))
+                             : "the token's claim for the roles (oauth.roles.claim) is not a string or a list of strings";
+    }
+    return wrong;
+}
+
 /* A role that got lost could be the one that a rule denies, so a token counts with all its roles or not at all. */
 static const char *read_roles(json_t *claims, struct jwt *jwt)
 {
-    static const char too_many[] = "the token has more than 256 roles, or more than 16 KiB of them: let the issuer "
-                                   "send only the roles for this cluster";
     const json_t *claim = find_claim(claims, jwt->roles_claim);
-    size_t count = json_is_array(claim) ? json_array_size(claim) : (size_t)(claim != NULL && !json_is_null(claim));
+    bool is_empty = claim == NULL || json_is_null(claim) || (json_is_array(claim) && json_array_size(claim) == 0);
     const char *names[ROLE_LIST_MAX];
     size_t n = 0;
 
     /* OpenID Connect Core 5.6.2, and what Entra ID sends instead of that in the implicit flow */
     if (json_object_get(json_object_get(claims, "_claim_names"), jwt->roles_claim) != NULL ||
-        (strcmp(jwt->roles_claim, "groups") == 0 && json_object_get(claims, "hasgroups") != NULL && count == 0)) {
+        (strcmp(jwt->roles_claim, "groups") == 0 && json_object_get(claims, "hasgroups") != NULL && is_empty)) {
         return "the token leaves out its roles (groups overage): let the issuer send only the groups for this cluster";
     }
-    if (count > ROLE_LIST_MAX) {
-        return too_many;
-    }
-    for (size_t i = 0; i < count; i++) {
-        names[n] = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
-        if (names[n] == NULL) {
-            return "the token's claim for the roles (oauth.roles.claim) is not a string or a list of strings";
-        }
+    json_t *roles = json_array();
+    const char *wrong = collect_roles(claim, jwt, roles);
+
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        names[n] = json_string_value(json_array_get(roles, i));
         n += access_role_valid(names[n]); /* no rule can name the others */
     }
-    int rv = role_list_new(names, n, &jwt->roles);
+    int rv = wrong == NULL ? role_list_new(names, n, &jwt->roles) : 0;
+    json_decref(roles);
     if (rv != 0) {
-        return rv == ERR_TOO_BIG ? too_many : err_text(rv);
+        return rv == ERR_TOO_BIG ? too_many_roles : err_text(rv);
     }
-    return NULL;
+    return wrong;
 }
 
 /* What OpenID Connect Core 2 and 3.1.3.7 require beyond an access token's claims. */
 static const char *check_id_claims(const json_t *claims, const struct jwt *jwt, const char *subject)
 {
-    if (json_array_size(json_object_get(claims, "aud")) > 1) {
-        return "the ID token has other audiences besides console.oidc.client.id";
+    if (json_array_size(json_object_get(claims, "aud")) > 1 && json_object_get(claims, "azp") == NULL) {
+        return "the ID token has other audiences besides console.oidc.client.id, and no azp";
     }
     if (json_object_get(claims, "azp") != NULL && !jwks_says(claims, "azp", jwt->audience)) {
         return "the ID token was issued to another client (azp)";
@@ -191,17 +305,20 @@ static const char *check_claims(const json_t *claims, struct jwt *jwt)
     if (!jwks_says(claims, "iss", jwt->issuer)) {
         return "the token is from another issuer";
     }
-    if (!jwks_lists(claims, "aud", jwt->audience)) {
+    if (!has_audience(claims, jwt)) {
         return "the token is for another audience";
     }
     const char *wrong = jwt->nonce != NULL ? check_id_claims(claims, jwt, subject) : NULL;
     if (wrong != NULL) {
         return wrong;
     }
-    if (subject[0] == '\0' || strlen(subject) >= sizeof jwt->subject) {
+    if (subject[0] == '\0' || strlen(or_empty(jwt->prefix)) + strlen(subject) >= sizeof jwt->subject) {
         return "the token's claim for the user (sasl.oauthbearer.sub.claim.name) is missing, not a string, or too long";
     }
-    strcpy(jwt->subject, subject);
+    if (is_reserved(jwt, subject)) {
+        return "the user's name begins with oauth.services.prefix, which is reserved for the other issuer";
+    }
+    (void)snprintf(jwt->subject, sizeof jwt->subject, "%s%s", or_empty(jwt->prefix), subject);
     return NULL;
 }
 
@@ -217,6 +334,17 @@ static json_t *read_part(const char *begin, const char *end)
     }
     free(text);
     return part;
+}
+
+bool jwt_names_issuer(const char *token, size_t length, const char *issuer)
+{
+    const char *first = memchr(token, '.', length);
+    const char *last = memrchr(token, '.', length);
+    json_t *claims = first == last ? NULL : read_part(first + 1, last);
+    bool is_named = jwks_says(claims, "iss", issuer);
+
+    json_decref(claims);
+    return is_named;
 }
 
 const char *jwt_check(const struct jwks *keys, const char *token, size_t length, struct jwt *jwt)

@@ -17,9 +17,12 @@ struct role_list;
 struct jwt {
     /* in */
     const char *issuer;
-    const char *audience;
+    const char *audience;      /* a list with commas; with @nonce, one client ID */
     const char *subject_claim; /* names the user; NULL: "sub" */
     const char *roles_claim;   /* a name or a dotted path; NULL or "": tokens give no roles */
+    const char *roles_delimiter; /* between the roles in a string; NULL or "": a blank in scope and scp, else none */
+    const char *prefix;        /* is put before the names of the user and the roles; may be NULL */
+    const char *reserved;      /* no such name may begin with this; NULL or "": any may */
     const char *nonce;         /* not NULL: it must be an ID token with this nonce, for the client @audience */
     int64_t wall_ms;
     /* out */
@@ -31,5 +34,9 @@ struct jwt {
 
 /* NULL: the token is valid. Otherwise what is wrong, in static storage. */
 const char *jwt_check(const struct jwks *keys, const char *token, size_t length, struct jwt *jwt) MUST_USE;
+/* Whether the token claims to be from @issuer. Nothing is verified, so this can only choose the keys for jwt_check(). */
+bool jwt_names_issuer(const char *token, size_t length, const char *issuer);
+/* Whether @audience is an item of @list, or all of it: a single audience may contain commas. */
+bool jwt_audience_listed(const char *list, const char *audience);
 
 #endif

@@ -11,6 +11,7 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define LIFETIME_UNKNOWN_S 300.0 /* of an opaque token without expires_in */
 #define LIFETIME_MAX_S 86400.0
+#define EXPIRY_MAX_S 1e12
 #define JSON_FLAGS (JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL)
 
 typedef Cairn__Native__MirrorOAuth Client;
@@ -69,7 +70,7 @@ char *oauth_append(char *out, const char *before, const char *value, bool encode
 {
     out = stpcpy(out, before);
     for (; *value != '\0'; value++) {
-        bool plain = !encodes || strchr(LETTERS "0123456789-._", *value) != NULL;
+        bool plain = !encodes || strchr(LETTERS "0123456789-._~", *value) != NULL;
 
         out += sprintf(out, plain ? "%c" : "%%%02X", (unsigned char)*value);
     }
@@ -114,8 +115,7 @@ void oauth_request_close(struct oauth_request *request)
 
 /* ---- the response ---- */
 
-/* The claim "exp". 0: the token is not a JWT, or has none. */
-static double expiry_of(const char *token)
+int64_t oauth_token_expires_ms(const char *token)
 {
     const char *dot = strchr(token, '.');
     size_t size = dot != NULL ? strcspn(dot + 1, ".") : 0;
@@ -128,7 +128,7 @@ static double expiry_of(const char *token)
     double expiry = json_number_value(json_object_get(json, "exp"));
     json_decref(json);
     free(claims);
-    return expiry;
+    return (int64_t)(1000 * MAX(0.0, MIN(expiry, EXPIRY_MAX_S)));
 }
 
 /* Brokers go by the token's own expiry, but that is useless if our clock is wrong. Some providers send expires_in as a
@@ -137,7 +137,7 @@ static int64_t lifetime_of(const json_t *expires_in, const char *token, int64_t 
 {
     double stated_s =
         json_is_string(expires_in) ? strtod(json_string_value(expires_in), NULL) : json_number_value(expires_in);
-    double own_s = expiry_of(token) - (double)wall_ms / 1000;
+    double own_s = (double)(oauth_token_expires_ms(token) - wall_ms) / 1000;
     double seconds = stated_s > 0 ? stated_s : LIFETIME_UNKNOWN_S;
 
     if (own_s > 0 && (own_s < seconds || stated_s <= 0)) {

@@ -40,6 +40,8 @@ struct oauth_response {
  * ERR_BUSY it gave no token for another reason; ERR_NOMEM. */
 int oauth_response_read(const Cairn__Native__MirrorOAuth *client, const struct oauth_response *response, char **token,
                         int64_t *lifetime_ms, char *errmsg) MUST_USE;
+/* The claim exp of a token, which is not verified. 0: it is no JWT, or has none. */
+int64_t oauth_token_expires_ms(const char *token);
 void oauth_secret_free(char *text); /* overwrites it first. NULL is allowed */
 
 #endif

@@ -151,7 +151,7 @@ char *oidc_login_url(const struct oidc_settings *settings, const struct oidc_pro
 
 int oidc_token_request(const struct oidc_settings *settings, const struct oidc_provider *provider,
                        const Cairn__Native__MirrorOAuth *client, const char *code, const char *verifier,
-                       struct oauth_request *out)
+                       bool omits_client_id, struct oauth_request *out)
 {
     bool has_secret = client->client_secret[0] != '\0';
     bool uses_header = has_secret && !provider->posts_secret; /* RFC 6749, 2.3: only one method in a request */
@@ -166,9 +166,11 @@ int oidc_token_request(const struct oidc_settings *settings, const struct oidc_p
     char *end = oauth_append(out->form, "grant_type=authorization_code&code=", code, true);
     end = oauth_append(end, "&code_verifier=", verifier, true);
     end = oauth_append(end, "&redirect_uri=", settings->redirect_url, true);
-    if (!uses_header) {
+    if (!uses_header || !omits_client_id) {
         end = oauth_append(end, "&client_id=", client->client_id, true);
-        oauth_append(end, has_secret ? "&client_secret=" : "", client->client_secret, true);
+    }
+    if (has_secret && !uses_header) {
+        oauth_append(end, "&client_secret=", client->client_secret, true);
     }
     return uses_header && out->header == NULL ? ERR_NOMEM : 0;
 }

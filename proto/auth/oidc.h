@@ -46,10 +46,11 @@ void oidc_nonce(const char *verifier, char out[OIDC_RANDOM_SIZE]);
 /* Where the browser logs in. The caller frees it. NULL: out of memory. */
 char *oidc_login_url(const struct oidc_settings *settings, const struct oidc_provider *provider, const char *state,
                      const char *verifier) MUST_USE;
-/* The request that redeems @code. Without a client secret, it has no header.
+/* The request that redeems @code. Without a client secret, it has no header. Its body has the client ID, unless the
+ * header has it and @omits_client_id is set.
  * Errors: ERR_NOMEM. Close @out in both cases. */
 int oidc_token_request(const struct oidc_settings *settings, const struct oidc_provider *provider,
                        const Cairn__Native__MirrorOAuth *client, const char *code, const char *verifier,
-                       struct oauth_request *out) MUST_USE;
+                       bool omits_client_id, struct oauth_request *out) MUST_USE;
 
 #endif

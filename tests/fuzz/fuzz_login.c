@@ -22,6 +22,7 @@ static void check_token(const char *token, size_t length)
     int rv = keys != NULL ? 0 : jwks_new(set, strlen(set), &keys, errmsg);
 
     assert(rv == 0);
+    (void)jwt_names_issuer(token, length, "i");
     assert(jwt_check(keys, token, length, &(struct jwt){.issuer = "i", .audience = "a"}) != NULL);
 }
 

@@ -58,6 +58,7 @@ class Key:
     def token(self, algorithm="ES256", header=None, **claims):
         header = {"alg": algorithm, "typ": "JWT", **({"kid": self.kid} if header is None else header)}
         claims = {"iss": ISSUER, "aud": AUDIENCE, "sub": "f81d4fae", "exp": int(time.time()) + 3600, **claims}
+        claims = {name: value for name, value in claims.items() if (name, value) != ("aud", None)}
         signed = ".".join(url64(json.dumps(part).encode()) for part in (header, claims))
         return signed + "." + url64(self.sign(algorithm, signed.encode()))
 

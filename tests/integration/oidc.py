@@ -18,6 +18,7 @@ from locked import PASSWORD, Http, Locked
 from oauth import Key
 
 CLIENT, SECRET, CONSOLE = "console", "a~b+c:d", "https://cairn.test/"
+BASIC = "console:a~b%2Bc%3Ad"
 DISCOVERY = "/realm/.well-known/openid-configuration"
 WORKS = '"problem":""'
 METHODS = "token_endpoint_auth_methods_supported"
@@ -31,7 +32,9 @@ TOKENS = (
     ({"nonce": None}, 401, "another sign-in"),
     ({"iss": "https://other.test"}, 401, "another issuer"),
     ({"aud": "other"}, 401, "another audience"),
-    ({"aud": [CLIENT, "other"], "azp": CLIENT}, 401, "other audiences"),
+    ({"aud": [CLIENT, "other"], "azp": CLIENT}, 200, '"user":"ann"'),
+    ({"aud": [CLIENT, "other"]}, 401, "no azp"),
+    ({"aud": [CLIENT, "other"], "azp": "other"}, 401, "another client"),
     ({"azp": "other"}, 401, "another client"),
     ({"iat": None}, 401, "no iat"),
     ({"exp": 1}, 401, "has expired"),
@@ -62,7 +65,11 @@ class Provider(http.server.ThreadingHTTPServer):
             if form["code"] == "hangs":
                 self.server.hanging.release()
                 threading.Event().wait(600)
-            self.server.login = [urllib.parse.unquote(part) for part in basic.split(":")], form.get("client_secret")
+            self.server.login = basic, form.get("client_id"), form.get("client_secret")
+            self.server.requests += 1
+            if self.server.is_okta and basic and "client_id" in form:
+                self.respond(401, {"error": "invalid_request", "error_description": "multiple client credentials"})
+                return
             status, error = form["code"].split()[1:] if form["code"].startswith("fails ") else (400, "invalid_grant")
             token = self.server.codes.pop(form["code"], None)
             self.respond(*((200, {"id_token": token}) if token else (int(status), {"error": error})))
@@ -75,6 +82,7 @@ class Provider(http.server.ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.issuer = self.url + "/realm/"
         self.key, self.discovery, self.codes, self.hanging = key, None, {}, threading.Semaphore(0)
+        self.requests, self.is_okta = 0, False
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def publish(self, **changes):
@@ -139,7 +147,7 @@ class SignIn:
     def tokens(self):
         for claims, status, says in TOKENS:
             self.expect("session/code", self.code(**claims), status, says)
-        check(self.provider.login == ([CLIENT, SECRET], None), f"client_secret_basic: {self.provider.login}")
+        check(self.provider.login == (BASIC, CLIENT, None), f"client_secret_basic: {self.provider.login}")
         good, stolen = self.code(), self.code()
         bearer = "Bearer " + self.provider.codes[good["code"]]
         self.expect("topics", None, 401, "tokens need a JWKS URL", Authorization=bearer)
@@ -154,6 +162,14 @@ class SignIn:
         self.provider.key = Key(self.cluster.dir, "rotated", "P-256")
         self.expect("session/code", self.code(), 200, "ann")
         check("no ACL allows anything to user ann" in self.node.log(), "a refusal is not in the audit log")
+
+    def client_id_only_once(self):
+        self.provider.is_okta = True
+        for requests in 2, 1:
+            self.provider.requests = 0
+            self.expect("session/code", self.code(), 200, "ann")
+            got = self.provider.requests, self.provider.login
+            check(got == (requests, (BASIC, None, None)), f"the requests of a sign-in, and the last login: {got}")
 
     def failed_exchanges(self):
         for response, status, says, problem in (
@@ -186,7 +202,7 @@ class SignIn:
         self.expect("session/code", {**code, **iss}, 401, "email_verified")
         self.expect("session/code", {**self.code(), **iss}, 401, "console.oidc.user.claim")
         self.expect("session/code", {**self.code(email="a@b", email_verified=True), **iss}, 200, "a@b")
-        check(self.provider.login == ([""], SECRET), f"client_secret_post: {self.provider.login}")
+        check(self.provider.login == ("", CLIENT, SECRET), f"client_secret_post: {self.provider.login}")
 
     def hangs(self):
         hanging = {"code": "hangs", "verifier": "v" * 43, "iss": self.provider.issuer}
@@ -216,6 +232,7 @@ class SignIn:
         check("console.oidc.redirect.url" in repr(response), f"a redirect to another path: {response}")
         for flag, says in (
             ("--oauth.audience=" + CLIENT, "must differ from oauth.audience"),
+            ("--oauth.audience=cairn, " + CLIENT, "must differ from oauth.audience"),
             ("--oauth.issuer=http://localhost.test", "https:// URL in oauth.issuer"),
             ("--console.oidc.token.url=http://127.0.0.1:1@other.test/", "https:// URL in console.oidc.token.url"),
             ("--console.oidc.redirect.url=", "https:// URL in console.oidc.redirect.url"),
@@ -250,7 +267,10 @@ def main():
             cluster.cairn(line)
         for rule in ("allow --role crew", "allow bob", "deny --role temps"):
             cluster.cairn(f"acl {rule} --write t")
-        for step in "outages tokens failed_exchanges other_settings hangs without_discovery wrong_configs".split():
+        steps = (
+            "outages tokens client_id_only_once failed_exchanges other_settings hangs without_discovery wrong_configs"
+        )
+        for step in steps.split():
             getattr(test, step)()
 
 

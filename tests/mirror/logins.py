@@ -109,7 +109,7 @@ def oauth_spellings(target, endpoint, recorder):
         with_file(target, "check", recorder.address, text, says="1 topic with")
         same("the requests", endpoint.forms, [{"grant_type": "client_credentials", "scope": "a b", **more}])
         same("the extensions", recorder.logins.pop()[2], ["logicalCluster=lkc-1", "identityPoolId=p1,p2"])
-    endpoint.secret = "s3cr3t%2B%2F%3D%26%7E"
+    endpoint.secret = "s3cr3t%2B%2F%3D%26~"
     with_file(target, "check", recorder.address, kafka_4_1 + "sasl.oauthbearer.header.urlencode=true")
     with_file(target, "check", recorder.address, strimzi(endpoint, 'oauth.sasl.extension.a="b"'), says="1 topic with")
     endpoint.secret = SECRET

@@ -17,6 +17,9 @@ const char *oauth_keys_setting(const struct oauth_keys *k)
     if (k->is_discovered) {
         return "jwks_uri";
     }
+    if (k->params->prefix != NULL) {
+        return k->params->jwks_url != NULL ? "oauth.services.jwks.url" : "oauth.services.keys.file";
+    }
     return k->params->jwks_url != NULL ? "sasl.oauthbearer.jwks.endpoint.url" : "oauth.keys.file";
 }
 

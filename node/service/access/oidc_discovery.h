@@ -16,6 +16,7 @@ struct oidc_discovery {
     struct oidc_provider provider;
     bool is_known;           /* @provider has been read */
     char error[ERRMSG_SIZE]; /* why the last download failed; empty: it did not */
+    bool refuses_client_id;  /* in the body of a token request that has it in a header too */
     /* private */
     struct oauth_keys *keys;         /* NULL: the node's configuration names their source */
     struct service_oauth key_params; /* of @keys */

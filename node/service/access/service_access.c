@@ -160,6 +160,7 @@ void service_secure(struct service *s, const struct service_security *params)
 {
     s->guard->params = *params;
     oauth_keys_open(&s->access->oauth_keys, s->env, &s->guard->params.oauth);
+    oauth_keys_open(&s->access->services_keys, s->env, &s->guard->params.services);
     if (params->oidc != NULL) {
         s->access->oidc = oidc_discovery_new(s->env, &s->guard->params, &s->access->oauth_keys);
         if (s->access->oidc == NULL) {
@@ -184,6 +185,7 @@ void service_free_access(struct service *s)
     sessions_close(s->access);
     audit_topic_free(s->access->topic);
     oauth_keys_close(&s->access->oauth_keys);
+    oauth_keys_close(&s->access->services_keys);
     oidc_discovery_free(s->access->oidc);
     explicit_bzero(s->access, sizeof *s->access);
 }

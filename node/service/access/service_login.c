@@ -27,7 +27,7 @@ static bool is_offered(const struct service *s, const struct service_context *ct
         return false;
     }
     if (mechanism == SERVICE_PROOF_OAUTHBEARER) {
-        return unseen && service_oauth_enabled(&s->guard->params.oauth);
+        return unseen && service_accepts_tokens(&s->guard->params);
     }
     return unseen || mechanism != SERVICE_PROOF_PLAIN;
 }
@@ -258,16 +258,30 @@ static void check_password(struct service_login_step *step)
 
 /* ---- tokens ------------------------------------------------------------------------------------------------------ */
 
+/* Keys that only the console's single sign-on has discovered verify no bearer token. */
+static struct oauth_keys *keys_for(const struct service *s, const struct sasl_claim *claim)
+{
+    const struct service_security *params = &s->guard->params;
+    bool is_service = !service_oauth_enabled(&params->oauth) ||
+                      (service_oauth_enabled(&params->services) &&
+                       jwt_names_issuer(claim->token, claim->token_length, params->services.issuer));
+
+    return is_service ? &s->access->services_keys : &s->access->oauth_keys;
+}
+
 /* Returns what is wrong, or NULL. *needs_keys: other keys might change the verdict. */
 static const char *check_token(struct service_login_step *step, bool *needs_keys)
 {
     struct service *s = step->service;
-    const struct service_oauth *oauth = &s->guard->params.oauth;
-    const struct jwks *keys = oauth_keys_current(&s->access->oauth_keys);
+    const struct service_oauth *oauth = step->keys->params;
+    const struct jwks *keys = oauth_keys_current(step->keys);
     struct jwt jwt = {.issuer = oauth->issuer,
                       .audience = oauth->audience,
                       .subject_claim = oauth->subject_claim,
                       .roles_claim = oauth->roles_claim,
+                      .roles_delimiter = oauth->roles_delimiter,
+                      .prefix = oauth->prefix,
+                      .reserved = oauth->prefix == NULL ? service_reserved_prefix(&s->guard->params) : NULL,
                       .wall_ms = service_wall_ms(s)};
     const char *wrong = keys == NULL ? "the node cannot read its keys for tokens"
                                      : jwt_check(keys, step->claim.token, step->claim.token_length, &jwt);
@@ -281,17 +295,21 @@ static const char *check_token(struct service_login_step *step, bool *needs_keys
     step->roles = jwt.roles;
     snprintf(step->login->user, sizeof step->login->user, "%s", jwt.subject);
     step->lifetime_ms = left_ms > LIFETIME_MIN_MS ? (uint64_t)left_ms : LIFETIME_MIN_MS;
-    return step->claim.user[0] == '\0' || strcmp(step->claim.user, jwt.subject) == 0 ? NULL
-                                                                                     : "the token is another user's";
+    const char *unprefixed = jwt.subject + (oauth->prefix != NULL ? strlen(oauth->prefix) : 0);
+    const char *claimed = step->claim.user;
+    return claimed[0] == '\0' || strcmp(claimed, jwt.subject) == 0 || strcmp(claimed, unprefixed) == 0
+               ? NULL
+               : "the token is another user's";
 }
 
 /* Like check_token(). If the keys should be downloaded first, it leaves a copy of the token in @step. */
 static const char *receive_token(struct service_login_step *step)
 {
     bool needs_keys;
-    const char *wrong = check_token(step, &needs_keys);
 
-    if (needs_keys && step->service->guard->params.oauth.jwks_url != NULL) {
+    step->keys = keys_for(step->service, &step->claim);
+    const char *wrong = check_token(step, &needs_keys);
+    if (needs_keys && step->keys->params->jwks_url != NULL) {
         step->token = malloc(step->claim.token_length + 1);
     }
     if (step->token != NULL) {
@@ -311,7 +329,9 @@ static void judge_token(struct service_login_step *step, const char *wrong)
 
 static bool has_fresh_keys(struct service *s, struct service_wait *wait)
 {
-    return s->access->oauth_keys.finished >= container_of(wait, struct service_login_step, wait)->download;
+    const struct service_login_step *step = container_of(wait, struct service_login_step, wait);
+
+    return step->keys->finished >= step->download;
 }
 
 static void check_token_again(struct service_wait *wait, int error)
@@ -324,7 +344,7 @@ static void check_token_again(struct service_wait *wait, int error)
     free(step->token);
     step->token = NULL;
     /* Clients give up after a refusal, so a node that could not judge the token tells them to try again. */
-    if (error == ERR_SHUTDOWN || step->service->access->oauth_keys.set == NULL) {
+    if (error == ERR_SHUTDOWN || step->keys->set == NULL) {
         const char *text = "the node has not loaded the issuer's keys yet: try again, or see cairn cluster check";
         fail(step, ERR_BUSY, error == ERR_SHUTDOWN ? err_text(error) : text);
     } else {
@@ -339,7 +359,7 @@ static void answer_token(struct service_login_step *step, const char *wrong)
         judge_token(step, wrong);
         return;
     }
-    step->download = oauth_keys_refresh(&step->service->access->oauth_keys);
+    step->download = oauth_keys_refresh(step->keys);
     step->wait.holds = has_fresh_keys;
     step->wait.done = check_token_again;
     if (!service_await(step->service, &step->wait, KEYS_TIMEOUT_MS)) {

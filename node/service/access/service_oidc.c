@@ -8,6 +8,7 @@
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/service_login.h"
+#include "proto/auth/jwks.h"
 #include "proto/auth/jwt.h"
 #include "proto/base/base64.h"
 
@@ -189,6 +190,8 @@ static void check_id_token(struct service_wait *wait, int error)
                       .audience = settings->client_id,
                       .subject_claim = settings->user_claim,
                       .roles_claim = service_roles_claim(s),
+                      .roles_delimiter = s->guard->params.oauth.roles_delimiter,
+                      .reserved = service_reserved_prefix(&s->guard->params),
                       .nonce = nonce,
                       .wall_ms = service_wall_ms(s)};
 
@@ -220,6 +223,20 @@ static struct oidc_turns *turns_of_host(const struct service_oidc *o)
     return &o->service->access->oidc_turns[(service_hash_client(o->ctx->address) >> 32) % GUARD_HOSTS];
 }
 
+/* Some providers need the client ID in the body as well as in the header, but Okta takes that for a second set of
+ * credentials. It then has not looked at the code. */
+static bool blames_client_id(const struct service_oidc *o, const struct oauth_response *response)
+{
+    if (o->request.header == NULL || o->omits_client_id || (response->status != 400 && response->status != 401)) {
+        return false;
+    }
+    json_t *json = json_loadb(response->body, response->size, JSON_ALLOW_NUL, NULL);
+    bool is_invalid = jwks_says(json, "error", "invalid_request");
+
+    json_decref(json);
+    return is_invalid;
+}
+
 static void on_response(struct env_download *download, const char *body, size_t size, const char *error)
 {
     struct service_oidc *o = container_of(download, struct service_oidc, download);
@@ -227,7 +244,14 @@ static void on_response(struct env_download *download, const char *body, size_t 
         .status = download->status, .failure = error, .body = body, .size = size, .wants_id_token = true};
     int64_t lifetime_ms;
 
+    if (blames_client_id(o, &response)) {
+        o->must_repeat = true;
+        return;
+    }
     o->error = oauth_response_read(&o->client, &response, &o->id_token, &lifetime_ms, o->text);
+    if (o->error == 0) {
+        o->service->access->oidc->refuses_client_id = o->omits_client_id;
+    }
     oidc_discovery_note_exchange(o->service->access->oidc, o->client.client_secret, &response, o->error, o->text);
 }
 
@@ -235,6 +259,8 @@ static bool has_response(struct service *s, struct service_wait *wait)
 {
     return of_wait(wait)->download.impl == NULL;
 }
+
+static void exchange(struct service_oidc *o);
 
 static void end_exchange(struct service_wait *wait, int error)
 {
@@ -245,6 +271,13 @@ static void end_exchange(struct service_wait *wait, int error)
     }
     oauth_request_close(&o->request);
     oauth_secret_free(o->client.client_secret);
+    o->client.client_secret = NULL;
+    if (o->must_repeat && error == 0) {
+        o->must_repeat = false;
+        o->omits_client_id = true;
+        exchange(o);
+        return;
+    }
     o->service->access->oidc_exchanges--;
     turns_of_host(o)->running--;
     if (o->error != 0) {
@@ -256,7 +289,7 @@ static void end_exchange(struct service_wait *wait, int error)
     }
 }
 
-/* A code is valid only once, so the request is never repeated. */
+/* A code is valid only once, so a request that may have used it is never repeated. */
 static int send_request(struct service_oidc *o)
 {
     const struct service_oauth *oauth = &o->service->guard->params.oauth;
@@ -272,8 +305,8 @@ static int send_request(struct service_oidc *o)
     o->client.client_id = (char *)(uintptr_t)d->settings->client_id;
     o->client.client_secret = strdup(d->secret);
     o->client.urlencode = true;
-    if (o->client.client_secret == NULL ||
-        oidc_token_request(d->settings, &d->provider, &o->client, o->code, o->verifier, &o->request) != 0) {
+    if (o->client.client_secret == NULL || oidc_token_request(d->settings, &d->provider, &o->client, o->code,
+                                                              o->verifier, o->omits_client_id, &o->request) != 0) {
         return ERR_NOMEM;
     }
     o->download = (struct env_download){.url = o->token_url,
@@ -284,6 +317,12 @@ static int send_request(struct service_oidc *o)
                                         .timeout_ms = OAUTH_TIMEOUT_MS,
                                         .done = on_response};
     return oauth->downloader->start(o->service->env, &o->download);
+}
+
+static void exchange(struct service_oidc *o)
+{
+    o->error = send_request(o);
+    await(o, has_response, end_exchange, 2 * OAUTH_TIMEOUT_MS); /* the download's own timeout comes first */
 }
 
 static bool has_turn(struct service *s, struct service_wait *wait)
@@ -303,8 +342,8 @@ static void begin_exchange(struct service_wait *wait, int error)
     }
     o->service->access->oidc_exchanges++;
     turns_of_host(o)->running++;
-    o->error = send_request(o);
-    await(o, has_response, end_exchange, 2 * OAUTH_TIMEOUT_MS); /* the download's own timeout comes first */
+    o->omits_client_id = o->service->access->oidc->refuses_client_id;
+    exchange(o);
 }
 
 void service_oidc_redeem(struct service *s, const struct service_context *ctx, struct service_oidc *o)

@@ -42,6 +42,8 @@ struct service_oidc {
     Cairn__Native__MirrorOAuth client;
     struct oauth_request request;
     struct env_download download;
+    bool omits_client_id; /* from the request's body */
+    bool must_repeat;     /* the request, because the provider has refused that client ID */
     char *id_token;
     uint64_t keys_download; /* the number of the download of keys that it has asked for; 0: none */
 };

@@ -130,9 +130,8 @@ void check_ports(struct check *c)
     }
 }
 
-void check_oauth_keys(struct check *c)
+static void check_key_set(struct check *c, struct oauth_keys *k)
 {
-    struct oauth_keys *k = &c->service->access->oauth_keys;
     const struct jwks *set = oauth_keys_current(k);
     uint32_t node = service_self(c->service);
 
@@ -149,6 +148,12 @@ void check_oauth_keys(struct check *c)
         check_add(c, CHECK_NOTE, "oauth_keys_skipped", "if tokens are signed with such a key, replace it at the issuer",
                   "node %u skips unusable keys of its %s: %s", node, oauth_keys_setting(k), set->skipped);
     }
+}
+
+void check_oauth_keys(struct check *c)
+{
+    check_key_set(c, &c->service->access->oauth_keys);
+    check_key_set(c, &c->service->access->services_keys);
 }
 
 void check_oidc(struct check *c)
