@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/login/token_sources.h"
 #include "client/cli/parser/help.h"
 #include "client/cli/profiles/profiles.h"
 
@@ -119,7 +120,7 @@ int cli_open_in_rack(struct cli *cli, const struct arg_list *given)
         }
     }
     profiles_choose_cluster(cli);
-    if (rv == EXIT_OK && cairn_client_open(cli->bootstrap, options, &cli->client, &error) != 0) {
+    if (rv == EXIT_OK && token_sources_open_client(cli, options, &error) != 0) {
         rv = cli_fail(&error);
     }
     cairn_options_free(options);

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from scene import Scene, check, same, say, wait_until
 
-LOCAL = "try|completion|user verifier|profile .*"  # commands that use no cluster
+LOCAL = "try|completion|user verifier|profile .*|login|logout"  # commands that use no cluster, or need a provider
 NO_RESTORE, NO_MIRROR, NO_BACKUP = "[Nn]o restore", 'mirror "m" does not exist', "[Bb]ackups are off"
 NO_SOURCE = "connection refused"  # {down} is the address of node 3
 # A command line, and its right answer while one node is down. They run at once, so each change has its own object.
@@ -87,6 +87,7 @@ COMMANDS = {
     "mirror alter m --rate 50MB": NO_MIRROR,
     "user create ann": "ann",
     "user list": "USER",
+    "whoami": "User: ANONYMOUS",
     "user alter none --admin": "no user",
     "user delete none": "no user",
     "role add team bob": "team",

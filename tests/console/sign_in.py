@@ -36,7 +36,7 @@ def start(s, build_dir):
             node.config["console.oidc.client.secret.file"] = os.path.join(s.dir, "secret")
     s.config.update({"oauth.issuer": f"http://127.0.0.1:{port}", "oauth.roles.claim": "groups"})
     s.begin()
-    page = (HERE.parents[1] / "deploy/site/protect/sso.md").read_text()
+    page = (HERE.parents[1] / "deploy/site/protect/sso.md").read_text().partition("## Enforce")[0]
     for line in re.findall(r"^cairn (.*)", page.replace("\\\n", ""), re.M):
         s.cairn(line)
     script = shutil.copy(HERE / "provider.mjs", npm_package(build_dir, PROVIDER).parents[1])

@@ -18,6 +18,7 @@ KINDS = {"sh", "sh foreground", "c", "c part", "text", "text example", "json", "
 KINDS_OF_PAGE = {"index.md": {"sh build", "sh root"}, "install-and-configure.md": {"sh root"}, "operate.md": {"sh root"},
                  "kubernetes.md": {"sh image", "sh engine"},
                  "encryption.md": {"sh vault", "sh luks"},  # integration_encryption_vault; the page says that no test runs LUKS
+                 "sso.md": {"sh provider"},  # integration_login and console_keycloak
                  "schedule_topic_missing.md": {"sh remedy"},  # integration_schedule_timers
                  "c-client.md": {"cmake"}, "testing.md": {"sh suite", "sh engine"}}  # tests/packages and integration_trial
 

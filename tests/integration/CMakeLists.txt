@@ -27,7 +27,8 @@ foreach(name consumer event_loop exactly_once forward group_consumer producer wo
 endforeach()
 add_executable(transactions examples/transactions.c)
 add_executable(failures examples/failures.c)
-list(APPEND example_programs failures transactions)
+add_executable(refused examples/refused.c)
+list(APPEND example_programs failures refused transactions)
 foreach(program ${example_programs})
     target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
     target_link_libraries(${program} PRIVATE cairn_client Threads::Threads)
@@ -85,6 +86,7 @@ scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_di
           new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)
 
 scripts("" size_check command_habits command_pattern command_limits undelete_offsets)
+scripts("" issuers login)
 scripts(sanitized oidc tiered_restore encryption restore_damaged backup_tools)
 scripts(slow btrfs full_disks shared_disk cpu_limit streams_groups)
 scripts(full encryption_vault)

@@ -44,11 +44,12 @@ BEFORE.update({"schedule " + verb: "schedule create orders.timeouts --target ord
 BEFORE["schedule create"] = "topic delete orders.timeouts --purge"
 BEFORE["mirror create"] = "mirror delete old"
 OFFLINE = ("profile create", "profile list", "profile use", "profile delete", "completion",
-           "user verifier",)  # they ask no cluster
+           "user verifier", "logout")  # they ask no cluster
 # backup.py and restore.py run these against a cluster that has a bucket.
 NEED_BACKUP = ("backup now", "backup reset", "bucket claim", "restore", "restore finish", "restore cancel",
                "restore resume", "restore accept-loss")
 NEED_PROMOTED = ("mirror reverse", "mirror switchover")  # their own tests have a cluster with a copy of this one
+NEED_PROVIDER = ("login",)  # login.py has one
 ONE_NODE = {"1,2,3": "1"}  # replicas for the cluster of this test
 ONE_NODE["cluster.yaml"] = "-"
 ONE_NODE["report.tar.gz"] = "/dev/null"  # the test leaves no file behind
@@ -356,7 +357,7 @@ def command(env):
                 list(pool.map(lambda example: case(program, example), [e for e in examples if e.name not in OFFLINE]))
                 say("%s: %d commands" % (case.__name__, len(examples)))
         prepare(program)
-        examples = [e for e in examples if e.name not in NEED_BACKUP + NEED_PROMOTED]
+        examples = [e for e in examples if e.name not in NEED_BACKUP + NEED_PROMOTED + NEED_PROVIDER]
         for case in (descriptors, json_answers, odd_names):
             for example in examples:
                 case(program, example)

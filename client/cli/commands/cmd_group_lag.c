@@ -163,7 +163,7 @@ static int run_lag(struct cli *cli, const struct command *command, int argc, cha
         rv = code == 0 ? show(cli, &options, lag) : cli_fail(&error);
         cairn_group_lag_free(lag);
         /* Once it has begun, a watch outlasts an outage. */
-        if (!options.watch || (code != 0 && first)) {
+        if (!options.watch || (code != 0 && first) || code == CAIRN_ERR_AUTHENTICATION) {
             return rv;
         }
         if (!pause_for(cli, options.interval_ms)) {

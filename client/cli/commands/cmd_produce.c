@@ -128,6 +128,7 @@ struct produce {
     _Atomic uint64_t acknowledged;
     _Atomic uint64_t unknown;
     _Atomic uint64_t failed;
+    _Atomic bool is_refused; /* its login, so further records would fail too */
 };
 
 /* In ack-log mode, the tag of a record: its key, which is printed when the record is acknowledged. */
@@ -167,6 +168,9 @@ static void on_delivery(void *arg, const struct cairn_delivery *d)
         p->unknown += d->count;
     } else {
         p->failed += d->count;
+    }
+    if (d->code == CAIRN_ERR_AUTHENTICATION) {
+        p->is_refused = true;
     }
     fprintf(stderr, "%scairn: %s partition %d: %zu record%s %s: %s\n", p->progress.drawn_ns != 0 ? "\r\033[K" : "",
             d->topic, d->partition, d->count, d->count == 1 ? "" : "s",
@@ -228,6 +232,9 @@ static bool message_send(struct produce *p, struct cairn_message *m)
 {
     char why[CODED_WHY_SIZE];
 
+    if (p->is_refused) {
+        return line_refuse(p, "the cluster refuses the login, so the rest of the input was not sent");
+    }
     if (p->coded != NULL && ((m->key != NULL && !coded_allows(p->coded, CODED_KEY, m->topic)) ||
                              (m->value != NULL && !coded_allows(p->coded, CODED_VALUE, m->topic)))) {
         return line_refuse(p, "the record was not encoded");

@@ -8,8 +8,10 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/login/token_sources.h"
 #include "client/cli/output/json.h"
 #include "client/cli/profiles/profiles.h"
+#include "client/src/client_tokens.h"
 
 static int file_failed(const char *path)
 {
@@ -91,6 +93,15 @@ static int profile_compose(struct cli *cli, const struct arg_list *items, FILE *
     for (size_t i = 0; i < items->count && rv == EXIT_OK; i++) {
         rv = line_add(cli, items->items[i], text, options);
     }
+    char *token_command = options_take(options, TOKEN_COMMAND_OPTION); /* it is not run here */
+    const char *own = token_sources_own_credentials(options);
+    if (rv == EXIT_OK && token_command != NULL && own != NULL) {
+        rv = cli_usage(cli->command, "give either token_command or %s", own);
+    }
+    if (token_command != NULL) {
+        (void)cairn_options_set(options, "token", "placeholder");
+    }
+    free(token_command);
     if (rv == EXIT_OK && cairn_client_open(bootstrap, options, &client, &error) != 0) {
         rv = cli_fail(&error);
     }
@@ -105,11 +116,7 @@ static int profile_write(char *path, const char *text, size_t size)
     bool written;
     int fd;
 
-    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        (void)mkdir(path, 0700); /* open() reports what matters */
-        *slash = '/';
-    }
+    profiles_make_folders(path);
     fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
         return file_failed(path);
@@ -312,7 +319,8 @@ const struct command command_profile_create = {
                 "  cairn profile create production -b node7:9092 -X confirm=true -X token_file=token\n",
     .notes = "The profile is the file ~/.config/cairn/profiles/NAME. Edit it to change the profile, or to add user and "
              "password without showing them on a command line. With confirm=true, commands that delete or "
-             "reset something ask first on a terminal.",
+             "reset something ask first on a terminal. token_command is a shell command that prints a token; it "
+             "runs again after half of the token's lifetime.",
     .args = create_table,
     .run = run_create,
 };

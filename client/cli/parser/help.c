@@ -32,6 +32,7 @@ static const char *const overview[][2] = {
     {"backup, bucket, restore", "Back up to object storage, and restore from it"},
     {"mirror", "Migrate from Kafka, or keep a standby cluster"},
     {NULL, "Set up this command"},
+    {"login, logout, whoami", "Single sign-on, and your user and roles"},
     {"profile, completion", "Saved clusters and credentials; shell completion"},
 };
 #define OVERVIEW_COLUMNS 27
@@ -154,7 +155,7 @@ void help_command(const struct cli *cli, const struct command *command)
 
 static void overview_print(void)
 {
-    printf("Usage: cairn COMMAND [options]\n\n");
+    printf("Usage: cairn COMMAND [options]\n");
     for (size_t i = 0; i < sizeof overview / sizeof overview[0]; i++) {
         if (overview[i][0] == NULL) {
             printf("%s:\n", overview[i][1]);

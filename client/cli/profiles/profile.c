@@ -1,6 +1,6 @@
 /* The profile: a file with the options of the client, so that no password stands on a command line. Each line is
- * "name = value", with a name of <cairn/options.h>, "bootstrap" or "confirm". A line that begins with '#' or ';' is a
- * comment. */
+ * "name = value", with a name of <cairn/options.h>, "bootstrap", "confirm" or "token_command". A line that begins with
+ * '#' or ';' is a comment. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ const char *profile_set(struct cli *cli, const char *name, const char *value, st
 }
 
 /* Returns what is wrong, or NULL. The line itself is never shown, because it may be a password. */
-static const char *take_line(struct cli *cli, char *line, bool is_private, struct cairn_options *options)
+static const char *take_line(struct cli *cli, char *line, mode_t mode, struct cairn_options *options)
 {
     char *value = line;
     const char *name = text_trim(strsep(&value, "="));
@@ -49,7 +49,10 @@ static const char *take_line(struct cli *cli, char *line, bool is_private, struc
     if (value == NULL) {
         return name[0] == '[' ? "a profile has no sections, only lines of NAME = VALUE" : "this is not NAME = VALUE";
     }
-    if (!is_private && (strcmp(name, "password") == 0 || strcmp(name, "token") == 0)) {
+    if ((mode & (S_IWGRP | S_IWOTH)) != 0 && strcmp(name, "token_command") == 0) {
+        return "others can change this command: run chmod 600 on the file";
+    }
+    if ((mode & (S_IRGRP | S_IROTH)) != 0 && (strcmp(name, "password") == 0 || strcmp(name, "token") == 0)) {
         return "others can read this secret: run chmod 600 on the file";
     }
     return profile_set(cli, name, text_unquote(value), options);
@@ -62,7 +65,6 @@ int profile_read(struct cli *cli, struct cairn_options *options)
     char errmsg[ERRMSG_SIZE];
     char *text;
     size_t size;
-    bool is_private;
     unsigned number = 0;
     struct stat status;
 
@@ -77,9 +79,9 @@ int profile_read(struct cli *cli, struct cairn_options *options)
         return EXIT_USAGE;
     }
     size = strlen(text);
-    is_private = stat(path, &status) == 0 && (status.st_mode & (S_IRGRP | S_IROTH)) == 0;
+    mode_t mode = stat(path, &status) == 0 ? status.st_mode : S_IRWXO;
     for (char *rest = text; wrong == NULL && rest != NULL; number++) {
-        wrong = take_line(cli, strsep(&rest, "\n"), is_private, options);
+        wrong = take_line(cli, strsep(&rest, "\n"), mode, options);
     }
     explicit_bzero(text, size);
     free(text);

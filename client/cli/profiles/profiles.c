@@ -29,6 +29,15 @@ const char *profiles_path(const char *folder, const char *name, char out[PATH_MA
     return out;
 }
 
+void profiles_make_folders(char *path)
+{
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0700);
+        *slash = '/';
+    }
+}
+
 const char *profiles_current(void)
 {
     static char target[PATH_MAX];

@@ -17,6 +17,8 @@ const char *profiles_variable(const char *name);
 bool profiles_name_valid(const char *name);
 /* ~/.config/cairn/@folder@name */
 const char *profiles_path(const char *folder, const char *name, char out[PATH_MAX]);
+/* Creates the missing folders of the file @path, for this user only. Opening the file reports what has failed. */
+void profiles_make_folders(char *path);
 /* The name of the chosen profile. NULL: there is none. */
 const char *profiles_current(void);
 /* Like scandir(): the names, sorted. Returns 0 if there are none. */
