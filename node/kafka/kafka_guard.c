@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/kafka/kafka_config.h"
+#include "node/service/audit_names.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_quota.h"
 
@@ -68,6 +69,7 @@ void kafka_throttle(struct kafka_request *r, const void *response)
 /* ---- the audit log ----------------------------------------------------------------------------------------------- */
 
 struct account {
+    const char *api;
     int16_t version;
     FILE *out;
     int16_t error;  /* the first one */
@@ -114,6 +116,9 @@ static void print(struct account *a, const struct kafka_field *f, const void *va
                 : f->type == KAFKA_TYPE_INT16 ? *(const int16_t *)value
                                               : *(const int8_t *)value);
     }
+    if (f->type == KAFKA_TYPE_INT8) {
+        audit_print_name(a->out, a->api, f->name, *(const int8_t *)value);
+    }
 }
 
 static void note_error(struct account *a, const struct kafka_field *f, const void *value)
@@ -130,7 +135,7 @@ static void note_error(struct account *a, const struct kafka_field *f, const voi
 void kafka_audit(struct kafka_request *r, const void *response)
 {
     const struct kafka_message *request = r->header.api->request;
-    struct account a = {.version = r->version};
+    struct account a = {.api = r->ctx.call->name, .version = r->version};
     char *detail = kafka_alloc(r, SERVICE_AUDIT_REQUEST_SIZE, 1);
     void *message = kafka_alloc(r, 1, request->body->size);
     struct arena arena;

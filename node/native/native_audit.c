@@ -1,14 +1,17 @@
 /* The audit log for all calls at once, by the descriptions of their messages. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/audit_names.h"
 #include "node/service/service_audit.h"
 #include "proto/native/merge.h"
 
 struct account {
     FILE *out;
+    const char *message; /* the name of the one whose field is visited */
     int error;      /* the first one of a part */
     bool effective; /* a part has no error, or an unknown outcome */
 };
@@ -27,6 +30,7 @@ static void walk(struct account *a, const ProtobufCMessage *m,
             first = *(void *const *)first;
         }
         for (size_t k = 0; k < n; k++) {
+            a->message = m->descriptor->short_name;
             visit(a, f, (const char *)first + k * field_item_size(f));
         }
     }
@@ -54,6 +58,23 @@ static void print_message(struct account *a, const char *name, const ProtobufCMe
         walk(a, m, print);
     }
     fputs(" }", a->out);
+}
+
+/* RESTORE_ACCEPT_LOSS is printed as accept_loss. */
+static void print_name(struct account *a, const ProtobufCFieldDescriptor *f, long long number)
+{
+    const ProtobufCEnumValue *value =
+        f->type == PROTOBUF_C_TYPE_ENUM ? protobuf_c_enum_descriptor_get_value(f->descriptor, (int)number) : NULL;
+
+    if (value == NULL) {
+        audit_print_name(a->out, a->message, f->name, number);
+        return;
+    }
+    const char *prefix_end = strchr(value->name, '_');
+    fprintf(a->out, " %s_name=", f->name);
+    for (const char *c = prefix_end != NULL ? prefix_end + 1 : value->name; *c != '\0'; c++) {
+        fputc(tolower((unsigned char)*c), a->out);
+    }
 }
 
 /* Of bytes, only the ids of topics are printed, because all secrets are bytes or in a MirrorSecrets. Empty values are
@@ -85,6 +106,7 @@ static void print(struct account *a, const ProtobufCFieldDescriptor *f, const vo
         number = field_item_size(f) == sizeof number ? *(const int64_t *)value : *(const int32_t *)value;
         if (number != 0 && strcmp(f->name, "timeout_ms") != 0) {
             fprintf(a->out, " %s=%lld", f->name, number);
+            print_name(a, f, number);
         }
     }
 }

@@ -126,6 +126,8 @@ def writes_by_detours(cluster):
         answer = eve.ask("incremental_alter_configs", resource_type=32, resource_name="eve", config_operation=0,
                          name="errors.deadletterqueue.topic.name", value=topic)
         check(answer.errors() == errors, "dead letters to %s: %s" % (topic, answer))
+    named = "resource_type=32 resource_type_name=group"
+    wait_until("the audit log names the number", lambda: named in cluster.nodes[1].log())
     wait_until("there is a coordinator", lambda: not alice.ask("find_coordinator", groups="alice").errors())
     batch = alice.begin_transaction("alice", "shared")
     answer = eve.ask("produce", 9, name="shared", acks=-1, transactional_id=None, records=batch)
