@@ -163,7 +163,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 22
+#define RESTORE_WARNINGS_MAX 24
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
@@ -290,8 +290,9 @@ struct restore_step {
 int restore_next_schemas(struct restore_step *step) MUST_USE;
 int restore_next_access(struct restore_step *step) MUST_USE;
 int restore_next_configs(struct restore_step *step) MUST_USE;
+int restore_next_defaults(struct restore_step *step) MUST_USE;
 int restore_next_topic(struct restore_step *step) MUST_USE;
-bool restore_brings_config(const char *key); /* of a whole cluster */
+bool restore_brings_config(const struct service *s, const char *key); /* of a whole cluster */
 /* These two are in restore_field_keys.c. The second tells whether a key of the DEK registry conflicts, and why. */
 int restore_next_field_key(struct restore_step *step) MUST_USE;
 bool restore_field_keys_conflict(const struct service *s, const struct restore_saved *saved,

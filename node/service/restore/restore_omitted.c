@@ -1,5 +1,5 @@
-/* A restore brings neither the source's cluster configs nor its mirrors. The job lists them, so that each response can
- * say what this cluster still lacks. */
+/* A restore brings neither most of the source's cluster configs nor its mirrors. The job lists them, so that each
+ * response can say what this cluster still lacks. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -39,11 +39,11 @@ static bool is_protection(const char *key)
     return found;
 }
 
-static void list_configs(const struct metadata_fsm *saved, bool protecting, Cairn__Native__RestoreConfig *items,
-                         Cairn__Native__RestoreSpec *spec)
+static void list_configs(const struct service *s, const struct metadata_fsm *saved, bool protecting,
+                         Cairn__Native__RestoreConfig *items, Cairn__Native__RestoreSpec *spec)
 {
     cluster_config_for_each (setting, saved) {
-        if (spec->n_source_configs < RESTORE_CONFIGS_MAX && !restore_brings_config(setting->key) &&
+        if (spec->n_source_configs < RESTORE_CONFIGS_MAX && !restore_brings_config(s, setting->key) &&
             cluster_config_find(setting->key, NULL) != CLUSTER_CONFIG_BUCKET_KEY_FINGERPRINT &&
             is_protection(setting->key) == protecting) {
             Cairn__Native__RestoreConfig *item = &items[spec->n_source_configs];
@@ -65,9 +65,9 @@ bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cair
     if (items == NULL || spec->source_configs == NULL || spec->source_mirrors == NULL) {
         return false;
     }
-    list_configs(saved, true, items, spec);
+    list_configs(t->service, saved, true, items, spec);
     if (restore_is_whole(spec)) {
-        list_configs(saved, false, items, spec);
+        list_configs(t->service, saved, false, items, spec);
         for (uint32_t i = 0; i < metadata_fsm_mirrors(saved); i++) {
             spec->source_mirrors[spec->n_source_mirrors++] = metadata_fsm_mirror_at(saved, i)->spec->name;
         }
@@ -260,6 +260,29 @@ static void warn_about_following(const struct restore_saved *saved, const Cairn_
     }
 }
 
+/* See collect_configs() in restore_settings.c. */
+static void warn_about_defaults(const struct service *s, const struct restore_saved *saved,
+                                const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
+                                Cairn__Native__RestoreResponse *response)
+{
+    char names[RESTORE_TEXT_SIZE] = "";
+
+    for (enum cluster_config id = CLUSTER_CONFIG_FOR_TOPICS; id < CLUSTER_CONFIGS; id++) {
+        const struct cluster_config_row *row = &cluster_config_rows[id];
+        if (row->topic_key != NULL && !(restore_is_whole(spec) && restore_brings_config(s, row->rule.key)) &&
+            strcmp(cluster_config_text(saved->metadata, id), cluster_config_text(service_metadata(s), id)) != 0) {
+            append_name(names, row->topic_key);
+        }
+    }
+    if (names[0] != '\0') {
+        restore_warn(
+            notes, response,
+            "this cluster has other defaults than the source, so the restored topics get the source's as their "
+            "own configs. Declare them if you use \"cairn apply\", which would remove them: %s",
+            names);
+    }
+}
+
 void restore_note_left_out(const struct service *s, const struct restore_saved *saved,
                            const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
                            Cairn__Native__RestoreResponse *response)
@@ -274,6 +297,13 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
     if (saved->damaged[0].kind != OBJECT_NONE) {
         warn_about_old_metadata(saved, spec, notes, response);
     }
+    const struct metadata_topic *audit = metadata_fsm_topic_named(saved->metadata, METADATA_AUDIT_TOPIC);
+    if (restore_is_whole(spec) && audit != NULL && restore_saved_has(saved, audit)) {
+        restore_warn(notes, response,
+                     "the source's audit log is not restored, because this cluster keeps its own. To get a copy, "
+                     "restore once more after the finish, with --topic " METADATA_AUDIT_TOPIC " --as old-audit");
+    }
+    warn_about_defaults(s, saved, spec, notes, response);
     warn_about_following(saved, spec, notes, response);
     warn_about_excluded_queues(saved, spec, notes, response);
     warn_about_schedules(saved, spec, notes, response);

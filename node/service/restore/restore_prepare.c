@@ -183,6 +183,11 @@ static void store_offsets(struct task *t)
     propose_next(t, next_offsets, false);
 }
 
+static void store_defaults(struct task *t)
+{
+    propose_next(t, restore_next_defaults, true);
+}
+
 static void create_topics(struct task *t)
 {
     propose_next(t, restore_next_topic, false);
@@ -250,6 +255,7 @@ const struct job_kind restore_prepare_job = {
                                        {"store schemas", store_schemas},
                                        {"store users, ACLs and quotas", store_access},
                                        {"store group offsets", store_offsets},
+                                       {"store the defaults of topic configs", store_defaults},
                                        {"create topics", create_topics},
                                        {"store group configs", store_configs},
                                        {"finish", restore_work_done},

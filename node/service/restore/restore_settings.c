@@ -182,18 +182,41 @@ static void add_setting(struct settings *settings, const char *key, const char *
     settings->pointers[settings->n++] = item;
 }
 
-/* Those of consumer groups, and the owners of what a restore brings. The others describe the source's nodes, listeners
- * and buckets. */
-bool restore_brings_config(const char *key)
+static const char *owned_key(const char *key)
 {
-    const char *owned = strncmp(key, "managed.by.", strlen("managed.by.")) == 0 ? key + strlen("managed.by.") : key;
+    return strncmp(key, "managed.by.", strlen("managed.by.")) == 0 ? key + strlen("managed.by.") : key;
+}
+
+/* Those of consumer groups, and the owners of what a restore brings. */
+static bool is_group_config(const struct service *s, const char *key)
+{
+    const char *owned = owned_key(key);
 
     return (strncmp(owned, "group.", strlen("group.")) == 0 || strncmp(owned, "subject.", strlen("subject.")) == 0 ||
             strcmp(owned, "errors.deadletterqueue.topic.name.prefix") == 0) &&
            cluster_config_find(key, NULL) != CLUSTER_CONFIGS;
 }
 
-int restore_next_configs(struct restore_step *step)
+/* The defaults of topic configs come all together, and only into a cluster that has none of its own. Its topics then
+ * inherit what they did before, and need no configs that their declarations lack. */
+static bool is_restored_default(const struct service *s, const char *key)
+{
+    enum cluster_config id = cluster_config_find(owned_key(key), NULL);
+    bool restored = id != CLUSTER_CONFIGS && cluster_config_rows[id].topic_key != NULL;
+
+    for (id = CLUSTER_CONFIG_FOR_TOPICS; restored && id < CLUSTER_CONFIGS; id++) {
+        restored = cluster_config_rows[id].topic_key == NULL || cluster_config_if_set(service_metadata(s), id) == NULL;
+    }
+    return restored;
+}
+
+/* The others describe the source's nodes, listeners and buckets. */
+bool restore_brings_config(const struct service *s, const char *key)
+{
+    return is_group_config(s, key) || is_restored_default(s, key);
+}
+
+static int next_configs(struct restore_step *step, bool (*selects)(const struct service *s, const char *key))
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__SetConfigs set = CAIRN__COMMAND__SET_CONFIGS__INIT;
@@ -202,7 +225,7 @@ int restore_next_configs(struct restore_step *step)
     struct settings settings = {.n = 0};
 
     for (; at != NULL && settings.n < BATCH_ITEMS; at = cluster_config_next(at)) {
-        if (restore_brings_config(at->key) &&
+        if (selects(step->task->service, at->key) &&
             cluster_config_of_key(service_metadata(step->task->service), at->key) == NULL) {
             add_setting(&settings, at->key, at->value);
         }
@@ -216,6 +239,18 @@ int restore_next_configs(struct restore_step *step)
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &set;
     return propose_undoable(step, &command);
+}
+
+int restore_next_configs(struct restore_step *step)
+{
+    return next_configs(step, is_group_config);
+}
+
+_Static_assert(2 * (CLUSTER_CONFIGS - CLUSTER_CONFIG_FOR_TOPICS) <= BATCH_ITEMS, "with their owners, in one command");
+
+int restore_next_defaults(struct restore_step *step)
+{
+    return next_configs(step, is_restored_default);
 }
 
 /* ---- topics ---- */
