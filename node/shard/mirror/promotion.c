@@ -1,7 +1,6 @@
 #include "node/shard/mirror/promotion.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_transaction.h"
@@ -9,6 +8,7 @@
 #include "raft/group/election/resign.h"
 
 #define EPOCH_DISTANCE 1000 /* more than the source's elections since it wrote the last copied batch */
+#define EPOCH_REACH 100000  /* far below GROUP_TERM_REACH */
 
 /* Whether the topic was reversed, and the partition has not begun to follow since. */
 static bool awaits_fence(const struct partition *p)
@@ -83,14 +83,14 @@ static struct entry *open_entry(const struct partition *p)
 
 /* A consumer that has read records of the source which were never copied asks where their leader epoch ends (KIP-320).
  * It learns of the truncation only if this cluster's writers never had that epoch (follow_epoch_end()). So the term
- * first moves away from the source's. The random part keeps two clusters apart that have copied no batch between their
- * promotions. False: it is far enough already. */
+ * first moves beyond the source's. The random part keeps two clusters apart that have copied no batch between their
+ * promotions. False: the epochs are far enough apart. */
 static bool skip_source_epochs(struct partition *p)
 {
     int64_t source = follow_state_of(p->fsm)->source_epoch;
     int64_t term = (int64_t)p->replica.term;
 
-    if (llabs(term - source) >= EPOCH_DISTANCE || source > INT32_MAX / 2 || MUTANT(OPENS_IN_SOURCE_EPOCH)) {
+    if (term >= source + EPOCH_DISTANCE || source > term + EPOCH_REACH || MUTANT(OPENS_IN_SOURCE_EPOCH)) {
         return false;
     }
     uint64_t extra = env_random(p->replica.shard->env) % (8 * (uint64_t)EPOCH_DISTANCE);

@@ -200,7 +200,10 @@ static void consumers_keep_their_position_with_any_epoch(void **state)
     promote(MIRROR_PROMOTED);
     assert_int_equal(produce_here("in", 0, -1, 0, NULL, NULL), 0);
     expect_epoch_end(0, 10);
-    expect_epoch_end(SOURCE_FIRST_EPOCH, 10);
+    /* A consumer may have read records that were not copied, in any epoch that the source has had since. */
+    for (int32_t epoch = 1; epoch < SOURCE_FIRST_EPOCH + 20; epoch++) {
+        expect_epoch_end(epoch, 10);
+    }
     commit_here("g", "in", 0, 6, SOURCE_FIRST_EPOCH);
     expect_fetched("g", 6, "");
 }
