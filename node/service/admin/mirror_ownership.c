@@ -73,6 +73,23 @@ int mirror_check_new_name(const struct metadata_fsm *m, const char *name, bool a
     return 0;
 }
 
+/* ---- consumers ---- */
+
+bool mirror_switchover_takes_group(const struct metadata_fsm *m, const char *group, const char *topic)
+{
+    for (uint32_t i = 0; i < metadata_fsm_mirrors(m); i++) {
+        const struct metadata_mirror *mirror = metadata_fsm_mirror_at(m, i);
+        const Cairn__Native__MirrorSpec *spec = mirror->spec;
+
+        if (spec->switchover != NULL && (spec->n_groups == 0 || matches_any(spec->groups, spec->n_groups, group)) &&
+            !matches_any(spec->excluded_groups, spec->n_excluded_groups, group) &&
+            (topic == NULL || selects(mirror, topic))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- changes ---- */
 
 /* The standby would keep its copy, and that blocks its promotion. */

@@ -19,6 +19,9 @@ int mirror_check_config_changes(const struct metadata_topic *t, const struct met
 /* A default of the topic config @key for the whole cluster. */
 int mirror_check_new_default(const struct metadata_fsm *m, const char *key, const char *value, char *text) MUST_USE;
 
+/* Whether an unfinished switchover moves the offsets of @group in @topic, or with NULL in any topic, to the standby. */
+bool mirror_switchover_takes_group(const struct metadata_fsm *m, const char *group, const char *topic);
+
 bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec);
 
 #endif

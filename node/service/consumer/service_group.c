@@ -432,7 +432,8 @@ static void submit(struct service *s, struct service_group_call *call, uint64_t 
     call->op.op.run = coordinator_op_run;
     call->op.op.done = call_done;
     before(call->request, &call->op);
-    service_group_resume(call, service_managed_prepare(s, call));
+    int rv = service_managed_prepare(s, call);
+    service_group_resume(call, rv != 0 ? rv : service_check_switchover(s, &call->op));
 }
 
 static void begin(struct service *s, const struct service_context *ctx, struct service_groups *g)
