@@ -4,7 +4,11 @@
 
 #include "client/cli/mirror/exporter.h"
 #include "client/cli/mirror/mirrors.h"
+#include "client/src/queue_describe.h"
+#include "proto/native/merge.h"
 #include "proto/schema/topic_regex.h"
+
+#define QUEUE_OF_READ_TOPIC 0 /* QueueStatus.kind */
 
 /* As on the nodes. @unsure is the result for a pattern that cannot be compiled here. */
 static bool matches(const char *pattern, const char *name, bool unsure)
@@ -111,22 +115,42 @@ int mirrors_warn_of_source_offsets(struct cli *source, struct cli *promoted, con
     return rv;
 }
 
-/* How many copied records come after the @offsets of a group. */
-static json_int_t count_unread(const MirrorStatus *m, const json_t *topics, const struct cairn_group_offsets *offsets)
+/* How many copied records of a partition come from @offset on. */
+static json_int_t count_unread(const MirrorStatus *m, const json_t *topics, const char *topic, size_t partition,
+                               int64_t offset)
 {
-    json_int_t n = 0;
+    const MirrorTopic *t = mirrors_find_topic(m, topic);
 
-    for (size_t i = 0; i < offsets->count; i++) {
-        const struct cairn_topic_partition *p = &offsets->partitions[i];
-        const MirrorTopic *t = mirrors_find_topic(m, p->topic);
-
-        if (t != NULL && (topics == NULL || json_object_get(topics, t->name) != NULL) &&
-            mirror_promotion_of(t->promotion) == PROMOTION_FORCED && (size_t)p->partition < t->n_partitions &&
-            p->offset >= 0) {
-            n += MAX(t->partitions[p->partition]->end - p->offset, 0);
-        }
+    if (t == NULL || (topics != NULL && json_object_get(topics, topic) == NULL) ||
+        mirror_promotion_of(t->promotion) != PROMOTION_FORCED || partition >= t->n_partitions || offset < 0) {
+        return 0;
     }
-    return n;
+    return MAX(t->partitions[partition]->end - offset, 0);
+}
+
+/* The most records that @group can get again. -1: not known. */
+static json_int_t count_repeats(struct cli *cli, const MirrorStatus *m, const json_t *topics,
+                                const struct cairn_group_info *group)
+{
+    Cairn__Native__DescribeQueuesResponse *queues = NULL;
+    struct cairn_group_offsets *offsets = NULL;
+    struct cairn_error error;
+    json_int_t n = 0;
+    int rv = strcmp(group->protocol_type, "share") == 0
+                 ? admin_describe_queues(cli->client, group->name, cli->timeout_ms, &queues, &error)
+                 : cairn_admin_group_offsets(cli->client, group->name, cli->timeout_ms, &offsets, &error);
+
+    for (size_t i = 0; queues != NULL && i < queues->n_queues; i++) {
+        const Cairn__Native__QueueStatus *q = queues->queues[i];
+        n += q->kind == QUEUE_OF_READ_TOPIC ? count_unread(m, topics, q->topic, q->partition, q->start_offset) : 0;
+    }
+    for (size_t i = 0; offsets != NULL && i < offsets->count; i++) {
+        const struct cairn_topic_partition *p = &offsets->partitions[i];
+        n += count_unread(m, topics, p->topic, (size_t)p->partition, p->offset);
+    }
+    message_free(queues);
+    cairn_group_offsets_free(offsets);
+    return rv == 0 ? n : -1;
 }
 
 json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, const json_t *topics, int64_t age_ms)
@@ -136,24 +160,22 @@ json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, con
     struct cairn_error error;
     bool ok = cairn_admin_list_groups(promoted->client, promoted->timeout_ms, &list, &error) == 0;
 
-    for (size_t i = 0; ok && i < list->count; i++) {
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
         const char *name = list->groups[i].name;
-        struct cairn_group_offsets *offsets = NULL;
 
         if ((m->n_groups > 0 && !matches_any(m->groups, m->n_groups, name, true)) ||
             matches_any(m->excluded_groups, m->n_excluded_groups, name, false)) {
             continue;
         }
-        ok = cairn_admin_group_offsets(promoted->client, name, promoted->timeout_ms, &offsets, &error) == 0;
-        json_int_t n = ok ? count_unread(m, topics, offsets) : 0;
+        json_int_t n = count_repeats(promoted, m, topics, &list->groups[i]);
+        ok = ok && n >= 0;
         if (n > 0) {
             fprintf(stderr, "warning: group %s may repeat up to %lld record%s.\n", escaped(name), (long long)n,
                     n == 1 ? "" : "s");
             (void)json_array_append_new(groups, json_pack("{s:s, s:I}", "group", name, "records", n));
         }
-        cairn_group_offsets_free(offsets);
     }
-    if (!ok || list->nodes_silent > 0) {
+    if (!ok || list == NULL || list->nodes_silent > 0) {
         fprintf(stderr, "warning: not all groups could be checked for repeats: see \"cairn group list\".\n");
     }
     if (json_array_size(groups) > 0 && age_ms >= 0) {
