@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/kafka/kafka_access.h"
+#include "node/service/access/security_settings.h"
 #include "proto/kafka/messages/create_acls.h"
 #include "proto/kafka/messages/delete_acls.h"
 #include "proto/kafka/messages/describe_acls.h"
@@ -166,6 +167,23 @@ static void describe_members(struct kafka_access *k, struct kafka_describe_acls_
     }
 }
 
+static void describe_security(struct kafka_access *k, struct kafka_describe_acls_response *response)
+{
+    response->security_settings = kafka_string("");
+    if (!service_may(k->r->service, &k->r->ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        return;
+    }
+    json_t *settings = security_settings(k->r->service);
+    size_t size = json_dumpb(settings, NULL, 0, JSON_COMPACT);
+    char *text = size <= INT16_MAX ? kafka_access_array(k, size, 1, NULL) : NULL;
+
+    response->security_settings = kafka_string(NULL);
+    if (size > 0 && text != NULL) {
+        response->security_settings = (struct kafka_string){text, (int32_t)json_dumpb(settings, text, size, JSON_COMPACT)};
+    }
+    json_decref(settings);
+}
+
 static void describe(struct kafka_access *k)
 {
     const struct kafka_describe_acls_request *m = k->message;
@@ -186,6 +204,9 @@ static void describe(struct kafka_access *k)
     }
     if (m->with_roles) {
         describe_members(k, response);
+    }
+    if (m->with_security) {
+        describe_security(k, response);
     }
     qsort(rules, n, sizeof *rules, by_resource);
     for (size_t i = 0; i < n; i++) {

@@ -5,6 +5,10 @@
 #include "proto/api/message_json.h"
 #include "proto/native/mirror_calls.pb-c.h"
 
+#define MIRROR_CHECK_NOTES_MAX 20000 /* in a CheckMirrorResponse */
+/* A request for a resource with this name shows whether the source lets the mirror's user describe all of its kind. */
+#define MIRROR_UNUSED_NAME "cairn-mirror-permission-check"
+
 /* @answers are unpacked messages, or NULL for nodes that did not answer; at least one is there. Returns one of them,
  * which has taken the others' partitions and notes, and has totals. A partition that no node leads is listed as
  * "unknown". The caller still frees each answer. NULL: out of memory. */

@@ -484,6 +484,15 @@ static int end_partial_reversal(struct promotion *p)
     return rv;
 }
 
+static void warn_of_clients(const struct cli *cli, const MirrorReadiness *report)
+{
+    for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
+        if (readiness_affects_clients(report->notes[i])) {
+            mirrors_print_notes(cli, stderr, &report->notes[i], 1, CAIRN_SEVERITY_NOTE);
+        }
+    }
+}
+
 static int promote(struct promotion *p)
 {
     int rv = mirrors_describe(p->cli, p->name, &p->before);
@@ -498,6 +507,9 @@ static int promote(struct promotion *p)
     }
     if (rv == EXIT_OK && p->before == NULL) {
         rv = mirrors_describe(p->cli, p->name, &p->before);
+    }
+    if (rv == EXIT_OK && !p->args->force) {
+        warn_of_clients(p->cli, p->before->mirrors[0]->readiness);
     }
     rv = rv == EXIT_OK ? end_partial_reversal(p) : rv;
     if (rv == EXIT_OK) {

@@ -69,6 +69,8 @@ bool readiness_is_newer(const MirrorReadiness *report, uint64_t since_ns);
 int readiness_await(struct cli *cli, const char *name, uint64_t since_ns, Cairn__Native__DescribeMirrorsResponse **all);
 /* Whether the report repeats @note of the mirror's status. */
 bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__MirrorNote *note);
+/* Whether @note says that clients may fail after they have moved, although it stops no promotion. */
+bool readiness_affects_clients(const Cairn__Native__MirrorNote *note);
 void readiness_print(const struct cli *cli, FILE *out, const MirrorReadiness *report);
 json_t *readiness_json(const MirrorReadiness *report);
 

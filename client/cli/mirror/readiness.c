@@ -44,6 +44,19 @@ bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__Mirr
     return false;
 }
 
+bool readiness_affects_clients(const Cairn__Native__MirrorNote *note)
+{
+    static const char *const codes[] = {"users_missing", "security_differs", "security_hidden", "subjects_hidden",
+                                        "topics_hidden"};
+
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        if (strcmp(note->code, codes[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *summary_of(const MirrorReadiness *report)
 {
     switch (mirror_readiness_of(report->state)) {

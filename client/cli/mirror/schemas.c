@@ -8,6 +8,7 @@
 
 #include "client/cli/mirror/exporter.h"
 #include "client/cli/schemas/registry.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/base/base64.h"
 #include "proto/base/http_policy.h"
 #include "proto/native/merge.h"
@@ -225,6 +226,22 @@ static int copy_subject(struct download *d, const char *subject)
     return rv == EXIT_OK ? copy_config(d, subject) : rv;
 }
 
+/* A registry leaves out the subjects that its user may not describe, but it refuses a request for one by name. */
+static void warn_of_hidden_subjects(struct download *d)
+{
+    char url[URL_SIZE];
+    char *body = NULL;
+    size_t size = 0;
+    long status = 0;
+
+    snprintf(url, sizeof url, "%s/subjects/" MIRROR_UNUSED_NAME "/versions", d->base);
+    if (perform(d, url, &body, &size, &status) == CURLE_OK && status == 403) {
+        fprintf(stderr, "warning: the user of the source's schema registry may not describe all subjects, so there "
+                        "may be schemas that are not copied\n");
+    }
+    free(body);
+}
+
 /* Confluent's registry lists the subjects of all contexts by default. */
 static int copy_all(struct download *d)
 {
@@ -240,6 +257,9 @@ static int copy_all(struct download *d)
         rv = subject == NULL ? EXIT_FAILED : copy_subject(d, subject);
     }
     json_decref(subjects);
+    if (rv == EXIT_OK) {
+        warn_of_hidden_subjects(d);
+    }
     return rv == EXIT_OK ? copy_config(d, NULL) : rv;
 }
 

@@ -11,6 +11,7 @@
 
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_internal.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/schema/json_printer.h"
 
 #define PAUSE_FACTOR 3 /* a large registry is read at most a quarter of the time */
@@ -156,6 +157,24 @@ static void check_cluster_id(struct task *task)
         job_end_round(task);
     } else {
         c->identified = c->r->spec_revision;
+    }
+}
+
+/* A registry leaves out the subjects that its user may not describe. See job_visibility.c. */
+static void read_unused_subject(struct task *task)
+{
+    struct schema_round *r = round_of(task);
+
+    source_registry_probe(r->registry, "/subjects/" MIRROR_UNUSED_NAME "/versions", &r->response);
+}
+
+static void check_visibility(struct task *task)
+{
+    if (json_is_false(round_of(task)->response)) {
+        round_note(task->state, "subjects_hidden", NULL, -1,
+                   "the mirror's user may not describe all subjects, so the source may have schemas that are not "
+                   "copied. It sees %zu",
+                   json_array_size(round_of(task)->subjects) - 1);
     }
 }
 
@@ -445,6 +464,8 @@ static const struct job_step steps[] = {
     {"check_subjects", check_subjects},
     {"read_cluster_id", read_cluster_id},
     {"check_cluster_id", check_cluster_id},
+    {"read_unused_subject", read_unused_subject},
+    {"check_visibility", check_visibility},
     {"read_all_versions", read_all_versions}, /* the first of STEPS_OF_SUBJECT */
     {"read_live_versions", read_live_versions},
     {"read_version", read_version},

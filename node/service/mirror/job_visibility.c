@@ -2,12 +2,12 @@
  * leaves groups and topics out of its lists, without an error, if the user may not describe them. It checks permissions
  * before it looks for a resource, so a request for a name that nobody uses shows whether the user may describe all. */
 #include "node/service/mirror/mirror_readiness.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_groups.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
 #include "proto/kafka/messages/metadata.h"
 
-#define UNUSED_NAME "cairn-mirror-permission-check"
 #define METADATA_VERSION_MIN 4 /* older requests create the topics that they ask for */
 
 /* Older brokers refuse with an empty list. With Describe on the cluster, all groups are listed, and those that cannot
@@ -71,7 +71,7 @@ void job_check_visibility(struct task *task)
     if (probe == NULL) {
         return;
     }
-    probe->topic.name = kafka_string(UNUSED_NAME);
+    probe->topic.name = kafka_string(MIRROR_UNUSED_NAME);
     probe->groups = (struct kafka_describe_groups_request){.groups = &probe->topic.name, .groups_count = 1};
     probe->metadata = (struct kafka_metadata_request){.topics = &probe->topic, .topics_count = 1};
     assert(!probe->metadata.allow_auto_topic_creation);

@@ -13,15 +13,15 @@
 #include "node/service/mirror/mirror_source.h"
 #include "node/service/mirror/source_support.h"
 #include "node/service/service_internal.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_groups.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
 #include "proto/kafka/messages/list_groups.h"
 #include "proto/native/merge.h"
 
-#define CHECKS_MAX 8 /* at the same time, on one node */
-#define BATCH 100    /* topics or groups in one request */
-#define NOTES_MAX 20000
+#define CHECKS_MAX 8      /* at the same time, on one node */
+#define BATCH 100         /* topics or groups in one request */
 #define RESOURCE_GROUP 32 /* Kafka's number */
 
 typedef Cairn__Native__CheckMirrorResponse Response;
@@ -30,6 +30,7 @@ struct source_topic {
     char name[METADATA_NAME_MAX + 1];
     const struct kafka_metadata_response_topic *metadata;
     bool added;    /* the mirror would create it */
+    bool exists;   /* here, outside the mirror. Only the permissions are checked, which a reversal needs */
     int64_t bytes; /* of its leaders' logs */
     int32_t sized; /* partitions that count in @bytes */
 };
@@ -71,8 +72,8 @@ struct source_check {
 };
 
 #define NOTE(c, severity, code, topic, ...)                                                                            \
-    ((c)->out_of_memory |=                                                                                             \
-     (c)->response->n_notes < NOTES_MAX && mirror_add_note((c)->response, severity, code, topic, __VA_ARGS__) == NULL)
+    ((c)->out_of_memory |= (c)->response->n_notes < MIRROR_CHECK_NOTES_MAX &&                                          \
+                           mirror_add_note((c)->response, severity, code, topic, __VA_ARGS__) == NULL)
 
 static const struct kafka_metadata_response *source_of(const struct source_check *c)
 {
@@ -425,7 +426,7 @@ static void judge_configs(struct source_check *c, const struct kafka_describe_co
     uint32_t version = metadata_fsm_version(service_metadata(c->service));
     struct mirror_config config;
 
-    if (t == NULL) {
+    if (t == NULL || (t->exists && result->error_code != KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED)) {
         return;
     }
     if (result->error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED) {
@@ -507,6 +508,7 @@ static bool is_copied(struct source_check *c, struct source_topic *t)
         return topic_follows(&here->mirroring);
     }
     if (here != NULL) {
+        t->exists = true;
         NOTE(c, MIRROR_ERROR, "topic_exists", t->name,
              "The topic is not copied, because this cluster has a topic with that name%s: exclude it, or save the "
              "records of the local topic, which may be the only copy, and then delete that topic",
@@ -535,7 +537,7 @@ static void take_topic(struct source_check *c, const struct kafka_metadata_respo
     text_of(from->name, t->name, sizeof t->name);
     if (verdict == MIRROR_TOPIC_INTERNAL) {
         NOTE(c, MIRROR_NOTE, "internal_topic", t->name, "Internal topics are not copied");
-    } else if (is_copied(c, t)) {
+    } else if (is_copied(c, t) || t->exists) {
         c->n_topics++;
         if (operations != INT32_MIN && (operations & 1 << ACL_READ) == 0) {
             NOTE(c, MIRROR_ERROR, "not_authorized", t->name, "The source's user lacks Read on the topic");

@@ -57,6 +57,10 @@ static const struct meaning {
      "stop its consumers here and run \"cairn group delete\" here, so that the source's offsets are copied again. If "
      "the group has moved here, let it read past the source's offsets"},
     {"groups_hidden", NEEDS_OPERATOR, "allow the mirror's user Describe on the cluster or on all groups at the source"},
+    {"subjects_hidden", WARNS, "allow the mirror's user Read and DescribeConfigs on all subjects at the source"},
+    {"security_hidden", WARNS, ""},
+    {"security_differs", WARNS, "set it here as at the source, unless the difference is intended"},
+    {"users_missing", WARNS, "passwords are not copied: run \"cairn user create\" here"},
     {"topic_exists", WARNS,
      "leave the source's topic out with \"cairn mirror alter --exclude\"; or " MIRROR_SAVE_RECORDS
      ", because the local topic may have the only copy, and then delete it"},
@@ -388,6 +392,7 @@ static const struct job_step steps[] = {
     {"list_topics", list_topics},
     MIRROR_COMPARISON_STEPS,
     {"find_missing_offsets", find_missing_offsets},
+    {"compare_security", job_compare_security},
     {0},
 };
 

@@ -18,6 +18,7 @@ task_hook job_find_stopped;        /* job_positions.c: first, because it needs n
 task_hook job_check_visibility;    /* job_visibility.c: whether the source hides groups or topics */
 task_hook job_compare;             /* job_compare.c: records, transactions and group members */
 task_hook job_compare_local_state; /* job_local_state.c: offsets that were committed here */
+task_hook job_compare_security;    /* job_security.c: users and security settings; not for the promotion */
 
 /* The job mirror_readiness runs them for all topics that follow, and the promotion for its own. */
 /* clang-format off */

@@ -127,7 +127,7 @@ static void downloaded(struct env_download *download, const char *body, size_t s
         response = json_null();
     }
     if (response == NULL && r->probes && status != 0 && !http_is_throttled(status)) {
-        response = json_null();
+        response = status == HTTP_FORBIDDEN ? json_false() : json_null();
     }
     r->probes = false;
     if (response != NULL && take_response(r, response)) {

@@ -23,7 +23,7 @@ void source_registry_get(struct source_registry *r, const char *before, const ch
 /* The same for a list, with all its pages. @longest (see list_pages.h) is in the round's memory. */
 void source_registry_list(struct source_registry *r, const char *before, const char *subject, const char *after,
                           size_t *longest, json_t **out);
-/* GET @path, which a registry need not offer: any error response counts as a 404. */
+/* GET @path, which a registry need not offer: a 403 gives JSON's false, and other error responses count as a 404. */
 void source_registry_probe(struct source_registry *r, const char *path, json_t **out);
 void source_registry_accept_forbidden(struct source_registry *r, bool accept); /* a 403 then counts as a 404 */
 void source_registry_path(const char *before, const char *subject, const char *after,
