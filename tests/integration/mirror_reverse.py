@@ -309,8 +309,12 @@ def mirror_reverse_keeps_history(env):
         east.run(reverse_line("west", west), status=2, says="--registry")
         line = f"{reverse_line('west', west)} --registry {registry_url(west)} --save lost"
         east.run(line, status=1, says="deletion.protection=false")
+        same("the mirrors after a refusal", east.json("mirror list"), [])
         east.run("topic alter pay --config deletion.protection=false")
         saved = Path(one.dir, "lost")
+        saved.symlink_to("missing/file")
+        east.run(line, status=1, says="the reversal is not finished")
+        saved.unlink()
         saved.write_text(earlier[0] + "\n" + earlier[1][:20])  # as an attempt that was killed leaves it
         done = east.attempt(line)
         check(done.returncode == 0, done.stderr)

@@ -60,8 +60,28 @@ def is_paused(side):
     return side.json("schedule describe timers")["paused"]
 
 
+@contextlib.contextmanager
+def changing_offsets(side, topic):
+    """As a consumer with assigned partitions does. Meanwhile the source is never quiet."""
+    stop = threading.Event()
+
+    def commit():
+        for number in itertools.count():
+            side.until(f"group reset-offsets late{number} --topic {topic} --to-earliest --execute")
+            if stop.wait(1):
+                return
+
+    with ThreadPoolExecutor() as pool:
+        committer = pool.submit(commit)
+        try:
+            yield
+        finally:
+            stop.set()
+        committer.result()
+
+
 def cancel(east, west, line):
-    """An open transaction holds the command before the promotion, and a consumer holds the promotion."""
+    """An open transaction holds the command before the promotion, and changing offsets hold the promotion."""
     transaction, repeater = Producer(east, "open"), Producer(east, key="id")
     batches = [(transaction, "orders", 1, "debit", 0), (repeater, "once", 0, "kept", 0), (repeater, "once", 0, "-", 1)]
     for producer, topic, partition, value, _ in batches:
@@ -73,18 +93,16 @@ def cancel(east, west, line):
         east.run(f"mirror {refused}", 1, "unfinished switchover")
     for refused in "topic create late", "topic delete due -y", "topic alter due -p 2", "dead redrive jobs --key k":
         east.run(refused, 1, "during the switchover")
+    east.run("topic create late --dry-run", 1, "during the switchover")
     east.run(switch_line("other", west), 1, "another switchover")
     for command in "mirror list", "mirror describe west", "cluster check":
         east.run(command, None, f"cairn mirror switchover west --source {west.cluster.bootstrap()}")
 
-    east.run("group reset-offsets late --topic once --to-earliest --execute")
-    with east.start("consume once --group late --follow", stdout=subprocess.PIPE) as consumer:
-        consumer.stdout.readline()
+    with changing_offsets(east, "once"):
         transaction.commit()
         check(interrupt(east, line, "Done: started"), "the promotion was not started")
         revision = west.json("mirror describe east")["topics_revision"]
         check(east.json(f"{line} --cancel")["cancelled"], "nothing was cancelled")
-        consumer.terminate()
     with west.cluster.nodes[1].client(LIMIT_S) as client, contextlib.suppress(native.NativeError):  # a slower command
         client.call(CHANGE_MIRROR, native.encode((1, "east"), (2, "promote"), (3, 60000), (41, revision)))
     same("the state", (west.json("mirror describe east")["promotion"], is_paused(east)), ("none", False))

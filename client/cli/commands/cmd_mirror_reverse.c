@@ -103,7 +103,8 @@ static int reverse(struct reversal *r)
     int rv = find_old_mirror(r);
 
     if (rv == EXIT_OK && r->old != NULL) {
-        rv = reversal_prepare(r, left_out);
+        rv = prerequisites_check_rights(r, NULL);
+        rv = rv == EXIT_OK ? reversal_prepare(r, left_out) : rv;
         rv = rv == EXIT_OK ? finish(r) : rv;
     }
     if (rv != EXIT_OK) {

@@ -12,6 +12,7 @@
 #include "proto/native/merge.h"
 
 #define SWITCHOVER_CLUSTER_VERSION 10
+#define STRICT_CLUSTER_VERSION 11 /* an older standby compares no users */
 #define POLL_US 250000
 #define RETRY_MAX_NS 60000000000ull
 #define SILENT_NS 3000000000ull /* a longer wait is explained */
@@ -19,6 +20,10 @@
 
 static const struct arg switchover_table[] = {
     REVERSE_ARGS("the standby, as for --bootstrap"),
+    {"strict", 0, ARG_FLAG, offsetof(struct reverse_args, strict), NULL,
+     "do not begin if the standby lacks a user or a subject, or has other security settings"},
+    {"max-pause", 0, ARG_DURATION_MS, offsetof(struct reverse_args, max_pause_ms), "TIME",
+     "cancel the switchover if the standby is not promoted this long after writes have stopped (no limit)"},
     {"cancel", 0, ARG_FLAG, offsetof(struct reverse_args, cancel), NULL,
      "give it up, unless the standby was promoted: this cluster accepts writes again"},
     {"force", 0, ARG_FLAG, offsetof(struct reverse_args, force), NULL,
@@ -34,17 +39,20 @@ struct switchover {
     MirrorSwitchover *stored; /* in r.here; NULL: none is under way */
     int64_t began_ms;         /* of the one that this command works on; 0: it has seen none */
     uint64_t since_ns;        /* older readiness reports may not know all topics */
+    uint64_t paused_ns;       /* when this command first saw the topics refuse writes; 0: it has not */
+    bool pause_exceeded;      /* --max-pause has made the command cancel */
     uint64_t revision;        /* of the standby's metadata, after STEP_WITHDRAW */
     Cairn__Native__DescribeSchedulesResponse *schedules[2]; /* here, and on the standby */
     json_t *told;                                           /* the lines that were printed, as keys */
     json_t *topics;                                         /* of this cluster, as keys */
+    json_t *missing_subjects; /* when the standby was first seen to lack some, at @since_ns; NULL: it was not */
 };
 
 /* ---- the status ---- */
 
 /* A node that has just started reports an old status. Listing the topics makes it catch up first. Their names
  * become the keys of @names, which may be NULL. */
-static int identify(struct cli *cli, char id[37], bool checks_version, json_t *names)
+static int identify(struct cli *cli, char id[37], uint32_t version_needed, json_t *names)
 {
     struct cairn_cluster_status *status;
     struct cairn_topic_list *topics;
@@ -65,7 +73,14 @@ static int identify(struct cli *cli, char id[37], bool checks_version, json_t *n
     uint32_t version = status->cluster_version;
     id_text(status->cluster_id, id);
     cairn_cluster_status_free(status);
-    if (checks_version && version < SWITCHOVER_CLUSTER_VERSION) {
+    if (version >= SWITCHOVER_CLUSTER_VERSION && version < version_needed) {
+        (void)fprintf(stderr,
+                      "cairn: --strict needs cluster version %u, and %s has %u: upgrade its nodes, and run \"cairn "
+                      "cluster upgrade --finalize\"\n",
+                      version_needed, escaped(cli->bootstrap), version);
+        return EXIT_FAILED;
+    }
+    if (version < version_needed) {
         (void)fprintf(stderr,
                       "cairn: a switchover needs cluster version %d, and %s has %u: upgrade its nodes, and run \"cairn "
                       "cluster upgrade --finalize\". Or stop the clients, and use \"cairn mirror promote\" and \"cairn "
@@ -267,6 +282,76 @@ static int check_warnings(struct switchover *s)
     return rv;
 }
 
+/* The mirror's user may not see all subjects, which the mirror cannot always notice. A subject counts as missing only
+ * if it still is after another round of the mirror. Adds those that are only warned of to *@n_warnings. */
+static int check_subjects(struct switchover *s, size_t *n_warnings)
+{
+    json_t *missing = json_object();
+    int rv = s->r.old->registry[0] != '\0' ? prerequisites_find_subjects(&s->r, missing) : EXIT_OK;
+    char line[2 * ERRMSG_SIZE];
+    bool is_needed = false;
+    const char *name;
+    json_t *of_topic;
+
+    if (json_object_size(missing) > 0 && s->missing_subjects == NULL) {
+        s->missing_subjects = json_incref(missing);
+        s->since_ns = clock_ns();
+        s->state.readiness = READINESS_WAITING;
+    }
+    json_object_foreach (missing, name, of_topic) {
+        if (s->state.readiness == READINESS_READY && json_object_get(s->missing_subjects, name) != NULL) {
+            (void)snprintf(line, sizeof line, "warning: the standby lacks the schemas of subject %.200s", name);
+            tell_once(s, line);
+            is_needed = is_needed || json_is_true(of_topic);
+            ++*n_warnings;
+        }
+    }
+    json_decref(missing);
+    if (rv == EXIT_OK && is_needed) {
+        return fail("records of mirrored topics could not be decoded on the standby. Allow its mirror's user Read and "
+                    "DescribeConfigs on these subjects here; or run \"cairn mirror alter --no-registry\" there");
+    }
+    return rv;
+}
+
+/* Before anything is changed: whether the clients could work on the standby. */
+static int check_clients(struct switchover *s)
+{
+    const MirrorReadiness *report = s->r.old->readiness;
+    size_t n = 0;
+
+    if ((s->r.args.strict || s->missing_subjects != NULL) && !readiness_is_newer(report, s->since_ns)) {
+        s->state.readiness = READINESS_WAITING;
+        return EXIT_OK;
+    }
+    int rv = check_subjects(s, &n);
+    if (rv != EXIT_OK || s->state.readiness != READINESS_READY) {
+        return rv;
+    }
+    for (size_t i = 0; i < report->n_notes; i++) {
+        n += readiness_affects_clients(report->notes[i]);
+    }
+    if (n > 0 && s->r.args.strict) {
+        readiness_print(s->r.cli, stderr, report);
+        return fail("nothing was changed, because of these warnings and --strict");
+    }
+    return EXIT_OK;
+}
+
+/* After the switchover has begun, the report is a new one. */
+static void warn_of_clients(const struct switchover *s)
+{
+    const MirrorReadiness *report = s->r.old->readiness;
+    char line[4 * ERRMSG_SIZE];
+
+    for (size_t i = 0; report != NULL && i < report->n_notes; i++) {
+        if (readiness_affects_clients(report->notes[i])) {
+            (void)snprintf(line, sizeof line, "warning: the standby reports: %s", report->notes[i]->text);
+            tell_once(s, line);
+        }
+    }
+}
+
 /* Whether @step changes the schedule topic @t. */
 static bool concerns(const struct switchover *s, enum switchover_step step, const Cairn__Native__ScheduleTopic *t)
 {
@@ -317,11 +402,12 @@ static int observe_schedules(struct switchover *s, bool there)
 static int observe(struct switchover *s)
 {
     struct reversal *r = &s->r;
-    int rv = identify(r->cli, s->id, !r->args.cancel, s->topics);
+    uint32_t version = r->args.strict ? STRICT_CLUSTER_VERSION : SWITCHOVER_CLUSTER_VERSION;
+    int rv = identify(r->cli, s->id, r->args.cancel ? 0 : version, s->topics);
     size_t n_topics = 0;
 
     if (rv == EXIT_OK && r->source.client != NULL) {
-        rv = tolerate_loss(r, identify(&r->source, s->standby_id, !r->args.cancel, NULL));
+        rv = tolerate_loss(r, identify(&r->source, s->standby_id, r->args.cancel ? 0 : version, NULL));
     }
     rv = rv == EXIT_OK ? reversal_describe(r) : rv;
     rv = rv == EXIT_OK ? find_mirrors(s) : rv;
@@ -348,6 +434,9 @@ static int observe(struct switchover *s)
     if (!r->args.cancel && s->state.primary <= PRIMARY_BEGUN && s->state.standby == STANDBY_FOLLOWS &&
         s->state.readiness == READINESS_READY) {
         rv = check_warnings(s);
+    }
+    if (rv == EXIT_OK && switchover_next(&s->state, GOAL_SWITCH) == STEP_BEGIN && !r->args.cancel) {
+        rv = check_clients(s);
     }
     rv = rv == EXIT_OK ? observe_schedules(s, false) : rv;
     return rv == EXIT_OK && !r->args.cancel ? observe_schedules(s, true) : rv;
@@ -390,7 +479,10 @@ static int begin(struct switchover *s)
             new.schedules[new.n_schedules++] = name;
         }
     }
-    int rv = new.schedules != NULL ? reversal_begin_switchover(&s->r, &new) : fail("out of memory");
+    int rv = new.schedules != NULL ? prerequisites_check_rights(&s->r, &new) : fail("out of memory");
+    if (rv == EXIT_OK) {
+        rv = reversal_begin_switchover(&s->r, &new);
+    }
     free((void *)new.schedules);
     s->began_ms = rv == EXIT_OK ? new.began_ms : 0;
     s->since_ns = clock_ns(); /* from now on, no topic can be created */
@@ -529,16 +621,47 @@ static void list_unmirrored(const struct switchover *s, const MirrorStatus *mirr
     }
 }
 
+/* Applies --max-pause. A promotion may be decided at any moment, and then the switchover goes on after all. */
+static enum switchover_goal choose_goal(struct switchover *s, enum switchover_goal goal)
+{
+    bool too_late = switchover_next(&s->state, GOAL_CANCEL) == STOP_TOO_LATE;
+    uint64_t limit_ns = s->r.args.max_pause_ms * 1000000ull;
+
+    if (s->paused_ns == 0 && reversal_has_topics_in(&s->r, PROMOTION_REVERSING)) {
+        s->paused_ns = clock_ns();
+    }
+    if (goal == GOAL_SWITCH && limit_ns != 0 && s->paused_ns != 0 && clock_ns() - s->paused_ns > limit_ns &&
+        !too_late) {
+        tell_once(s, "Writes have stopped for longer than --max-pause, so the switchover is cancelled.");
+        s->pause_exceeded = s->r.args.cancel = true;
+        return GOAL_CANCEL;
+    }
+    if (s->pause_exceeded && too_late) {
+        tell_once(s, "The standby has just been promoted, so the switchover goes on.");
+        s->pause_exceeded = s->r.args.cancel = false;
+        return GOAL_SWITCH;
+    }
+    return goal;
+}
+
 static int run_steps(struct switchover *s, enum switchover_goal goal)
 {
     uint64_t stepped_ns = clock_ns();
 
     for (enum switchover_step last = STEP_DONE;;) {
         int rv = observe_with_retries(s);
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        enum switchover_goal chosen = choose_goal(s, goal);
+        if (chosen != goal) {
+            goal = chosen;
+            continue; /* what is observed depends on the goal */
+        }
         enum switchover_step step = switchover_next(&s->state, goal);
 
-        if (rv != EXIT_OK || step == STEP_DONE) {
-            return rv;
+        if (step == STEP_DONE) {
+            return EXIT_OK;
         }
         if (step == STOP_BLOCKED) {
             readiness_print(s->r.cli, stderr, s->r.old->readiness);
@@ -548,6 +671,7 @@ static int run_steps(struct switchover *s, enum switchover_goal goal)
         }
         if (step == STEP_FENCE) {
             list_unmirrored(s, s->r.old, NULL);
+            warn_of_clients(s);
         }
         if (step == STEP_WAIT || step == last) {
             if (clock_ns() - stepped_ns > SILENT_NS) {
@@ -593,6 +717,9 @@ static int report(const struct switchover *s)
                       "returns, run \"cairn mirror promote --cancel\" there. If that is too late, both clusters "
                       "accept writes. " MIRRORS_STANDBY_AGAIN "\n");
     }
+    if (s->pause_exceeded) {
+        return fail("the standby was not promoted within --max-pause: \"cairn mirror check\" there shows why");
+    }
     if (r->n_diverged > 0) {
         return fail("the standby was promoted by hand, without all records: run \"cairn mirror replay\" there");
     }
@@ -632,6 +759,7 @@ static int run_switchover(struct cli *cli, const struct command *command, int ar
     }
     json_decref(s.told);
     json_decref(s.topics);
+    json_decref(s.missing_subjects);
     message_free(s.schedules[0]);
     message_free(s.schedules[1]);
     reversal_close(&s.r);
@@ -642,11 +770,12 @@ const struct command command_mirror_switchover = {
     .name = "mirror switchover",
     .summary = "Make the standby the primary, and this cluster its standby, without losing a record",
     .operands = "NAME",
-    .examples = "  cairn mirror switchover west --source west1:7400 --from west1:9092\n"
+    .examples = "  cairn mirror switchover west --source west1:7400 --from west1:9092 --strict --max-pause 2m\n"
                 "  cairn mirror switchover west --source west1:7400 --cancel\n",
     .notes = "Run it on the primary. NAME is the mirror that it creates there. It waits until the consumers have "
-             "stopped, makes the mirrored topics read-only, promotes the standby, and reverses the mirror. Neither "
-             "cluster accepts writes for at least 10 seconds. If it is interrupted, run it again.",
+             "stopped, keeps them from joining again, makes the mirrored topics read-only, promotes the standby, "
+             "and reverses the mirror. Neither cluster accepts writes for at least 10 seconds. If it is interrupted, "
+             "run it again.",
     .confirm = "Change which cluster accepts writes, with mirror",
     .confirm_always = true,
     .args = switchover_table,

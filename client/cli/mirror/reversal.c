@@ -190,10 +190,6 @@ static int create_mirror(struct reversal *r, const struct connection *connection
     request->action = mirror_action_name(MIRROR_CREATE);
     request->source = connection->source;
     request->secrets = connection->secrets;
-    if (admin_check_mirror(r->cli->client, request, r->cli->timeout_ms, r->cli->command->name, &seen, &error) != 0) {
-        return cli_fail(&error);
-    }
-    request->source_cluster = seen->source_cluster;
     request->topics = r->old->patterns;
     request->n_topics = r->old->n_patterns;
     request->excluded = r->old->excluded;
@@ -204,7 +200,17 @@ static int create_mirror(struct reversal *r, const struct connection *connection
     request->n_excluded_groups = r->old->n_excluded_groups;
     request->has_sync_acls = request->sync_acls = r->old->sync_acls;
     request->has_sync_quotas = request->sync_quotas = r->old->sync_quotas;
+    if (admin_check_mirror(r->cli->client, request, r->cli->timeout_ms, r->cli->command->name, &seen, &error) != 0) {
+        return cli_fail(&error);
+    }
+    request->source_cluster = seen->source_cluster;
     rv = reversal_check_source(r, seen->source_cluster);
+    if (rv == EXIT_OK) {
+        rv = prerequisites_check_mirror(r, seen);
+    }
+    if (rv == EXIT_OK) {
+        rv = prerequisites_check_diverged(r);
+    }
     if (rv == EXIT_OK) {
         rv = mirrors_change(r->cli, request, NULL);
     }
@@ -236,6 +242,7 @@ static int ensure_mirror(struct reversal *r, MirrorSwitchover *begins)
         rv = create_mirror(r, &connection, &request);
     } else if (rv == EXIT_OK) {
         rv = reversal_check_source(r, reversal_mirror(r)->source_cluster);
+        rv = rv == EXIT_OK ? prerequisites_check_diverged(r) : rv;
         rv = rv == EXIT_OK ? mirrors_change(r->cli, &request, NULL) : rv;
     }
     message_free(request.registry);
@@ -357,6 +364,15 @@ static int choose_replaced(struct reversal *r, struct reversed_topic *t)
     return rv;
 }
 
+int reversal_refuse_protected(const struct reversed_topic *t)
+{
+    fprintf(stderr,
+            "cairn: topic %s has diverged and must be copied again, but it is protected: run \"cairn topic alter %s "
+            "--config deletion.protection=false\" here\n",
+            t->copy->name, t->copy->name);
+    return EXIT_FAILED;
+}
+
 /* Before the first topic is replaced, while the reversal can still be given up. */
 static int check_protection(const struct reversal *r)
 {
@@ -364,11 +380,7 @@ static int check_protection(const struct reversal *r)
 
     for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
         if (t->n_replaced > 0 && t->is_protected) {
-            fprintf(stderr,
-                    "cairn: topic %s has diverged and must be copied again, but it is protected: run \"cairn topic "
-                    "alter %s --config deletion.protection=false\" here\n",
-                    t->copy->name, t->copy->name);
-            rv = EXIT_FAILED;
+            rv = reversal_refuse_protected(t);
         }
     }
     return rv;

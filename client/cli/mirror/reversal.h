@@ -21,8 +21,10 @@ struct reverse_args {
     const char *source_profile;
     bool keep_both_keys;
     const char *save;
-    bool cancel; /* these two only for a switchover */
+    bool cancel; /* the rest only for a switchover */
     bool force;
+    bool strict;
+    uint32_t max_pause_ms; /* 0: no limit */
 };
 
 /* clang-format off */
@@ -82,6 +84,7 @@ bool reversal_has_topics_in(const struct reversal *r, enum mirror_promotion prom
 bool reversal_is_fenced(const MirrorTopic *here); /* its partitions' ends cannot move any more */
 bool reversal_has_diverged(const struct reversal *r, const struct reversed_topic *t, uint32_t partition);
 int reversal_check_source(struct reversal *r, const char *cluster_id);
+int reversal_refuse_protected(const struct reversed_topic *t);
 
 /* Before the promotion: create the new mirror, paused; make the topics refuse producers, without waiting. */
 int reversal_begin_switchover(struct reversal *r, MirrorSwitchover *switchover);
@@ -90,6 +93,14 @@ int reversal_fence(struct reversal *r);
  * which may be NULL; then fence, save, replace, and delete the old mirror. */
 int reversal_prepare(struct reversal *r, json_t *left_out);
 int reversal_finish(struct reversal *r);
+
+/* prerequisites.c. Each fails if something is missing, and changes nothing. */
+/* Those of the command's users in both clusters. @switchover is NULL for a reversal. */
+int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switchover);
+int prerequisites_check_diverged(const struct reversal *r); /* such records can be saved and replaced */
+int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__CheckMirrorResponse *seen);
+/* Adds the subjects that only this cluster has to @missing, as keys. The value is true for that of a mirrored topic. */
+int prerequisites_find_subjects(struct reversal *r, json_t *missing);
 
 /* missing_records.c: sets @missing for each of @n partitions in which the log of @other starts after records that
  * @holder still retains, or that one of its groups has not read. */

@@ -1,0 +1,235 @@
+/* What cairn mirror reverse and cairn mirror switchover check before they change anything. A right that is missed only
+ * later would leave the topics read-only, or the new mirror unable to follow. */
+#include <cairn/access.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/cluster/own_rights.h"
+#include "client/cli/mirror/reversal.h"
+#include "client/cli/schemas/registry.h"
+#include "proto/api/mirror_merge.h"
+
+#define LISTED_MAX 20
+
+/* ---- the rights of the command's user ---- */
+
+struct rights {
+    struct cli *cli;
+    bool unlimited;
+    size_t n_missing;
+    int status; /* of a request that has failed for another reason */
+};
+
+static struct rights rights_in(struct cli *cli)
+{
+    cli_limit(0); /* each call has its own time limit */
+    return (struct rights){.cli = cli, .unlimited = own_rights_unlimited(cli, cli->timeout_ms)};
+}
+
+/* Also true after an error, which is then in @r->status. */
+static bool has_right(struct rights *r, const char *operation, const char *resource, const char *name)
+{
+    const struct cairn_acl asked = {.user = "", .host = "", .operation = operation, .resource = resource, .name = name};
+    struct cairn_access *answer = NULL;
+    struct cairn_error error;
+
+    if (r->unlimited || r->status != EXIT_OK) {
+        return true;
+    }
+    int rv = cairn_admin_check_access(r->cli->client, &asked, r->cli->timeout_ms, &answer, &error);
+    bool allowed = rv == 0 && answer->allowed;
+
+    cairn_access_free(answer);
+    if (rv != 0 && rv != CAIRN_ERR_FORBIDDEN && rv != CAIRN_ERR_TOPIC_FORBIDDEN && rv != CAIRN_ERR_GROUP_FORBIDDEN) {
+        r->status = cli_fail(&error);
+    }
+    return allowed || r->status != EXIT_OK;
+}
+
+/* @name is NULL for the cluster. */
+static void require(struct rights *r, const char *operation, const char *resource, const char *name)
+{
+    if (has_right(r, operation, resource, name)) {
+        return;
+    }
+    r->n_missing++;
+    if (r->n_missing <= LISTED_MAX) {
+        (void)fprintf(stderr, "cairn: in %s, ", escaped(r->cli->bootstrap));
+        (void)fprintf(stderr, "you need the right to %s %s%s%s\n", operation, name != NULL ? resource : "the cluster",
+                      name != NULL ? " " : "", name != NULL ? escaped(name) : "");
+    }
+}
+
+/* The offsets of each group are compared at the end. */
+static void require_groups(struct rights *here, struct rights *there)
+{
+    struct cairn_group_list *list = NULL;
+    struct cairn_error error;
+
+    if ((here->unlimited && there->unlimited) || here->status != EXIT_OK) {
+        return;
+    }
+    if (cairn_admin_list_groups(here->cli->client, here->cli->timeout_ms, &list, &error) != 0) {
+        here->status = cli_fail(&error);
+    }
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        require(here, "describe", "group", list->groups[i].name);
+        require(there, "describe", "group", list->groups[i].name);
+    }
+    cairn_group_list_free(list);
+}
+
+/* Whether this cluster has records of @copy that were never copied. It may get more until it is fenced. */
+static bool has_diverged_already(const struct reversal *r, const MirrorTopic *copy)
+{
+    for (size_t i = 0; i < copy->n_partitions; i++) {
+        struct cairn_offsets here;
+        if (cairn_admin_offsets(r->cli->client, copy->name, (int32_t)i, r->cli->timeout_ms, &here, NULL) == 0 &&
+            here.high_watermark > copy->partitions[i]->end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switchover)
+{
+    struct rights here = rights_in(r->cli);
+    struct rights there = rights_in(&r->source);
+
+    require(&here, "alter", "cluster", NULL);
+    require(&there, "alter", "cluster", NULL);
+    for (size_t i = 0; i < r->old->n_topics; i++) {
+        const MirrorTopic *copy = r->old->topics[i];
+
+        require(&here, "describe", "topic", copy->name);
+        require(&there, "describe", "topic", copy->name);
+        if (switchover == NULL && !has_right(&here, "read", "topic", copy->name) && has_diverged_already(r, copy)) {
+            require(&here, "read", "topic", copy->name); /* to save the records */
+        }
+    }
+    require_groups(&here, &there);
+    for (size_t i = 0; switchover != NULL && i < switchover->n_schedules; i++) { /* to pause and to resume them */
+        require(&here, "alter-configs", "topic", switchover->schedules[i]);
+        require(&there, "alter-configs", "topic", switchover->schedules[i]);
+    }
+    if (here.status != EXIT_OK || there.status != EXIT_OK) {
+        return here.status != EXIT_OK ? here.status : there.status;
+    }
+    if (here.n_missing + there.n_missing > 0) {
+        (void)fprintf(stderr, "cairn: nothing was changed. Missing rights: %zu; see \"cairn acl allow\"\n",
+                      here.n_missing + there.n_missing);
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+/* ---- the records that a reversal must save ---- */
+
+static bool can_create(const char *path)
+{
+    char folder[REVERSAL_PATH_SIZE];
+    const char *slash = strrchr(path, '/');
+
+    (void)snprintf(folder, sizeof folder, "%.*s.", slash != NULL ? (int)(slash + 1 - path) : 0, path);
+    return access(path, W_OK) == 0 || access(folder, W_OK | X_OK) == 0;
+}
+
+int prerequisites_check_diverged(const struct reversal *r)
+{
+    bool can_save = can_create(r->path);
+    int rv = EXIT_OK;
+
+    for (const struct reversed_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        if ((can_save && !t->is_protected) || !has_diverged_already(r, t->copy)) {
+            continue;
+        }
+        if (!can_save) {
+            (void)fprintf(stderr, "cairn: cannot save records in %s, and topic %s has diverged: give another --save\n",
+                          escaped(r->path), t->copy->name);
+            return EXIT_FAILED;
+        }
+        rv = reversal_refuse_protected(t);
+    }
+    return rv;
+}
+
+/* ---- the rights of the new mirror's user ---- */
+
+int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__CheckMirrorResponse *seen)
+{
+    json_t *visible = json_object();
+    size_t n = 0;
+
+    for (size_t i = 0; i < seen->n_topics; i++) {
+        (void)json_object_set_new(visible, seen->topics[i]->name, json_true());
+    }
+    for (size_t i = 0; i < seen->n_notes; i++) {
+        (void)json_object_set_new(visible, seen->notes[i]->topic, json_true()); /* it exists here, too */
+        if (strcmp(seen->notes[i]->code, "not_authorized") == 0) {
+            mirrors_print_notes(r->cli, stderr, &seen->notes[i], 1, CAIRN_SEVERITY_NOTE);
+            n += seen->notes[i]->severity >= CAIRN_SEVERITY_ERROR;
+        }
+    }
+    for (size_t i = 0; i < r->old->n_topics && seen->n_notes < MIRROR_CHECK_NOTES_MAX; i++) {
+        const char *name = r->old->topics[i]->name;
+        if (json_object_get(visible, name) == NULL && mirrors_selects(r->old, name)) {
+            (void)fprintf(stderr, "cairn: the new mirror's user may not describe topic %s\n", name);
+            n++;
+        }
+    }
+    json_decref(visible);
+    if (n > 0) {
+        (void)fprintf(stderr,
+                      "cairn: nothing was changed, because this cluster could not follow %s. Give the user of "
+                      "--source-config these rights there\n",
+                      escaped(r->source.bootstrap));
+    }
+    return n > 0 ? EXIT_FAILED : EXIT_OK;
+}
+
+/* ---- schemas ---- */
+
+/* By the default TopicNameStrategy. */
+static bool belongs_to_mirror(const MirrorStatus *m, const char *subject)
+{
+    const char *dash = strrchr(subject, '-');
+    char topic[REVERSAL_PATH_SIZE];
+
+    if (dash == NULL || (strcmp(dash, "-key") != 0 && strcmp(dash, "-value") != 0)) {
+        return false;
+    }
+    (void)snprintf(topic, sizeof topic, "%.*s", (int)(dash - subject), subject);
+    return mirrors_find_topic(m, topic) != NULL;
+}
+
+int prerequisites_find_subjects(struct reversal *r, json_t *missing)
+{
+    struct rights rights = rights_in(&r->source);
+    json_t *copied = json_object();
+    json_t *here = NULL;
+    json_t *there = NULL;
+    json_t *subject;
+    size_t i;
+    int rv = registry_ask(r->cli, "GET", NULL, false, &here, "/subjects");
+
+    if (rv == EXIT_OK) {
+        rv = registry_ask(&r->source, "GET", NULL, false, &there, "/subjects");
+    }
+    json_array_foreach(there, i, subject)
+    {
+        (void)json_object_set_new(copied, json_string_value(subject), json_true());
+    }
+    json_array_foreach(here, i, subject)
+    {
+        const char *name = json_string_value(subject);
+        if (rv == EXIT_OK && name != NULL && json_object_get(copied, name) == NULL &&
+            has_right(&rights, "describe", "subject", name)) {
+            (void)json_object_set_new(missing, name, json_boolean(belongs_to_mirror(r->old, name)));
+        }
+    }
+    json_decref(copied);
+    json_decref(here);
+    json_decref(there);
+    return rv != EXIT_OK ? rv : rights.status;
+}
