@@ -47,6 +47,7 @@
   - Set up a bucket: protect/stores.md
   - Encrypt backups and disks: protect/encryption.md
   - Run a standby cluster: protect/standby.md
+  - Recover from the loss of a cluster: protect/outage.md
   - Disk corruption and recovery: protect/disks.md
   - Encrypt with TLS: protect/tls.md
   - Field-level encryption: protect/field-encryption.md

@@ -78,7 +78,7 @@ scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shri
           rotten_before_compaction metadata_damaged two_nodes_lost several_at_once mirror_sync restore_space locks
           safe_defaults rebalance stalled_moves throttled_table small_log keep_less many_commits full_log one_full_node
           two_full_nodes full_follower_retention deaf_readers mirror_switchover mirror_equal
-          mirror_switchover_obstacles
+          mirror_switchover_obstacles standby_permissions standby_pause standby_outage
           every_right_by_role roles_in_copies)
 scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit)
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
@@ -113,6 +113,7 @@ set_tests_properties(integration_safe_defaults integration_client_addresses inte
                      integration_name_servers PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPED")
 set_tests_properties(integration_command integration_every_right integration_zipf_load integration_apply_one_node
                      integration_apply_three_nodes integration_encryption integration_full_bucket
+                     integration_standby_permissions
                      PROPERTIES TIMEOUT 900 COST 100) # The longest tests begin first.
 set_tests_properties(integration_apply_search_long PROPERTIES TIMEOUT 3600)
 set_tests_properties(integration_encryption_vault PROPERTIES TIMEOUT 1200)
