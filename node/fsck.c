@@ -157,6 +157,23 @@ static void find_log(struct fsck *f, uint32_t shard)
     free(list);
 }
 
+/* The same for a log that the identity does not record. It may also be next to a recorded one. */
+static bool find_unrecorded(struct fsck *f, uint32_t shard)
+{
+    char path[PATH_BYTES];
+
+    if (!f->id.has_log_dirs && !f->id.may_grow) {
+        return false;
+    }
+    find_log(f, shard);
+    bool found = access(log_dirs_path(&f->id, shard, path), F_OK) == 0;
+    for (uint32_t i = 0; i < f->id.n_wals && !found; i++) {
+        memcpy(f->id.log_dirs[shard], f->id.log_dirs[i], sizeof f->id.log_dirs[i]);
+        found = access(log_dirs_path(&f->id, shard, path), F_OK) == 0;
+    }
+    return found;
+}
+
 static int refuse(const char *dir, const char *why)
 {
     fprintf(stderr, "cairnd fsck: %s: %s\n", dir, why);
@@ -176,10 +193,9 @@ static int lock_log(struct fsck *f, uint32_t shard)
     return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 ? refuse(dir, "its node is running; stop it first") : 0;
 }
 
-static void check_shard(struct fsck *f, uint32_t shard)
+static int open_log(const struct fsck *f, uint32_t shard, const char *dir, struct wal **wal,
+                    struct wal_recovery *recovery, char *errmsg)
 {
-    char dir[PATH_BYTES];
-    char errmsg[ERRMSG_SIZE];
     struct wal_params params = {.env = f->id.env,
                                 .dir = dir,
                                 .shard = shard,
@@ -187,6 +203,14 @@ static void check_shard(struct fsck *f, uint32_t shard)
                                 .size_max_bytes = UINT64_C(1) << 44,
                                 .keeps_rotten = true,
                                 .read_only = true};
+
+    return wal_open(&params, wal, recovery, errmsg);
+}
+
+static void check_shard(struct fsck *f, uint32_t shard)
+{
+    char dir[PATH_BYTES];
+    char errmsg[ERRMSG_SIZE];
     struct wal_recovery recovery;
     struct wal_stats stats;
     struct wal *wal;
@@ -199,7 +223,7 @@ static void check_shard(struct fsck *f, uint32_t shard)
                     "--log.dirs. If the disk is lost, see: cairn node replace --help");
         return;
     }
-    if (wal_open(&params, &wal, &recovery, errmsg) != 0) {
+    if (open_log(f, shard, dir, &wal, &recovery, errmsg) != 0) {
         add_finding(f, UNUSABLE, f->shard_dir, json_string(errmsg), REPLACE);
         return;
     }
@@ -216,6 +240,31 @@ static void check_shard(struct fsck *f, uint32_t shard)
                                                (json_int_t)bytes, "torn_bytes", (json_int_t)recovery.torn_bytes,
                                                "replicas", f->replicas));
     wal_abandon(wal);
+}
+
+static void note_group(void *data, struct wal_group *g)
+{
+    *(bool *)data = true;
+}
+
+/* A log that the identity does not record is empty, if a start has not finished adding it. */
+static void check_unrecorded(struct fsck *f, uint32_t shard)
+{
+    char dir[PATH_BYTES];
+    char errmsg[ERRMSG_SIZE];
+    struct wal_recovery recovery;
+    struct wal *wal;
+    bool has_groups = false;
+
+    if (open_log(f, shard, log_dirs_path(&f->id, shard, dir), &wal, &recovery, errmsg) != 0) {
+        return;
+    }
+    wal_group_each(wal, note_group, &has_groups);
+    wal_abandon(wal);
+    if (has_groups) {
+        add_finding(f, UNUSABLE, relative(f, dir), json_string("this log has replicas, but the identity is older"),
+                    REPLACE);
+    }
 }
 
 /* ---- the report -------------------------------------------------------------------------------------------------- */
@@ -278,6 +327,11 @@ static int check(struct fsck *f, bool as_json)
                 return NOT_CHECKED;
             }
             check_shard(f, shard);
+        }
+        for (uint32_t shard = f->id.n_wals; f->id.n_wals > 0 && shard < SHARDS_MAX; shard++) {
+            if (find_unrecorded(f, shard)) {
+                check_unrecorded(f, shard);
+            }
         }
     }
     report = json_pack("{s:s, s:I, s:s, s:s, s:I, s:o, s:o}", "verdict", verdicts[f->verdict], "node",

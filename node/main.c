@@ -539,7 +539,7 @@ static int act(struct program *p, const struct config_input *input)
     struct keyring_params keyring = keyring_params_of(&p->config);
     if (config_check(&p->config, p->errmsg) != 0 || key_tool_check_params(&keyring, p->errmsg) != 0 ||
         config_leave_root(&p->config, p->errmsg) != 0 || safety_resolve_shards(&p->config, p->errmsg) != 0 ||
-        safety_check_log_dirs(&p->config, p->errmsg) != 0) {
+        safety_check_log_dirs(&p->config, p->errmsg) != 0 || size_check_new_dirs(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
     if (p->config.action == CONFIG_RUN) {

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "node/cluster/identity.h"
+#include "node/cluster/log_dirs.h"
 #include "proto/base/address.h"
 #include "raft/env/env_uv.h"
 
@@ -69,26 +69,37 @@ int safety_check(const struct config *c, char *errmsg)
     return 0;
 }
 
+struct identity_params safety_identity_params(const struct config *c)
+{
+    return (struct identity_params){.dir = c->data_dir,
+                                    .log_dirs = c->log_dirs.items,
+                                    .n_log_dirs = c->n_log_dirs,
+                                    .node = c->node_id,
+                                    .shards = c->shards};
+}
+
+static bool is_regular_file(const char *dir, const char *name)
+{
+    char path[ENV_PATH_MAX + 16];
+    struct stat st;
+
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
 static int check_identity(const struct config *c, bool always_match, char *errmsg)
 {
     struct logger silent = {0};
-    struct identity_params params = {.dir = c->data_dir,
-                                     .log_dirs = c->log_dirs.items,
-                                     .n_log_dirs = c->n_log_dirs,
-                                     .node = c->node_id,
-                                     .shards = c->shards,
-                                     .always_match = always_match};
-    char path[ENV_PATH_MAX + 16];
-    struct stat st;
+    struct identity_params params = safety_identity_params(c);
     int rv;
 
-    snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->data_dir);
-    if (c->log_dirs.n == 0 && (stat(path, &st) != 0 || !S_ISREG(st.st_mode))) {
+    if (c->log_dirs.n == 0 && !is_regular_file(c->data_dir, IDENTITY_FILE)) {
         return 0; /* without log.dirs, there is only the identity file to compare with */
     }
     if (env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &params.env) != 0) {
         return 0; /* the node checks it again when it opens */
     }
+    params.always_match = always_match;
     rv = identity_check_dirs(&params, errmsg, CONFIG_ERRMSG_SIZE);
     env_uv_free(params.env);
     return rv;
@@ -108,19 +119,22 @@ bool safety_identity_warning(const struct config *c, char *text)
 int safety_resolve_shards(struct config *c, char *errmsg)
 {
     struct logger silent = {0};
+    struct identity_params params = safety_identity_params(c);
 
-    if (!c->origin[CONFIG_PLACE_shards].automatic) {
+    if (!c->origin[CONFIG_PLACE_shards].automatic && c->origin[CONFIG_PLACE_shards].source != CONFIG_DEFAULT) {
         return 0;
     }
     struct identity *id = calloc(1, sizeof *id);
     int rv = id == NULL ? ERR_NOMEM : env_uv_new(&(struct env_uv_params){.logger = &silent, .pool_threads = 1}, &id->env);
     if (rv == 0) {
         snprintf(id->dir, sizeof id->dir, "%s", c->data_dir);
-        bool exists = identity_read(id, IDENTITY_FILE) == 0 || identity_read(id, IDENTITY_COPY) == 0;
+        bool exists = (is_regular_file(id->dir, IDENTITY_FILE) && identity_read(id, IDENTITY_FILE) == 0) ||
+                      (is_regular_file(id->dir, IDENTITY_COPY) && identity_read(id, IDENTITY_COPY) == 0);
+        uint32_t stored = exists ? log_dirs_shards_needed(id, &params) : 0;
         env_uv_free(id->env);
-        rv = config_resolve_shards(c, exists ? id->shards : 0, errmsg);
+        rv = config_resolve_shards(c, stored, errmsg);
     } else {
-        snprintf(errmsg, CONFIG_ERRMSG_SIZE, "shards = auto: the identity file cannot be read: %s", err_text(rv));
+        snprintf(errmsg, CONFIG_ERRMSG_SIZE, "shards: the identity file cannot be read: %s", err_text(rv));
     }
     free(id);
     return rv;

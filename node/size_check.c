@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "node/cluster/log_dirs.h"
+#include "node/safety.h"
 #include "raft/env/env_uv.h"
 
 #define LOG_FILE_PREFIX "wal-"
@@ -54,13 +55,21 @@ static void check_directory(const struct config *c, const struct identity *id, c
     uint64_t held_bytes = 0;
     uint64_t max_bytes = 0;
     uint64_t reserve_bytes = 0;
+    uint64_t former_max_bytes = 0; /* with the same log.max.bytes, before shards are added */
 
     for (uint32_t shard = first; shard < id->shards; shard++) {
         if (log_dirs_disk(id, shard) == log_dirs_disk(id, first)) {
             held_bytes += log_bytes(id, shard);
             max_bytes += log_dirs_max_bytes(id, params, shard, c->log_max_bytes);
             reserve_bytes += c->log_reserve_bytes;
+            former_max_bytes += shard < id->n_wals ? c->log_max_bytes / id->n_wals : 0;
         }
+    }
+    if (!c->origin[CONFIG_PLACE_log_max_bytes].automatic && max_bytes + MIB < former_max_bytes) {
+        (void)fprintf(out,
+                      "cairnd: warning: with %u shards instead of %u, the part of log.max.bytes for %s shrinks from "
+                      "%" PRIu64 " MiB to %" PRIu64 " MiB. Raise log.max.bytes unless you have, or set it to auto\n",
+                      id->shards, id->n_wals, identity_log_dir(id, first), former_max_bytes / MIB, max_bytes / MIB);
     }
     uint64_t limit_bytes = max_bytes - MIN(max_bytes, reserve_bytes);
     if (held_bytes > limit_bytes) {
@@ -73,33 +82,87 @@ static void check_directory(const struct config *c, const struct identity *id, c
     }
 }
 
-static void check_directories(const struct config *c, struct identity *id, FILE *out)
+static void free_node(struct identity *id)
 {
-    struct identity_params params = {.dir = c->data_dir, .log_dirs = c->log_dirs.items, .n_log_dirs = c->n_log_dirs};
-    char errmsg[CONFIG_ERRMSG_SIZE];
-    uint32_t checked = 0; /* a bit for each disk */
+    env_uv_free(id->env);
+    free(id);
+}
 
+/* The existing node, as its next start would leave it. NULL: there is none, or it would not start. */
+static struct identity *load_node(const struct config *c, const struct identity_params *params)
+{
+    struct identity *id = calloc(1, sizeof *id);
+    char errmsg[CONFIG_ERRMSG_SIZE];
+
+    if (id == NULL || env_uv_new(&(struct env_uv_params){.pool_threads = 1}, &id->env) != 0) {
+        free(id);
+        return NULL;
+    }
     (void)snprintf(id->dir, sizeof id->dir, "%s", c->data_dir);
     if ((identity_read(id, IDENTITY_FILE) != 0 && identity_read(id, IDENTITY_COPY) != 0) ||
-        log_dirs_find(id, &params, errmsg, sizeof errmsg) != 0) {
-        return;
+        identity_match(id, params, errmsg, sizeof errmsg) != 0) {
+        free_node(id);
+        return NULL;
     }
-    for (uint32_t shard = 0; shard < id->shards; shard++) {
-        uint32_t disk = 1U << log_dirs_disk(id, shard);
-        if ((checked & disk) == 0) {
-            check_directory(c, id, &params, shard, out);
-        }
-        checked |= disk;
-    }
+    return id;
+}
+
+static bool is_first_in_directory(const struct identity *id, uint32_t shard)
+{
+    return shard == 0 || log_dirs_disk(id, shard) == shard + 1;
 }
 
 void size_check_warn(const struct config *c, FILE *out)
 {
-    struct identity *id = calloc(1, sizeof *id);
+    struct identity_params params = safety_identity_params(c);
+    struct identity *id = load_node(c, &params);
 
-    if (id != NULL && env_uv_new(&(struct env_uv_params){.pool_threads = 1}, &id->env) == 0) {
-        check_directories(c, id, out);
-        env_uv_free(id->env);
+    if (id == NULL) {
+        return;
     }
-    free(id);
+    for (uint32_t shard = 0; shard < id->shards; shard++) {
+        if (is_first_in_directory(id, shard)) {
+            check_directory(c, id, &params, shard, out);
+        }
+    }
+    free_node(id);
+}
+
+/* Another directory of the node on the file system of that of @shard. NULL: there is none. */
+static const char *neighbour_of(const struct identity *id, uint32_t shard)
+{
+    struct stat own;
+    struct stat other;
+
+    for (uint32_t i = 0; i < shard && stat(identity_log_dir(id, shard), &own) == 0; i++) {
+        if (stat(identity_log_dir(id, i), &other) == 0 && other.st_dev == own.st_dev) {
+            return identity_log_dir(id, i);
+        }
+    }
+    return NULL;
+}
+
+int size_check_new_dirs(const struct config *c, char *errmsg)
+{
+    struct identity_params params = safety_identity_params(c);
+    bool by_file_systems = c->n_log_dirs > 1 && c->origin[CONFIG_PLACE_log_max_bytes].automatic;
+    struct identity *id = by_file_systems ? load_node(c, &params) : NULL;
+    int rv = 0;
+
+    if (id == NULL) {
+        return 0;
+    }
+    for (uint32_t shard = id->n_wals; id->n_wals > 0 && shard < id->shards && rv == 0; shard++) {
+        const char *neighbour = is_first_in_directory(id, shard) ? neighbour_of(id, shard) : NULL;
+
+        if (neighbour != NULL) {
+            (void)snprintf(errmsg, CONFIG_ERRMSG_SIZE,
+                           "log.dirs: the new directory %.200s is on the same file system as %.200s, and would only "
+                           "take space from it; mount its disk. To share a file system, set log.max.bytes to a size",
+                           identity_log_dir(id, shard), neighbour);
+            rv = ERR_CONFIG;
+        }
+    }
+    free_node(id);
+    return rv;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/growth.h"
 #include "node/cluster/log_dirs.h"
 
 /* ---- messages of other nodes, and events of local replicas --------------------------------------------------- */
@@ -195,6 +196,7 @@ static void turn(struct env_hook *hook)
     cluster_peers_turn(c);
     formation_turn(c);
     renew_turn(c);
+    growth_turn(c);
     metadata_turn(c);
     ports_follow(c);
     cluster_calls_turn(c); /* its callbacks may close this node */
@@ -297,6 +299,10 @@ static int on_recovered(void *data, struct shards *set, char *errmsg)
 
     for (uint32_t i = 0; i < shards_count(set); i++) {
         wals[i] = shard_recovery(shards_at(set, i))->wal_uuid;
+    }
+    rv = growth_prepare_logs(&c->id, set, errmsg);
+    if (rv != 0) {
+        return rv;
     }
     rv = identity_check_wals(&c->id, wals, shards_count(set), errmsg);
     if (rv == ERR_DISK_WIPED && renew_missing_logs(c, set)) {

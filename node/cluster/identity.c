@@ -5,9 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/log_dirs.h"
 #include "node/cluster/small_file.h"
+#include "proto/base/mutant.h"
 #include "raft/env/env_uuid.h"
 #include "raft/transport/history.h"
 
@@ -130,10 +132,12 @@ static int store(struct identity *id, struct identity *next)
         log_dirs[m.n_log_dirs++] = next->log_dirs[i];
     }
     m.log_dirs = log_dirs;
+    m.plain_logs = next->plain_logs;
+    m.may_grow = next->may_grow;
 
     rv = small_file_encode(IDENTITY_MAGIC, &m.base, &data, &size);
-    if (rv == 0 && next->has_log_dirs) {
-        small_file_raise_version(data); /* an older program would create empty logs in the data directory */
+    if (rv == 0 && (next->may_grow || next->has_log_dirs)) {
+        small_file_raise_version(data, next->may_grow ? SMALL_FILE_GROWTH : SMALL_FILE_LOG_DIRS);
     }
     if (rv == 0) {
         rv = write_file(next, data, size);
@@ -171,12 +175,14 @@ static int take(struct identity *id, const Cairn__Cluster__NodeIdentity *m)
     start_history_decode(m->history, &id->history);
     id->metadata_replica = m->metadata_replica;
     id->founder = m->founder;
+    id->plain_logs = m->plain_logs;
+    id->may_grow = m->may_grow;
     if (get_uuid(&m->disk_id, &id->disk_id) != 0 || get_uuid(&m->cluster_id, &id->cluster_id) != 0 ||
         seed_list_decode(m->pledge, m->n_pledge, &id->pledge) != 0 ||
         seed_list_decode(m->founders, m->n_founders, &id->founders) != 0) {
         return ERR_CORRUPT;
     }
-    if ((m->n_wal_uuids != 0 && m->n_wal_uuids != m->shards) || (m->n_log_dirs != 0 && m->n_log_dirs != m->shards)) {
+    if (m->n_wal_uuids > m->shards || (m->n_log_dirs != 0 && m->n_log_dirs != m->shards)) {
         return ERR_CORRUPT;
     }
     if (id->node == 0 || uuid_is_nil(&id->disk_id) || id->shards == 0 || id->shards > SHARDS_MAX || id->boot == 0) {
@@ -237,12 +243,9 @@ static void note_log(void *data, const char *name)
     }
 }
 
-/* Check that the configuration describes the node @id, or a new one if id->boot is 0, and find its logs. A missing disk
- * comes before the number of shards, whose default follows log.dirs. */
-static int match(struct identity *id, const struct identity_params *params, char *errmsg, size_t size)
+/* A missing disk is reported before the number of shards, whose default follows log.dirs. */
+int identity_match(struct identity *id, const struct identity_params *params, char *errmsg, size_t size)
 {
-    int rv;
-
     if (id->boot == 0) {
         id->node = params->node;
         id->shards = params->shards;
@@ -253,15 +256,23 @@ static int match(struct identity *id, const struct identity_params *params, char
                  id->node, id->node);
         return ERR_CONFIG;
     }
-    rv = log_dirs_find(id, params, errmsg, size);
-    if (rv == 0 && id->shards != params->shards) {
-        bool is_default = params->shards == (params->n_log_dirs > 0 ? params->n_log_dirs : 1);
-        snprintf(errmsg, size, "shards: %u %s, but %.100s was made with %u and that cannot change; allowed: %u or auto",
-                 params->shards, is_default ? "(the default, one for each log directory)" : "given", id->dir,
-                 id->shards, id->shards);
-        return ERR_CONFIG;
+    log_dirs_begin_using(id, params);
+    if (id->may_grow) { /* logs that are not recorded yet are empty, so a start that failed to add them can be undone */
+        id->shards = MAX(params->shards, id->n_wals);
+        id->plain_logs = MIN(id->plain_logs, id->shards);
     }
-    return rv;
+    int rv = log_dirs_find(id, params, errmsg, size);
+    if (rv != 0 || id->shards == params->shards) {
+        return rv;
+    }
+    if (params->shards < id->shards) {
+        snprintf(errmsg, size, "shards: %u given, but %.100s has %u, and a node cannot lose shards; allowed: %u or auto%s",
+                 params->shards, id->dir, id->shards, id->shards, id->may_grow ? ", or a higher number" : "");
+    } else {
+        snprintf(errmsg, size, "shards: %u given; allowed: %u or auto, because " LOG_DIRS_NEEDS_UPGRADE,
+                 params->shards, id->shards);
+    }
+    return ERR_CONFIG;
 }
 
 int identity_check_dirs(const struct identity_params *params, char *errmsg, size_t size)
@@ -281,7 +292,7 @@ int identity_check_dirs(const struct identity_params *params, char *errmsg, size
     copy = first == 0 ? 0 : identity_read(id, IDENTITY_COPY);
     if (copy == 0 ? params->always_match || id->has_log_dirs || params->n_log_dirs > 0
                   : first == ERR_NOT_FOUND && copy == ERR_NOT_FOUND) {
-        rv = match(id, params, errmsg, size);
+        rv = identity_match(id, params, errmsg, size);
     }
     free(id);
     return rv;
@@ -297,7 +308,9 @@ static int make(struct identity *id, const struct identity_params *params, char 
         return rv;
     }
     next.boot = 0; /* a damaged copy may have left anything here */
-    rv = match(&next, params, errmsg, ERRMSG_SIZE);
+    next.may_grow = false;
+    next.plain_logs = 0;
+    rv = identity_match(&next, params, errmsg, ERRMSG_SIZE);
     if (rv != 0) {
         return rv;
     }
@@ -322,7 +335,7 @@ static int resume(struct identity *id, const struct identity_params *params, cha
 {
     struct identity next = *id;
     char disk[UUID_TEXT_SIZE];
-    int rv = match(&next, params, errmsg, ERRMSG_SIZE);
+    int rv = identity_match(&next, params, errmsg, ERRMSG_SIZE);
 
     if (rv != 0) {
         return rv;
@@ -459,12 +472,31 @@ void identity_close(struct identity *id)
 
 /* ---- changes ------------------------------------------------------------------------------------------------- */
 
+/* Unlike identity_accept_wals(), this keeps the uuids of the older logs. Otherwise the replicas that one of them has
+ * lost would open empty under their old ids (I6). */
+static int record_new_wals(struct identity *id)
+{
+    struct identity next = *id;
+
+    if (id->n_wals > 0 && MUTANT(GROWTH_FORGETS_LOST_LOG)) {
+        return identity_accept_wals(id);
+    }
+    for (; next.n_wals < id->shards; next.n_wals++) {
+        next.wal_uuids[next.n_wals] = id->wals_found[next.n_wals];
+    }
+    return store(id, &next);
+}
+
 int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t n, char *errmsg)
 {
-    int rv;
-
     assert(n == id->shards);
     memcpy(id->wals_found, uuids, n * sizeof uuids[0]);
+    /* First, because the node may go on after ERR_DISK_WIPED (renew.c). */
+    int rv = id->n_wals < n ? record_new_wals(id) : 0;
+    if (rv != 0) {
+        snprintf(errmsg, ERRMSG_SIZE, "cannot write the identity file in %.100s: %s", id->dir, err_text(rv));
+        return rv;
+    }
     for (uint32_t i = 0; i < id->n_wals; i++) {
         if (wal_lost_track(&id->wal_uuids[i], &uuids[i])) {
             id->wals_lost |= 1u << i;
@@ -479,14 +511,7 @@ int identity_check_wals(struct identity *id, const struct uuid *uuids, uint32_t 
             return ERR_DISK_WIPED;
         }
     }
-    if (id->n_wals == n) {
-        return 0;
-    }
-    rv = identity_accept_wals(id);
-    if (rv != 0) {
-        snprintf(errmsg, ERRMSG_SIZE, "cannot write the identity file in %.100s: %s", id->dir, err_text(rv));
-    }
-    return rv;
+    return 0;
 }
 
 int identity_accept_wals(struct identity *id)
@@ -522,6 +547,13 @@ int identity_write_history(struct identity *id, const struct start_history *hist
 {
     struct identity next = *id;
     next.history = *history;
+    return store(id, &next);
+}
+
+int identity_write_may_grow(struct identity *id)
+{
+    struct identity next = *id;
+    next.may_grow = true;
     return store(id, &next);
 }
 

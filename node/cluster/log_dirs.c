@@ -2,7 +2,9 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 
@@ -30,7 +32,7 @@ const char *log_dirs_name(const struct identity *id, uint32_t shard, char out[LO
 {
     char uuid[UUID_TEXT_SIZE];
 
-    if (id->has_log_dirs) {
+    if (id->has_log_dirs && shard >= id->plain_logs) {
         snprintf(out, LOG_DIRS_NAME_SIZE, PREFIX "%u.%s", shard % SHARDS_MAX, uuid_format(&id->disk_id, uuid));
     } else {
         snprintf(out, LOG_DIRS_NAME_SIZE, PREFIX "%u", shard);
@@ -83,13 +85,47 @@ static void note_name(void *data, const char *name)
     if (!is_log(name)) {
         return; /* lost+found, or the files of data.dir */
     }
-    for (uint32_t shard = 0; shard < dir->id->shards; shard++) {
+    for (uint32_t shard = 0; shard < SHARDS_MAX; shard++) {
         if (strcmp(name, log_dirs_name(dir->id, shard, own)) == 0) {
             dir->shards |= 1U << shard;
             return;
         }
     }
     snprintf(dir->foreign, sizeof dir->foreign, "%s", name);
+}
+
+/* A name without a uuid does not say whose log it is, but an identity file next to it does. */
+static bool is_data_dir_of_another_node(const struct listing *dir)
+{
+    struct identity *other = calloc(1, sizeof *other);
+
+    if (other == NULL) {
+        return false; /* the uuid in the log is still compared */
+    }
+    other->env = dir->id->env;
+    snprintf(other->dir, sizeof other->dir, "%s", dir->path);
+    bool is_foreign = identity_read(other, IDENTITY_FILE) == 0 && !uuid_equal(&other->disk_id, &dir->id->disk_id);
+    free(other);
+    return is_foreign;
+}
+
+/* Lists log.dirs, or else the data directory. */
+static void list_dirs(struct search *s, const struct identity_params *params)
+{
+    const struct identity *id = s->id;
+    uint32_t plain = (1U << id->plain_logs) - 1;
+
+    s->n = MAX(params->n_log_dirs, 1);
+    for (uint32_t i = 0; i < s->n; i++) {
+        struct listing *dir = &s->dirs[i];
+
+        *dir = (struct listing){.id = id, .path = params->n_log_dirs > 0 ? params->log_dirs[i].path : id->dir};
+        dir->error = env_dir_list(id->env, dir->path, note_name, dir);
+        if ((dir->shards & plain) != 0 && is_data_dir_of_another_node(dir)) {
+            log_dirs_name(id, (uint32_t)__builtin_ctz(dir->shards), dir->foreign);
+            dir->shards &= ~plain;
+        }
+    }
 }
 
 /* The first directory from @begin on that holds the log of @shard. */
@@ -161,7 +197,7 @@ static int say_missing(struct search *s, uint32_t shard)
              shard, was, listed ? "" : " and list its directory in log.dirs", id->node,
              unused->shards == 0 ? unused->path : was, log_dirs_name(id, shard, name));
     const char *separator = ", and next to it ";
-    for (uint32_t other = shard + 1; other < id->shards; other++) {
+    for (uint32_t other = shard + 1; other < id->n_wals; other++) {
         if (holder(s, other, 0) == NOWHERE && strcmp(id->log_dirs[other], was) == 0) {
             size_t at = strlen(s->errmsg);
             snprintf(s->errmsg + at, s->size - at, "%s%s", separator, log_dirs_name(id, other, name));
@@ -183,7 +219,7 @@ static int place(struct search *s, uint32_t shard)
                  s->dirs[first].path, s->dirs[second].path, log_dirs_name(s->id, shard, name));
         return ERR_CONFIG;
     }
-    if (first == NOWHERE && s->id->n_wals > 0 && !MUTANT(MISSING_LOG_CREATED)) {
+    if (first == NOWHERE && shard < s->id->n_wals && !MUTANT(MISSING_LOG_CREATED)) {
         return say_missing(s, shard);
     }
     struct listing *dir = first == NOWHERE ? emptiest(s) : &s->dirs[first];
@@ -192,55 +228,134 @@ static int place(struct search *s, uint32_t shard)
     return 0;
 }
 
+/* Without its shard, the replicas in such a log would open empty in another one. */
+static int check_extra_logs(const struct search *s)
+{
+    const struct identity *id = s->id;
+    char name[LOG_DIRS_NAME_SIZE];
+
+    for (uint32_t shard = SHARDS_MAX - 1; shard >= id->shards; shard--) {
+        uint32_t i = holder(s, shard, 0);
+
+        if (i != NOWHERE) {
+            snprintf(s->errmsg, s->size,
+                     "shards: %u is too few, because %s holds %s; allowed: %u or more, or auto. If the node has never "
+                     "started with that shard, you can move its folder away instead",
+                     id->shards, s->dirs[i].path, log_dirs_name(id, shard, name), shard + 1);
+            return ERR_CONFIG;
+        }
+    }
+    return 0;
+}
+
 /* For a node whose logs are in its data directory. */
 static int check_plain(const struct search *s, const struct identity_params *params)
 {
     const struct identity *id = s->id;
-    struct listing dir = {.id = id, .path = id->dir};
 
     if (params->n_log_dirs > 0) {
-        snprintf(s->errmsg, s->size,
-                 "log.dirs: this node keeps its logs in data.dir (%s), and that cannot change; remove log.dirs. To use "
-                 "other disks, replace the node with a new one",
+        snprintf(s->errmsg, s->size, "log.dirs: this node keeps its logs in data.dir (%s); " LOG_DIRS_NEEDS_UPGRADE,
                  id->dir);
         return ERR_CONFIG;
     }
-    if (id->boot == 0 && env_dir_list(id->env, id->dir, note_name, &dir) == 0 && strchr(dir.foreign, '.') != NULL) {
+    if (id->boot == 0 && strchr(s->dirs[0].foreign, '.') != NULL) {
         snprintf(s->errmsg, s->size,
                  "%s holds one log of a node with log.dirs, but not its identity file; list all of that node's "
                  "directories in log.dirs, and check data.dir",
                  id->dir);
         return ERR_CONFIG;
     }
-    return 0;
+    return id->may_grow ? check_extra_logs(s) : 0;
+}
+
+static uint32_t count_unused(const struct search *s)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        n += s->dirs[i].shards == 0;
+    }
+    return n;
+}
+
+static int say_unused(struct search *s)
+{
+    const char *path = emptiest(s)->path;
+    uint32_t needed = s->id->shards + count_unused(s);
+
+    if (!s->id->may_grow) {
+        snprintf(s->errmsg, s->size, "log.dirs: %s would stay unused; " LOG_DIRS_NEEDS_UPGRADE, path);
+    } else if (needed > SHARDS_MAX) {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s would stay unused, because a node has at most %d shards; move the folder of a log there "
+                 "from a directory that has several",
+                 path, SHARDS_MAX);
+    } else {
+        snprintf(s->errmsg, s->size,
+                 "log.dirs: %s would stay unused, because each new directory needs a new shard; set shards to %u or "
+                 "more, or to auto",
+                 path, needed);
+    }
+    return ERR_CONFIG;
+}
+
+void log_dirs_begin_using(struct identity *id, const struct identity_params *params)
+{
+    if (id->has_log_dirs || !id->may_grow || params->n_log_dirs == 0) {
+        return;
+    }
+    id->has_log_dirs = true;
+    id->plain_logs = id->shards;
+    for (uint32_t shard = 0; shard < id->shards; shard++) {
+        memcpy(id->log_dirs[shard], id->dir, sizeof id->dir);
+    }
+}
+
+uint32_t log_dirs_shards_needed(struct identity *id, const struct identity_params *params)
+{
+    struct search s = {.id = id};
+
+    if (!id->may_grow) {
+        return id->shards;
+    }
+    log_dirs_begin_using(id, params);
+    list_dirs(&s, params);
+    uint32_t logs = 0; /* also those of a start that has not finished adding them */
+    bool complete = true;
+    for (uint32_t i = 0; i < s.n; i++) {
+        logs |= s.dirs[i].shards;
+        complete &= s.dirs[i].error == 0;
+    }
+    uint32_t recorded = (1U << id->n_wals) - 1;
+    if (!complete || (logs & recorded) != recorded) {
+        return id->shards; /* an empty directory may be a disk that is not mounted */
+    }
+    uint32_t n = (uint32_t)__builtin_popcount(logs) + count_unused(&s);
+    while (logs >> n != 0) {
+        n++;
+    }
+    return MIN(n, SHARDS_MAX);
 }
 
 int log_dirs_find(struct identity *id, const struct identity_params *params, char *errmsg, size_t size)
 {
-    struct search s = {.id = id, .n = params->n_log_dirs > 0 ? params->n_log_dirs : 1, .errmsg = errmsg, .size = size};
+    struct search s = {.id = id, .errmsg = errmsg, .size = size};
     int rv = 0;
 
+    list_dirs(&s, params);
     if (!id->has_log_dirs) {
         return check_plain(&s, params);
     }
     for (uint32_t i = 0; i < s.n && rv == 0; i++) {
-        struct listing *dir = &s.dirs[i];
-        *dir = (struct listing){.id = id, .path = params->n_log_dirs > 0 ? params->log_dirs[i].path : id->dir};
-        dir->error = env_dir_list(id->env, dir->path, note_name, dir);
-        rv = check_listing(&s, dir);
+        rv = check_listing(&s, &s.dirs[i]);
     }
     for (uint32_t shard = 0; shard < id->shards && rv == 0; shard++) {
         rv = place(&s, shard);
     }
-    if (rv == 0 && emptiest(&s)->shards == 0) {
-        snprintf(
-            errmsg, size,
-            "log.dirs: %s would stay unused, because a node cannot get more shards after its first start; remove it "
-            "from log.dirs. To add a disk, replace the node with a new one",
-            emptiest(&s)->path);
-        return ERR_CONFIG;
+    if (rv == 0) {
+        rv = check_extra_logs(&s);
     }
-    return rv;
+    return rv == 0 && count_unused(&s) > 0 ? say_unused(&s) : rv;
 }
 
 /* ---- using them ---------------------------------------------------------------------------------------------- */

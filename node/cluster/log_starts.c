@@ -53,13 +53,25 @@ static bool store_log_start(const struct identity *id, uint32_t shard, const Cai
     return rv == 0;
 }
 
-void log_starts_begin(const struct identity *id, uint64_t tag)
+static void note_start(const struct identity *id, uint32_t first_shard, uint64_t tag)
 {
     Cairn__Cluster__LogStart m = CAIRN__CLUSTER__LOG_START__INIT;
 
     m.tag = tag;
-    for (uint32_t shard = 0; id->has_log_dirs && shard < id->shards; shard++) {
+    for (uint32_t shard = first_shard; id->has_log_dirs && shard < id->shards; shard++) {
         (void)store_log_start(id, shard, &m);
+    }
+}
+
+void log_starts_begin(const struct identity *id, uint64_t tag)
+{
+    note_start(id, 0, tag);
+}
+
+void log_starts_add_logs(const struct identity *id)
+{
+    if (id->history.n > 0) {
+        note_start(id, id->n_wals, id->history.starts[id->history.n - 1].tag);
     }
 }
 
@@ -96,8 +108,8 @@ struct log_starts log_starts_end(struct identity *id, const struct log_progress 
     for (uint32_t shard = 0; shard < recovered->n; shard++) {
         uint64_t end = proven_end(id, newest, shard, recovered->flushes[shard], &result);
 
-        if (newest->n_logs != recovered->n || (result.unknown >> shard & 1) != 0) {
-            continue; /* no earlier recovery has fixed a value, or this log cannot correct it */
+        if (shard >= newest->n_logs || (result.unknown >> shard & 1) != 0) {
+            continue; /* no earlier recovery has fixed a value for it, or this log cannot correct it */
         }
         end = MIN(end != 0 ? end : newest->flushes[shard], recovered->flushes[shard]);
         result.extended |= end > newest->flushes[shard];

@@ -20,6 +20,9 @@ struct log_starts {
 
 /* Note in each log that it takes part in the start @tag, which has just entered the history. */
 void log_starts_begin(const struct identity *id, uint64_t tag);
+/* Let the logs that are not recorded yet count as part of the newest start. Otherwise they would look like logs that
+ * cannot prove their age. */
+void log_starts_add_logs(const struct identity *id);
 /* Correct the newest start in id->history, in memory, for the logs that were @recovered. Call it before
  * start_history_end(). */
 struct log_starts log_starts_end(struct identity *id, const struct log_progress *recovered);

@@ -189,13 +189,19 @@ bool renew_missing_logs(struct cluster *c, struct shards *set)
 
 bool cluster_chooses_shard(const struct cluster *c, uint64_t group)
 {
-    return c->id.has_log_dirs && group != METADATA_GROUP && !metadata_is_coordinator(group) &&
-           metadata_fsm_version(c->metadata.fsm) >= METADATA_DISK_CHOICE_VERSION;
+    if (group == METADATA_GROUP || metadata_is_coordinator(group)) {
+        return false;
+    }
+    return c->id.may_grow ||
+           (c->id.has_log_dirs && metadata_fsm_version(c->metadata.fsm) >= METADATA_DISK_CHOICE_VERSION);
 }
 
 bool cluster_log_lost_track(const struct cluster *c, uint64_t group)
 {
-    if (cluster_chooses_shard(c, group) && !MUTANT(LOST_LOG_BY_GROUP_ID)) {
+    /* A coordinator may have got its shard when there were fewer. */
+    bool in_any_log = cluster_chooses_shard(c, group) || (c->id.may_grow && group != METADATA_GROUP);
+
+    if (in_any_log && !MUTANT(LOST_LOG_BY_GROUP_ID)) {
         return c->id.wals_lost != 0; /* only the log itself knew that it had the replica */
     }
     return (c->id.wals_lost >> (group % c->id.shards) & 1) != 0;

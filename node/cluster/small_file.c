@@ -8,8 +8,6 @@
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
 
-#define VERSION 1
-#define VERSION_RAISED 2 /* the same format, with fields that must not be ignored */
 #define HEADER_SIZE 16 /* u32 magic | u32 version | u32 length | u32 crc32c of the message */
 #define PATH_MAX_BYTES (ENV_PATH_MAX + 32)
 
@@ -26,7 +24,7 @@ int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data,
     protobuf_c_message_pack(m, bytes + HEADER_SIZE);
     writer_init(&w, bytes, HEADER_SIZE);
     writer_u32(&w, magic);
-    writer_u32(&w, VERSION);
+    writer_u32(&w, SMALL_FILE_FIRST);
     writer_u32(&w, (uint32_t)length);
     writer_u32(&w, crc32c(0, bytes + HEADER_SIZE, length));
     *data = bytes;
@@ -34,12 +32,12 @@ int small_file_encode(uint32_t magic, const ProtobufCMessage *m, uint8_t **data,
     return 0;
 }
 
-void small_file_raise_version(uint8_t *data)
+void small_file_raise_version(uint8_t *data, enum small_file_version version)
 {
     struct writer w;
 
     writer_init(&w, data + sizeof(uint32_t), sizeof(uint32_t));
-    writer_u32(&w, VERSION_RAISED);
+    writer_u32(&w, version);
 }
 
 static int replace(struct env *env, const char *dir, const char *name, unsigned flags, const uint8_t *data, size_t size)
@@ -113,7 +111,7 @@ static int parse(const uint8_t *data, size_t size, uint32_t magic, const Protobu
     version = cursor_u32(&c);
     length = cursor_u32(&c);
     crc = cursor_u32(&c);
-    if (!cursor_failed(&c) && version != VERSION && version != VERSION_RAISED) {
+    if (!cursor_failed(&c) && (version < SMALL_FILE_FIRST || version > SMALL_FILE_GROWTH)) {
         return ERR_VERSION;
     }
     message = cursor_bytes(&c, length);

@@ -228,14 +228,17 @@ static int check_sizes(const struct config *c, char *errmsg)
 
 int config_resolve_shards(struct config *c, uint32_t stored, char *errmsg)
 {
-    if (!c->origin[CONFIG_PLACE_shards].automatic) {
+    bool automatic = c->origin[CONFIG_PLACE_shards].automatic;
+
+    if (!automatic && (c->origin[CONFIG_PLACE_shards].source != CONFIG_DEFAULT || stored == 0)) {
         return 0;
     }
     c->shards = stored > 0 ? stored : config_shards_auto(c);
     int rv = check_sizes(c, errmsg);
     if (rv != 0) {
         size_t n = strlen(errmsg);
-        snprintf(errmsg + n, CONFIG_ERRMSG_SIZE - n, "; shards = auto is %" PRIu32 " on this node", c->shards);
+        snprintf(errmsg + n, CONFIG_ERRMSG_SIZE - n, "; shards%s is %" PRIu32 " on this node",
+                 automatic ? " = auto" : "", c->shards);
     }
     return rv;
 }

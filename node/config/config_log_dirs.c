@@ -83,7 +83,7 @@ void config_derive_dirs(struct config *c)
     if (c->log_dirs.n > 0 && c->origin[CONFIG_PLACE_data_dir].source == CONFIG_DEFAULT) {
         snprintf(c->data_dir, sizeof c->data_dir, "%s", default_data_dir(c));
     }
-    /* "auto" has this least number only until config_resolve_shards(). */
+    /* config_resolve_shards() may raise this least number. */
     if (c->origin[CONFIG_PLACE_shards].source == CONFIG_DEFAULT || c->origin[CONFIG_PLACE_shards].automatic) {
         c->shards = c->log_dirs.n > 0 ? c->log_dirs.n : 1;
     }

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
 
 struct shard_assignment {
     uint64_t group;
@@ -52,7 +53,10 @@ struct shard_load shard_map_load(const struct shards *set, uint32_t shard)
 int shard_map_assign(struct shards *set, uint64_t group, uint32_t shard)
 {
     assert(shard < set->count);
-    if (set->count == 1 || metadata_is_coordinator(group) || find_assignment(set, group) != NULL) {
+    if (set->count == 1 || find_assignment(set, group) != NULL) {
+        return 0;
+    }
+    if (metadata_is_coordinator(group) && MUTANT(COORDINATOR_BY_FORMULA)) {
         return 0;
     }
     struct shard_assignment *a = calloc(1, sizeof *a);
@@ -66,7 +70,7 @@ int shard_map_assign(struct shards *set, uint64_t group, uint32_t shard)
         free(a);
         return ERR_NOMEM;
     }
-    set->map.partitions[shard]++;
+    set->map.partitions[shard] += !metadata_is_coordinator(group);
     ROUTING_WRITE(set, set->map.revision) += shard != shard_map_default(set, group);
     return 0;
 }
@@ -78,8 +82,10 @@ void shard_map_remove(struct shards *set, uint64_t group)
     if (a == NULL) {
         return;
     }
-    assert(set->map.partitions[a->shard] > 0);
-    set->map.partitions[a->shard]--;
+    if (!metadata_is_coordinator(group)) {
+        assert(set->map.partitions[a->shard] > 0);
+        set->map.partitions[a->shard]--;
+    }
     ROUTING_WRITE(set, set->map.revision) += a->shard != shard_map_default(set, group);
     HASH_DEL(ROUTING_WRITE(set, set->map.table), a);
     free(a);

@@ -294,8 +294,8 @@ static int check_ancestor(const struct transport_identity *id, const struct hell
                  boots->seen[i].boot, uuid_format(&id->disk_id, disk), WHAT_TO_DO);
         return ERR_STALE_BOOT;
     }
-    if (past != NULL && past->n_logs == end.n) {
-        memcpy(end.flushes, past->flushes, sizeof end.flushes);
+    if (past != NULL && !(past->n_logs != end.n && MUTANT(GROWTH_HIDES_OLD_COPY))) {
+        memcpy(end.flushes, past->flushes, past->n_logs * sizeof end.flushes[0]); /* logs may have been added since */
     }
     return check_progress(id, &end, &boots->seen[i].progress, text);
 }

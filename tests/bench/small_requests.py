@@ -25,8 +25,10 @@ import sys
 import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 
 import versus
+from cairntest import Cairn
 from cluster import Cluster, free_ports, wait_until
 from report import figure
 from small_load import ALL_THREADS, HUB, Load, Server, measure
@@ -44,12 +46,24 @@ def start_floor(stack, build):
     return Server("floor (one node)", {port: process.pid}, "-")
 
 
+def led_on_hub(cluster, partitions):
+    """The partitions whose leader is on shard 0. A record in each shows in which log it is."""
+    for partition in range(partitions):
+        Cairn(cluster).run(f"produce -t small -p {partition}", stdin=f"<partition {partition}>\n")
+    found = []
+    for node in cluster.running():
+        log = b"".join(path.read_bytes() for path in pathlib.Path(node.data_dir).glob("shard-0/wal-*.log"))
+        numbers = {int(number) for number in re.findall(rb"<partition (\d+)>", log)}
+        found += [number for number in numbers if cluster.leader("small", number)[0] is node]
+    return sorted(found)
+
+
 def start_cairn(stack, name, cairnd, nodes, shards, config):
     cluster = stack.enter_context(Cluster(str(cairnd.resolve()), nodes, shards, {**CONFIG, **config}))
     cluster.start()
     cluster.wait_formed()
-    partitions = cluster.create_topic("small", PARTITIONS * nodes, nodes)["partitions"]
-    on_hub = [index for index, found in enumerate(partitions) if shards > 1 and found["group"] % shards == 0]
+    cluster.create_topic("small", PARTITIONS * nodes, nodes)
+    on_hub = led_on_hub(cluster, PARTITIONS * nodes) if shards > 1 else []
     return Server(name, {node.kafka_port: node.process.pid for node in cluster.running()}, "small", on_hub)
 
 

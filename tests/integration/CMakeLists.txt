@@ -85,8 +85,8 @@ set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # e
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined
           new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)
 
-scripts("" size_check command_habits command_pattern command_limits undelete_offsets)
 scripts("" issuers login)
+scripts("" size_check growth command_habits command_pattern command_limits undelete_offsets)
 scripts(sanitized oidc tiered_restore encryption restore_damaged backup_tools)
 scripts(slow btrfs full_disks shared_disk cpu_limit streams_groups)
 scripts(full encryption_vault)

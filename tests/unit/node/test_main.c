@@ -279,8 +279,8 @@ static void a_busy_port_is_status_1_and_a_data_directory_in_use_2(void **state)
     memcpy(f->data_dir, data_dir, sizeof data_dir);
     down(f);
 
-    assert_int_equal(run(f, FLAGS("--node.id=1", "--shards=2", "--listeners=client@127.0.0.1:0")), 2);
-    assert_one_line(f->out, "shards");
+    assert_int_equal(run(f, FLAGS("--node.id=2", "--cluster.seeds=2@127.0.0.1:0", "--listeners=client@127.0.0.1:0")), 2);
+    assert_one_line(f->out, "belongs to node 1");
 }
 
 /* A loopback address that no other process uses, so that none can take its ports. */

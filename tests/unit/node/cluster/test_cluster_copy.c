@@ -211,6 +211,20 @@ static void a_snapshot_does_not_overtake_the_original_by_starting_alone(void **s
     fleet_close(&cl);
 }
 
+static void a_snapshot_does_not_overtake_the_original_by_getting_more_shards(void **state)
+{
+    struct fleet cl;
+
+    restore_snapshot_that_only_the_first_knows(&cl, 61, 2);
+    run_third_alone(&cl, 40);
+    fleet_node(&cl, 3)->shards = 3;
+    assert_third_is_refused(&cl);
+    sim_node_put_back_copy(fleet_node(&cl, 3)->machine); /* the newest disk */
+    fleet_start(&cl, 3);
+    assert_third_is_accepted(&cl);
+    fleet_close(&cl);
+}
+
 static void a_backup_does_not_overtake_the_original_by_starting_alone(void **state)
 {
     struct fleet cl;
@@ -329,6 +343,7 @@ int main(void)
         cmocka_unit_test(one_slow_peer_stops_a_snapshot_before_it_votes),
         cmocka_unit_test(a_peer_that_returns_later_still_stops_a_snapshot),
         cmocka_unit_test(a_snapshot_does_not_overtake_the_original_by_starting_alone),
+        cmocka_unit_test(a_snapshot_does_not_overtake_the_original_by_getting_more_shards),
         cmocka_unit_test(a_backup_does_not_overtake_the_original_by_starting_alone),
         cmocka_unit_test(a_refused_copy_stays_refused_while_that_peer_is_down),
         cmocka_unit_test(the_newest_disk_is_accepted_after_any_number_of_starts_that_a_peer_has_missed),

@@ -22,7 +22,9 @@ struct fixture {
     struct cluster_log_dir dirs[SHARDS_MAX];
     struct identity_params params;
     uint32_t shards;     /* 0: one for each directory */
+    bool upgraded;       /* a start sees a cluster version that allows growth */
     uint64_t dies_at_op; /* the power fails at this operation of a start; 0: never */
+    bool stops_before_recording;
     struct identity id;
     int error;
     char errmsg[ERRMSG_SIZE];
@@ -82,17 +84,25 @@ static void open_node(struct env *env, void *data)
         sim_node_kill_at_op(f->machine, f->dies_at_op, SIM_END_POWER);
     }
     int rv = identity_open(&f->id, &f->params, f->errmsg);
-    if (rv == 0 && f->id.n_wals == 0) {
-        for (uint32_t i = 0; i < f->id.shards; i++) {
-            logs[i] = env_random_uuid(env);
+    for (uint32_t i = 0; rv == 0 && i < f->id.shards; i++) {
+        char path[LOG_DIRS_PATH_SIZE];
+
+        if (!f->id.has_log_dirs) { /* as opening the log does */
+            sim_node_make_dirs(f->machine, log_dirs_path(&f->id, i, path));
         }
+        logs[i] = i < f->id.n_wals ? f->id.wal_uuids[i] : env_random_uuid(env);
+    }
+    if (rv == 0 && !f->stops_before_recording) {
         rv = identity_check_wals(&f->id, logs, f->id.shards, f->errmsg);
+    }
+    if (rv == 0 && f->upgraded && !f->id.may_grow) {
+        rv = identity_write_may_grow(&f->id);
     }
     f->error = rv;
 }
 
-/* @dirs NULL: without log.dirs. Returns -1 if the power failed. */
-static int start(struct fixture *f, const char *const *dirs)
+/* @dirs NULL: without log.dirs. */
+static void list_dirs(struct fixture *f, const char *const *dirs)
 {
     uint32_t n = 0;
 
@@ -101,6 +111,12 @@ static int start(struct fixture *f, const char *const *dirs)
     }
     f->params.n_log_dirs = n;
     f->params.shards = f->shards != 0 ? f->shards : n + (n == 0);
+}
+
+/* Returns -1 if the power failed. */
+static int start(struct fixture *f, const char *const *dirs)
+{
+    list_dirs(f, dirs);
     f->error = -1;
     run(f, open_node);
     return f->error;
@@ -240,9 +256,144 @@ static void shards_share_directories_and_their_limits(void **state)
     assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 800);
     assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 2, 900), 50);
     f->shards = 0;
-    assert_refused(f, DIRS("/a", "/b"), "shards: 2 (the default, one for each log directory), but");
+    assert_refused(f, DIRS("/a", "/b"), "shards: 2 given, but /var/cairn has 3, and a node cannot lose shards");
     f->shards = 4;
-    assert_refused(f, DIRS("/a", "/b"), "shards: 4 given");
+    assert_refused(f, DIRS("/a", "/b"), "shards: 4 given; allowed: 3 or auto, because a node can get more");
+}
+
+static uint8_t identity_version(const struct fixture *f)
+{
+    uint8_t version = 0;
+
+    assert_int_equal(sim_node_file_peek(f->machine, "/var/cairn/identity", 4, &version, 1), 1);
+    return version;
+}
+
+static void older_programs_can_read_the_identity_until_the_node_may_grow(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(start(f, NULL), 0);
+    assert_int_equal(identity_version(f), 1);
+    f->upgraded = true;
+    assert_int_equal(start(f, NULL), 0);
+    assert_int_equal(identity_version(f), 3);
+}
+
+static void new_shards_go_to_new_directories_first(void **state)
+{
+    struct fixture *f = *state;
+
+    f->upgraded = true;
+    assert_int_equal(start(f, DIRS("/a")), 0);
+    assert_int_equal(start(f, DIRS("/b", "/a")), 0);
+    assert_logs_in(f, DIRS("/a", "/b"));
+    f->shards = 4;
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    assert_refused(f, DIRS("/a", "/b", "/c"),
+                   "/c would stay unused, because each new directory needs a new shard; set shards to 5");
+    f->shards = 6;
+    assert_refused(f, DIRS("/a", "/empty", "/c"), "shard 1 is missing; it was in /b.");
+    assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+    assert_logs_in(f, DIRS("/a", "/b", "/a", "/b", "/c", "/c"));
+    assert_refused(f, DIRS("/a", "/b", "/empty"), "shard 4 is missing; it was in /c.");
+    f->shards = 5;
+    assert_refused(f, DIRS("/a", "/b", "/c"), "cannot lose shards");
+}
+
+static void a_node_without_log_dirs_gets_a_disk_and_keeps_its_names(void **state)
+{
+    struct fixture *f = *state;
+    char path[LOG_DIRS_PATH_SIZE];
+
+    f->upgraded = true;
+    f->params.dir = "/c";
+    assert_int_equal(start(f, NULL), 0); /* another node */
+    f->params.dir = "/var/cairn";
+    assert_int_equal(start(f, NULL), 0);
+    assert_refused(f, DIRS("/a", "/b"), "shard 0 is missing; it was in /var/cairn. Mount that disk and list its");
+    assert_refused(f, DIRS("/c", "/b"), "/c holds the log of another node (shard-0)");
+    assert_int_equal(start(f, DIRS("/b", "/var/cairn")), 0);
+    assert_string_equal(log_dirs_path(&f->id, 0, path), "/var/cairn/shard-0");
+    assert_non_null(strstr(log_dirs_path(&f->id, 1, path), "/b/shard-1."));
+    assert_refused(f, NULL, "shard 1 is missing; it was in /b.");
+    mount_elsewhere(f, "/b", "/d");
+    assert_int_equal(start(f, DIRS("/var/cairn", "/d")), 0);
+    assert_logs_in(f, DIRS("/var/cairn", "/d"));
+}
+
+static void count_shards(struct env *env, void *data)
+{
+    struct fixture *f = data;
+
+    f->id.env = env;
+    assert_int_equal(identity_read(&f->id, IDENTITY_FILE), 0);
+    f->error = (int)log_dirs_shards_needed(&f->id, &f->params);
+}
+
+static int shards_needed(struct fixture *f, const char *const *dirs)
+{
+    list_dirs(f, dirs);
+    run(f, count_shards);
+    return f->error;
+}
+
+static void without_a_number_only_new_directories_add_shards(void **state)
+{
+    struct fixture *f = *state;
+
+    f->shards = 3;
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/c")), 3);
+    f->upgraded = true;
+    assert_int_equal(start(f, DIRS("/a", "/b")), 0);
+    assert_int_equal(shards_needed(f, DIRS("/b", "/a")), 3);
+    assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/c", "/empty")), 5);
+    assert_int_equal(shards_needed(f, DIRS("/a", "/empty")), 3);
+    assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/gone")), 3);
+}
+
+static void a_start_that_fails_to_add_a_log_can_be_repeated_or_undone(void **state)
+{
+    struct fixture *f = *state;
+
+    f->upgraded = true;
+    assert_int_equal(start(f, DIRS("/a")), 0);
+    f->stops_before_recording = true;
+    f->shards = 3;
+    assert_int_equal(start(f, DIRS("/a", "/b", "/c")), 0);
+    f->stops_before_recording = false;
+    assert_int_equal(shards_needed(f, DIRS("/a", "/b", "/c")), 3);
+    assert_int_equal(shards_needed(f, DIRS("/a", "/c")), 3);
+    assert_int_equal(shards_needed(f, DIRS("/a")), 1);
+    f->shards = 2;
+    assert_refused(f, DIRS("/a", "/c"), "shards: 2 is too few, because /c holds shard-2.");
+    f->shards = 1;
+    assert_int_equal(start(f, DIRS("/a")), 0);
+    assert_logs_in(f, DIRS("/a"));
+}
+
+static void a_start_that_adds_disks_may_die_anywhere(void **state)
+{
+    bool died = true;
+
+    for (uint64_t op = 1; died; op++) {
+        for (uint64_t seed = 0; seed < 4; seed++) {
+            struct fixture *f = fixture_new(op * 4 + seed);
+            f->upgraded = true;
+            assert_int_equal(start(f, NULL), 0);
+            struct uuid first = f->id.wal_uuids[0];
+            f->dies_at_op = op;
+            died = start(f, DIRS("/var/cairn", "/b", "/c")) == -1;
+            f->dies_at_op = 0;
+            assert_int_equal(shards_needed(f, DIRS("/c", "/b", "/var/cairn")), 3);
+            assert_int_equal(start(f, DIRS("/c", "/b", "/var/cairn")), 0);
+            assert_true(uuid_equal(&f->id.wal_uuids[0], &first));
+            assert_refused(f, DIRS("/var/cairn", "/b", "/empty"), "it was in /c.");
+            fixture_free(f);
+        }
+        assert_true(op < 1000);
+    }
 }
 
 static void the_first_start_may_die_anywhere(void **state)
@@ -276,7 +427,13 @@ int main(void)
         TEST(two_copies_of_a_log_are_refused),
         TEST(a_node_without_log_dirs_keeps_its_layout),
         TEST(shards_share_directories_and_their_limits),
+        TEST(older_programs_can_read_the_identity_until_the_node_may_grow),
+        TEST(new_shards_go_to_new_directories_first),
+        TEST(a_node_without_log_dirs_gets_a_disk_and_keeps_its_names),
+        TEST(without_a_number_only_new_directories_add_shards),
+        TEST(a_start_that_fails_to_add_a_log_can_be_repeated_or_undone),
         cmocka_unit_test(the_first_start_may_die_anywhere),
+        cmocka_unit_test(a_start_that_adds_disks_may_die_anywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -285,7 +285,8 @@ static bool only_the_first_shard_has_left(struct fleet *cl, void *data)
 
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         const struct metadata_partition *p = &t->partitions[i];
-        bool is_full = p->group % 2 == 0;
+        bool is_full = shards_of_group(fleet_node(cl, 2)->control->shards, p->group) ==
+                       shards_at(fleet_node(cl, 2)->control->shards, 0);
         if (cluster_log_full(c->cluster, 2, p->group) != is_full ||
             (cluster_leader_of(c->cluster, p->group, NULL) == 2) != (p->preferred_node == 2 && !is_full)) {
             return false;
