@@ -1,5 +1,6 @@
-/* Chooses the disk, and so the shard, for a new replica on a node with log.dirs. */
+/* Chooses the shard for a new replica: first the emptiest disk, and there the shard that spreads the work best. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/control/control_internal.h"
 #include "node/shard/log_space.h"
@@ -7,45 +8,90 @@
 
 /* A new replica is empty, but will grow. So one replica weighs as much as this percentage of a disk's space. */
 #define REPLICA_WEIGHT_PERCENT 5
+/* So many partitions before and after a new one stand for its topic. Counting all would take quadratic time. */
+#define NEIGHBOURS 128
 
-/* The fields are compared in order; smaller is better. */
-struct disk_rank {
-    uint32_t nearly_full;
+/* What is known of a shard when a replica is placed. */
+struct candidate {
+    bool nearly_full;
+    bool is_hub; /* it also serves the connections */
     uint32_t disk_weight;
-    uint32_t shard_partitions; /* several shards may share a disk */
-    uint32_t live_percent;
+    uint32_t live_percent; /* of its disk */
+    uint32_t partitions;
+    uint32_t leaders; /* preferred ones */
+    uint32_t topic_partitions;
+    uint32_t topic_leaders;
 };
 
-static bool is_emptier(const struct disk_rank *a, const struct disk_rank *b)
+/* The keys are compared in order; smaller is better. */
+#define RANK_KEYS 8
+struct rank {
+    int64_t keys[RANK_KEYS];
+};
+
+static struct rank rank_for_leader(const struct candidate *s)
 {
-    if (a->nearly_full != b->nearly_full) {
-        return a->nearly_full < b->nearly_full;
-    }
-    if (a->disk_weight != b->disk_weight) {
-        return a->disk_weight < b->disk_weight;
-    }
-    if (a->shard_partitions != b->shard_partitions) {
-        return a->shard_partitions < b->shard_partitions;
-    }
-    return a->live_percent < b->live_percent;
+    return (struct rank){{s->nearly_full, s->disk_weight, s->topic_leaders, s->leaders, s->is_hub, s->topic_partitions,
+                          s->partitions, s->live_percent}};
 }
 
-static struct disk_rank rank_shard(const struct control *c, uint32_t shard)
+/* Among equal shards, a follower leaves those with few leaders to the next leader. Otherwise, on three disks, every
+ * third replica would go to the same one, and these may be exactly the leaders. */
+static struct rank rank_for_follower(const struct candidate *s)
 {
-    struct shard_load own = shard_map_load(c->shards, shard);
-    struct disk_rank rank = {
-        .nearly_full = own.live_percent >= LOG_SPACE_WARN_PERCENT || cluster_shard_full(c->cluster, shard),
-        .disk_weight = own.live_percent / REPLICA_WEIGHT_PERCENT,
-        .shard_partitions = own.partitions,
-        .live_percent = own.live_percent,
-    };
+    return (struct rank){{s->nearly_full, s->disk_weight, s->topic_partitions, s->partitions,
+                          -(int64_t)s->topic_leaders, -(int64_t)s->leaders, s->is_hub, s->live_percent}};
+}
+
+static bool is_better(const struct rank *a, const struct rank *b)
+{
+    for (size_t i = 0; i < RANK_KEYS; i++) {
+        if (a->keys[i] != b->keys[i]) {
+            return a->keys[i] < b->keys[i];
+        }
+    }
+    return false;
+}
+
+/* The shards of a directory measure its space at different times, so the highest value counts for all. */
+static struct candidate describe_shard(const struct control *c, uint32_t shard)
+{
+    struct candidate s = {.is_hub = shard == 0,
+                          .partitions = shard_map_load(c->shards, shard).partitions,
+                          .leaders = c->preferred_leaders[shard]};
 
     for (uint32_t i = 0; i < shards_count(c->shards); i++) {
         if (strcmp(cluster_log_dir(c->cluster, i), cluster_log_dir(c->cluster, shard)) == 0) {
-            rank.disk_weight += shard_map_load(c->shards, i).partitions;
+            struct shard_load load = shard_map_load(c->shards, i);
+
+            s.disk_weight += load.partitions;
+            s.live_percent = MAX(s.live_percent, load.live_percent);
         }
     }
-    return rank;
+    s.disk_weight += s.live_percent / REPLICA_WEIGHT_PERCENT;
+    s.nearly_full = s.live_percent >= LOG_SPACE_WARN_PERCENT || cluster_shard_full(c->cluster, shard);
+    return s;
+}
+
+static void count_topic(const struct control *c, const struct metadata_partition *p, struct candidate *shards)
+{
+    uint32_t end = MIN(p->partition + NEIGHBOURS + 1, p->topic->n_partitions);
+
+    for (uint32_t i = p->partition - MIN(p->partition, NEIGHBOURS); i < end; i++) {
+        const struct local *l = reconcile_find(c, p->topic->partitions[i].group);
+
+        if (l != NULL) {
+            shards[l->shard].topic_partitions++;
+            shards[l->shard].topic_leaders += l->preferred;
+        }
+    }
+}
+
+void disks_note_preferred(struct control *c, struct local *l, bool preferred)
+{
+    c->preferred_leaders[l->shard] -= l->preferred;
+    l->preferred = preferred && !metadata_is_coordinator(l->group);
+    c->preferred_leaders[l->shard] += l->preferred;
 }
 
 void disks_remember_shard(struct control *c, uint64_t group)
@@ -55,25 +101,36 @@ void disks_remember_shard(struct control *c, uint64_t group)
     }
 }
 
-uint32_t disks_choose_shard(const struct control *c, uint64_t group)
+static uint32_t best_shard(const struct control *c, const struct metadata_partition *p)
 {
-    uint32_t best = shard_map_default(c->shards, group);
+    struct rank (*rank_of)(const struct candidate *) =
+        p->preferred_node == c->node ? rank_for_leader : rank_for_follower;
+    struct candidate shards[SHARDS_MAX] = {0};
+    uint32_t best = 0;
 
-    if (!cluster_chooses_shard(c->cluster, group)) {
-        return best;
-    }
-    const struct former_shard *former = &c->former_shards[group % FORMER_SHARDS];
-    if (former->group == group && !rank_shard(c, former->shard).nearly_full) {
-        return former->shard;
-    }
-    struct disk_rank best_rank = rank_shard(c, best);
     for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {
-        struct disk_rank rank = rank_shard(c, shard);
+        shards[shard] = describe_shard(c, shard);
+    }
+    count_topic(c, p, shards);
+    for (uint32_t shard = 1; shard < shards_count(c->shards); shard++) {
+        struct rank rank = rank_of(&shards[shard]);
+        struct rank best_rank = rank_of(&shards[best]);
 
-        if (is_emptier(&rank, &best_rank)) {
+        if (is_better(&rank, &best_rank)) {
             best = shard;
-            best_rank = rank;
         }
     }
     return best;
+}
+
+uint32_t disks_choose_shard(const struct control *c, uint64_t group)
+{
+    if (shards_count(c->shards) == 1 || !cluster_chooses_shard(c->cluster, group)) {
+        return shard_map_default(c->shards, group);
+    }
+    const struct former_shard *former = &c->former_shards[group % FORMER_SHARDS];
+    if (former->group == group && !describe_shard(c, former->shard).nearly_full) {
+        return former->shard;
+    }
+    return best_shard(c, metadata_fsm_stored_partition(c->metadata, group));
 }

@@ -60,13 +60,16 @@ static void local_fail(struct control *c, struct local *l)
 static struct local *local_add(struct control *c, uint64_t group, uint64_t replica, enum local_state state)
 {
     struct local *l = calloc(1, sizeof *l);
-    if (l == NULL || shard_map_assign(c->shards, group, disks_choose_shard(c, group)) != 0) {
+    /* A replica that the scan has found keeps its shard. */
+    uint32_t shard = c->reconcile.scanned ? disks_choose_shard(c, group) : shard_map_find(c->shards, group);
+    if (l == NULL || shard_map_assign(c->shards, group, shard) != 0) {
         free(l);
         return NULL;
     }
     l->group = group;
     l->replica = replica;
     l->state = state;
+    l->shard = shard_map_find(c->shards, group);
     HASH_ADD(hh, c->reconcile.table, group, sizeof l->group, l);
     if (l->hh.tbl == NULL) {
         free(l);
@@ -81,6 +84,7 @@ static struct local *local_add(struct control *c, uint64_t group, uint64_t repli
 
 static void local_drop(struct control *c, struct local *l)
 {
+    disks_note_preferred(c, l, false);
     list_remove(&l->failed_link);
     HASH_DEL(c->reconcile.table, l);
     free(l);
@@ -479,6 +483,10 @@ static void match_group(struct control *c, uint64_t group)
         settings = settings_of(c, p->topic);
     }
     match_partition(c, p, &settings);
+    struct local *l = reconcile_find(c, group);
+    if (l != NULL) {
+        disks_note_preferred(c, l, p->preferred_node == c->node);
+    }
 }
 
 /* Queue the groups that have a replica here, or should have one. */

@@ -1,4 +1,4 @@
-/* A node with log.dirs chooses the disk of each new replica, in virtual time. */
+/* A node chooses the disk and the shard of each new replica, in virtual time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/cluster/log_dirs.h"
@@ -37,18 +38,23 @@ static void settle(void)
     assert_true(fleet_run_until(&cl, fleet_matches, NULL, LIMIT_MS));
 }
 
+static void start_with_disks(uint32_t id, uint32_t disks)
+{
+    struct fleet_node *node = fleet_node(&cl, id);
+
+    node->shards = node->n_log_dirs = disks;
+    for (uint32_t i = 0; i < disks; i++) {
+        (void)snprintf(node->log_dirs[i].path, sizeof node->log_dirs[i].path, "/mnt/disk%u", i);
+        sim_node_make_dirs(node->machine, node->log_dirs[i].path);
+    }
+    fleet_start(&cl, id);
+}
+
 static int setup(void **state)
 {
     fleet_init(&cl, 1, NODES);
     for (uint32_t id = 1; id <= NODES; id++) {
-        struct fleet_node *node = fleet_node(&cl, id);
-
-        node->shards = node->n_log_dirs = DISKS;
-        for (uint32_t i = 0; i < DISKS; i++) {
-            (void)snprintf(node->log_dirs[i].path, sizeof node->log_dirs[i].path, "/mnt/disk%u", i);
-            sim_node_make_dirs(node->machine, node->log_dirs[i].path);
-        }
-        fleet_start(&cl, id);
+        start_with_disks(id, DISKS);
     }
     settle();
     assert_int_equal(fleet_create_topic(&cl, 1, "t", PARTITIONS, 3), 0);
@@ -224,6 +230,89 @@ static void replicas_of_a_lost_disk_get_new_ids(void **state)
     assert_even(2);
 }
 
+/* The partitions that prefer node @id differ by at most one between its shards. @topic NULL: of all topics. */
+static void assert_leaders_spread(uint32_t id, const char *topic)
+{
+    const struct control *c = control_of(id);
+    uint32_t leaders[SHARDS_MAX] = {0};
+    uint32_t least = UINT32_MAX;
+    uint32_t most = 0;
+
+    metadata_for_each_partition (p, c->metadata) {
+        bool counts = p->preferred_node == id && (topic == NULL || strcmp(p->topic->name, topic) == 0);
+
+        leaders[shard_map_find(c->shards, p->group)] += counts;
+    }
+    for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {
+        least = MIN(least, leaders[shard]);
+        most = MAX(most, leaders[shard]);
+    }
+    assert_in_range(most, 1, least + 1);
+    assert_true(topic != NULL || leaders[0] == least);
+}
+
+/* Three nodes with three shards is the hard case: every third replica is a leader. */
+static void leaders_are_spread_over_the_shards(void **state)
+{
+    for (uint32_t shards = 2; shards <= 4; shards++) {
+        fleet_init(&cl, shards, 3);
+        for (uint32_t id = 1; id <= 3; id++) {
+            fleet_node(&cl, id)->shards = shards;
+            fleet_start(&cl, id);
+        }
+        settle();
+        assert_int_equal(fleet_create_topic(&cl, 1, "t", 9, 3), 0);
+        settle();
+        fleet_kill(&cl, 2, SIM_END_POWER); /* it counts again after a start */
+        fleet_start(&cl, 2);
+        settle();
+        for (char name[] = "a"; name[0] < 'j'; name[0]++) {
+            assert_int_equal(fleet_create_topic(&cl, 1, name, 1, 3), 0);
+        }
+        assert_int_equal(fleet_create_topic(&cl, 1, "u", 12, 3), 0);
+        settle();
+        for (uint32_t id = 1; id <= 3; id++) {
+            assert_leaders_spread(id, "t");
+            assert_leaders_spread(id, "u");
+            assert_leaders_spread(id, NULL);
+        }
+        fleet_close(&cl);
+    }
+}
+
+static void leaders_are_spread_over_the_disks(void **state)
+{
+    fleet_init(&cl, 5, 3);
+    for (uint32_t id = 1; id <= 3; id++) {
+        start_with_disks(id, 3);
+    }
+    settle();
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 18, 3), 0);
+    settle();
+    for (uint32_t id = 1; id <= 3; id++) {
+        assert_leaders_spread(id, "t");
+    }
+    fleet_close(&cl);
+}
+
+static void a_new_disk_gets_the_next_replicas_and_the_others_stay(void **state)
+{
+    uint32_t disks[PARTITIONS];
+
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        disks[i] = disk_of(2, partition_at(i)->group);
+    }
+    fleet_kill(&cl, 2, SIM_END_POWER);
+    start_with_disks(2, DISKS + 1);
+    settle();
+    assert_int_equal(fleet_create_topic(&cl, 1, "u", 4, NODES), 0);
+    settle();
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        assert_int_equal(disk_of(2, partition_at(i)->group), disks[i]);
+    }
+    assert_int_equal(shard_map_load(control_of(2)->shards, DISKS).partitions, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +320,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(moved_replicas_go_to_the_emptiest_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_full_disk_gets_no_replicas_and_peers_know_what_is_on_it, setup, teardown),
         cmocka_unit_test_setup_teardown(replicas_of_a_lost_disk_get_new_ids, setup, teardown),
+        cmocka_unit_test(leaders_are_spread_over_the_shards),
+        cmocka_unit_test(leaders_are_spread_over_the_disks),
+        cmocka_unit_test_setup_teardown(a_new_disk_gets_the_next_replicas_and_the_others_stay, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
