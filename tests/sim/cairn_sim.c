@@ -17,7 +17,7 @@ static int usage(void)
     fprintf(
         stderr,
         "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
-        "[--trace] [--mutant NAME]\n"
+        "[--grow] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --zones --nodes %d..%d [--light] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --once|--schedule|--streams [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
@@ -98,6 +98,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--zones") == 0) {
             params.zones = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--grow") == 0) {
+            params.grow = true;
             continue;
         }
         if (strcmp(argv[i], "--members") == 0) {

@@ -640,7 +640,8 @@ static void rot(struct fleet *c)
         return;
     }
     found = oracle_counts(c->oracle)->rot_found;
-    wal = shard_wal(shards_at(cluster_shards(node_cluster(n->node)), (uint32_t)fleet_draw(c, 0, c->config.shards - 1)));
+    struct shards *shards = cluster_shards(node_cluster(n->node));
+    wal = shard_wal(shards_at(shards, (uint32_t)fleet_draw(c, 0, shards_count(shards) - 1)));
     while (wal->flush.running) {
         sim_world_run_for(c->world, SIM_MS); /* if it were lost at the kill, nothing would prove that the write
                                                 before it was whole */
@@ -671,6 +672,14 @@ static bool is_whole(const struct fleet *c)
     return c->n >= 3 && c->config.liar == 0 && !c->config.disk_errors;
 }
 
+static void lose_log_and_grow(struct fleet *c)
+{
+    wait_replaced(c);
+    struct fleet_node *n = fleet_grow_with_lost_log(c);
+    wait_replaced(c);
+    heal_rot(c, n, 1);
+}
+
 /* The faults that need a cluster at rest. */
 static void last_faults(struct fleet *c)
 {
@@ -684,6 +693,8 @@ static void last_faults(struct fleet *c)
     if (c->workload.members && c->config.seeds == 1) {
         fleet_members_shrink(c);
         verify(c, "v1");
+    } else if (c->params->grow && is_whole(c) && can_replace(c) && !has_shrunk(c, c->nodes[0].node)) {
+        lose_log_and_grow(c);
     } else if (c->config.copy && is_whole(c)) {
         fleet_put_back_copy(c);
     } else {

@@ -63,6 +63,7 @@ void fleet_draw_config(struct fleet *c)
     f->isolate_max_ns = fleet_draw(c, 1000, 5000) * SIM_MS;
 
     f->copy = (c->params->seed >> 4) % 4 == 0;
+    f->grows = c->params->grow || (c->params->seed / 3 % 4 == 0 && c->params->faults == NULL && !c->params->zones);
     f->quiet_day = (c->params->seed >> 2) % 4 == 0;
     coordinator_config_default(&f->groups); /* a group must be able to go through many changes in a run */
     f->groups.session_timeout_min_ms = 500;

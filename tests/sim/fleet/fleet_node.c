@@ -165,6 +165,7 @@ static void look(struct fleet_hook *h)
         oracle_turn(n->cluster->oracle, n->i, n->node, h->shard);
         if (h->shard->id == 0) {
             check_deaths(n);
+            n->disks.may_grow = cluster->id.may_grow;
         }
     }
 }
@@ -219,7 +220,7 @@ static void start(struct env *env, void *data)
     if (rv != 0) {
         n->node = NULL;
         oracle_trace(c->oracle, "cluster: n%u does not start: %s: %s", n->i + 1, err_name(rv), errmsg);
-        if (disk_missing) { /* an operator mounts it */
+        if (disk_missing) { /* an operator mounts it, or waits for space */
             sim_world_at(c->world, sim_world_now(c->world) + 20 * SIM_MS, start_again, n);
         } else if (n->rotten) {
             n->refused = true;
