@@ -206,6 +206,28 @@ class Chart(unittest.TestCase):
         variables = pod_of(render("persistence.disks=3,config.shards=auto"))["containers"][0]["env"]
         self.assertIn({"name": "CAIRND_SHARDS", "value": "auto"}, variables)
 
+    def test_a_new_disk_gets_as_many_shards_as_the_others(self):
+        script = (CHART / "files/configure.sh").read_text()
+        script += 'disk_bytes() { echo 1000; }; print_disks; echo "shards = ${CAIRND_SHARDS-}"'
+        cases = (  # the logs in each directory, and config.shards; the first directory, shards and log.max.bytes
+            ({}, "auto", "/log", "auto", 1600),
+            ({"/data": 1}, "", "/data", "2", 1600),
+            ({"/log": 4}, "6", "/log", "8", 1600),
+            ({"/log": 4, "-2/log": 4}, "6", "/log", "8", 1600),
+            ({"/data": 2, "-2/log": 2}, "auto", "/data", "auto", 1600),
+            ({"/data": 10}, "auto", "/data", "16", 1280),
+        )
+        for logs, configured, first, shards, limit in cases:
+            with self.subTest(logs), tempfile.TemporaryDirectory() as top:
+                for directory, count in logs.items():
+                    for shard in range(count):
+                        Path(f"{top}/cairn{directory}/shard-{shard}").mkdir(parents=True)
+                variables = ["DISKS=2", f"CAIRND_DATA_DIR={top}/cairn/data", f"CAIRND_SHARDS={configured}"]
+                command = ["env", *variables, "bash", "-uc", script.replace("/var/lib", top)]
+                printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+                dirs = f"{top}/cairn{first},{top}/cairn-2/log"
+                self.assertEqual(printed, f"log.max.bytes = {limit}\nlog.dirs = {dirs}\nshards = {shards}\n")
+
     def test_a_hundred_nodes(self):
         objects = render("replicas=100,nodeIds.99=1099")
         self.assertEqual(objects["StatefulSet", "cairn"]["spec"]["replicas"], 100)

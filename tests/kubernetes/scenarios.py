@@ -376,7 +376,9 @@ def openshift():
     until("the last pod's key is readable", lambda: succeeds("kubectl exec shift-1 -- cat /etc/cairn/tls/128/node.key"))
 
     upgrade = "helm upgrade shift deploy/helm/cairn --reset-then-reuse-values --timeout 15m --set"
-    for mistake, word in {"persistence.disks=3": "must stay 2", "apply.files.more=topcis: []": "topcis"}.items():
+    mistakes = {"persistence.disks=1": "at least 2", "persistence.disks=3": "--cascade=orphan"}
+    mistakes["apply.files.more=topcis: []"] = "topcis"
+    for mistake, word in mistakes.items():
         done = sh(f"{upgrade} '{mistake}'", must=False)
         check(done.returncode != 0 and word in done.stdout + done.stderr, f"{mistake}: {done}")
     ids = {"runAsUser": 1234, "fsGroup": 1234}

@@ -17,7 +17,7 @@ image:
   pullSecrets: [] # names of Secrets
 
 # Keys of cairnd.conf, for example: {shards: auto, topic.default.partitions: 12}
-# If each pod has a machine to itself, set "shards: auto" at the installation: a new node then gets a shard for every
+# If each pod has a machine to itself, set "shards: auto": a new node then gets a shard for every
 # four cores of the machine. On shared machines, set a number or nothing, because a pod without a CPU limit counts all
 # cores.
 config: {}
@@ -27,7 +27,8 @@ resources:
   requests: {cpu: "1"}
   limits: {memory: 2Gi}
 
-# Each node's volumes, of which 80% becomes log.max.bytes. These values cannot change after the installation.
+# Each node's volumes, of which 80% becomes log.max.bytes. After the installation, only disks can rise, with
+# the steps in the manual ("Add a disk").
 persistence:
   disks: 1 # the number of volumes, at most 16; each gets at least one shard and is one of log.dirs
   size: 100Gi # of each volume

@@ -23,18 +23,45 @@ disk_bytes() {
     echo $((volume < file_system ? volume : file_system))
 }
 
-# Each disk gets an equal part of log.max.bytes: 80% of the smallest.
+count_logs() {
+    local logs=("$1"/shard-*)
+    if [ -e "${logs[0]}" ]; then echo ${#logs[@]}; else echo 0; fi
+}
+
+# log.max.bytes is divided among the disks by their numbers of shards. So a new disk gets as many shards as the others
+# have, and no disk gets more than 80% of the smallest.
 print_disks() {
-    local disks=${DISKS-1} dirs=/var/lib/cairn/log smallest bytes n
+    local disks=${DISKS-1} dirs=() smallest bytes dir n logs shards=0 most=0 fewest=16
     smallest=$(disk_bytes '')
+    if [ "$disks" -eq 1 ]; then
+        echo "log.max.bytes = $((smallest * 4 / 5))"
+        return
+    fi
+    dirs=(/var/lib/cairn/log)
+    [ ! -e "$CAIRND_DATA_DIR/shard-0" ] || dirs=("$CAIRND_DATA_DIR") # the node began with one disk
     for ((n = 2; n <= disks; n++)); do
         bytes=$(disk_bytes "-$n")
         smallest=$((bytes < smallest ? bytes : smallest))
-        dirs+=,/var/lib/cairn-$n/log
-        mkdir -p /var/lib/cairn{,"-$n"}/log
+        dirs+=("/var/lib/cairn-$n/log")
     done
-    echo "log.max.bytes = $((smallest * disks * 4 / 5))"
-    [ "$disks" -eq 1 ] || echo "log.dirs = $dirs"
+    for dir in "${dirs[@]}"; do
+        mkdir -p "$dir"
+        logs=$(count_logs "$dir")
+        shards=$((shards + logs)) most=$((logs > most ? logs : most)) fewest=$((logs < fewest ? logs : fewest))
+    done
+    [ "$fewest" -gt 0 ] || shards=$((most * disks < 16 ? most * disks : 16))
+    if [[ ${CAIRND_SHARDS-} =~ ^[0-9]+$ ]]; then
+        shards=$((CAIRND_SHARDS > shards ? CAIRND_SHARDS : shards))
+        export CAIRND_SHARDS=$shards
+    elif [ "$fewest" -eq 0 ] && [ "$most" -gt 0 ]; then
+        export CAIRND_SHARDS=$shards
+    fi
+    if [ $((most * disks)) -gt "$shards" ]; then
+        echo "log.max.bytes = $((smallest * shards * 4 / (5 * most)))"
+    else
+        echo "log.max.bytes = $((smallest * disks * 4 / 5))"
+    fi
+    (IFS=, && echo "log.dirs = ${dirs[*]}")
 }
 
 await_certificate() {

@@ -27,8 +27,11 @@
 
 {{- $disks := include "cairn.disks" . | int }}
 {{- $claims := include "cairn.installed" . | fromJson | dig "spec" "volumeClaimTemplates" list }}
-{{- if and $claims (ne $disks (len $claims)) }}
-{{- fail (printf "persistence.disks must stay %d: a node cannot get or lose disks. Restore or mirror into a new release" (len $claims)) }}
+{{- if lt $disks (len $claims) }}
+{{- fail (printf "persistence.disks must be at least %d: the chart cannot remove a disk. Restore or mirror into a new release" (len $claims)) }}
+{{- else if and $claims (gt $disks (len $claims)) }}
+{{- fail (printf (print "persistence.disks: Kubernetes cannot add a volume to a StatefulSet. Run \"kubectl delete statefulset %s "
+    "--cascade=orphan\", which keeps the pods. Repeat this upgrade, and then delete the pods one at a time, from the first") .Release.Name) }}
 {{- else if and (gt $disks 1) (hasKey $config "log.dirs") }}
 {{- fail "config: with persistence.disks, the chart sets \"log.dirs\" itself" }}
 {{- else if mod (get $config "shards" | int) $disks }}
