@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -223,13 +224,23 @@ def library(user, provider):
 def one_node_refuses(user, _):
     user.run("topic create spread --partitions 3 --replication 1")
     user.run("produce spread", stdin="first\n")
+    for folder in "certs", "foreign":
+        user.cluster.cairn(f"cluster cert --dir {folder} --client ann")
+    user.cluster.cairn("role add admins CN=ann")
+    files = "-X tls_cert_file=certs/client-ann/client.crt -X tls_key_file=certs/client-ann/client.key"
+    user.run(f"profile create ann -X tls_ca_file=certs/nodes-ca.crt {files} -b {user.addresses[0]}")
     follower = user.start("consume spread --from earliest --follow")
-    check(follower.stdout.readline() == "first\n", "the first record")
+    user.environment = {**user.environment, "HOME": user.cluster.dir}  # without the login
+    certified = user.start(f"consume spread --from earliest --follow --profile {user.home}/.config/cairn/profiles/ann")
+    for process in follower, certified:
+        check(process.stdout.readline() == "first\n", "the first record")
+    shutil.copytree(*(Path(user.cluster.dir, name, "client-ann") for name in ("foreign", "certs")), dirs_exist_ok=True)
     node = user.cluster.nodes[3]
     check(node.term() == 0, "the node did not stop cleanly")
     node.config["oauth.audience"] = "other"
     node.start()
     user.finish(follower, 1, "another audience")
+    user.finish(certified, 1, "refuses the client's TLS certificate")
 
 
 def with_tls(user, provider):

@@ -100,7 +100,7 @@ static int ask_for_provider(struct cli *cli, struct cairn_options *options, json
         (void)fprintf(stderr, "cairn: warning: %s TLS: %s\n", uses_tls ? "without" : "with",
                       escaped(errors[!uses_tls].text));
     }
-    if (errors[true].code == ERR_TIMEOUT) {
+    if (errors[true].code == ERR_TIMEOUT && strstr(errors[true].text, "TLS") != NULL) {
         cli_warn("a login from another machine needs a listener with TLS; for a private CA, add --ca-file");
     }
     return cli_fail(&errors[uses_tls]);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/src/engine/events.h"
+#include "client/src/engine/login_refusal.h"
 #include "proto/native/native.pb-c.h"
 
 #define CONN_PAYLOAD_MAX_DEFAULT FRAME_PAYLOAD_MAX
@@ -216,6 +217,7 @@ void conn_greeted(struct conn *conn)
             return;
         }
         conn->node->connect_failures[conn->lane] = 0;
+        conn->node->refused.last_ns = 0;
         engine_reached(engine, conn->node);
         return;
     }
@@ -354,6 +356,7 @@ void conn_detach(struct conn *conn, int err, const char *text)
         return;
     }
     conn->state = CONN_CLOSING;
+    login_note_failure(conn, err, text);
     if (was_ready) {
         meta_node_doubt(engine, node);
     }

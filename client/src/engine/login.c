@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/src/engine/call.h"
+#include "client/src/engine/login_refusal.h"
 #include "proto/auth/host.h"
 #include "proto/native/native.pb-c.h"
 
@@ -13,6 +14,7 @@
 /* Consumers and producers have more patience. One node may lag this far behind a change of users (I16). */
 #define REFUSED_BY_ALL_MS 3000
 #define REFUSED_BY_ONE_MS 10000
+#define CERTIFICATE_REFUSED "a node refuses the client's TLS certificate: it is missing, expired or from another CA"
 #define REFUSAL_PAUSE_MS 5000 /* longer than the client waits between two attempts */
 
 static bool span_is_current(const struct refusal_span *span, uint64_t now_ns)
@@ -205,6 +207,22 @@ void login_turn(struct conn *conn)
     }
 }
 
+/* The driver has only OpenSSL's words for the alert that the node has sent. */
+void login_note_failure(struct conn *conn, int err, const char *text)
+{
+    struct login *login = conn->engine->config.login;
+    const char *alert = err == ERR_TLS && text != NULL ? strstr(text, " alert ") : NULL;
+
+    if (conn->node == NULL || alert == NULL ||
+        (strstr(alert, "certificate") == NULL && strstr(alert, "unknown ca") == NULL)) {
+        return;
+    }
+    span_extend(&conn->node->refused, conn->engine->now_ns);
+    if (login != NULL) {
+        (void)snprintf(login->refusal, sizeof login->refusal, "%s", CERTIFICATE_REFUSED);
+    }
+}
+
 static bool has_connection(const struct engine *engine)
 {
     list_for_each (pos, &engine->conns) {
@@ -219,10 +237,10 @@ const char *login_refusal(const struct engine *engine, const struct meta_node *n
 {
     const struct login *login = engine->config.login;
 
-    if (login == NULL) {
-        return NULL;
-    }
     bool by_node = node != NULL && span_lasts(&node->refused, engine->now_ns, REFUSED_BY_ONE_MS);
+    if (login == NULL) {
+        return by_node ? CERTIFICATE_REFUSED : NULL;
+    }
     bool by_all = span_lasts(&login->refused, engine->now_ns, REFUSED_BY_ALL_MS) && !has_connection(engine);
     return by_node || by_all ? login->refusal : NULL;
 }
