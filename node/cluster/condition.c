@@ -33,6 +33,25 @@ static uint32_t judge_stuck_links(const struct cluster *c)
     return heard >= 2 && 2 * stuck > heard && most_stalls >= 2 ? NODE_LINKS_STUCK : 0;
 }
 
+/* The peers judge this, because a node does not notice that it was frozen. While it is away, their reports expire, so
+ * the last verdict holds until two of them are back or one contradicts it. */
+static uint32_t judge_flapping(const struct cluster *c)
+{
+    const struct metadata_fsm *m = c->metadata.fsm;
+    uint32_t reports = 0;
+    uint32_t accusers = 0;
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !MUTANT(FLAPPING_UNNOTICED); i++) {
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+        reports += transport_peer_report(c->transport, node) != NULL;
+        accusers += transport_peer_quality(c->transport, node).sees_flapping;
+    }
+    if (reports < 2) {
+        return accusers == reports ? c->condition.bits & NODE_FLAPPING : 0;
+    }
+    return 2 * accusers > reports || (accusers > 0 && MUTANT(FLAPPING_BY_ONE_PEER)) ? NODE_FLAPPING : 0;
+}
+
 /* A slowness that all nodes share is overload, which the metrics of the flushes show. A peer that reports 0 has had no
  * flushes, so it tells nothing. But older programs also report 0 for flushes of less than 1 ms: they count as fast if
  * there is nobody else to compare with. */
@@ -110,6 +129,7 @@ static void log_change(const struct cluster *c, uint32_t before, const char *blo
                   {NODE_DISK_HANGS, "disk_hangs"},
                   {NODE_SHARD_BLOCKED, "shard_blocked"},
                   {NODE_DISK_SLOW, "disk_slow"},
+                  {NODE_FLAPPING, "flapping"},
                   {NODE_LISTENER_UNREACHABLE, "listener_unreachable"},
                   {NODE_CERTIFICATE_INVALID, "certificate_invalid"}};
     const struct condition *k = &c->condition;
@@ -156,6 +176,7 @@ void condition_tick(struct cluster *c)
     }
     bits |= judge_stuck_links(c);
     bits |= judge_listeners(c);
+    bits |= judge_flapping(c);
     bits |= narrow_tick(c, commits_late);
     uint32_t outdated = outdated_tick(c);
     uint32_t faults = bits | judge_outdated(k, outdated);

@@ -105,6 +105,17 @@ static bool misses(const struct cluster *c, const struct cluster_peer *p, uint32
     return false;
 }
 
+/* A peer that does not miss @node may only be late in saying so, unless a cut link has been reported for a while. */
+bool cluster_node_heard_by_others(const struct cluster *c, uint32_t node)
+{
+    bool is_heard = false;
+
+    for (const struct cluster_peer *p = c->peers; p != NULL && c->link_cut.is_cut; p = p->hh.next) {
+        is_heard |= p->member && cluster_node_alive(c, p->node) && !misses(c, p, node);
+    }
+    return is_heard && !cluster_node_alive(c, node);
+}
+
 bool cluster_node_missed(const struct cluster *c, uint32_t node)
 {
     uint32_t living = 1;

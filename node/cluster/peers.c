@@ -4,6 +4,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/transport/quality.h"
 
 struct cluster_peer *cluster_peers_find(const struct cluster *c, uint32_t node)
 {
@@ -483,7 +484,8 @@ bool cluster_node_alive(const struct cluster *c, uint32_t node)
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms)
 {
     const struct cluster_peer *p = cluster_peers_find(c, node);
-    return p != NULL && p->up && env_now_ms(c->env) - p->up_ms >= ms && cluster_node_alive(c, node);
+    return p != NULL && p->up && env_now_ms(c->env) - p->up_ms >= ms && cluster_node_alive(c, node) &&
+           (transport_peer_quality(c->transport, node).steady_ms >= ms || MUTANT(BREAK_KEEPS_UPTIME));
 }
 
 bool cluster_node_presumed_alive(const struct cluster *c, uint32_t node)

@@ -56,7 +56,8 @@ static enum fitness fitness(const struct control *c, uint32_t node, uint64_t gro
     uint32_t condition = cluster_node_condition(c->cluster, node);
 
     if (cluster_log_full(c->cluster, node, group) || cluster_node_starting(c->cluster, node) ||
-        (condition & (NODE_DEGRADED | NODE_STOPPING)) != 0 || (n != NULL && (n->drained || n->leaving))) {
+        (condition & (NODE_DEGRADED | NODE_FLAPPING | NODE_STOPPING)) != 0 ||
+        (n != NULL && (n->drained || n->leaving))) {
         return UNFIT;
     }
     if ((condition & NODE_RECOVERING) != 0) {
@@ -70,6 +71,13 @@ bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group)
     return fitness(c, node, group) == FIT;
 }
 
+static bool is_drained(const struct control *c)
+{
+    const struct metadata_node *n = metadata_fsm_node(c->metadata, c->node);
+
+    return n != NULL && n->drained;
+}
+
 static bool must_leave(const struct control *c, uint64_t group)
 {
     return fitness(c, c->node, group) == UNFIT || cluster_node_link_cut(c->cluster, c->node);
@@ -77,6 +85,11 @@ static bool must_leave(const struct control *c, uint64_t group)
 
 static bool is_fitter(const struct control *c, uint32_t node, uint64_t group)
 {
+    /* A drained node that works is a better leader than one that some nodes cannot name to their clients. */
+    if (is_drained(c) && cluster_node_link_cut(c->cluster, node) && !cluster_node_link_cut(c->cluster, c->node) &&
+        (cluster_node_condition(c->cluster, c->node) & NODE_DEGRADED) == 0) {
+        return false;
+    }
     return must_leave(c, group) && cluster_node_alive(c->cluster, node) &&
            fitness(c, node, group) > fitness(c, c->node, group);
 }
@@ -151,16 +164,9 @@ static void resign_if_stalled(struct control *c, bool has_offered)
     }
 }
 
-static bool is_drained(const struct control *c)
-{
-    const struct metadata_node *n = metadata_fsm_node(c->metadata, c->node);
-
-    return n != NULL && n->drained;
-}
-
 static const char *why_leaving(const struct control *c)
 {
-    if ((cluster_node_condition(c->cluster, c->node) & NODE_DEGRADED) != 0) {
+    if ((cluster_node_condition(c->cluster, c->node) & (NODE_DEGRADED | NODE_FLAPPING)) != 0) {
         return "degraded";
     }
     if (cluster_node_full(c->cluster, c->node)) {

@@ -121,6 +121,7 @@ size_t ping_encode(const struct ping *ping, uint8_t out[PING_MESSAGE_MAX])
     m.data_paused = ping->data_paused;
     m.stalls = ping->stalls;
     m.wants_padding = ping->wants_padding;
+    m.receiver_flaps = ping->receiver_flaps;
     m.degraded = ping->report.degraded;
     m.condition = ping->report.condition;
     m.flush_ms = ping->report.flush_ms;
@@ -144,6 +145,7 @@ int ping_decode(const uint8_t *data, size_t size, struct ping *out)
     out->data_paused = m->data_paused;
     out->stalls = m->stalls;
     out->wants_padding = m->wants_padding;
+    out->receiver_flaps = m->receiver_flaps;
     out->report = (struct transport_report){.degraded = m->degraded,
                                             .condition = m->condition,
                                             .flush_ms = m->flush_ms,

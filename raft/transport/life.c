@@ -28,6 +28,7 @@ static void died(struct peer *peer, bool is_sure)
     peer->life.met = false;
     peer->life.died = true;
     peer->life.is_sure = is_sure;
+    peer->life.refused_ms = env_now_ms(t->env);
     t->reports = true;
     env_wake(t->env);
 }
@@ -107,6 +108,7 @@ void life_met(struct peer *peer, uint64_t boot)
     }
     if (boot != peer->life.boot) {
         peer->quality.report_ticks = 0;
+        peer->quality.absences = 0;
     }
     peer->life.met = true;
     peer->life.boot = boot;

@@ -1,4 +1,4 @@
-/* Finds lanes that are stuck or lossy, and probes how much a data lane can deliver. */
+/* Finds lanes that are stuck or lossy and peers that come and go, and probes how much a data lane can deliver. */
 #include "raft/transport/quality.h"
 
 #include <sys/param.h>
@@ -16,6 +16,10 @@
 #define LOSS_WINDOWS 2 /* in a row */
 #define LOSS_PERCENT 5
 #define LOSS_LEAST_SEGMENTS 4
+#define FLAP_ABSENCES 3
+#define FLAP_SERIES_MS 60000                                /* absences with less time between them are one series */
+#define FLAP_MS 25000                                       /* after its last absence, a peer still flaps for so long */
+#define REFUSED_MS (3 * (uint64_t)TRANSPORT_BACKOFF_MAX_MS) /* a closed port refuses again within this time */
 
 static struct link *data_link(const struct peer *peer)
 {
@@ -182,6 +186,40 @@ static void watch_losses(struct peer *peer)
     }
 }
 
+/* ---- absences ---- */
+
+/* A break that is long enough for an election lasts at least half as long again, because TCP doubles its pauses. A
+ * loop that is merely late rarely gets there. */
+static void watch_absences(struct peer *peer)
+{
+    struct quality *q = &peer->quality;
+
+    if (peer->life.met && MIN(peer->life.quiet_ms, peer->life.unheard_ms) >= peer->t->silent_ms * 3 / 2) {
+        q->absences += q->absences == 0 || q->steady_ticks > 0;
+        q->steady_ticks = 0;
+    } else if (q->steady_ticks < TICKS(FLAP_SERIES_MS)) {
+        q->steady_ticks++;
+    } else {
+        q->absences = 0;
+    }
+}
+
+/* A peer that stays away is down. */
+static bool flaps(const struct peer *peer)
+{
+    return peer->quality.absences >= FLAP_ABSENCES && peer->quality.steady_ticks < TICKS(FLAP_MS) && peer->life.met &&
+           peer->life.unheard_ms < FLAP_MS;
+}
+
+/* A firewall can refuse connections too, but it does not close the old ones as a process does. */
+static bool is_stopped(const struct peer *peer)
+{
+    const struct life *life = &peer->life;
+
+    return !life->met && (life->links == 0 || life->is_sure) && life->refused_ms != 0 &&
+           env_now_ms(peer->t->env) - life->refused_ms < REFUSED_MS;
+}
+
 /* ---- probes ---- */
 
 static void fill_lane(struct peer *peer, struct link *link)
@@ -246,6 +284,7 @@ void quality_describe(const struct link *link, struct ping *ping)
     ping->report = t->report;
     ping->stalls = peer->quality.stalls;
     ping->wants_padding = t->padding_ticks > 0;
+    ping->receiver_flaps = flaps(peer);
     ping->data_bytes = in != NULL ? in->read_bytes : 0;
     ping->data_paused = peer->held[TRANSPORT_DATA] != NULL || (in != NULL && in->paused);
 }
@@ -263,6 +302,7 @@ void quality_hear(struct peer *peer, const struct ping *ping)
     q->report_age_ticks = 0;
     q->stalls_in = ping->stalls;
     q->wants_padding = ping->wants_padding;
+    q->sees_flapping = ping->receiver_flaps;
     if (ping->stalls > 0) {
         peer->t->padding_ticks = TICKS(PADDING_MS);
     }
@@ -304,6 +344,7 @@ void quality_tick(struct peer *peer)
     forget_stalls(peer);
     pad_idle_lane(peer);
     watch_losses(peer);
+    watch_absences(peer);
 }
 
 /* ---- for the owner ---- */
@@ -333,10 +374,16 @@ struct transport_quality transport_peer_quality(const struct transport *t, uint3
         return (struct transport_quality){0};
     }
     const struct quality *q = &peer->quality;
+    uint64_t steady_ms = q->absences > 0 ? (uint64_t)q->steady_ticks * TICK_MS : UINT64_MAX;
 
     return (struct transport_quality){.is_heard = peer->life.met && !life_is_silent(peer),
                                       .is_lossy = q->lossy_windows >= LOSS_WINDOWS,
                                       .is_lossless = q->was_lossless,
+                                      .is_stopped = is_stopped(peer),
+                                      .flaps = flaps(peer),
+                                      .sees_flapping = has_report(q) && q->sees_flapping,
+                                      .last_condition = q->report.condition,
+                                      .steady_ms = steady_ms,
                                       .stalls_out = q->stalls,
                                       .stalls_in = has_report(q) ? q->stalls_in : 0,
                                       .delivered_bytes = q->delivered_bytes,

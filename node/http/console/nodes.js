@@ -14,7 +14,7 @@ export const useMoves = () => use(`survey?moving=true&${paging()}`)
 export const stateOf = n => !n.alive ? dot('error', 'down') : n.leaving ? dot('warning', 'decommissioning')
   : n.drained ? dot('warning', 'drained') : dot('ok', 'up')
 
-const FAULTS = {disk_hangs: 'disk hangs', link_slow: 'slow link', metadata_behind: 'metadata behind', disk_slow: 'slow disk'}
+const FAULTS = {disk_hangs: 'disk hangs', link_slow: 'slow link', node_flapping: 'flapping', metadata_behind: 'metadata behind', disk_slow: 'slow disk'}
 // A finding names its suspect first, and the worst findings come first.
 function faultOf(check, {node}) {
   const f = check.data?.findings.find(f => FAULTS[f.code] && f.text.match(/node (\d+)/i)?.[1] === String(node))

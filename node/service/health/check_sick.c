@@ -13,6 +13,7 @@
 
 #define FIX_STUCK "check the MTU of the whole path (ping -M do -s 1472 OTHER_NODE), and firewalls between the nodes"
 #define FIX_LOSSY "check the network card, cable and switch port: ip -s link; ethtool -S DEVICE"
+#define FIX_FLAPPING "check its network link (dmesg; ip -s link), and whether its machine or its process freezes"
 #define FIX_HANGS "check the disk (dmesg; iostat -x 1); if it does not recover, stop that node with kill -9"
 
 static void check_listeners(struct check *c, uint32_t node)
@@ -32,6 +33,14 @@ static void check_listeners(struct check *c, uint32_t node)
     }
 }
 
+/* While @node is away, its report expires. */
+static bool is_flapping(const struct check *c, uint32_t node, uint32_t condition)
+{
+    struct transport_quality q = transport_peer_quality(cluster_transport(service_cluster(c->service)), node);
+
+    return ((condition | (q.flaps ? q.last_condition : 0)) & NODE_FLAPPING) != 0;
+}
+
 /* What a node says about itself. Its peers repeat it, because it may be unable to answer the check. */
 static void check_condition(struct check *c, uint32_t node)
 {
@@ -44,6 +53,9 @@ static void check_condition(struct check *c, uint32_t node)
         check_add(c, CHECK_WARNING, "link_slow",
                   "check the speed of its network (ethtool DEVICE; tc qdisc), and what else uses it",
                   "Node %u has slow links to the other nodes: they carry less than its partitions receive", node);
+    } else if (is_flapping(c, node, condition)) {
+        check_add(c, CHECK_WARNING, "node_flapping", FIX_FLAPPING,
+                  "Node %u loses contact with the other nodes again and again", node);
     }
     if ((condition & NODE_SHARD_BLOCKED) != 0) {
         check_add(c, CHECK_ERROR, "disk_hangs", FIX_HANGS,

@@ -123,7 +123,8 @@ static uint64_t now_ns(struct env *env)
 }
 
 /* One letter for each peer. Its lane is (w)ide, (n)arrow, (m)arginal or missing (x), or probes are (g)iven up. The peer
- * is (d)egraded, down (-), or of release 0.(4) or 0.(3). Its links are (s)tuck, or have stalled only (o)nce. */
+ * is (d)egraded, down (-), or of release 0.(4) or 0.(3). Its links are (s)tuck, or have stalled only (o)nce.
+ * It reports that this node (f)laps. */
 static void set_peers(const char *kinds)
 {
     w.metadata.n_nodes = 1 + (uint32_t)strlen(kinds);
@@ -135,6 +136,7 @@ static void set_peers(const char *kinds)
         w.nodes[id].report.degraded = kind == 'd';
         w.nodes[id].quality.is_heard = kind != '-';
         w.nodes[id].quality.stalls_out = kind == 's' ? 2 : kind == 'o';
+        w.nodes[id].quality.sees_flapping = kind == 'f';
         w.nodes[id].peer.hh.next = w.cluster.peers;
         w.cluster.peers = &w.nodes[id].peer;
     }
@@ -327,12 +329,31 @@ static void a_log_is_judged_only_while_its_loop_runs(void **state)
     }
 }
 
+static void a_node_flaps_only_if_most_peers_say_so(void **state)
+{
+    static const struct {
+        const char *first, *then;
+        bool flaps;
+    } rows[] = {{"ww", "ff", true},  {"ww", "fw", false}, {"ww", "f-", false},    {"wwww", "fffw", true},
+                {"ff", "--", true},  {"ff", "f-", true},  {"ff", "w-", false},    {"wwww", "ffww", false},
+                {"ff", "ww", false}, {"ww", "--", false}, {"wwww", "ff--", true}, {"w", "f", false}};
+
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        start(rows[i].first);
+        run(1000);
+        set_peers(rows[i].then);
+        expect(i, run(1000) & NODE_FLAPPING, rows[i].flaps ? NODE_FLAPPING : 0);
+        expect(i, w.sent.condition & NODE_RECOVERING, rows[i].flaps || rows[i].first[0] == 'f' ? NODE_RECOVERING : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(links_are_blamed_only_by_comparison),
         cmocka_unit_test(one_good_lane_ends_a_narrow_fault),
         cmocka_unit_test(the_wait_after_a_fault_doubles_with_each_relapse),
+        cmocka_unit_test(a_node_flaps_only_if_most_peers_say_so),
         cmocka_unit_test(a_disk_is_slow_only_beside_faster_ones_that_write),
         cmocka_unit_test(a_log_is_judged_only_while_its_loop_runs),
     };
