@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "raft/transport/quality.h"
 #include "node/control/placement.h"
 #include "node/control/recover.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -299,6 +300,15 @@ bool evacuate_needless(const struct control *c, const struct metadata_partition 
     return needless;
 }
 
+#define CHECK_MACHINE "check the machine and the network (firewall, MTU) of node %u"
+
+/* A decommission is no remedy for a network fault. */
+static bool may_be_cut_off(const struct control *c, uint32_t node)
+{
+    return !cluster_node_alive(c->cluster, node) &&
+           !transport_peer_quality(cluster_transport(c->cluster), node).is_stopped;
+}
+
 static bool partition_waits(struct round *r, const struct metadata_partition *p, const struct metadata_replica *own,
                             char *why, char *help)
 {
@@ -309,17 +319,22 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
 
     if (!is_led(r->control, p)) {
         snprintf(why, ERRMSG_SIZE, "%.150s/%u has no leader: %s", p->topic->name, p->partition,
-                 is_offline ? "start the nodes of its replicas, or see cairn partition recover"
+                 is_offline ? "bring back the nodes of its replicas, or see cairn partition recover"
                             : "wait for its election");
         snprintf(help, ERRMSG_SIZE, "cairn partition list --leaderless");
     } else if (goes != NULL && !goal_without(r, p, goes->node, &move)) {
-        snprintf(why, ERRMSG_SIZE, "no live node with enough disk space is left for %.150s/%u: start or add a node",
+        snprintf(why, ERRMSG_SIZE, "no live node with enough disk space is left for %.150s/%u: bring back or add a node",
                  p->topic->name, p->partition);
         snprintf(help, ERRMSG_SIZE, "cairn node list");
+    } else if (own->removing && target != NULL && !must_go(r, target->node) &&
+               may_be_cut_off(r->control, target->node)) {
+        snprintf(why, ERRMSG_SIZE, "%.100s/%u moves to node %u, which does not answer", p->topic->name, p->partition,
+                 target->node);
+        snprintf(help, ERRMSG_SIZE, CHECK_MACHINE, target->node);
     } else if (own->removing && target != NULL && !must_go(r, target->node)) {
-        snprintf(why, ERRMSG_SIZE,
-                 "%.100s/%u moves to node %u, which is down or full: start it, free its disk, or decommission it too",
-                 p->topic->name, p->partition, target->node);
+        snprintf(why, ERRMSG_SIZE, "%.100s/%u moves to node %u, which is %s, or decommission it too", p->topic->name,
+                 p->partition, target->node,
+                 cluster_node_alive(r->control->cluster, target->node) ? "full: free its disk" : "down: start it");
         snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", target->node);
     } else if (p->moves && !p->automatic && cluster_config_number(r->control->metadata, CLUSTER_CONFIG_MOVES_PAUSED)) {
         snprintf(why, ERRMSG_SIZE, "%.150s/%u is being moved, and moves are paused: run cairn rebalance resume",
@@ -346,7 +361,7 @@ bool control_node_waits(const struct control *c, const struct metadata_node *n, 
     round_begin(c, &r);
     if (!must_go(&r, n->node) && find(&r, n->node)->replicas > 0) {
         snprintf(why, ERRMSG_SIZE, "%s", r.held);
-        snprintf(help, ERRMSG_SIZE, "cairn node decommission %u", n->node);
+        snprintf(help, ERRMSG_SIZE, may_be_cut_off(c, n->node) ? CHECK_MACHINE : "cairn node decommission %u", n->node);
         return true;
     }
     metadata_for_each_stored_partition (p, c->metadata) {

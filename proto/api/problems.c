@@ -35,6 +35,8 @@ static const struct rule rules[] = {
     {"listener_unreachable", "node_not_asked", SAME_NODE, NULL},
     {"disk_hangs", "node_down metadata_behind", SAME_NODE, NULL},
     {"link_slow", "node_down metadata_behind", SAME_NODE, NULL},
+    {"node_flapping", "node_down metadata_behind", SAME_NODE, NULL},
+    {"link_cut", "node_down", ANYWHERE, "is running"},
     {"log_full", "at_risk", ANYWHERE, "have room"},
     {"node_down", "metadata_no_quorum metadata_at_risk leaderless deleted_topic_leaderless at_risk under_replicated",
      ANYWHERE, NULL},
@@ -46,6 +48,7 @@ static const struct rule rules[] = {
     {"disk_hangs", "leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"link_slow", "link_cut leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"link_slow", "metadata_no_quorum", ANYWHERE, "although"},
+    {"node_flapping", "link_cut leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"disk_slow", "leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"metadata_behind", "at_risk under_replicated", ANYWHERE, NULL},
     {"disk_damages_data", "entries_rotten replicas_damaged", SAME_NODE, NULL},
@@ -201,7 +204,7 @@ static void write_cause(FILE *out, const Survey *s, const Problem *p)
     for (size_t i = 0; i < s->n_nodes; i++) {
         down += !s->nodes[i]->alive;
     }
-    if (down > 0 && strcmp(first->code, "node_down") == 0) {
+    if (down > 0 && strcmp(first->code, "node_down") == 0 && strstr(first->text, "is running") == NULL) {
         write_nodes_down(out, s, down);
         return;
     }

@@ -368,7 +368,7 @@ static bool add_finding(Cairn__Native__SurveyResponse *whole, uint32_t severity,
 /* The other nodes may know why nobody can connect to @node. */
 static bool add_not_asked(Cairn__Native__SurveyResponse *whole, uint32_t node, const char *why)
 {
-    const char *fix = "check its CPU limit, its log, and its address and version: cairn node list";
+    const char *fix = "check its network, its CPU limit, its log, and its address and version: cairn node list";
     char subject[32];
 
     (void)snprintf(subject, sizeof subject, "Node %u ", node);

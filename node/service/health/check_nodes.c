@@ -8,6 +8,7 @@
 #include "node/control/recover.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/cluster/condition.h"
+#include "node/service/health/advice.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
@@ -15,7 +16,7 @@
 #define FULL_SOON_S (7 * 86400)
 #define NODES_NAMED_MAX 12 /* in a finding about many */
 #define TOPICS_NAMED_MAX 3
-#define START_NODE "start it; if it is running, check its network, whether it hangs, and its log and certificate"
+#define START_NODE "read the end of its log, and start it"
 #define RECOVER_ALL "cairn partition recover --all --dry-run"
 
 static uint64_t used_percent(const struct shard_stats *s)
@@ -174,15 +175,21 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
 {
     char first[48] = "";
 
+    if (advice_node_state(c->service, node) != NODE_STATE_STOPPED) {
+        size_t at = strlen(advice_for_node(c->service, node, "", fix));
+        if (c->survey->stale) {
+            snprintf(fix + at, ERRMSG_SIZE - at, "; run this check through it too, because node %u may be cut off",
+                     service_self(c->service));
+        }
+        return;
+    }
     if (c->survey->stale && control_metadata_majority_runs(service_control(c->service))) {
         snprintf(fix, ERRMSG_SIZE, START_NODE);
         return;
     }
     if (c->survey->stale) {
-        snprintf(fix, ERRMSG_SIZE,
-                 "run this check through that node too, because node %u may be the one that is cut off; if it is down, "
-                 "start it; if most nodes are gone for good: " RECOVER_ALL,
-                 service_self(c->service));
+        snprintf(fix, ERRMSG_SIZE, START_NODE "; %s",
+                 advice_for_missing(c->service, "if most nodes are gone for good: " RECOVER_ALL));
         return;
     }
     if (lacking > 0) {
@@ -217,7 +224,8 @@ static void report_down(struct check *c, const struct metadata_node *node, uint3
 {
     const struct metadata_fsm *m = service_metadata(c->service);
     uint32_t self = service_self(c->service);
-    char fix[ERRMSG_SIZE] = "repair their power or network, or start them; to list them: cairn node list";
+    const char *for_all = advice_for_missing(c->service, "start them; to list them: cairn node list");
+    char fix[ERRMSG_SIZE];
     struct node_names down = {0};
     uint32_t in_rack = 0;
 
@@ -231,14 +239,17 @@ static void report_down(struct check *c, const struct metadata_node *node, uint3
             names_add(&down, n->node);
         }
     }
-    if (down.count < 2 || metadata_fsm_nodes(m) <= METADATA_MEMBERS_OLD_MAX) {
-        advise_node_down(c, node->node, lacking, fix);
+    advise_node_down(c, node->node, lacking, fix);
+    if (advice_node_state(c->service, node->node) == NODE_STATE_UNREACHABLE) {
+        check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is running, but node %u cannot reach it", node->node,
+                  self);
+    } else if (down.count < 2 || metadata_fsm_nodes(m) <= METADATA_MEMBERS_OLD_MAX) {
         check_add(c, CHECK_WARNING, "node_down", fix, "Node %u is down, or node %u cannot reach it", node->node, self);
     } else if (node->rack[0] == '\0') {
-        check_add(c, CHECK_WARNING, "node_down", fix, "%u nodes are down, or node %u cannot reach them: %s", down.count,
-                  self, down.text);
+        check_add(c, CHECK_WARNING, "node_down", for_all, "%u nodes are down, or node %u cannot reach them: %s",
+                  down.count, self, down.text);
     } else {
-        check_add(c, CHECK_WARNING, "node_down", fix,
+        check_add(c, CHECK_WARNING, "node_down", for_all,
                   "%u of the %u nodes in rack \"%s\" are down, or node %u cannot reach them: %s", down.count, in_rack,
                   node->rack, self, down.text);
     }
@@ -264,7 +275,9 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
         check_add(c, CHECK_NOTE, "node_leaving", "cairn node list", "Node %u is being decommissioned", n->node);
     }
     if (n->replacing) {
-        snprintf(fix, sizeof fix, "start it, with its certificate if the nodes use TLS, or: cairn node replace %u --cancel", n->node);
+        snprintf(fix, sizeof fix, "%s, with its certificate if the nodes use TLS, or: cairn node replace %u --cancel",
+                 advice_node_state(c->service, n->node) == NODE_STATE_STOPPED ? "start it" : "check that it runs",
+                 n->node);
         check_add(c, CHECK_WARNING, "node_awaits_disk", fix, "Node %u may come back with an empty disk", n->node);
     }
     if (n->drained && !n->leaving) {
@@ -350,7 +363,7 @@ void check_metadata_copy(struct check *c)
 
 void check_metadata(struct check *c)
 {
-    static const char fix[] = "start the nodes that are down: cairn cluster describe";
+    const char *fix = advice_for_missing(c->service, "start the nodes that are down: cairn cluster describe");
     uint32_t voters[CORE_MEMBERS_MAX];
     uint32_t n = service_metadata_voters(c->service, voters);
     uint32_t alive = 0;
@@ -370,7 +383,7 @@ void check_metadata(struct check *c)
     } else if (c->survey->stale && n > 0) {
         check_add(
             c, CHECK_ERROR, "metadata_no_quorum",
-            "start the nodes that are down; if they are gone for good: " RECOVER_ALL,
+            advice_for_missing(c->service, "start the nodes that are down; if they are gone for good: " RECOVER_ALL),
             "The metadata group does not answer, so topics and nodes cannot change: %u of its %u voters are alive",
             alive, n);
     } else if (alive < n && alive <= n / 2 + 1) {

@@ -5,6 +5,7 @@
 
 #include "node/control/recover.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/service/health/advice.h"
 #include "node/service/health/health_internal.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
@@ -48,7 +49,8 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
                       "Partitions have no leader reachable from node %u, although most of their nodes are running",
                       self);
     } else {
-        f = check_add(c, CHECK_ERROR, "leaderless", fix, "Partitions have no leader reachable from node %u", self);
+        f = check_add(c, CHECK_ERROR, "leaderless", advice_for_missing(c->service, fix),
+                      "Partitions have no leader reachable from node %u", self);
     }
     check_concerns(f, p);
 }
@@ -82,12 +84,14 @@ static uint32_t lagging_node(const struct survey_partition *part)
 
 static void check_replication(struct check *c, const struct survey_partition *part)
 {
-    char fix[ERRMSG_SIZE];
+    uint32_t node = lagging_node(part);
+    char start[ERRMSG_SIZE];
+    char other[ERRMSG_SIZE];
+    char fix[2 * ERRMSG_SIZE];
 
-    snprintf(fix, sizeof fix,
-             "start node %u; if it is running, check its network and disk, and wait: cairn partition list "
-             "--under-replicated",
-             lagging_node(part));
+    snprintf(start, sizeof start, "start node %u, and wait", node);
+    snprintf(fix, sizeof fix, "%s; to list the partitions: cairn partition list --under-replicated",
+             advice_for_node(c->service, node, start, other));
     if (part->at_risk) {
         check_concerns(check_add(c, CHECK_WARNING, "at_risk", fix, "One more failure takes partitions offline"),
                        part->p);
@@ -119,7 +123,7 @@ void check_led_partitions(struct check *c)
     metadata_for_each_partition (p, service_metadata(c->service)) {
         survey_partition(c->survey, p, &part);
         if (part.size != NULL && part.size->health.stalled_by != 0) {
-            check_concerns(check_add(c, CHECK_ERROR, "at_risk", "repair that node, or start their other nodes",
+            check_concerns(check_add(c, CHECK_ERROR, "at_risk", "repair that node, or their other nodes",
                                      "Partitions take no writes, because they cannot commit without node %u",
                                      part.size->health.stalled_by),
                            p);
@@ -228,7 +232,7 @@ void check_partitions(struct check *c)
     metadata_for_each_stored_partition (p, service_metadata(c->service)) {
         if (p->topic->deleted_ms != 0 && service_leader_of(c->service, p->group, NULL) == 0) {
             check_concerns(check_add(c, CHECK_WARNING, "deleted_topic_leaderless",
-                                     "start their nodes, or: cairn topic purge TOPIC",
+                                     advice_for_missing(c->service, "start their nodes, or: cairn topic purge TOPIC"),
                                      "Partitions of deleted topics that are still restorable have no leader"),
                            p);
         }

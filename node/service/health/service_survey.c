@@ -6,6 +6,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/health/service_check.h"
+#include "node/service/health/advice.h"
 #include "node/service/service_internal.h"
 #include "node/service/admin/service_lockout.h"
 #include "node/shard/queue/queue_op.h"
@@ -309,8 +310,12 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
         snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM) {
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
-        snprintf(fix, ERRMSG_SIZE, "start the nodes that are down: cairn cluster describe");
+        snprintf(fix, ERRMSG_SIZE, "%s",
+                 advice_for_missing(v->service, "start the nodes that are down: cairn cluster describe"));
     } else {
         explain_rate(v, part, why, fix);
+    }
+    if (part->move == SURVEY_MOVE_TARGET_DEAD) {
+        (void)advice_for_node(v->service, part->target, fix, fix);
     }
 }

@@ -127,6 +127,18 @@ static void a_full_disk_explains_only_the_log_of_its_node(void **state)
            "Node 13 is down [2 >]\n");
 }
 
+static void a_running_node_is_not_called_down(void **state)
+{
+    const struct finding all[] = {
+        {WARNING, "node_down", "Node 3 is running, but node 1 cannot reach it", 0, 0},
+        {WARNING, "node_flapping", "Node 3 loses contact with the other nodes again and again", 0, 0},
+        {0},
+    };
+
+    expect(3, 1, (const struct finding[]){all[0], {0}}, "Node 3 is running, but node 1 cannot reach it [0 >]\n");
+    expect(3, 1, all, "Node 3 loses contact with the other nodes again and again [1 > 0]\n");
+}
+
 static void a_failing_bucket_is_one_problem(void **state)
 {
     const struct finding all[] = {
@@ -173,6 +185,7 @@ int main(void)
         cmocka_unit_test(one_node_down_explains_its_consequences_only),
         cmocka_unit_test(without_a_quorum_the_answering_node_may_be_cut_off),
         cmocka_unit_test(a_full_disk_explains_only_the_log_of_its_node),
+        cmocka_unit_test(a_running_node_is_not_called_down),
         cmocka_unit_test(a_failing_bucket_is_one_problem),
         cmocka_unit_test(each_consumer_group_is_its_own_problem),
     };

@@ -197,7 +197,7 @@ static void a_decommission_waits_for_the_only_target(void **state)
     assert_true(fleet_run_until(&cl, evacuates, NULL, MINUTE_MS));
     fleet_kill(&cl, 3, SIM_END_KILL);
     fleet_run(&cl, 20000);
-    assert_waits(&cl, 4, "start or add a node");
+    assert_waits(&cl, 4, "bring back or add a node");
     fleet_start(&cl, 3);
     fleet_run(&cl, 20000);
     assert_null(node(&cl, 4));

@@ -1,0 +1,53 @@
+#include "node/service/health/advice.h"
+
+#include <stdio.h>
+
+#include "node/service/service_internal.h"
+#include "raft/transport/quality.h"
+
+enum node_state advice_node_state(const struct service *s, uint32_t node)
+{
+    struct cluster *c = service_cluster(s);
+    struct transport_quality q = transport_peer_quality(cluster_transport(c), node);
+
+    if (cluster_node_presumed_alive(c, node)) {
+        return NODE_STATE_ALIVE;
+    }
+    if (q.is_stopped) {
+        return NODE_STATE_STOPPED;
+    }
+    return q.is_heard || cluster_node_heard_by_others(c, node) ? NODE_STATE_UNREACHABLE : NODE_STATE_SILENT;
+}
+
+const char *advice_for_node(const struct service *s, uint32_t node, const char *if_stopped, char *fix)
+{
+    static const char *const advice[] = {
+        [NODE_STATE_SILENT] = "does not answer: check that its machine and process run and do not hang, its network "
+                              "(firewall, MTU), and its log and certificate",
+        [NODE_STATE_UNREACHABLE] = "is running: repair the network between the nodes (firewall, routes, MTU)",
+        [NODE_STATE_ALIVE] = "is running: check its network and disk, and wait"};
+    enum node_state state = advice_node_state(s, node);
+
+    if (state == NODE_STATE_STOPPED) {
+        return if_stopped;
+    }
+    (void)snprintf(fix, ERRMSG_SIZE, "node %u %s", node, advice[state]);
+    return fix;
+}
+
+const char *advice_for_missing(const struct service *s, const char *if_stopped)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+    uint32_t count[NODE_STATE_ALIVE + 1] = {0};
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        count[advice_node_state(s, metadata_fsm_node_at(m, i)->node)]++;
+    }
+    if (count[NODE_STATE_SILENT] > 0) {
+        return "check the machines and the network (firewall, MTU) of the nodes that do not answer: cairn node list";
+    }
+    if (count[NODE_STATE_UNREACHABLE] > 0) {
+        return "repair the network between the nodes (firewall, routes, MTU): cairn node list";
+    }
+    return if_stopped;
+}
