@@ -129,14 +129,15 @@ static void on_checked(struct service_drain *d)
     struct http_check *check = container_of(d, struct http_check, drain);
     struct http_request *r = check->request;
     char text[ERRMSG_SIZE];
-    bool ready = d->error == 0 && d->behind == 0;
+    bool ready = d->error == 0 && d->state->behind == 0;
 
     if (ready) {
         snprintf(text, sizeof text, "ready\n");
     } else if (d->error != 0) {
         snprintf(text, sizeof text, "not ready: the metadata group has no leader that this node can reach\n");
     } else {
-        snprintf(text, sizeof text, "not ready: %u of %u replicas still lack records\n", d->behind, d->replicas);
+        snprintf(text, sizeof text, "not ready: %u of %u replicas still lack records\n", d->state->behind,
+                 d->state->replicas);
     }
     free(check);
     answer_text(r, ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE, strdup(text));

@@ -77,6 +77,34 @@ def old_copy_of_one_disk(build_dir):
         cairn.until("cluster check")
 
 
+def run_stop_hook(cairn, node):
+    path = os.pathsep.join([str(Path(cairn.program).parent), os.environ["PATH"]])
+    environment = {**cairn.environment, "PATH": path, "CAIRN_BOOTSTRAP": f"unix:{node.data_dir}/admin.sock"}
+    command = [HOOK, "stopping", str(node.id)]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+
+def silent_node(build_dir):
+    """To its peers, a suspended node looks like one behind a broken network."""
+    with Cluster.started(build_dir) as cluster:
+        cairn = Cairn(cluster, bootstrap=cluster.nodes[1].address)
+        cairn.run("topic create t --partitions 3")
+        cluster.nodes[3].stop()
+        printed = cairn.until("cluster check", 1, "node 3 does not answer")
+        check(not re.search(r"\bstart |decommission|node replace", printed), printed)
+
+        hook = run_stop_hook(cairn, cluster.nodes[2])
+        check(hook.returncode == 1 and "would go offline" in hook.stderr, str(hook))
+        cairn.until("node undrain 2 --dry-run --json", 0, '"drained": false')
+        check("why=drained" not in cluster.nodes[2].log(), "the drain has moved leaderships")
+        cairn.until("node drain 2")  # without --wait it only has to move leaderships, which it can
+
+        cluster.nodes[3].cont()
+        cairn.until("node undrain 3 --wait")
+        cluster.nodes[3].term()
+        cairn.until("cluster check", 1, "cairn node decommission 3")
+
+
 def majority_lost(build_dir):
     with Cluster.started(build_dir) as cluster:
         cairn = Cairn(cluster)
@@ -87,10 +115,7 @@ def majority_lost(build_dir):
             cluster.nodes[number].kill()
 
         # systemd runs this before it restarts a node that has crashed
-        path = os.pathsep.join([str(Path(cairn.program).parent), os.environ["PATH"]])
-        environment = {**cairn.environment, "PATH": path}
-        environment["CAIRN_BOOTSTRAP"] = f"unix:{cluster.nodes[1].data_dir}/admin.sock"
-        hook = subprocess.run([HOOK, "stopping", "1"], env=environment, capture_output=True, text=True, check=False)
+        hook = run_stop_hook(cairn, cluster.nodes[1])
         check(hook.returncode == 0 and "is not running" in hook.stdout, str(hook))
 
         cairn.until("partition recover --all --accept-data-loss --yes")
@@ -176,5 +201,5 @@ def emptied_bucket(build_dir):
 
 
 if __name__ == "__main__":
-    SCENARIOS = (old_copy_of_one_disk, majority_lost, lost_certificate, emptied_bucket)
+    SCENARIOS = (old_copy_of_one_disk, silent_node, majority_lost, lost_certificate, emptied_bucket)
     {scenario.__name__: scenario for scenario in SCENARIOS}[sys.argv[2]](sys.argv[1])

@@ -1,6 +1,7 @@
 /* Takes nodes out of service for a while, and shows whether they can be stopped. */
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
@@ -9,6 +10,7 @@
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */
 #define WAIT_S 60
+#define HAND_OVER_S 10 /* at least, for a drain that begins late; the systemd unit allows 75 s in all */
 
 struct drain_args {
     bool wait;
@@ -52,7 +54,7 @@ static int refuse(const struct cairn_drain_info *info, int64_t node)
     if (info->stopping > 0) {
         fprintf(stderr,
                 "cairn: without node %lld, %u partitions would go offline, because too few of their other replicas are "
-                "in sync and on nodes that are not drained:",
+                "in sync, on healthy nodes that are not drained and reach each other:",
                 (long long)node, info->stopping);
         for (size_t i = 0; i < info->name_count; i++) {
             fprintf(stderr, " %s", info->names[i]);
@@ -99,12 +101,17 @@ static int ask(struct cli *cli, uint32_t node, enum cairn_drain what, bool wait,
 {
     uint64_t limit_ns = clock_ns() + WAIT_S * UINT64_C(1000000000);
     struct cairn_error error;
+    bool may_begin = what == CAIRN_DRAIN_BEGIN_IF_SAFE;
 
     if (wait) {
         cli_on_stop(STOP_MS, NULL, NULL);
     }
     while (cairn_admin_drain_node(cli->client, node, what, cli_left_ms(cli), info, &error) == 0) {
         cli_answered(cli);
+        if (may_begin && (*info)->drained) {
+            may_begin = false;
+            limit_ns = MAX(limit_ns, clock_ns() + HAND_OVER_S * UINT64_C(1000000000));
+        }
         if (!wait || done(*info) || clock_ns() >= limit_ns || cli_interrupted(cli)) {
             return EXIT_OK;
         }
@@ -148,6 +155,60 @@ static int dry_run(struct cli *cli, int64_t node)
     return rv;
 }
 
+static bool is_drained_and_can_stop(const struct cairn_drain_info *info)
+{
+    return info->drained && can_stop(info);
+}
+
+/* Returns whether the node is known not to be drained now. */
+static bool take_back(struct cli *cli, uint32_t node)
+{
+    struct cairn_drain_info *info;
+
+    cli_answered(cli); /* it gets a time limit of its own */
+    if (ask(cli, node, CAIRN_DRAIN_END, false, NULL, &info) != EXIT_OK) {
+        return false;
+    }
+    cairn_drain_info_free(info);
+    return true;
+}
+
+/* The drain begins only when it can succeed. If it fails all the same, the node is left as it was found. */
+static int drain_and_wait(struct cli *cli, uint32_t node)
+{
+    struct cairn_drain_info *info;
+    int rv = ask(cli, node, CAIRN_DRAIN_TELL, false, NULL, &info);
+
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    bool was_drained = info->drained;
+    bool may_be_drained = true;
+
+    cairn_drain_info_free(info);
+    rv = ask(cli, node, CAIRN_DRAIN_BEGIN_IF_SAFE, true, is_drained_and_can_stop, &info);
+    if (rv == EXIT_OK) {
+        may_be_drained = info->drained;
+        if (!info->drained && info->stopping > 0) {
+            info->leading = 0; /* nobody has tried to take over */
+        }
+        rv = is_drained_and_can_stop(info) ? show(cli, info, node) : refuse(info, node);
+        cairn_drain_info_free(info);
+    }
+    if (rv == EXIT_OK) {
+        return rv;
+    }
+    if (!may_be_drained) {
+        fprintf(stderr, "Node %u was not drained. For the cause, see: cairn cluster check\n", node);
+    } else if (!was_drained && take_back(cli, node)) {
+        fprintf(stderr, "The drain of node %u was undone, so it may lead partitions again.\n", node);
+    } else {
+        fprintf(stderr, "Node %u %s drained. To let it lead again: cairn node undrain %u\n", node,
+                was_drained ? "stays" : "may still be", node);
+    }
+    return rv;
+}
+
 static int run_drain(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct drain_args a = {0};
@@ -161,15 +222,14 @@ static int run_drain(struct cli *cli, const struct command *command, int argc, c
     if (a.dry_run) {
         return dry_run(cli, node);
     }
-    rv = ask(cli, (uint32_t)node, CAIRN_DRAIN_BEGIN, a.wait, can_stop, &info);
+    if (a.wait) {
+        return drain_and_wait(cli, (uint32_t)node);
+    }
+    rv = ask(cli, (uint32_t)node, CAIRN_DRAIN_BEGIN, false, NULL, &info);
     if (rv != EXIT_OK) {
         return rv;
     }
-    rv = a.wait && !can_stop(info) ? refuse(info, node) : show(cli, info, node);
-    if (rv != EXIT_OK) {
-        fprintf(stderr, "Node %lld stays drained. To let it lead again: cairn node undrain %lld\n", (long long)node,
-                (long long)node);
-    }
+    rv = show(cli, info, node);
     cairn_drain_info_free(info);
     return rv;
 }
@@ -219,8 +279,9 @@ const struct command command_node_drain = {
     .operands = "NODE",
     .examples = "  cairn node drain 1\n  cairn node drain 1 --wait\n",
     .notes = "The node keeps its replicas and still votes. It stays drained, even after a restart, until \"cairn node "
-             "undrain\". With --wait, the command exits with 1 if the node cannot be stopped safely, and lists the "
-             "partitions that would go offline.",
+             "undrain\". With --wait, the drain begins only when it can succeed. If the node cannot be stopped safely, "
+             "the command lists the partitions that would go offline, leaves the node as it was, and exits with 1. "
+             "Even without --wait, it refuses to move leaderships to nodes that cannot reach each other.",
     .args = drain_table,
     .run = run_drain,
 };

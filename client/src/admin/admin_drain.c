@@ -49,7 +49,8 @@ int cairn_admin_drain_node(struct cairn_client *client, uint32_t node, enum cair
     }
     snprintf(what, sizeof what, "%s node %u", change == CAIRN_DRAIN_END ? "undrain" : "drain", node);
     m.node = node;
-    m.change = (uint32_t)change;
+    m.unless_blocked = change == CAIRN_DRAIN_BEGIN_IF_SAFE;
+    m.change = (uint32_t)(m.unless_blocked ? CAIRN_DRAIN_BEGIN : change);
     m.timeout_ms = timeout_ms;
     rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {

@@ -2,10 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/service/service_internal.h"
-#include "node/service/task/task.h"
+#include "node/service/task/peer.h"
+#include "proto/base/mutant.h"
+#include "proto/native/cluster.pb-c.h"
 
 #define PEERS_POLL_MS 20
 
@@ -13,7 +14,6 @@ static void finish(struct service_drain *d, int error, const char *text)
 {
     d->error = error;
     snprintf(d->text, sizeof d->text, "%s", text != NULL ? text : "");
-    free(d->ends.ends);
     d->done(d);
 }
 
@@ -48,7 +48,20 @@ static void poll_peers(struct task *t, void *data)
         }
     }
     task_finish(t);
-    w->done(w->data, 0);
+    if (w->done != NULL) {
+        w->done(w->data, 0);
+    }
+}
+
+void service_await_peers_in(struct task *t, task_cb *done)
+{
+    static const struct task_kind kind = {.size = sizeof(struct peer_wait)};
+    struct task *child = task_spawn(t, &kind, done);
+
+    if (child != NULL) {
+        ((struct peer_wait *)child->state)->began_ms = env_now_ms(t->service->env);
+        task_sleep(child, 0, poll_peers, NULL);
+    }
 }
 
 void service_await_peers(struct service *s, void (*done)(void *data, int error), void *data)
@@ -81,128 +94,43 @@ int service_ends_on(const struct metadata_fsm *m, uint32_t node, struct cluster_
     return 0;
 }
 
-static void would_stop(struct service_drain *d, const char *topic, uint32_t partition)
+static void ask_cancelled(struct task *t)
 {
-    d->stopping++;
-    if (d->n_names < SERVICE_DRAIN_NAMES_MAX) {
-        snprintf(d->names[d->n_names], sizeof d->names[0], "%s/%u", topic, partition);
-        d->n_names++;
-    }
+    finish(*(struct service_drain **)t->state, task_new_error(t->service), NULL);
 }
 
-static void is_single(struct service_drain *d, const struct metadata_partition *p)
+/* Nodes differ in what they can reach, so one node judges for all (drain_judge.c). */
+static void ask(struct service_drain *d, peer_response_cb *cb)
 {
-    size_t at = strlen(d->single_names);
-    if (d->single < SERVICE_DRAIN_NAMES_MAX) {
-        snprintf(d->single_names + at, sizeof d->single_names - at, " %s/%u", p->topic->name, p->partition);
-    } else if (d->single == SERVICE_DRAIN_NAMES_MAX) {
-        snprintf(d->single_names + at, sizeof d->single_names - at, " ...");
-    }
-    d->single++;
-}
+    static const struct task_kind kind = {.size = sizeof(struct service_drain *), .cancelled = ask_cancelled};
+    Cairn__Cluster__DrainQuestion question = CAIRN__CLUSTER__DRAIN_QUESTION__INIT;
+    struct peer_call call = {
+        .name = PEER_DRAIN, .request = &question, .group = METADATA_GROUP, .deadline_ms = d->deadline_ms, .data = d};
+    struct task *t = task_new(d->service, &kind);
 
-/* Another drained node may have been told already that it can stop. */
-static bool stays(const struct service_drain *d, uint32_t node)
-{
-    const struct metadata_node *n = metadata_fsm_node(service_metadata(d->service), node);
-
-    return node != d->node && n != NULL && !n->drained && service_node_alive(d->service, node);
-}
-
-/* A replica that a move adds has no vote while it copies. Once it is level, it may get one at any time. */
-static void judge(struct service_drain *d, const struct metadata_partition *p, const struct cluster_log_end *end)
-{
-    const struct metadata_replica *own = metadata_replica_on(p, d->node);
-    struct cluster *c = service_cluster(d->service);
-    bool added = own == NULL || own->adding;
-    uint32_t voters = 0;
-    uint32_t others = 0;
-    bool level = false;
-
-    for (uint32_t i = 0; i < end->n_level; i++) {
-        const struct metadata_replica *r = metadata_replica_on(p, end->level[i]);
-        level |= end->level[i] == d->node;
-        others += r != NULL && !r->adding && stays(d, r->node);
-    }
-    for (uint32_t i = 0; i < p->n_replicas; i++) {
-        voters += !p->replicas[i].adding || (level && &p->replicas[i] == own);
-    }
-    d->leading += voters > 1 && cluster_leader_of(c, p->group, NULL) == d->node;
-    d->behind += (!level && !(added && p->moves)) || !cluster_node_alive(c, d->node);
-    if (voters == 1 && !added) {
-        is_single(d, p);
-    } else if (others < voters / 2 + 1) {
-        would_stop(d, p->topic->name, p->partition);
-    }
-}
-
-static void judge_metadata(struct service_drain *d)
-{
-    const struct group *g = cluster_metadata_group(service_cluster(d->service));
-    const struct core_config *config = g != NULL ? group_config(g) : NULL;
-    uint32_t n = config != NULL ? core_config_voters(config) : 0;
-    uint32_t others = 0;
-    bool votes = false;
-
-    for (uint32_t i = 0; config != NULL && i < config->n; i++) {
-        const struct core_member *m = &config->members[i];
-        const struct metadata_node *node =
-            metadata_fsm_node(service_metadata(d->service), group_address_node(m->address));
-        if (m->role == CORE_VOTER && node != NULL && node->metadata_replica == m->id) { /* else its disk is gone */
-            votes |= node->node == d->node;
-            others += stays(d, node->node);
-        }
-    }
-    d->leading += n > 1 && cluster_leader_of(service_cluster(d->service), METADATA_GROUP, NULL) == d->node;
-    if (votes && n > 1 && others < n / 2 + 1) {
-        would_stop(d, "__cluster_metadata", 0);
-    }
-}
-
-static void judge_all(void *data, int error)
-{
-    struct service_drain *d = data;
-    const struct cluster_log_ends *ends = &d->ends;
-
-    if (error != 0) {
-        finish(d, error, NULL);
+    if (t == NULL) {
+        finish(d, task_new_error(d->service), NULL);
         return;
     }
-    const struct metadata_fsm *m = service_metadata(d->service);
-    for (uint32_t i = 0; i < ends->n; i++) {
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(m, ends->ends[i].group);
-        if (p != NULL) {
-            judge(d, p, &ends->ends[i]);
-        }
+    *(struct service_drain **)t->state = d;
+    question.node = d->node;
+    question.tests_links = d->tests_links;
+    if (!d->tests_links || metadata_fsm_version(service_metadata(d->service)) < DRAIN_LINKS_VERSION ||
+        MUTANT(DRAIN_JUDGED_LOCALLY)) {
+        call.node = service_self(d->service);
     }
-    judge_metadata(d);
-    finish(d, 0, NULL);
+    task_call(t, &call, cb);
 }
 
-static void told(struct cluster_log_ends *ends)
+static void tell(struct task *t, struct peer_response *response)
 {
-    struct service_drain *d = container_of(ends, struct service_drain, ends);
+    struct service_drain *d = response->data;
+    /* The judging node has closed, or had no memory. */
+    int error = response->error == ERR_MALFORMED ? ERR_LEADER_NOT_READY : response->error;
 
-    if (d->awaits_peers) {
-        service_await_peers(d->service, judge_all, d);
-    } else {
-        judge_all(d, 0);
-    }
-}
-
-static void ask(struct service_drain *d)
-{
-    const struct metadata_fsm *m = service_metadata(d->service);
-    const struct metadata_node *n = metadata_fsm_node(m, d->node); /* NULL: it has just been removed */
-
-    d->drained = n != NULL && n->drained;
-    if (service_ends_on(m, d->node, &d->ends) != 0) {
-        finish(d, ERR_NOMEM, NULL);
-        return;
-    }
-    d->replicas = d->ends.n;
-    d->ends.done = told;
-    cluster_log_ends(service_cluster(d->service), &d->ends);
+    task_finish(t);
+    d->state = response->message;
+    finish(d, error, NULL);
 }
 
 /* ---- the change ------------------------------------------------------------------------------------------------ */
@@ -214,7 +142,7 @@ static void changed(struct cluster_proposal *proposal, int error, const struct m
         finish(d, error, reply == NULL ? NULL : reply->text);
         return;
     }
-    ask(d);
+    ask(d, tell);
 }
 
 static void propose(struct service_drain *d)
@@ -230,6 +158,23 @@ static void propose(struct service_drain *d)
     cluster_propose(service_cluster(d->service), &command, &d->proposal);
 }
 
+static void begin_unless_harmful(struct task *t, struct peer_response *response)
+{
+    const Cairn__Native__DrainNodeResponse *state = response->message;
+    struct service_drain *d = response->data;
+
+    if (response->error != 0 || (d->unless_blocked && (state->blocked || state->obstacle[0] != '\0'))) {
+        tell(t, response);
+        return;
+    }
+    task_finish(t);
+    if (state->obstacle[0] != '\0') {
+        finish(d, ERR_REFUSED, state->obstacle);
+    } else {
+        propose(d);
+    }
+}
+
 static void current(struct cluster_barrier *barrier, int error)
 {
     struct service_drain *d = container_of(barrier, struct service_drain, barrier);
@@ -243,9 +188,11 @@ static void current(struct cluster_barrier *barrier, int error)
         snprintf(text, sizeof text, "node %u is not part of the cluster", d->node);
         finish(d, ERR_NOT_FOUND, text);
     } else if (d->change == SERVICE_DRAIN_TELL || n->drained == (d->change == SERVICE_DRAIN_BEGIN)) {
-        ask(d);
+        ask(d, tell);
     } else if ((error = metadata_fsm_require(m, METADATA_MOVES_VERSION, "draining of nodes", text)) != 0) {
         finish(d, error, text);
+    } else if (d->change == SERVICE_DRAIN_BEGIN) {
+        ask(d, begin_unless_harmful);
     } else {
         propose(d);
     }
@@ -255,6 +202,7 @@ void service_drain(struct service *s, const struct service_context *ctx, struct 
 {
     service_enter(ctx);
     d->service = s;
+    d->deadline_ms = env_now_ms(s->env) + d->timeout_ms;
     d->proposal.user = ctx->who->principal;
     d->barrier.done = current;
     d->barrier.timeout_ms = d->timeout_ms;
