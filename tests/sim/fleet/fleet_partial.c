@@ -19,6 +19,7 @@
 #define RIGHTS_LIMIT_NS (10 * SIM_S) /* I16 */
 #define NAMING_LIMIT_NS (30 * SIM_S) /* I17 */
 #define REVOKE_AT_NS (17 * SIM_S)    /* in half of the runs; in the others at once */
+#define OPERATE_AT_NS (24 * SIM_S)
 #define REQUEST_TIMEOUT_MS 5000
 #define VISIT_MS 200
 #define NODES_MAX 7
@@ -203,7 +204,7 @@ static void check_rights(struct partial *p)
     struct cluster *victim = partial_cluster(p->victim);
     bool hears = false;
 
-    if (p->revoked_ns == 0 || metadata_fsm_index(cluster_metadata(victim)) >= p->revoked_index) {
+    if (p->revoked_ns == 0 || victim == NULL || metadata_fsm_index(cluster_metadata(victim)) >= p->revoked_index) {
         return;
     }
     for (unsigned i = 0; i < c->n; i++) {
@@ -219,11 +220,32 @@ static void check_rights(struct partial *p)
 /* Otherwise its clients wait behind their requests to that shard. */
 static void check_blocked_shard(struct partial *p)
 {
-    if ((cluster_node_condition(partial_cluster(p->victim), p->victim->i + 1) & NODE_SHARD_BLOCKED) == 0) {
+    struct cluster *victim = partial_cluster(p->victim);
+
+    if (victim == NULL || (cluster_node_condition(victim, p->victim->i + 1) & NODE_SHARD_BLOCKED) == 0) {
         p->unblocked_ns = now_ns(p);
     } else if (p->served_ns > p->unblocked_ns + STEP_NS) {
         oracle_violation(p->fleet.oracle, "%s: node %u serves clients, although a shard is blocked", p->scene->name,
                          p->victim->i + 1);
+    }
+}
+
+/* While all nodes run, none may be advised to be started, replaced or removed. Leaves @check without findings. */
+static void check_advice(struct partial *p, struct check *check)
+{
+    static const char *const harmful[] = {"start ", "decommission", "node replace", "partition recover"};
+
+    if (!p->has_lost_node && (now_ns(p) - p->begin_ns) % SIM_S == 0) {
+        check_nodes(check);
+        check_metadata(check);
+    }
+    for (; check->n > 0; check->n--) {
+        const struct check_finding *f = &check->findings[check->n - 1];
+        for (size_t i = 0; i < sizeof harmful / sizeof harmful[0]; i++) {
+            if (strstr(f->fix, harmful[i]) != NULL) {
+                oracle_violation(p->fleet.oracle, "%s: all nodes run, but the advice is: %s", p->scene->name, f->fix);
+            }
+        }
     }
 }
 
@@ -238,6 +260,7 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
     check.service = node_service(n->node);
     check.survey = &survey;
     check.n = 0;
+    check_advice(p, &check);
     check_conditions(&check);
     check_own_condition(&check);
     for (const struct check_finding *f = check.findings; f < check.findings + check.n; f++) {
@@ -270,6 +293,9 @@ static bool check_blame(struct partial *p)
     struct fleet *c = &p->fleet;
     bool is_named = false;
 
+    for (unsigned i = 0; i < c->n; i++) {
+        p->has_lost_node |= c->nodes[i].node == NULL;
+    }
     for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
         struct cluster *cluster = partial_cluster(n);
         if (cluster == NULL) {
@@ -290,6 +316,10 @@ static void check_leads_nothing(struct partial *p)
 {
     struct cluster *witness = partial_cluster(&p->fleet.nodes[(p->victim->i + 1) % p->fleet.n]);
     uint32_t victim = p->victim->i + 1;
+
+    if (witness == NULL) {
+        return;
+    }
     bool leads = cluster_leader_of(witness, METADATA_GROUP, NULL) == victim;
 
     metadata_for_each_partition (part, cluster_metadata(witness)) {
@@ -363,6 +393,9 @@ static void start(struct partial *p)
     m = fleet_machine_add(c, "c1");
     m->kinds[m->n++] = &client_admin;
     m->kinds[m->n++] = &client_visitor;
+    if (p->scene->has_operator) {
+        m->kinds[m->n++] = &client_partial_operator;
+    }
     fleet_machine_start(m);
     await(p, is_balanced, "the topic is not created, or its leaders are not the preferred ones");
     sim_world_run_for(c->world, fleet_draw(c, 2000, 4000) * SIM_MS);
@@ -372,17 +405,23 @@ static void endure(struct partial *p)
 {
     struct fleet *c = &p->fleet;
     const struct scene *scene = p->scene;
+    uint64_t leads_until_ns = scene->leads_until_ns != 0 ? scene->leads_until_ns : WRITE_LIMIT_NS;
 
     p->revoke_at_ns = fleet_draw(c, 0, 1) * REVOKE_AT_NS;
     p->begin_ns = now_ns(p);
     p->write_limit_ns = WRITE_LIMIT_NS;
     c->workload.healed_ns = p->begin_ns;
+    p->operate_at_ns = OPERATE_AT_NS;
     scene->begin(p);
     oracle_trace(c->oracle, "partial: %s begins, at n%u of %u nodes", scene->name, p->victim->i + 1, c->n);
     for (uint64_t elapsed_ns = STEP_NS; elapsed_ns < PARTIAL_FAULT_NS; elapsed_ns += STEP_NS) {
         sim_world_run_until(c->world, p->begin_ns + elapsed_ns);
         if (scene->step != NULL) {
             scene->step(p);
+        }
+        if (p->to_stop != NULL) {
+            p->has_struck |= p->to_stop == p->victim;
+            fleet_node_stop(p->to_stop);
         }
         if (scene->finding != NULL && p->revoked_ns == 0 && elapsed_ns > p->revoke_at_ns && elapsed_ns % SIM_S == 0) {
             partial_change_user(p, true);
@@ -396,7 +435,7 @@ static void endure(struct partial *p)
             oracle_violation(c->oracle, "%s: no finding %s names node %u", scene->name, scene->finding,
                              p->victim->i + 1);
         }
-        if (scene->ends_leaderships && elapsed_ns >= WRITE_LIMIT_NS) {
+        if (scene->ends_leaderships && elapsed_ns >= leads_until_ns) {
             check_leads_nothing(p);
         }
     }

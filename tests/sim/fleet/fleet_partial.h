@@ -19,6 +19,8 @@ struct scene {
     bool stops_writes;               /* a control in which nobody can promise progress */
     bool ends_leaderships;           /* the victim must give them up, and get them back afterwards */
     bool may_deafen;                 /* the victim may hear no peer, so it cannot know that a user was deleted */
+    bool has_operator;               /* who drains and restarts a node meanwhile: fleet_partial_operator.c */
+    uint64_t leads_until_ns;         /* with @ends_leaderships: how long it may take; 0: as I5 allows */
 };
 
 struct partial {
@@ -32,8 +34,11 @@ struct partial {
     bool was_deaf;           /* the victim has heard no peer for a moment, since the user was deleted */
     uint64_t revoked_ns;     /* when that was applied by the node that was asked; 0: not yet */
     uint64_t revoked_index;
-    uint64_t unblocked_ns; /* when the victim last reported no blocked shard */
-    uint64_t served_ns;    /* when the newest request was sent that the victim has served */
+    uint64_t unblocked_ns;      /* when the victim last reported no blocked shard */
+    uint64_t served_ns;         /* when the newest request was sent that the victim has served */
+    uint64_t operate_at_ns;     /* after this much of the fault, the operator begins */
+    struct fleet_node *to_stop; /* by the operator; NULL: none */
+    bool has_lost_node;         /* a node has stopped */
 };
 
 /* @name "any": the seed chooses. NULL: there is no such scene, and the known ones were printed. */
@@ -43,6 +48,8 @@ void partial_heal(struct partial *p);
 /* Proposes through a node other than the victim to make "bob" an administrator, or to delete him. */
 void partial_change_user(struct partial *p, bool deletes);
 void partial_drain(struct partial *p, bool drained); /* the victim */
+
+extern const struct client_kind client_partial_operator;
 
 static inline struct cluster *partial_cluster(const struct fleet_node *n)
 {

@@ -202,7 +202,58 @@ static void undrain_at_the_end(struct partial *p)
     }
 }
 
+static void block_link(struct partial *p, bool blocked)
+{
+    struct fleet *c = &p->fleet;
+    struct sim_node *other = c->nodes[(p->victim->i + 1) % c->n].machine;
+
+    sim_net_block(c->world, p->victim->machine, other, blocked);
+    sim_net_block(c->world, other, p->victim->machine, blocked);
+}
+
+/* In half of the runs, the operator comes before any node has noticed it. */
+static void cut_link(struct partial *p)
+{
+    block_link(p, true);
+    if (fleet_draw(&p->fleet, 0, 1) == 0) {
+        p->operate_at_ns = 200 * SIM_MS;
+    }
+}
+
+/* For 2 s of every 7. Only the default time of failure detection takes that for a failure. */
+static bool is_away(struct partial *p)
+{
+    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+        if (n->node != NULL) {
+            cluster_transport(partial_cluster(n))->silent_ms = TRANSPORT_SILENT_MS;
+        }
+    }
+    return elapsed_ns(p) % (7 * SIM_S) < 2 * SIM_S;
+}
+
+static void flap(struct partial *p)
+{
+    set_links(p, BOTH, block, is_away(p));
+}
+
+static void freeze(struct partial *p)
+{
+    bool freezes = is_away(p) && elapsed_ns(p) + SIM_S < PARTIAL_FAULT_NS;
+
+    if (freezes && !sim_node_paused(p->victim->machine)) {
+        sim_node_pause(p->victim->machine);
+    } else if (!freezes && sim_node_paused(p->victim->machine)) {
+        sim_node_resume(p->victim->machine);
+    }
+}
+
 /* ---- controls ---- */
+
+/* Neither end is to blame. */
+static void flap_link(struct partial *p)
+{
+    block_link(p, is_away(p));
+}
 
 static void all_narrow(struct partial *p)
 {
@@ -306,6 +357,13 @@ static const struct scene scenes[] = {
     {"slow_disk", slow_disk, .finding = "disk_slow"},
     {"degraded_follower", narrow_links, kill_beside_degraded, .finding = "link_slow", .is_heavy = true},
     {"drained", drain, undrain_at_the_end, .is_heavy = true, .ends_leaderships = true},
+    {"cut_link", cut_link, .has_operator = true},
+    {"mtu_operated", mtu_in, .finding = "link_slow", .ends_leaderships = true, .has_operator = true},
+    {"flapping", flap, flap, .finding = "node_flapping", .ends_leaderships = true, .may_deafen = true,
+     .has_operator = true, .leads_until_ns = 4 * SIM_S},
+    {"freezing", freeze, freeze, .finding = "node_flapping", .ends_leaderships = true, .may_deafen = true,
+     .leads_until_ns = 4 * SIM_S},
+    {"flapping_link", flap_link, flap_link, .finding = NULL},
     {"all_narrow", all_narrow, .is_heavy = true, .stops_writes = true},
     {"starved", starve, .is_heavy = true, .stops_writes = true},
     {"storage_pause", pause_storage, pause_storage, .has_slow_syncs = true, .stops_writes = true},
