@@ -52,8 +52,11 @@ if(NOT CAIRN_SANITIZE)
     add_test(NAME jepsen_sick
              COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --workload sick --seed 1
                      --out ${CMAKE_BINARY_DIR}/jepsen/runs/sick --faults all --allow partition-unavailable,unnamed)
-    set_tests_properties(jepsen_sick PROPERTIES LABELS "jepsen;slow;full")
+    add_test(NAME jepsen_reach
+             COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --workload reach --seed 1
+                     --out ${CMAKE_BINARY_DIR}/jepsen/runs/reach --faults all --allow partition-unavailable,unnamed)
+    set_tests_properties(jepsen_sick jepsen_reach PROPERTIES LABELS "jepsen;slow;full")
     # The locks are those of the interop tests that install the same libraries.
     set_tests_properties(jepsen_operations jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules jepsen_sick
-                         PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77 PROCESSORS 3 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
+                         jepsen_reach PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77 PROCESSORS 3 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
 endif()

@@ -33,6 +33,7 @@ class Node:
     def __init__(self, cluster, number, id, seeds):
         self.cluster, self.number, self.id, self.name = cluster, number, id, "%s%d" % (cluster.prefix, id)
         self.seeds = ",".join("%d@%s:%d" % (id, address(number), PEER) for number, id in seeds)
+        self.config = {}       # its own settings, which override the cluster's
         self.leaving = False   # the cluster was told to remove it
         self.disk = Disk(cluster.folder.disks, self.name)
         self.data_path = os.path.join(self.disk.path, "data")
@@ -58,12 +59,13 @@ class Node:
     def start(self):
         c = self.cluster
         own = address(self.number)
+        config = {"kafka.listeners": "kafka@%s:%d" % (own, KAFKA), **c.config, **self.config}
         command = [*c.wrapper, c.cairnd, "--node.id=%d" % self.id,
                    "--data.dir=" + self.data_path,
                    "--cluster.seeds=" + self.seeds,
                    "--insecure=true",
                    "--peer.listen=%s:%d" % (own, PEER), "--listeners=client@%s:%d" % (own, CLIENT),
-                   "--kafka.listeners=kafka@%s:%d" % (own, KAFKA)] + ["--%s=%s" % kv for kv in c.config.items()]
+                   *("--%s=%s" % kv for kv in config.items())]
         self.spawn(command)
         threading.Thread(target=self._wait_ready, args=(self.process,), daemon=True).start()
 

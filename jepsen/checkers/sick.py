@@ -1,4 +1,4 @@
-"""Judges a history of the workload "sick": one node at a time has a lasting fault, and keeps running (I5, I17)."""
+"""Judges a history of the workloads "sick" and "reach": one running node at a time has a lasting fault (I5, I17)."""
 
 import itertools
 import re
@@ -10,7 +10,9 @@ from .facts import found
 
 SECOND = 1_000_000_000
 NAMING_S = 30
-CODES = ("link_slow", "disk_hangs", "disk_slow", "metadata_behind")
+NO_ANSWER = 3  # the exit status of cairn
+CODES = ("link_slow", "disk_hangs", "disk_slow", "metadata_behind", "node_flapping", "listener_unreachable")
+FOR_STOPPED_NODES = re.compile(r"\bstart |decommission|node replace|partition recover")
 
 
 def faults(history: list[Op]) -> list[tuple[Op, Op]]:
@@ -68,6 +70,26 @@ def blamed_wrongly(history: list[Op]) -> Iterator[dict]:
                     yield found(f"{begin.value} of node {begin.more['node']}: {text}", begin, op)
 
 
+def wrong_advice(history: list[Op]) -> Iterator[dict]:
+    """While all nodes run, the health check advises to start, replace or remove one."""
+    for op in history:
+        if op.f == "advice":
+            yield from (found(fix, op) for fix in op.value if FOR_STOPPED_NODES.search(fix))
+
+
+def wrong_drain(history: list[Op]) -> Iterator[dict]:
+    """A drain fails without need or leaves traces, or its dry run depends on the node that is asked."""
+    for op in history:
+        if op.f != "drain":
+            continue
+        if len(set(op.more["dry_runs"]) - {NO_ANSWER}) > 1:
+            yield found(f"the dry runs for node {op.value} exit with {op.more['dry_runs']}", op)
+        if op.type == "fail" and op.more["must_succeed"]:
+            yield found(f"the drain of node {op.value} fails, although the cluster can spare it", op)
+        elif op.type == "fail" and (op.more["drained"] or op.more["moved"]):
+            yield found(f"the drain of node {op.value} fails, but has moved leaderships or left it drained", op)
+
+
 def lost_write(history: list[Op]) -> Iterator[dict]:
     """The consumer has not read an acknowledged record at its offset."""
     read = {(*op.more["at"][1:], op.value) for op in history if op.f == "poll"}
@@ -82,6 +104,8 @@ CHECKERS = {
     "partition-unavailable": partition_unavailable,
     "unnamed": unnamed,
     "blamed-wrongly": blamed_wrongly,
+    "wrong-advice": wrong_advice,
+    "wrong-drain": wrong_drain,
     "lost-write": lost_write,
 }
 

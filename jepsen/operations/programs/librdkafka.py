@@ -30,6 +30,7 @@ class Client(threading.Thread):
     def run(self) -> None:
         try:
             roles = dict.fromkeys(("default", "idempotent", "transactional"), self.produce) | {"monitor": self.monitor}
+            roles["newcomer"] = self.produce_anew
             roles.get(self.role, self.consume)()
         except Exception as error:
             self.say("error", "ended:", error)
@@ -77,6 +78,13 @@ class Client(threading.Thread):
             except KafkaException as error:
                 self.say("done", error)
 
+    def produce_anew(self) -> None:
+        """A new producer with TLS takes each send. In place of topics, it is started with the file of the CA."""
+        config = {**self.config, "security.protocol": "SSL", "ssl.ca.location": self.topics[0]}
+        while (command := self.commands.get())[0] == "send":
+            self.send(Producer(config), command[2:])
+            self.say("done")
+
     def send(self, producer: Producer, records: list[str]) -> None:
         def report(value: str, error: object, record) -> None:
             if error:
@@ -96,7 +104,7 @@ class Client(threading.Thread):
                     # With any broker, librdkafka would look for a missing topic only every five minutes.
                     producer.list_topics(topic, METADATA_S)
         finally:
-            if self.role == "default":  # it must find new leaders without help
+            if self.role in {"default", "newcomer"}:  # it must find new leaders without help
                 producer.flush()
             while producer.flush(METADATA_S) > 0:  # likewise for a record that was queued when its topic vanished
                 for topic in {record.split(",")[0] for record in records}:

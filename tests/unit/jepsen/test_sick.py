@@ -44,6 +44,19 @@ class Checkers(unittest.TestCase):
     def test_another_node_is_named(self):
         self.assertEqual(anomalies(findings=[NAMED, ["disk_slow", "The disk of node 1 is slow"]]), {"blamed-wrongly"})
 
+    def test_advice_for_a_running_node(self):
+        for fix, count in ("start node 2", 1), ("cairn node decommission 2", 1), ("repair the network", 0):
+            self.assertEqual(len(sick.check([Op("operator", "info", "advice", [fix], S)])["wrong-advice"]), count)
+
+    def test_drains(self):
+        def count(outcome, **changes):
+            facts = {"dry_runs": [1, 1, 3], "drained": False, "moved": False, "must_succeed": False} | changes
+            return len(sick.check([Op("operator", outcome, "drain", 3, S, **facts)])["wrong-drain"])
+
+        self.assertEqual([count("fail"), count("ok", drained=True, moved=True, must_succeed=True)], [0, 0])
+        for change in {"dry_runs": [0, 1, 1]}, {"drained": True}, {"moved": True}, {"must_succeed": True}:
+            self.assertEqual(count("fail", **change), 1)
+
     def test_a_record_is_lost(self):
         self.assertEqual(anomalies(unread=(33,)), {"lost-write"})
 
