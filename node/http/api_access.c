@@ -1,4 +1,4 @@
-/* The routes for users, ACLs and sessions. The native calls DescribeAccess and AlterAccess authorize and audit them. */
+/* The routes for users and ACLs. The native calls DescribeAccess and AlterAccess authorize and audit them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -316,31 +316,4 @@ void api_ask_delete_acl(struct api_call *c)
         remove.n_acls = 1;
         api_alter_access(c, &remove, NULL);
     }
-}
-
-/* ---- sessions ---- */
-
-/* The request has no fields that a client may set, so it can carry the result. */
-void api_ask_open_session(struct api_call *c)
-{
-    Cairn__Native__SessionDocument *session = c->request;
-    char token[SERVICE_SESSION_TOKEN_SIZE];
-
-    c->error = service_session_open(c->service, c->ctx, token, &session->lifetime_ms);
-    if (c->error == ERR_INVALID) {
-        api_fail(c, ERR_INVALID, "a session requires a login with a password or a token");
-    } else if (c->error == 0 &&
-               !(api_set_text(session, "token", token) && api_set_text(session, "user", c->ctx->who->principal))) {
-        c->error = ERR_NOMEM;
-    }
-}
-
-json_t *api_session(struct api_call *c)
-{
-    return message_json(c->request);
-}
-
-void api_ask_close_session(struct api_call *c)
-{
-    service_session_close(c->service, ((Cairn__Native__SessionDocument *)c->request)->token);
 }

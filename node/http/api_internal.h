@@ -130,17 +130,19 @@ void api_ask_put_user(struct api_call *c);
 void api_ask_delete_user(struct api_call *c);
 void api_ask_add_acl(struct api_call *c);
 void api_ask_delete_acl(struct api_call *c);
-void api_ask_open_session(struct api_call *c);
-void api_ask_close_session(struct api_call *c);
 json_t *api_users(struct api_call *c);
 json_t *api_acls(struct api_call *c);
 json_t *api_access_removed(struct api_call *c);
-json_t *api_session(struct api_call *c);
 
 /* api_sign_in.c */
+void api_ask_open_session(struct api_call *c);
+void api_ask_close_session(struct api_call *c);
 void api_ask_provider(struct api_call *c);
 void api_ask_begin_sign_in(struct api_call *c);
 void api_ask_redeem_code(struct api_call *c);
+json_t *api_session(struct api_call *c);
+json_t *api_session_opened(struct api_call *c);
+json_t *api_session_closed(struct api_call *c);
 
 json_t *api_describe(struct api_call *c);
 

@@ -1,4 +1,4 @@
-/* The routes for single sign-on with OpenID Connect. They need no login. */
+/* The routes for sessions, and for single sign-on with OpenID Connect, which need no login. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +16,100 @@ bool api_needs_no_login(const char *method, const char *target, size_t body_size
         }
     }
     return false;
+}
+
+/* ---- sessions ---- */
+
+/* Make the result of @session the answer of @c. */
+static void answer_session(struct api_call *c, const struct service_session *session, const char *user)
+{
+    if (session->error != 0) {
+        api_fail(c, session->error, "%s", session->text != NULL ? session->text : "");
+        return;
+    }
+    Cairn__Native__SessionDocument *m = message_new(&cairn__native__session_document__descriptor);
+
+    c->parts[c->n_parts++].answer = m;
+    if (api_set_text(m, "token", session->token) && api_set_text(m, "user", user) &&
+        api_set_text(m, "warning", session->text != NULL ? session->text : "")) {
+        m->lifetime_ms = session->lifetime_ms;
+    } else {
+        c->error = ERR_NOMEM;
+    }
+}
+
+struct session_call {
+    struct service_session session;
+    struct api_call *call;
+};
+
+static void session_call_done(struct service_session *session)
+{
+    struct session_call *r = container_of(session, struct session_call, session);
+    struct api_call *c = r->call;
+
+    answer_session(c, session, c->ctx->who->principal);
+    explicit_bzero(r, sizeof *r);
+    free(r);
+    api_release(c);
+}
+
+/* NULL: the request has failed. */
+static struct service_session *session_call_new(struct api_call *c)
+{
+    struct session_call *r = malloc(sizeof *r);
+
+    if (r == NULL) {
+        c->error = ERR_NOMEM;
+        return NULL;
+    }
+    *r = (struct session_call){{.done = session_call_done}, c};
+    c->pending++;
+    return &r->session;
+}
+
+void api_ask_open_session(struct api_call *c)
+{
+    const char *method = c->ctx->who->hash != 0 ? "password" : "token";
+    struct service_session *session = session_call_new(c);
+
+    if (session != NULL) {
+        service_session_open(c->service, c->ctx, c->ctx->who->has_session ? "session" : method, session);
+    }
+}
+
+void api_ask_close_session(struct api_call *c)
+{
+    struct service_session *session = session_call_new(c);
+
+    if (session != NULL) {
+        service_session_close(c->service, ((Cairn__Native__SessionDocument *)c->request)->token, session);
+    }
+}
+
+json_t *api_session_opened(struct api_call *c)
+{
+    const Cairn__Native__SessionDocument *m = c->parts[0].answer;
+    json_t *json = message_json(m);
+
+    if (m->warning[0] == '\0') {
+        json_object_del(json, "warning");
+    }
+    return json;
+}
+
+json_t *api_session_closed(struct api_call *c)
+{
+    const Cairn__Native__SessionDocument *m = c->parts[0].answer;
+
+    return json_pack("{s:s*}", "warning", m->warning[0] != '\0' ? m->warning : NULL);
+}
+
+/* ---- single sign-on ---- */
+
+json_t *api_session(struct api_call *c)
+{
+    return message_json(c->request);
 }
 
 /* The first two requests have no fields that a client may set, so they can carry their results. */
@@ -59,14 +153,7 @@ static void on_redeemed(struct service_oidc *o)
     if (o->error != 0) {
         api_fail(c, o->error, "%s", o->text);
     } else {
-        Cairn__Native__SessionDocument *session = message_new(c->route->response);
-
-        c->parts[c->n_parts++].answer = session;
-        if (api_set_text(session, "token", o->session) && api_set_text(session, "user", o->user)) {
-            session->lifetime_ms = o->lifetime_ms;
-        } else {
-            c->error = ERR_NOMEM;
-        }
+        answer_session(c, &o->session, o->user);
     }
     explicit_bzero(r, sizeof *r);
     free(r);

@@ -5,7 +5,6 @@
 #include <microhttpd.h>
 
 #include "node/service/console/service_console.h"
-#include "node/service/access/service_session.h"
 #include "node/service/service_joined.h"
 #include "node/service/service_view.h"
 #include "proto/auth/host.h"
@@ -50,12 +49,14 @@ static void logged_in(struct service_login_step *step)
     }
 }
 
-static void resume_session(struct http_gate *gate)
+static void resumed(struct service_session *session)
 {
-    if (service_session_resume(gate->service, gate->ctx, gate->who, gate->authorization + strlen(SESSION_SCHEME))) {
-        admit(gate);
+    struct http_gate *gate = container_of(session, struct http_gate, session);
+
+    if (session->error != 0) {
+        finish(gate, session->error, session->text != NULL ? session->text : err_text(session->error));
     } else {
-        finish(gate, ERR_AUTHENTICATION, "the session has expired: log in again");
+        admit(gate);
     }
 }
 
@@ -92,7 +93,9 @@ static void started(struct service_wait *start, int error)
     } else if (gate->authorization == NULL || service_mechanisms(gate->service, gate->ctx, names) == 0) {
         admit(gate);
     } else if (gate->console && strncasecmp(gate->authorization, SESSION_SCHEME, strlen(SESSION_SCHEME)) == 0) {
-        resume_session(gate);
+        gate->session.done = resumed;
+        service_session_resume(gate->service, gate->ctx, gate->who, gate->authorization + strlen(SESSION_SCHEME),
+                               &gate->session);
     } else {
         gate->step.login = &gate->login;
         gate->step.who = gate->who;

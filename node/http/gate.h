@@ -6,6 +6,7 @@
 
 #include "node/http/relay.h"
 #include "node/service/access/service_login.h"
+#include "node/service/access/service_session.h"
 #include "node/service/service_rights.h"
 
 /* The caller embeds it, zeroed. All that it points to is borrowed until @done. */
@@ -27,6 +28,7 @@ struct http_gate {
     struct service_wait start;
     struct service_login login;
     struct service_login_step step;
+    struct service_session session;
 };
 
 void http_gate_pass(struct http_gate *gate);

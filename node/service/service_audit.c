@@ -132,6 +132,14 @@ void service_audit(struct service *s, const struct service_context *ctx, const c
     free(hidden);
 }
 
+void audit_each(struct service *s, const struct service_context *ctx, const char *outcome, const char *detail)
+{
+    struct event e;
+
+    describe(&e, ctx, ctx->who->principal, outcome, detail);
+    write_event(s, &e, 1, NULL);
+}
+
 void audit_repeated(struct service *s, const struct service_context *ctx, const char *user, const char *outcome,
                     const char *detail)
 {

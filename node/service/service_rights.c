@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cluster/condition.h"
+#include "node/fsm/metadata/metadata_sessions.h"
 #include "node/service/service_guard.h"
 #include "proto/base/mutant.h"
 
@@ -260,6 +261,9 @@ const char *service_expels(const struct service *s, const struct service_context
     }
     if (who->hash != 0 && !password_holds(s, who) && !MUTANT(REMOVED_USER_STAYS)) {
         return "its user was removed, or has another password now";
+    }
+    if (who->has_session && session_table_find(metadata_fsm_sessions(service_metadata(s)), who->session) == NULL) {
+        return "its session has ended";
     }
     if (who->offered && guard_authentication(s, ctx->listener) != AUTHENTICATION_OFF) {
         return "its listener authenticates clients now";

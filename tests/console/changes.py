@@ -2,6 +2,7 @@
 
 import json
 import re
+from pathlib import Path
 
 from scene import HOSTILE, PASSWORD, b64, check, same, wait_until
 
@@ -187,14 +188,15 @@ def sessions(s):
     first, second = log_in(eve), log_in(eve)
     same("her topics", s.api("topics", headers=first), [])
     s.api("topics/orders", "DELETE", headers=first, status=403)
-    s.api("topics", headers=first, node=2, status=401)
+    s.api("topics", headers=first, node=2)
     s.api("topics", headers={"Authorization": "Session "}, status=401)
     s.api("topics", headers={**first, "Origin": "http://127.0.0.1:1"}, status=403)
     renewed = s.api("session", "POST", {}, headers=first)
     check(renewed["lifetime_ms"] <= 12 * 3600 * 1000 and renewed["user"] == "eve", renewed)
 
-    s.api("session/close", "POST", {"token": second["Authorization"].split()[1]}, headers=second)
-    s.api("topics", headers=second, status=401)
+    s.api("session/close", "POST", {"token": second["Authorization"].split()[1]}, headers=second, node=2)
+    for node in s.nodes:
+        s.api("topics", headers=second, node=node, status=401)
     s.api("topics", headers=first)
 
     other = log_in({})
@@ -203,6 +205,21 @@ def sessions(s):
     s.api("topics", headers=newest[0])
     s.api("users/eve", "POST", {"password": "second"}, headers=other)
     s.api("topics", headers=newest[0], status=401)
+    same("her audited sign-ins", len(re.findall(r'audit user="eve".* call=sign_in outcome=done', s.nodes[1].log())), 35)
+
+    with s.open("topics/orders/records?follow&from_offset=-1&progress", headers=(ending := log_in({}))) as stream:
+        s.api("session/close", "POST", {"token": ending["Authorization"].split()[1]}, node=3)
+        same("a search after its logout", json.loads(stream.readlines()[-1])["error"], "AUTHENTICATION")
+
+    for node in s.nodes.values():
+        node.kill()
+    stored = b"".join(path.read_bytes() for path in Path(s.nodes[1].data_dir).rglob("*") if path.is_file())
+    token = other["Authorization"].split()[1]
+    check(token.encode() not in stored and token not in s.nodes[1].log(), "the node has written a session's token")
+    for node in s.nodes.values():
+        node.start()
+    for node in s.nodes:
+        s.api("users", headers=other, node=node)
 
 
 def reviews(s):

@@ -635,8 +635,15 @@ class Tour:
         stored = self.b.js("JSON.stringify([{...sessionStorage}, {...localStorage}, document.cookie])")
         check(PASSWORD not in stored and b64(b"root:" + PASSWORD.encode()) not in stored, "the browser stores the password")
         session = {"Authorization": self.b.js("JSON.parse(sessionStorage.login).authorization")}
-        self.s.api("topics", headers=session)
+        self.s.api("topics", headers=session, node=2)
+        first_tab = self.b.current_window_handle
+        self.b.switch_to.new_window("tab")
+        self.b.get(self.b.home)
+        self.b.shows("Log out root", "CLI: cairn")
         self.b.press("Log out")
+        self.b.shows("To use a token")
+        self.b.close()
+        self.b.switch_to.window(first_tab)
         wait_until("the page has reloaded", lambda: self.b.find_elements("css selector", ".login"), 90, 0.2)
         self.s.api("topics", headers=session, status=401)
         self.s.user = "root"

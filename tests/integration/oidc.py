@@ -162,6 +162,10 @@ class SignIn:
         self.provider.key = Key(self.cluster.dir, "rotated", "P-256")
         self.expect("session/code", self.code(), 200, "ann")
         check("no ACL allows anything to user ann" in self.node.log(), "a refusal is not in the audit log")
+        check('call=sign_in outcome=done count=1 detail="method=sso' in self.node.log(), "a sign-in is not audited")
+        self.cluster.cairn("user delete ann")  # the cluster has nothing of her but sessions
+        self.expect("topics", None, 401, "log in again", Authorization="Session " + session["token"])
+        self.cluster.cairn("user delete ann", 1, "there is no user")
 
     def client_id_only_once(self):
         self.provider.is_okta = True

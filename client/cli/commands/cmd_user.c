@@ -150,18 +150,25 @@ static int run_verifier(struct cli *cli, const struct command *command, int argc
 
 /* ---- changes ----------------------------------------------------------------------------------------------------- */
 
+static bool has_user(const struct cairn_access *all, const char *name)
+{
+    for (size_t i = 0; i < all->user_count; i++) {
+        if (strcmp(all->users[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int expect_user(struct cli *cli, const char *name, bool wanted)
 {
     struct cairn_access *all;
     struct cairn_error error;
-    bool exists = false;
 
     if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_USERS, cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
-    for (size_t i = 0; i < all->user_count; i++) {
-        exists = exists || strcmp(all->users[i].name, name) == 0;
-    }
+    bool exists = has_user(all, name);
     cairn_access_free(all);
     if (exists != wanted) {
         fprintf(stderr,
@@ -237,8 +244,8 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     if (rv >= 0) {
         return rv;
     }
-    if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_ACLS | CAIRN_ACCESS_ROLES, cli_left_ms(cli), &all,
-                                &error) != 0) {
+    if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_USERS | CAIRN_ACCESS_ACLS | CAIRN_ACCESS_ROLES,
+                                cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
     allows = calloc(all->acl_count + 1, sizeof *allows);
@@ -256,10 +263,18 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     }
     remove.acls = allows;
     bool has_role = is_member(all, user.name);
-    /* A user who comes with a certificate or a token has nothing but its rules and roles. */
-    rv = remove.acl_count > 0 || has_role ? EXIT_OK : expect_user(cli, user.name, true);
-    if (rv == EXIT_OK) {
+    /* A user who comes with a certificate or a token has nothing but its rules and roles. If a token gives it the roles,
+     * it has only sessions, which cannot be listed. */
+    bool is_listed = remove.acl_count > 0 || has_role || has_user(all, user.name);
+    if (is_listed || all->acl_count > 0 || cairn_access_admin_role(all, 0) != NULL) {
         rv = revocation_run(cli, (struct access_side){.access = &remove}, user.name, a.require_all, &done);
+    } else {
+        rv = EXIT_OK;
+    }
+    if (rv == EXIT_OK && !is_listed && done.removed == 0) {
+        json_decref(done.unconfirmed_nodes);
+        fprintf(stderr, "cairn: there is no user %s\n", escaped(user.name));
+        rv = EXIT_FAILED;
     }
     free(allows);
     cairn_access_free(all);
@@ -377,7 +392,7 @@ const struct command command_user_alter = {
 
 const struct command command_user_delete = {
     .name = "user delete",
-    .summary = "Delete a user and its allow rules, and close its connections",
+    .summary = "Delete a user and its allow rules, and end its connections and console sessions",
     .operands = "NAME",
     .examples = "  cairn user delete billing\n",
     .notes = "Deny rules remain, also those of its roles, because a certificate or a token can have the same name. "

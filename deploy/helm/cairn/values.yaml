@@ -133,7 +133,7 @@ serviceAccount:
   annotations: {} # for a cloud identity, such as eks.amazonaws.com/role-arn
 
 # Added to the nodes' pods, in the syntax of Kubernetes. For example, single sign-on with the client secret in the key
-# "secret" of the Secret cairn-oidc. The redirect URL must lead to one pod, or to a load balancer with sticky sessions.
+# "secret" of the Secret cairn-oidc.
 #   config:
 #     oauth.issuer: https://login.example.com/realms/main
 #     oauth.roles.claim: groups

@@ -82,6 +82,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
     restore_job_free(m);
     registry_free(&m->registry);
     access_close(&m->access);
+    session_table_close(&m->sessions);
     free(m);
 }
 
@@ -311,6 +312,7 @@ int metadata_apply_change_access(struct metadata_fsm *m, const Cairn__Command__M
     }
     reply->error = access_apply(&m->access, command->change_access, &reply->value, reply->text);
     if (reply->error == 0) {
+        metadata_end_sessions(m, command->change_access->remove, reply);
         return mirror_removals_note_access(m, command->change_access);
     }
     return reply->error == ERR_NOMEM ? ERR_NOMEM : 0;
@@ -393,8 +395,10 @@ int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct
     /* A restore that is cancelled takes back the users and configs that it has added. */
     bool concerns_access = c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS ||
                            c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS ||
+                           c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CLOSE_SESSION ||
                            c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_RESTORE;
-    silent = concerns_registry(c) || c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN;
+    silent = concerns_registry(c) || c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN ||
+             c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_OPEN_SESSION;
     cairn__command__metadata_command__free_unpacked(c, NULL);
     if (rv != 0) {
         return rv;
@@ -560,6 +564,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     crc = metadata_mirrors_digest(m, crc);
     crc = restore_job_digest(m, crc);
     crc = metadata_backup_digest(&m->backup, crc);
+    crc = session_table_digest(&m->sessions, crc);
     return registry_digest(&m->registry, access_digest(&m->access, crc));
 }
 

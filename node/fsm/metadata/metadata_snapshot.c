@@ -1,6 +1,6 @@
 /* The cluster's metadata as items (proto/native/state.proto): a head, the configs that it has no room for, the nodes,
  * the mirrors, each topic with its partitions behind it, the coordinators in the same way, the ids of deleted topics, the schema
- * registry, and users with their rights. */
+ * registry, users with their rights, and the console's sessions. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -217,6 +217,7 @@ enum {
     STEP_REGISTRY,
     STEP_KEYS,
     STEP_ACCESS,
+    STEP_SESSIONS,
     STEP_END
 };
 
@@ -343,6 +344,12 @@ static int encode(const void *fsm, struct snapshot *s)
         return rv;
     case STEP_ACCESS:
         rv = access_encode(&m->access, s, &last);
+        if (last) {
+            go_to(s, STEP_SESSIONS, NULL);
+        }
+        return rv;
+    case STEP_SESSIONS:
+        rv = session_table_encode(&m->sessions, s, &last);
         if (last) {
             go_to(s, STEP_END, NULL);
         }
@@ -581,6 +588,9 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
         rv = registry_restore(&m->registry, item);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_ACCESS) {
         rv = take_access(m, item->access);
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_SESSION) {
+        rv = session_table_add(&m->sessions, item->session, 0);
+        rv = rv == ERR_INVALID ? ERR_MALFORMED : rv;
     } else {
         rv = ERR_VERSION;
     }

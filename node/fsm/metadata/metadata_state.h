@@ -3,6 +3,7 @@
 #define CAIRN_FSM_METADATA_STATE_H
 
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/access/session_table.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_changes.h"
@@ -97,6 +98,7 @@ struct metadata_fsm {
     struct topic_item *coordinators; /* not in the topic tables; NULL: not created yet */
     struct metadata_topic offsets_topic; /* derived from @coordinators, whose partitions it borrows */
     struct access access;
+    struct session_table sessions;
     struct registry registry;
     struct metadata_backup backup;
     struct metadata_mirror *mirrors[MIRRORS_MAX]; /* in order of creation */
@@ -157,6 +159,8 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(CHANGE_MIRROR_TOPICS, change_mirror_topics, MIRROR_VERSION)                                                      \
     X(REVERSE_TOPIC, reverse_topic, MIRROR_REVERSE_VERSION)                                                            \
     X(CHANGE_RESTORE, change_restore, RESTORE_VERSION)                                                                 \
+    X(OPEN_SESSION, open_session, SHARED_SESSIONS_VERSION)                                                             \
+    X(CLOSE_SESSION, close_session, SHARED_SESSIONS_VERSION)                                                           \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)
 
 /* @index is that of the command's entry. A refusal is written to @reply and changes nothing. Errors: ERR_NOMEM. */
@@ -213,6 +217,10 @@ void metadata_mirrors_free(struct metadata_fsm *m);
 /* mirror_removals.c. After a change was applied. Errors: ERR_NOMEM. */
 int mirror_removals_note_access(struct metadata_fsm *m, const Cairn__Native__AccessChange *change) MUST_USE;
 int mirror_removals_note_configs(struct metadata_fsm *m, const Cairn__Command__SetConfigs *change) MUST_USE;
+
+/* metadata_sessions.c. After a change of access was applied: end the sessions of the users that it deletes. If it has
+ * removed nothing else, they count as one item in @reply. */
+void metadata_end_sessions(struct metadata_fsm *m, const AccessItems *remove, struct metadata_reply *reply);
 
 /* restore_losses.c. A refusal is written to @reply. Errors: ERR_NOMEM. */
 int restore_losses_report(struct restore_job *job, const Cairn__Native__RestoreLosses *c, uint64_t index,

@@ -1,7 +1,8 @@
-// Requests to /api/v1. The password stays in this page's memory. Across reloads, the tab keeps only a session token,
-// which is not a cookie, so no other site can use it.
+// Requests to /api/v1. The browser stores only a session token. It is not a cookie, so no other site can use it.
 export const session = {user: null, authorization: null, refused: null, warning: null}
-try { Object.assign(session, JSON.parse(sessionStorage.login)) } catch { /* no login yet, or storage is disabled */ }
+// A new tab finds the login under this key of localStorage. One proxy may serve several clusters at different paths.
+export const SHARED_LOGIN = 'login ' + location.pathname
+try { Object.assign(session, JSON.parse(sessionStorage.login ?? localStorage[SHARED_LOGIN])) } catch { /* no login yet, or no storage */ }
 
 export const utf8 = text => new TextEncoder().encode(text)
 export const fromBase64 = text => Uint8Array.from(atob(text), c => c.charCodeAt())

@@ -1,6 +1,6 @@
 // The frame around the pages, and the login.
-import {button, closeChange, field, html, isLoading, note, on, paintChange, place, post, redraw, session, show, start, utf8}
-  from './common.js'
+import {SHARED_LOGIN, button, closeChange, field, html, isLoading, note, on, paintChange, place, post, redraw, sentences, session, show,
+  start, toast, utf8} from './common.js'
 import {acls, users} from './access.js'
 import {backup} from './backup.js'
 import {clients} from './clients.js'
@@ -23,28 +23,45 @@ const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], 
   ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users],
   ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
 const main = document.querySelector('main')
-let shown, isChecking
+let shown, isChecking, logoutWarning
+try { ({logoutWarning} = sessionStorage), delete sessionStorage.logoutWarning } catch { /* no storage */ }
 
 async function logIn({user, password}) {
   session.user = user || 'with a token'
   session.authorization = user ? 'Basic ' + btoa(String.fromCharCode(...utf8(`${user}:${password}`))) : 'Bearer ' + password
   isChecking = true
+  logoutWarning = null
   session.refused = await post('session').then(remember, error => error)
   isChecking = false
   redraw()
 }
 
-function remember({user, token}) {
-  Object.assign(session, {user, token})
-  try { sessionStorage.login = JSON.stringify({user, token, authorization: 'Session ' + token}) } catch { /* a reload logs out */ }
+// With a warning, only one node knows the session. Behind a load balancer, a password in the page's memory still works.
+function remember({user, token, warning}) {
+  const login = {user, token, authorization: 'Session ' + token}
+  Object.assign(session, login, warning && session.authorization && {authorization: session.authorization})
+  if (warning) toast(sentences([warning]))
+  try { localStorage[SHARED_LOGIN] = sessionStorage.login = JSON.stringify(login) } catch { /* a reload logs out */ }
 }
 
 async function logOut() {
-  await post('session/close', {token: session.token}).catch(() => {})
-  try { sessionStorage.clear() } finally { location.reload() }
+  const {warning} = await post('session/close', {token: session.token}).catch(error => ({
+    warning: error.code !== 'AUTHENTICATION' && `this browser has forgotten the session, but it may be valid until it expires. ${error.message}`}))
+  try {
+    sessionStorage.clear()
+    localStorage.removeItem(SHARED_LOGIN)
+    if (warning) sessionStorage.logoutWarning = sentences([warning])
+  } finally { location.reload() }
 }
 
-const login = () => html`<form class="login" data-submit="${on(logIn)}"><h1>Log in</h1>${signInSection()}
+// Another tab has logged in or out.
+addEventListener('storage', ({key}) => {
+  if (key !== SHARED_LOGIN) return
+  delete sessionStorage.login
+  location.reload()
+})
+
+const login = () => html`<form class="login" data-submit="${on(logIn)}"><h1>Log in</h1>${note(logoutWarning)}${signInSection()}
   <p class="soft">To use a token, leave the user empty.</p>
   <div class="fields">${field('User', 'user', '', html`autocomplete="username"`)}
   ${field('Password or token', 'password', '', html`type="password" required autocomplete="current-password"`)}</div>

@@ -33,7 +33,7 @@ async function redeem(response, remember) {
   history.replaceState(null, '', location.pathname + hash)
   if (response.has('error')) throw new Error('The provider has refused the sign-in: ' + (response.get('error_description') ?? response.get('error')))
   remember(await post('session/code', {code: response.get('code') ?? '', verifier, iss: response.get('iss') ?? ''}))
-  Object.assign(session, {authorization: 'Session ' + session.token, refused: null})
+  session.refused = null
 }
 
 // Continues a sign-in that has led to this page. remember() gets the new session.

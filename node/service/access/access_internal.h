@@ -2,6 +2,7 @@
 #ifndef CAIRN_SERVICE_ACCESS_INTERNAL_H
 #define CAIRN_SERVICE_ACCESS_INTERNAL_H
 
+#include "node/fsm/access/session_table.h"
 #include "node/service/access/oauth_keys.h"
 #include "node/service/service_guard.h"
 
@@ -18,7 +19,10 @@ struct access_feature {
     /* tokens */
     struct oauth_keys oauth_keys;
     struct oauth_keys services_keys; /* of the second issuer */
-    struct list sessions; /* service_session.h */
+    /* service_session.h */
+    struct session_table sessions; /* the local ones */
+    uint64_t sessions_index;       /* metadata_fsm_access_index() when they were last used */
+    struct list logouts;           /* that are not committed yet */
     /* single sign-on */
     struct oidc_discovery *oidc; /* NULL: it is off */
     unsigned oidc_exchanges;     /* under way */
@@ -31,7 +35,6 @@ struct access_feature {
 
 /* Bytes that nobody can guess. Errors: ERR_NOMEM. */
 int guard_random(struct service *s, uint8_t out[GUARD_DIGEST_SIZE]) MUST_USE;
-void sessions_close(struct access_feature *access);
 struct audit_topic *audit_topic_new(struct service *s) MUST_USE; /* NULL: out of memory */
 void audit_topic_free(struct audit_topic *t);                    /* NULL is allowed */
 

@@ -175,14 +175,14 @@ int service_init_access(struct service *s)
     if (s->access == NULL) {
         return ERR_NOMEM;
     }
-    list_init(&s->access->sessions);
+    list_init(&s->access->logouts);
     s->access->topic = audit_topic_new(s);
     return s->access->topic == NULL ? ERR_NOMEM : 0;
 }
 
 void service_free_access(struct service *s)
 {
-    sessions_close(s->access);
+    session_table_close(&s->access->sessions);
     audit_topic_free(s->access->topic);
     oauth_keys_close(&s->access->oauth_keys);
     oauth_keys_close(&s->access->services_keys);

@@ -149,6 +149,14 @@ static bool has_own_allow_rule(const struct access *a, const struct service_iden
     return false;
 }
 
+static void open_session_done(struct service_session *session)
+{
+    struct service_oidc *o = container_of(session, struct service_oidc, session);
+
+    o->error = session->error;
+    finish(&o->wait, 0);
+}
+
 static void open_session(struct service_oidc *o, struct service_identity *who)
 {
     struct service *s = o->service;
@@ -168,8 +176,8 @@ static void open_session(struct service_oidc *o, struct service_identity *who)
         return;
     }
     who->expires_ms = env_now_ms(s->env) + (max_ms != 0 && max_ms < lifetime_ms ? max_ms : lifetime_ms);
-    o->error = service_session_open(s, &as_user, o->session, &o->lifetime_ms);
-    finish(&o->wait, 0);
+    o->session.done = open_session_done;
+    service_session_open(s, &as_user, "sso", &o->session);
 }
 
 static bool has_fresh_keys(struct service *s, struct service_wait *wait)

@@ -32,8 +32,7 @@ struct service_oidc {
     int error;
     char text[ERRMSG_SIZE];
     char user[SERVICE_PRINCIPAL_SIZE];
-    char session[SERVICE_SESSION_TOKEN_SIZE];
-    uint64_t lifetime_ms;
+    struct service_session session;
     /* used by the service */
     struct service *service;
     const struct service_context *ctx;
