@@ -75,6 +75,11 @@ CHANGES = {
     "external.nodePorts.kafka": ("31000", "external.type=NodePort,external.host=a"),
     "external.nodePorts.http": ("31000", "external.type=NodePort,external.host=a"),
     "external.annotations": ('{"a": "b"}', "external.type=NodePort,external.host=a"),
+    "ingress.host": ('"cairn.example.com"', ""),
+    "ingress.className": ('"nginx"', "ingress.host=a"),
+    "ingress.tlsSecret": ('"console"', "ingress.host=a"),
+    "ingress.annotations": ('{"a": "b"}', "ingress.host=a"),
+    "ingress.serviceAnnotations": ('{"a": "b"}', "ingress.host=a"),
     "monitoring.enabled": ("false", MONITORED),
     "monitoring.credentialsSecret": ('"other"', MONITORED),
     "monitoring.job": ('"logs"', MONITORED),
@@ -128,6 +133,10 @@ MISTAKES = {
     "tls.enabled=false,tls.layout=cairn": "need tls.enabled",
     "tls.layout=cairn,tls.clientCaSecret=clients": "need tls.layout",
     "monitoring.enabled=true": "credentialsSecret is required",
+    "ingress.className=nginx": "ingress.host is required",
+    "ingress.host=https://a": "host",
+    "ingress.host=10.0.0.1": "host",
+    "ingress.host=a,tls.enabled=false": "needs tls.enabled",
     "external.host=a": "need external.type",
     "external.type=NodePort": "external.host is required",
     "external.type=LoadBalancer,external.host=a": "must contain {n}",
@@ -227,6 +236,16 @@ class Chart(unittest.TestCase):
                 printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
                 dirs = f"{top}/cairn{first},{top}/cairn-2/log"
                 self.assertEqual(printed, f"log.max.bytes = {limit}\nlog.dirs = {dirs}\nshards = {shards}\n")
+
+    def test_ingress_leads_to_ready_pods_that_know_its_host(self):
+        for config, hosts in ("", "cairn.example.com"), (r",config.http\.hosts=other", "other,cairn.example.com"):
+            objects = render("ingress.host=cairn.example.com" + config)
+            self.assertIn({"name": "CAIRND_HTTP_HOSTS", "value": hosts}, pod_of(objects)["containers"][0]["env"])
+        (rule,) = objects["Ingress", "cairn-console"]["spec"]["rules"]
+        backend = rule["http"]["paths"][0]["backend"]["service"]
+        service = objects["Service", backend["name"]]["spec"]
+        self.assertEqual((rule["host"], backend["port"]["number"]), ("cairn.example.com", service["ports"][0]["port"]))
+        self.assertNotIn("publishNotReadyAddresses", service)
 
     def test_a_hundred_nodes(self):
         objects = render("replicas=100,nodeIds.99=1099")

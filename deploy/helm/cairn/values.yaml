@@ -104,6 +104,16 @@ external:
   nodePorts: {client: 30400, kafka: 30500, http: 30600}
   annotations: {}
 
+# An Ingress for the console, the HTTP API and the schema registry. It leads to all pods that are ready, and needs no
+# sticky sessions. The controller must use HTTPS towards the pods; the chart sets that annotation for ingress-nginx.
+# ACLs and the audit log see the controller's address.
+ingress:
+  host: "" # such as cairn.example.com, which is added to http.hosts; empty: no Ingress
+  className: "" # empty: the default class
+  tlsSecret: "" # the certificate for the host; empty: the controller's default
+  annotations: {}
+  serviceAnnotations: {} # for the Service RELEASE-console, from which some controllers read their settings
+
 # A ServiceMonitor and a PrometheusRule with Cairn's alerts, for the Prometheus Operator.
 monitoring:
   enabled: false

@@ -94,7 +94,11 @@ spec:
             - {name: CAIRND_INSECURE, value: "{{ not $tls.enabled }}"}
             - {name: CAIRND_DATA_DIR, value: /var/lib/cairn/data} # the volume itself belongs to root
             - {name: CAIRN_BOOTSTRAP, value: "unix:$(CAIRND_DATA_DIR)/admin.sock"}
-            {{- range $key, $value := .Values.config }}
+            {{- $config := deepCopy (.Values.config | default dict) }}
+            {{- with (.Values.ingress).host }}
+            {{- $_ := set $config "http.hosts" (list (get $config "http.hosts") . | compact | join ",") }}
+            {{- end }}
+            {{- range $key, $value := $config }}
             - name: CAIRND_{{ $key | replace "." "_" | upper }}
               {{- /* Kubernetes would expand $(NAME), and turn $$ into $. */}}
               value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | toJson }}

@@ -89,6 +89,14 @@
 {{- end }}
 {{- end }}
 
+{{- with .Values.ingress }}
+{{- if and (not .host) (or .className .tlsSecret .annotations .serviceAnnotations) }}
+{{- fail "ingress.host is required: it is the name by which browsers reach the console" }}
+{{- else if and .host (not $.Values.tls.enabled) }}
+{{- fail "ingress needs tls.enabled=true: without TLS, the console does not answer other machines" }}
+{{- end }}
+{{- end }}
+
 {{- with .Values.external }}
 {{- if and (eq .type "None") (or .host .annotations) }}
 {{- fail "external.host and external.annotations need external.type=LoadBalancer or NodePort" }}
