@@ -22,70 +22,90 @@ void api_alter_access(struct api_call *c, AccessItems *remove, AccessItems *put)
     api_ask(c, &m);
 }
 
-static const AccessItems *described(const struct api_call *c)
+const Cairn__Native__DescribeAccessResponse *api_described(const struct api_call *c)
 {
-    return ((const Cairn__Native__DescribeAccessResponse *)c->parts[0].answer)->items;
+    return c->parts[0].answer;
 }
 
-json_t *api_access_removed(struct api_call *c)
-{
-    const Cairn__Native__AlterAccessResponse *response = c->parts[0].answer;
-
-    return response->removed > 0 ? message_json(response) : api_fail(c, ERR_NOT_FOUND, "no such user, ACL or quota");
-}
-
-/* ---- users ---- */
-
-/* Both tables are sorted by user. Adds the one with the smaller name, and advances past it. False: out of memory. */
-static bool add_user(Cairn__Native__UserList *list, const AccessItems *all, size_t *credential, size_t *admin)
-{
-    bool admin_is_next =
-        *credential == all->n_credentials ||
-        (*admin < all->n_admins && strcmp(all->admins[*admin]->user, all->credentials[*credential]->user) < 0);
-    const char *name = admin_is_next ? all->admins[*admin]->user : all->credentials[*credential]->user;
-    Cairn__Native__UserDocument *user = message_add(list, "users");
-
-    if (!api_set_text(user, "name", name)) {
-        return false;
-    }
-    for (; *credential < all->n_credentials && strcmp(all->credentials[*credential]->user, name) == 0; ++*credential) {
-        user->scram_sha_256 |= all->credentials[*credential]->mechanism == SCRAM_SHA_256;
-        user->scram_sha_512 |= all->credentials[*credential]->mechanism == SCRAM_SHA_512;
-    }
-    user->admin = *admin < all->n_admins && strcmp(all->admins[*admin]->user, name) == 0;
-    *admin += user->admin ? 1 : 0;
-    return true;
-}
-
-/* This runs on the HTTP thread, so it reads the tables of the response, and not those of the hub. */
-static bool set_admin_role(const AccessItems *all, Cairn__Native__UserDocument *user)
+struct access api_access_of(const AccessItems *all)
 {
     struct access access = {0};
 
     for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
         access.tables[table].items = access_items(all, table, &access.tables[table].n);
     }
-    const Admin *admin = access_find_admin(&access, user->name, ACL_EVERY, (struct access_names){"", NULL});
-
-    return api_set_text(user, "admin_role", admin != NULL ? admin->role : "");
+    return access;
 }
 
+json_t *api_access_removed(struct api_call *c)
+{
+    const Cairn__Native__AlterAccessResponse *response = c->parts[0].answer;
+
+    return response->removed > 0 ? message_json(response)
+                                 : api_fail(c, ERR_NOT_FOUND, "no such user, ACL, quota or member of a role");
+}
+
+/* ---- users ---- */
+
+/* The role that makes @user an administrator, or "". */
+static const char *admin_role_of(const struct access *a, const char *user)
+{
+    const Admin *admin = access_find_admin(a, user, ACL_EVERY, (struct access_names){"", NULL});
+
+    return admin != NULL ? admin->role : "";
+}
+
+/* False: out of memory. */
+static bool add_user(Cairn__Native__UserList *list, const struct access *a, const char *name)
+{
+    Cairn__Native__UserDocument *user = message_add(list, "users");
+
+    if (!api_set_text(user, "name", name)) {
+        return false;
+    }
+    user->scram_sha_256 = access_credential(a, name, SCRAM_SHA_256) != NULL;
+    user->scram_sha_512 = access_credential(a, name, SCRAM_SHA_512) != NULL;
+    user->admin = access_admin(a, name) != NULL;
+    return api_set_text(user, "admin_role", admin_role_of(a, name));
+}
+
+bool api_add_admin_roles(void *list, const AccessItems *all)
+{
+    bool ok = list != NULL;
+
+    for (size_t i = 0; ok && i < all->n_admins && all->admins[i]->role[0] != '\0'; i++) { /* roles sort first */
+        ok = api_set_text(list, "admin_roles", all->admins[i]->role);
+    }
+    return ok;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const Cairn__Native__UserDocument *)a)->name, ((const Cairn__Native__UserDocument *)b)->name);
+}
+
+/* Everybody who has a password or is an administrator, by name or by a role. */
 json_t *api_users(struct api_call *c)
 {
     Cairn__Native__UserList *list = message_new(c->route->shown);
-    const AccessItems *all = described(c);
-    bool ok = list != NULL;
-    size_t credential = 0;
-    size_t admin = 0;
-    json_t *json;
+    const AccessItems *all = api_described(c)->items;
+    const struct access a = api_access_of(all);
+    bool ok = api_add_admin_roles(list, all);
+    json_t *json = NULL;
 
-    while (admin < all->n_admins && all->admins[admin]->role[0] != '\0') { /* roles sort first */
-        admin++;
+    for (size_t i = 0; ok && i < all->n_credentials; i++) {
+        ok = add_user(list, &a, all->credentials[i]->user);
     }
-    while (ok && (credential < all->n_credentials || admin < all->n_admins)) {
-        ok = add_user(list, all, &credential, &admin) && set_admin_role(all, list->users[list->n_users - 1]);
+    for (size_t i = 0; ok && i < all->n_admins; i++) {
+        ok = all->admins[i]->role[0] != '\0' || add_user(list, &a, all->admins[i]->user);
     }
-    json = ok ? message_json(api_page(c, list, "users")) : NULL;
+    for (size_t i = 0; ok && i < all->n_members; i++) {
+        ok = admin_role_of(&a, all->members[i]->user)[0] == '\0' || add_user(list, &a, all->members[i]->user);
+    }
+    if (ok) {
+        message_sort(list, "users", by_name, true);
+        json = message_json(api_page(c, list, "users"));
+    }
     message_free(list);
     return json;
 }
@@ -220,10 +240,8 @@ void api_ask_delete_user(struct api_call *c)
 
 /* ---- ACLs ---- */
 
-static bool add_acl(Cairn__Native__AclList *list, const Acl *acl)
+bool api_describe_acl(Cairn__Native__AclDocument *out, const Acl *acl)
 {
-    Cairn__Native__AclDocument *out = message_add(list, "acls");
-
     if (out == NULL) {
         return false;
     }
@@ -237,22 +255,21 @@ static bool add_acl(Cairn__Native__AclList *list, const Acl *acl)
 json_t *api_acls(struct api_call *c)
 {
     Cairn__Native__AclList *list = message_new(c->route->shown);
-    const AccessItems *all = described(c);
+    const AccessItems *all = api_described(c)->items;
     bool ok = list != NULL;
     json_t *json;
 
     for (size_t i = 0; ok && i < all->n_acls; i++) {
-        ok = add_acl(list, all->acls[i]);
+        ok = api_describe_acl(message_add(list, "acls"), all->acls[i]);
     }
     json = ok ? message_json(api_page(c, list, "acls")) : NULL;
     message_free(list);
     return json;
 }
 
-/* @out borrows the strings of the request. */
-static bool read_acl(struct api_call *c, Acl *out)
+/* @out borrows the strings of @m. */
+static bool read_acl(struct api_call *c, const Cairn__Native__AclDocument *m, Acl *out)
 {
-    const Cairn__Native__AclDocument *m = c->request;
     uint32_t operation = access_number_of(acl_operation_name, m->operation);
     uint32_t resource = access_number_of(acl_resource_name, m->resource);
 
@@ -277,31 +294,62 @@ static bool has_pattern(const char *name)
     return strchr(name, '*') != NULL && strcmp(name, ACL_EVERY) != 0;
 }
 
-/* Like "cairn acl allow", it rejects an ACL that would be stored but never match what its author means. */
-void api_ask_add_acl(struct api_call *c)
+void api_check_principal(struct api_call *c, const char *user, const char *role)
 {
-    AccessItems put = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
-    Acl acl;
-    Acl *acls = &acl;
-
-    if (!read_acl(c, &acl)) {
-        return;
-    }
-    if (acl.operation != ACL_ALL && (acl_operations_of(acl.resource) >> acl.operation & 1) == 0) {
-        api_fail(c, ERR_INVALID, "a %s has no operation \"%s\"", acl_resource_name(acl.resource),
-                 acl_operation_name(acl.operation));
-    } else if (strncmp(acl.user, "User:", strlen("User:")) == 0 ||
-               (has_pattern(acl.user) && acl.user[strlen(acl.user) - 1] == '*')) {
+    if (strncmp(user, "User:", strlen("User:")) == 0 || (has_pattern(user) && user[strlen(user) - 1] == '*')) {
         api_fail(c, ERR_INVALID, "give the user's full name without \"User:\", or * for all users");
-    } else if (strncmp(acl.role, ACL_ROLE_PREFIX, strlen(ACL_ROLE_PREFIX)) == 0 ||
-               (has_pattern(acl.role) && acl.role[strlen(acl.role) - 1] == '*')) {
+    } else if (strncmp(role, ACL_ROLE_PREFIX, strlen(ACL_ROLE_PREFIX)) == 0 ||
+               (has_pattern(role) && role[strlen(role) - 1] == '*')) {
         api_fail(c, ERR_INVALID, "give the role's full name without \"" ACL_ROLE_PREFIX "\"");
-    } else if (has_pattern(acl.name) || (acl.prefixed && strcmp(acl.name, ACL_EVERY) == 0)) {
+    }
+}
+
+/* Like "cairn acl allow", it rejects an ACL that would be stored but never match what its author means. */
+static void check_new_acl(struct api_call *c, const Acl *acl)
+{
+    if (acl->operation != ACL_ALL && (acl_operations_of(acl->resource) >> acl->operation & 1) == 0) {
+        api_fail(c, ERR_INVALID, "a %s has no operation \"%s\"", acl_resource_name(acl->resource),
+                 acl_operation_name(acl->operation));
+    } else if (has_pattern(acl->name) || (acl->prefixed && strcmp(acl->name, ACL_EVERY) == 0)) {
         api_fail(c, ERR_INVALID, "a * inside a resource name is not a wildcard: use a prefixed ACL");
     } else {
-        put.acls = &acls;
-        put.n_acls = 1;
+        api_check_principal(c, acl->user, acl->role);
+    }
+}
+
+static void add_acls(struct api_call *c, Cairn__Native__AclDocument *const *documents, size_t n)
+{
+    AccessItems put = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
+    Acl *acls = calloc(n, sizeof *acls);
+
+    put.acls = (Acl **)calloc(n, sizeof(void *));
+    c->error = acls == NULL || put.acls == NULL ? ERR_NOMEM : 0;
+    for (size_t i = 0; c->error == 0 && i < n && read_acl(c, documents[i], &acls[i]); i++) {
+        check_new_acl(c, &acls[i]);
+        put.acls[put.n_acls++] = &acls[i];
+    }
+    if (c->error == 0) {
         api_alter_access(c, NULL, &put);
+    }
+    free((void *)put.acls);
+    free(acls);
+}
+
+void api_ask_add_acl(struct api_call *c)
+{
+    Cairn__Native__AclDocument *document = c->request;
+
+    add_acls(c, &document, 1);
+}
+
+void api_ask_add_acls(struct api_call *c)
+{
+    const Cairn__Native__AclList *m = c->request;
+
+    if (m->n_acls == 0) {
+        api_fail(c, ERR_INVALID, "\"acls\" must have at least one ACL");
+    } else {
+        add_acls(c, m->acls, m->n_acls);
     }
 }
 
@@ -311,7 +359,7 @@ void api_ask_delete_acl(struct api_call *c)
     Acl acl;
     Acl *acls = &acl;
 
-    if (read_acl(c, &acl)) {
+    if (read_acl(c, c->request, &acl)) {
         remove.acls = &acls;
         remove.n_acls = 1;
         api_alter_access(c, &remove, NULL);

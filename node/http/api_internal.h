@@ -2,6 +2,7 @@
 #ifndef CAIRN_HTTP_API_INTERNAL_H
 #define CAIRN_HTTP_API_INTERNAL_H
 
+#include "node/fsm/access/access_state.h"
 #include "node/http/api.h"
 #include "node/service/console/service_console.h"
 #include "proto/api/documents.h"
@@ -126,13 +127,29 @@ void api_ask_delete_quota(struct api_call *c);
 
 /* api_access.c */
 void api_alter_access(struct api_call *c, Cairn__Native__AccessItems *remove, Cairn__Native__AccessItems *put);
+const Cairn__Native__DescribeAccessResponse *api_described(const struct api_call *c);
+/* It borrows from @all. Answers are made on the HTTP thread, which must not read the tables of the hub. */
+struct access api_access_of(const AccessItems *all);
+/* These two return false if memory is short, as when their first argument is NULL. */
+bool api_add_admin_roles(void *list, const AccessItems *all);
+bool api_describe_acl(Cairn__Native__AclDocument *out, const Acl *acl);
+/* Fail the request if a name would be stored, but never match whom its author means. */
+void api_check_principal(struct api_call *c, const char *user, const char *role);
 void api_ask_put_user(struct api_call *c);
 void api_ask_delete_user(struct api_call *c);
 void api_ask_add_acl(struct api_call *c);
+void api_ask_add_acls(struct api_call *c);
 void api_ask_delete_acl(struct api_call *c);
 json_t *api_users(struct api_call *c);
 json_t *api_acls(struct api_call *c);
 json_t *api_access_removed(struct api_call *c);
+
+/* api_roles.c */
+void api_ask_add_to_role(struct api_call *c);
+void api_ask_revoke_role(struct api_call *c);
+void api_ask_topic_access(struct api_call *c);
+json_t *api_roles(struct api_call *c);
+json_t *api_topic_access(struct api_call *c);
 
 /* api_sign_in.c */
 void api_ask_open_session(struct api_call *c);

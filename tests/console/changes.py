@@ -1,4 +1,4 @@
-"""Part of api.py: the routes for records, transactions, users, ACLs and sessions."""
+"""Part of api.py: the routes for records, transactions, users, ACLs, roles and sessions."""
 
 import json
 import re
@@ -179,6 +179,54 @@ def users_and_acls(s):
     check(PASSWORD not in s.nodes[1].log(), "the log has a password")
 
 
+def roles(s):
+    def grants(query=""):
+        found = s.api("topics/cards/access" + query)["grants"]
+        return sorted((g["user"], g["role"], "admin" if g["admin"] else g["acl"]["host"]) for g in found)
+
+    def rule(who, **more):
+        return {**who, "permission": "allow", "operation": "read", "resource": "topic", "name": "cards", **more}
+
+    s.api("roles/night", "POST", {"users": ["nia", "ned"], "admin": True})
+    s.api("roles/crew", "POST", {"users": ["cy", "di", "gone"]})
+    s.cairn("user delete gone")
+    for role, body in (
+        ("crew", {}),
+        ("crew", {"users": ["User:x"]}),
+        ("Group:x", {"admin": True}),
+        ("crew", {"users": ["*"]}),
+    ):
+        s.api("roles/" + role, "POST", body, status=400)
+    acls = [
+        rule({"role": "crew"}, name="car", prefixed=True),
+        rule({"user": "di"}, permission="deny"),
+        rule({"user": "cy"}, permission="deny", host="10.0.0.1"),
+        rule({"user": "far"}, host="10.0.0.0/8"),
+        rule({"user": "writer"}, operation="write"),
+        rule({"user": "other"}, name="cars"),
+        rule({"user": "ned"}, permission="deny", operation="alter", resource="cluster"),
+    ]
+    admins = [("", "night", "admin"), ("nia", "night", "admin"), ("root", "", "admin")]
+    before = s.api("acls")
+    for invalid in [], [*acls, rule({"user": "x"}, name="a*b")], [*acls, rule({})]:
+        s.api("acls/batch", "POST", {"acls": invalid}, status=400)
+    same("the ACLs after invalid batches", s.api("acls"), before)
+    s.api("acls/batch", "POST", {"acls": acls})
+    same("who can read", grants(), sorted([*admins, ("", "crew", "*"), ("cy", "crew", "*"), ("far", "", "10.0.0.0/8")]))
+    same("who can write", grants("?operation=write"), [*admins, ("writer", "", "*")])
+    same("the exceptions", [rule["user"] for rule in s.api("topics/cards/access")["denials"]], ["cy", "di"])
+    s.api("topics/cards/access?operation=fly", status=400)
+
+    users = s.api("users")
+    same("the users", users, json.loads(s.cairn("user list --json")))
+    same("the roles", s.api("roles"), json.loads(s.cairn("role list --json")))
+    by_role = [user["name"] for user in users["users"] if user["admin_role"]]
+    same("the administrators by role", (by_role, users["admin_roles"]), (["nia"], ["night"]))
+    s.api("roles/night/revoke", "POST", {"admin": True})
+    s.api("roles/night/revoke", "POST", {"admin": True}, status=404)
+    same("who can delete", grants("?operation=delete"), admins[2:])
+
+
 def sessions(s):
     def log_in(headers):
         return {"Authorization": "Session " + s.api("session", "POST", {}, headers=headers)["token"]}
@@ -274,4 +322,4 @@ TESTS = (
     describe_topic_and_nodes,
     abort_transaction,
 )
-TESTS_WITH_USERS = (users_and_acls, sessions)
+TESTS_WITH_USERS = (users_and_acls, roles, sessions)

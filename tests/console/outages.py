@@ -132,6 +132,8 @@ ROUTES = {
     **dict.fromkeys(("topics", "topics/orders", "schedules", "schedules/timers", "/topics"), '"orders"'),
     **dict.fromkeys(("groups/billing", "groups/billing/lag"), '"status":"stopped"'),
     **{name: f'"{name}"' for name in ("quotas", "users", "acls")},
+    "roles": '"admin_roles"',
+    "topics/orders/access": '"grants"',
     "deleted-topics": '"topics"',
     "configs": '"authentication"',
     "rebalance": '"moves"',

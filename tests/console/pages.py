@@ -18,10 +18,11 @@ from wire import Kafka
 
 LOOKS = [("light", 1280), ("dark", 1280), ("dark", 400), ("light", 400)]
 LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP, "nodes": "3 of 3 nodes up", "schemas": "payments-value",
-         "transactions": "No transactions", "users": "No users", "acls": "No ACLs", "mirrors": "No mirrors",
+         "transactions": "No transactions", "users": "No users", "roles": "No roles", "acls": "No ACLs", "mirrors": "No mirrors",
          "backup": "No backups", "quotas": "No quotas", "configs": "authentication off cluster"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
-        "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/settings": "retention.ms"}
+        "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/access": "Nobody may read",
+        "topics/orders/settings": "retention.ms"}
 OLD_SAMPLES = """const real = fetch
 window.fetch = async (url, options) => {
   const response = await real(url, options)
@@ -517,6 +518,47 @@ class Tour:
         self.confirm("ann", 'Deleted "ann"')
         same("the users", [u["name"] for u in s.api("users")["users"]], ["root"])
 
+    def roles(self):
+        b, s = self.b, self.s
+        s.cairn("role add night-shift --admin")
+        b.visit("users")
+        b.shows("is an administrator too: night-shift")
+        b.visit("roles")
+        b.shows("night-shift yes")
+        b.press("Add to role")
+        b.fill("Role", "crew")
+        b.fill("Users", "ann bob")
+        b.submit()
+        b.shows("crew no ann, bob none")
+        b.press("Grant crew")
+        b.fill("Topic", "ord*")
+        b.fill("Group", "shop")
+        b.shows("cairn acl allow --role crew --read 'topic:ord*' --read group:shop --read 'subject:ord*'", "enforce", where="dialog")
+        self.judge("grant")
+        b.submit()
+        b.shows("crew no ann, bob 3 ACLs")
+        with Kafka(s.nodes[1]) as door:
+            literal = {"resource_type": 2, "resource_name": "ord*", "resource_pattern_type": 3, "host": "*"}
+            door.ask("create_acls", principal="User:ann", operation=3, permission_type=2, **literal)
+        s.cairn("acl deny bob --read orders")
+        b.shows("enforce", "In 1 ACL, a * is an ordinary character", where="main")
+        self.judge("roles")
+        b.fill("Who can read", "orders", enter=True)
+        b.shows('ann allow read topic:ord*, by role "crew"', 'Everybody with role "night-shift" Administrator', "bob deny read topic:orders")
+        check("bob allow" not in b.text(), "a denied user is listed")
+        self.judge("topic-access")
+        b.visit("acls")
+        b.shows("ann deny read literal:topic:ord* * is no wildcard *", "crew allow read topic:ord* *")
+        self.judge("literal-acl")
+        b.press("Delete ann")
+        b.submit()
+        wait_until("the warning is gone", lambda: "ordinary character" not in b.text("main"), 90, 0.2)
+        b.visit("roles")
+        b.press("Revoke night-shift")
+        b.fill("From", "Its")
+        b.submit()
+        wait_until("the role is gone", lambda: "night-shift" not in b.text("main"), 90, 0.2)
+
     def clients(self):
         with Kafka(self.s.nodes[2], MARKUP) as door:
             door.ask("api_versions", client_software_name="<b>app", client_software_version="1.2.3")
@@ -540,8 +582,9 @@ class Tour:
         same("open dialogs", b.js("document.querySelector('dialog').open"), False)
         self.judge("read-only")
         b.visit("topics/orders")
-        reading = "[...document.querySelectorAll('[role=search] button, .progress button')].map(b => b.ariaDisabled)"
-        wait_until("the search is disabled", lambda: set(b.js(reading)) == {"true"}, 90, 0.2)
+        b.shows("The records are hidden", "orders/5")
+        same("errors", b.text(".note.bad"), "")
+        self.judge("describe-only")
         b.js("sessionStorage.login = JSON.stringify({user: 'root', authorization: arguments[0]})", "Basic " + b64(b"root:" + PASSWORD.encode()))
         b.refresh()
 
@@ -675,7 +718,7 @@ def served_bytes(s, files):
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting schedule create_with_configs schemas lag_between_samples changes
                commands_in_findings undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters
-               old_decimals clients login access read_only one_node_down no_majority""".split()
+               old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")
     parser.add_argument("--all", action="store_true", help="each page in each state, light and dark, 1280 and 400 px wide")

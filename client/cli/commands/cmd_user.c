@@ -325,6 +325,32 @@ static int find_admin_role(struct cli *cli, const struct cairn_access *all, cons
     return rv;
 }
 
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(((const struct cairn_user *)a)->name, ((const struct cairn_user *)b)->name);
+}
+
+/* The users, and the other members of roles, who log in with a certificate or a token. NULL: out of memory. */
+static struct cairn_user *users_and_members(const struct cairn_access *all, size_t *n)
+{
+    size_t n_members;
+    const struct cairn_role_member *members = cairn_access_members(all, &n_members);
+    struct cairn_user *users = calloc(all->user_count + n_members + 1, sizeof *users);
+
+    for (*n = 0; users != NULL && *n < all->user_count; ++*n) {
+        users[*n] = all->users[*n];
+    }
+    for (size_t i = 0; users != NULL && i < n_members; i++) { /* they are sorted by user */
+        if ((i == 0 || strcmp(members[i].user, members[i - 1].user) != 0) && !has_user(all, members[i].user)) {
+            users[(*n)++].name = members[i].user;
+        }
+    }
+    if (users != NULL) {
+        qsort(users, *n, sizeof *users, by_name);
+    }
+    return users;
+}
+
 static int run_list(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     static const char *const titles[] = {"USER", "ADMIN", "PASSWORD FOR", NULL};
@@ -341,27 +367,48 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
                                 &error) != 0) {
         return cli_fail(&error);
     }
+    size_t n;
+    struct cairn_user *users = users_and_members(all, &n);
+    if (users == NULL) {
+        cairn_access_free(all);
+        fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
     struct table *table = table_new(titles, "lll");
     json_t *list = json_array();
+    json_t *admin_roles = json_array();
     rv = 0;
-    for (size_t i = 0; rv == 0 && i < all->user_count; i++) {
-        const struct cairn_user *u = &all->users[i];
-        json_t *one = json_pack("{s:b, s:b, s:b}", "admin", u->admin, "scram_sha_256", u->scram_sha_256,
-                                "scram_sha_512", u->scram_sha_512);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        const struct cairn_user *u = &users[i];
         char role[ACCESS_PRINCIPAL_SIZE];
 
         rv = find_admin_role(cli, all, u->name, role, &error);
+        if (!u->admin && !u->scram_sha_256 && !u->scram_sha_512 && role[0] == '\0') {
+            continue;
+        }
+        json_t *one = json_pack("{s:b, s:b, s:b}", "admin", u->admin, "scram_sha_256", u->scram_sha_256,
+                                "scram_sha_512", u->scram_sha_512);
         json_text_set(one, "name", u->name);
         json_text_set(one, "admin_role", role);
         json_array_append_new(list, one);
         table_add(table, u->name, u->admin ? "yes" : role[0] != '\0' ? "by role" : "no",
                   mechanisms[u->scram_sha_256 + 2 * u->scram_sha_512]);
     }
-    if (rv == 0 && cli->json) {
-        json_print(json_pack("{s:O}", "users", list));
-    } else if (rv == 0) {
+    if (rv == 0 && !cli->json) {
         table_print(table, cli);
     }
+    for (size_t i = 0; rv == 0 && cairn_access_admin_role(all, i) != NULL; i++) {
+        const char *role = escaped(cairn_access_admin_role(all, i));
+        json_array_append_new(admin_roles, json_string(role));
+        if (!cli->json) {
+            fprintf(stderr, "cairn: everybody whose token has the role \"%s\" is an administrator too\n", role);
+        }
+    }
+    if (rv == 0 && cli->json) {
+        json_print(json_pack("{s:O, s:O}", "users", list, "admin_roles", admin_roles));
+    }
+    free(users);
+    json_decref(admin_roles);
     json_decref(list);
     table_free(table);
     cairn_access_free(all);

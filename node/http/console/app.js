@@ -11,6 +11,7 @@ import {nodePage} from './node.js'
 import {nodes} from './nodes.js'
 import {overview} from './overview.js'
 import {quotas} from './quotas.js'
+import {roles} from './roles.js'
 import {schemas, subjectPage} from './schemas.js'
 import {resumeSignIn, signInSection} from './signin.js'
 import {topic} from './topic.js'
@@ -21,7 +22,7 @@ import {transactions} from './transactions.js'
 const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes, nodePage],
   ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users],
-  ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
+  ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
 const main = document.querySelector('main')
 let shown, isChecking, logoutWarning
 try { ({logoutWarning} = sessionStorage), delete sessionStorage.logoutWarning } catch { /* no storage */ }
@@ -96,9 +97,10 @@ function paint() {
 }
 
 addEventListener('keydown', event => {
-  if (event.key === '/' && !event.target.matches('input, select, textarea') && main.querySelector('input')) {
+  const input = main.querySelector('[name=find]') ?? main.querySelector('input')
+  if (event.key === '/' && !event.target.matches('input, select, textarea') && input) {
     event.preventDefault()
-    main.querySelector('input').focus()
+    input.focus()
   }
 })
 resumeSignIn(remember)

@@ -23,7 +23,7 @@ export const button = (text, action, kind) => html`<button type="button" class="
   html`aria-disabled="true" title="${action.denied}"`} data-click="${on(action.denied ? () => toast(action.denied) : action)}">${text}</button>`
 // A button in a table row. Screen readers also hear which item it is for.
 export const action = (verb, item, run) => button(html`${verb}<span class="unseen"> ${item}</span>…`, run)
-export const toggle = (text, pressed, action) => action.denied ? button(text, action) :
+export const toggle = (text, pressed, action) =>
   html`<button type="button" aria-pressed="${String(!!pressed)}" data-click="${on(action)}">${text}</button>`
 export const TIME = html`type="datetime-local" step="1"`, NUMBER = html`type="number" min="0"`
 export const field = (label, name, value, more) =>
@@ -109,8 +109,8 @@ export function filter(label) {
 }
 
 // A page for a list that the API returns whole. The filter looks at text(item).
-export function listPage(noun, answer, all, [label, text], buttons, columns, command) {
+export function listPage(noun, answer, all, [label, text], buttons, columns, command, intro) {
   const title = noun[0].toUpperCase() + noun.slice(1) + 's', items = all?.filter(item => text(item).includes(place().q.find ?? ''))
-  return html`${head(title, answer, () => many(items.length, noun) + '.', buttons)}${filter(label + ' contains')}${silent(answer)}
+  return html`${head(title, answer, () => many(items.length, noun) + '.', buttons)}${intro}${filter(label + ' contains')}${silent(answer)}
     ${loaded(answer, () => items.length ? paged(title, columns, items) : empty(`No ${noun}s`))}${same('cairn ' + command)}`
 }

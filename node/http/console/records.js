@@ -2,7 +2,6 @@
 import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, table, time,
   toggle, word, zone} from './common.js'
 import {avroBytes, brief, record} from './record.js'
-import {needs} from './rights.js'
 import {Export, Search} from './search.js'
 
 // [field of the request, label, option of the command, attributes]. The first three are always in sight.
@@ -23,16 +22,15 @@ function submit(values) {
   go(values)
 }
 
-// Here and below, `denied` is the result of needs() if the user may not read the topic.
-function form(q, {hasHidden, hasGuessed}, exportAll, denied) {
+function form(q, {hasHidden, hasGuessed}, exportAll) {
   const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
-  const flip = (text, key) => toggle(text, q[key], denied ?? (() => go({follow: null, oldest_first: null, [key]: q[key] ? null : true})))
+  const flip = (text, key) => toggle(text, q[key], () => go({follow: null, oldest_first: null, [key]: q[key] ? null : true}))
   const more = CONDITIONS.slice(3)
   return html`<form role="search" data-submit="${on(submit)}"><div class="fields">${CONDITIONS.slice(0, 3).map(input)}</div>
     <details ${more.some(([key]) => q[key]) && 'open'}><summary>Header, time, partition, offset</summary><div class="fields">${more.map(input)}</div></details>
-    <div class="row apart">${denied ? button('Search', denied, 'go') : html`<button class="go">Search</button>`}${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
+    <div class="row apart"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
       ${(hasHidden || q.uncommitted) && toggle('Uncommitted', q.uncommitted, () => go({uncommitted: q.uncommitted ? null : true}))}
-      ${avroBytes(q, hasGuessed)}${button('Export', denied ?? exportAll, 'sp')}</div></form>`
+      ${avroBytes(q, hasGuessed)}${button('Export', exportAll, 'sp')}</div></form>`
 }
 
 function howFar({progress: p, request, running, found, rows}, verb) {
@@ -43,11 +41,11 @@ function howFar({progress: p, request, running, found, rows}, verb) {
     Scanned ${p.done ? 'all' : count(p.looked) + ' of'} ${records}${reach}${p.key_partition && ", so far only in the key's partition"}.`
 }
 
-const goOn = (run, denied) => !run.progress?.done && (run.running ? button('Stop', () => run.stop()) : button('Continue', denied ?? (() => run.go())))
+const goOn = run => !run.progress?.done && (run.running ? button('Stop', () => run.stop()) : button('Continue', () => run.go()))
 
-function status(run, verb, denied) {
+function status(run, verb) {
   const lost = run.progress?.unreachable ?? []
-  return html`<div class="row apart progress"><p role="status" aria-busy="${String(!!run.running)}">${howFar(run, verb)}</p>${goOn(run, denied)}</div>
+  return html`<div class="row apart progress"><p role="status" aria-busy="${String(!!run.running)}">${howFar(run, verb)}</p>${goOn(run)}</div>
     ${note(lost.length ? `Skipped, because no leader is reachable: ${many(lost.length, 'partition')} (${lost.slice(0, 12).join(', ')}).`
       : run.error && run.error.message + '.', 'bad')}
     <div>${run.progress?.warnings.map(text => note(`${text[0].toUpperCase()}${text.slice(1)}.`))}</div>`
@@ -88,7 +86,6 @@ export function records({id, name, q, readOnly}) {
   })
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
   const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
-  const denied = needs('read', 'topic', name, null)
-  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 }, denied)}<div>${saving && status(saving, 'exported', denied)}</div>
-    ${status(search, 'found', denied)}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
+  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
+    ${status(search, 'found')}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
 }

@@ -1,5 +1,5 @@
 // One topic: its tabs, and the changes to it.
-import {action, actions, button, bytes, bytesOf, change, column, commas, configValue, count, dot, empty, erase, field, figure, get, head, hex, html,
+import {action, actions, bones, button, bytes, bytesOf, change, column, commas, configValue, count, dot, empty, erase, field, figure, get, head, hex, html,
   loaded, many, none, note, paged, paging, perSecond, period, post, rate, same, sentences, sum, table, textOf, time, use, useActivity,
   useHistory, word, zone} from './common.js'
 import {deadLetters} from './dead.js'
@@ -7,10 +7,11 @@ import {deletedTopics} from './deleted.js'
 import {groupList, offsetsAt} from './groups.js'
 import {produce} from './produce.js'
 import {records} from './records.js'
+import {topicAccess} from './roles.js'
 import {schedule} from './schedule.js'
 import {subject} from './schemas.js'
 import {retention, size, tag, total} from './topics.js'
-import {needs} from './rights.js'
+import {needs, useRights} from './rights.js'
 
 const figuresOf = async id => (await get('activity/topics?name=' + id)).topics[0] ?? Promise.reject(new Error('The topic does not exist'))
 
@@ -139,7 +140,8 @@ function settings(at) {
 const TABS = [['', 'Records', records], ['schedule', 'Schedule', schedule], ['partitions', 'Partitions', partitions],
   ['groups', 'Groups', ({id, name}) => groupList(useActivity('groups', 'reads=' + id), name)],
   ['dead', 'Dead letters', deadLetters],
-  ['schema', 'Schema', ({id, name, q}) => subject({id: id + '-value', name: name + '-value', q})], ['settings', 'Settings', settings]]
+  ['schema', 'Schema', ({id, name, q}) => subject({id: id + '-value', name: name + '-value', q})], ['access', 'Access', topicAccess],
+  ['settings', 'Settings', settings]]
 
 function sentence({topics: [t]}) {
   if (!t) return 'This topic does not exist, or you are not authorized to describe it.'
@@ -154,11 +156,15 @@ const whyReadOnly = ({mirror}) => mirror ? html`The mirror <a href="#/mirrors/${
   Produce to that cluster until the mirror is promoted.` : html`This topic is read-only until <code>cairn restore finish</code> ends its restore.`
 
 export function topic(at) {
-  const answer = use('activity/topics?name=' + at.id), [current, , content] = TABS.find(([tab]) => tab === at.tab) ?? TABS[0]
-  const t = answer.data?.topics[0], readOnly = t?.read_only
+  const answer = use('activity/topics?name=' + at.id), t = answer.data?.topics[0], readOnly = t?.read_only
+  // The records wait for the rights, so that a user who may not read them is not refused.
+  const rights = useRights('topic', at.name), unread = needs('read', 'topic', at.name, null)
+  const tabs = TABS.slice(unread ? 1 : 0), tabOf = name => tabs.find(([tab]) => tab === name)
+  const [current, , content] = tabOf(at.tab) ?? tabOf('') ?? tabOf('partitions')
   return html`${head([at.name, tag(t)], answer, sentence, t && !readOnly && button('Produce…', needs('write', 'topic', at.name, () => produce(at))))}${note(readOnly && whyReadOnly(t), 'info')}
-    <nav class="tabs" aria-label="Topic">${TABS.filter(([tab]) => tab !== 'schedule' || t?.is_schedule).map(([tab, title]) =>
+    ${note(t && unread && 'The records are hidden. ' + unread.denied, 'info')}
+    <nav class="tabs" aria-label="Topic">${tabs.filter(([tab]) => tab !== 'schedule' || t?.is_schedule).map(([tab, title]) =>
     html`<a href="#/topics/${at.id}/${tab}" ${tab === current && html`aria-current="page"`}>${title}</a>`)}</nav>
     ${answer.data?.total === 0 ? [empty('Topic not found', 'To create it:', 'cairn topic create ' + word(at.name)), deletedTopics(name => name === at.name)]
-      : content({...at, readOnly})}`
+      : current || rights.data || rights.error ? content({...at, readOnly}) : [bones, same('cairn consume --topic ' + word(at.name))]}`
 }

@@ -30,6 +30,11 @@ bool service_access_check(const struct service *s, const Acl *asked, struct role
     return allowed;
 }
 
+const char *service_first_admin(const struct service *s)
+{
+    return guard_is_first_admin(s, s->guard->params.admin) ? s->guard->params.admin : "";
+}
+
 static void finish(struct service_access *a, int error, const char *text)
 {
     a->error = error;

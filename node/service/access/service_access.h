@@ -41,5 +41,7 @@ void service_access(struct service *s, const struct service_context *ctx, struct
  * this resource. */
 bool service_access_check(const struct service *s, const Acl *asked, struct role_list *roles, const char **admin_role,
                           const Acl **rule);
+/* This node's admin.user, or "" if it has none that can log in. */
+const char *service_first_admin(const struct service *s);
 
 #endif
