@@ -585,6 +585,12 @@ class Tour:
         b.shows("The records are hidden", "orders/5")
         same("errors", b.text(".note.bad"), "")
         self.judge("describe-only")
+        s.cairn("acl revoke viewer --describe cluster")
+        b.refresh()
+        for page, text in ("topics/orders/schema", "is not authorized"), ("", "payments"):
+            b.visit(page)
+            b.shows(text, where="main")
+            same("errors", b.text(".note.bad"), "")
         b.js("sessionStorage.login = JSON.stringify({user: 'root', authorization: arguments[0]})", "Basic " + b64(b"root:" + PASSWORD.encode()))
         b.refresh()
 

@@ -11,6 +11,7 @@ import {nodePage} from './node.js'
 import {nodes} from './nodes.js'
 import {overview} from './overview.js'
 import {quotas} from './quotas.js'
+import {needsOnCluster} from './rights.js'
 import {roles} from './roles.js'
 import {schemas, subjectPage} from './schemas.js'
 import {resumeSignIn, signInSection} from './signin.js'
@@ -18,8 +19,11 @@ import {topic} from './topic.js'
 import {topics} from './topics.js'
 import {transactions} from './transactions.js'
 
+// The overview needs a right on the cluster.
+const home = at => needsOnCluster('describe', null) ? topics(at) : overview()
+
 // [address, title, the list, one of its items]
-const PAGES = [['', 'Overview', overview], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
+const PAGES = [['', 'Overview', home], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes, nodePage],
   ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users],
   ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]

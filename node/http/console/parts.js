@@ -47,6 +47,7 @@ export const empty = (title, text, command) =>
 export const bones = html`<div class="panel" role="img" aria-label="Loading">${Array(3).fill(html`<i class="bone"></i>`)}</div>`
 
 export function problem({error, data, at}) {
+  if (/FORBIDDEN|^403/.test(error?.code) && !data) return note(error.message + '.', 'info') // no fault, and no retry will help
   const hint = ['LEADER_NOT_READY', 'TIMEOUT'].includes(error?.code) && html` See the <a href="#/">overview</a>.`
   return note(error && html`${error.message}.${hint}${data && ` Last updated ${time(at)}.`} Retrying…`, 'bad')
 }
