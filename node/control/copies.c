@@ -97,6 +97,7 @@ static void looked(struct shard_op *look)
             m.end_offset = record_batch_offset_next(&batch);
         }
     }
+    m.end_offset = r->extract_mark != 0 ? r->extract_mark : m.end_offset;
     m.lost_topics = op->lost_topics;
     m.lost_names = op->lost_names;
     m.voters = voters;

@@ -408,6 +408,22 @@ static void forced(void *data)
     shard_op_complete(&f->op);
 }
 
+/* A compacted record may be left only in the extract, so a replica that has copied one keeps all of it. */
+static int skip_to_extract(struct replica *r, struct group_force *f)
+{
+    struct snapshot state;
+
+    r->kind->skip_to_extract(r);
+    snapshot_init(&state);
+    int rv = snapshot_encode(&state, r->kind->fsm, r->fsm, SIZE_MAX);
+    if (rv == 0) {
+        group_force_snapshot(r->group, f, state.data, state.size);
+        f->last = UINT64_MAX;
+    }
+    snapshot_close(&state);
+    return rv;
+}
+
 void replica_force_run(struct shard *shard, struct shard_op *op)
 {
     struct replica_force *f = container_of(op, struct replica_force, op);
@@ -421,6 +437,9 @@ void replica_force_run(struct shard *shard, struct shard_op *op)
     if (r != NULL) {
         f->force.last = r->failed ? f->force.last : UINT64_MAX; /* it may have gone on since it was examined */
         resign(r, ERR_NOT_LEADER);
+        if (group_lacks_extracted(r->group, f->force.last) && skip_to_extract(r, &f->force) != 0) {
+            env_fatal(shard->env, "out of memory while recovering a group");
+        }
         group_close(r->group);
         replica_free(r);
     }

@@ -111,6 +111,26 @@ static int apply_batch(struct partition_fsm *p, const struct entry *entry)
     return 0;
 }
 
+/* Compaction stops at the last stable offset and drops aborted records, so the transactions that are open here have
+ * ended, and what is left of them was committed. */
+void partition_fsm_skip(struct partition_fsm *p, int64_t end, int64_t bytes)
+{
+    const struct transaction *open;
+
+    if (end <= p->high_watermark) {
+        return;
+    }
+    while ((open = transactions_next(p->transactions, NULL)) != NULL) {
+        int rv = transactions_end(p->transactions, open->producer_id, true, end);
+        assert(rv == 0); /* only an abort needs memory */
+    }
+    once_drop_pending(p->once);
+    p->bytes = bytes;
+    p->high_watermark = end;
+    p->offset_next = end;
+    follow_move_log_start(p);
+}
+
 void partition_move_log_start(struct partition_fsm *p, int64_t offset)
 {
     offset = offset < p->high_watermark ? offset : p->high_watermark;

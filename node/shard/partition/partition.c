@@ -140,6 +140,13 @@ static void on_forget(struct replica *r, int64_t start)
     compactor_consider(p);
 }
 
+static void on_skip_to_extract(struct replica *r)
+{
+    struct partition *p = partition_of(r);
+
+    partition_fsm_skip(p->fsm, p->index.extract.end, p->index.extract.bytes_end);
+}
+
 /* A batch counts at the time of its append. So a replica that replays or catches up measures what its leader did. */
 static void count_batch(struct partition *p, const struct entry *entry, bool own)
 {
@@ -418,6 +425,7 @@ const struct replica_kind partition_kind = {
     .extracted = on_extracted,
     .start = on_start,
     .forget = on_forget,
+    .skip_to_extract = on_skip_to_extract,
     .leadership = on_leadership,
     .wake = on_wake,
     .end_waiting = on_end_waiting,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/base/mutant.h"
 #include "raft/group/import.h"
 #include "raft/group/internal.h"
 
@@ -21,10 +22,24 @@ static struct wal_group *find_log(struct group_host *host, uint64_t group, struc
 
 /* ---- what is left ----------------------------------------------------------------------------------------------- */
 
+bool group_lacks_extracted(const struct group *g, uint64_t last)
+{
+    const struct group_extract *x = &g->extracts.now;
+
+    return g->applied < x->index && (last <= x->index || wal_group_term(g->wal, x->index) != x->term) &&
+           !MUTANT(RECOVERY_IGNORES_EXTRACT);
+}
+
 static void examined(struct group_remains *r, int error)
 {
     struct group_host *host = r->host;
+    const struct group *g = error == 0 ? group_host_find(host, r->group) : NULL;
 
+    if (g != NULL && group_lacks_extracted(g, r->last)) {
+        r->last = g->extracts.now.index;
+        r->last_term = g->extracts.now.term;
+        r->extract_mark = g->extracts.now.mark;
+    }
     r->error = error;
     r->done(r);
     host_unref(host);
@@ -205,15 +220,52 @@ int group_force_check(struct group_host *host, const struct group_force *f)
     return info.term + GROUP_TERM_REACH >= f->term ? ERR_EXISTS : 0;
 }
 
+static int add_only_member(const struct group_host *host, const struct group_force *f, struct core_config *config)
+{
+    char address[CORE_ADDRESS_SIZE];
+
+    snprintf(address, sizeof(address), "%" PRIu32 ".%" PRIu64, host->params.node, f->replica);
+    return core_config_add(config, f->replica, CORE_VOTER, address);
+}
+
+/* The snapshot names the replica as the only member. So the new term comes first: after a crash, the replica must not
+ * lead in a term that its old group can reach. */
+void group_force_snapshot(struct group *g, const struct group_force *f, const uint8_t *state, size_t size)
+{
+    struct group_host *host = g->host;
+    struct group_write *term = write_new(host, NULL, 0);
+    uint64_t first = state_log_last(g) + 1;
+    struct group_import import = {.group = g->id,
+                                  .index = g->extracts.now.index,
+                                  .term = g->extracts.now.term,
+                                  .time_ms = f->time_ms,
+                                  .host = host,
+                                  .log = g->wal,
+                                  .side = g->snapshots.log};
+
+    if (term == NULL || add_only_member(host, f, &import.founders) != 0) {
+        env_fatal(host->env, "out of memory while recovering a group");
+        return;
+    }
+    term->write.group = g->wal;
+    term->write.has_hard_state = true;
+    term->write.term = f->term;
+    term->write.vote = f->replica;
+    wal_append(host->wal, &term->write);
+    if (import_snapshot(&import, state, size) != 0) {
+        env_fatal(host->env, "out of memory while recovering a group");
+        return;
+    }
+    wal_group_trim(host->wal, import.side, first);
+}
+
 /* Add @entry to @w. NULL: the configuration in which the replica is alone. */
 static void add(struct group_write *w, const struct group_force *f, struct entry *entry, uint64_t index)
 {
     struct core_config alone = {0};
-    char address[CORE_ADDRESS_SIZE];
 
-    snprintf(address, sizeof(address), "%" PRIu32 ".%" PRIu64, w->host->params.node, f->replica);
-    if (entry == NULL && (core_config_add(&alone, f->replica, CORE_VOTER, address) != 0 ||
-                          core_bootstrap_entry(f->group, &alone, &entry) != 0)) {
+    if (entry == NULL &&
+        (add_only_member(w->host, f, &alone) != 0 || core_bootstrap_entry(f->group, &alone, &entry) != 0)) {
         env_fatal(w->host->env, "out of memory while recovering a group");
         return;
     }

@@ -1,0 +1,242 @@
+/* An operator recovers a replica that has copied its leader's extract, but not the entries that it stands for. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cluster/cluster.h"
+#include "node/control/recover.h"
+#include "node/fsm/partition/partition_check.h"
+#include "node/fsm/partition/transactions.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/record/record_iter.h"
+#include "raft/group/snapshot/extract.h"
+#include "tests/unit/node/fixture/queue_calls.h"
+
+#define KEYS 1000
+#define SURVIVOR 3
+#define LIMIT_MS 60000
+
+static int64_t newest[KEYS]; /* the offset of each key's last record */
+static int64_t end_offset;
+static uint64_t raft_group;
+
+static int setup_compacted(void **state)
+{
+    door_defaults(&d);
+    d.log_file_bytes = 256 << 10;
+    d.cache_bytes = 4096; /* so the follower is rebuilt from the disk, and must get the extract meanwhile */
+    d.snapshots = (struct group_snapshot_limits){.min_bytes = 64 << 10, .state_percent = 50};
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    admin = door_connect_admin(&d, 1);
+    set_config("log.cleaner.min.compaction.lag.ms", "3600000");
+    set_topic_config("t", "segment.ms", "1000");
+    set_topic_config("t", "cleanup.policy", "compact");
+    raft_group = leader_partition(&topic)->replica.id;
+    end_offset = 0;
+    return 0;
+}
+
+static void write_keys(uint32_t count)
+{
+    write_records(&topic, 0, count);
+    for (uint32_t key = 0; key < count; key++) {
+        newest[key] = end_offset++;
+    }
+}
+
+/* NULL: it is not running. */
+static const struct partition *replica_on(unsigned id)
+{
+    struct node *node = d.nodes[id - 1].node;
+
+    return node == NULL ? NULL
+                        : partition_find(shards_of_group(cluster_shards(node_cluster(node)), raft_group), raft_group);
+}
+
+static bool leader_has_cut_its_log(void *data)
+{
+    const struct partition *p = replica_on(*(unsigned *)data);
+    struct group_info info;
+
+    group_info(p->replica.group, &info);
+    return p->index.extract.end == end_offset && info.first > group_extract(p->replica.group)->index;
+}
+
+static bool extract_is_ahead(void *data)
+{
+    const struct partition *p = replica_on(SURVIVOR);
+    struct group_info info;
+
+    if (p == NULL) {
+        return false;
+    }
+    group_info(p->replica.group, &info);
+    return group_extract(p->replica.group)->index > info.last;
+}
+
+static bool all_have_everything(void *data)
+{
+    for (unsigned id = 1; id <= d.n; id++) {
+        const struct partition *p = replica_on(id);
+        if (p == NULL || partition_fsm_high_watermark(p->fsm) != end_offset) {
+            return false;
+        }
+        assert_null(partition_fsm_check(p->fsm));
+        assert_null(batch_index_check(&p->index, p->fsm, true));
+    }
+    return true;
+}
+
+/* Returns the end offset that the operator is told for the survivor's copy. */
+static int64_t recover(const char *name)
+{
+    Cairn__Native__RecoverPartitionRequest m = CAIRN__NATIVE__RECOVER_PARTITION_REQUEST__INIT;
+    int64_t told = -1;
+
+    m.topic = TEXT(name);
+    m.accept_data_loss = true;
+    m.timeout_ms = LIMIT_MS / 4;
+    struct door_conn *c = door_connect_admin(&d, SURVIVOR);
+    struct door_answer *a = door_wait(c, door_send(c, CALL_RECOVER_PARTITION, &m.base, NULL, 0), LIMIT_MS);
+    assert_non_null(a);
+    assert_int_equal(a->header.status, 0);
+    Cairn__Native__RecoverPartitionResponse *r =
+        cairn__native__recover_partition_response__unpack(NULL, a->header.message_length, a->message);
+    for (size_t i = 0; i < r->n_copies; i++) {
+        told = r->copies[i]->node == SURVIVOR ? r->copies[i]->end_offset : told;
+    }
+    cairn__native__recover_partition_response__free_unpacked(r, NULL);
+    door_answer_free(a);
+    door_disconnect(c);
+    door_run(&d, 3000);
+    return told;
+}
+
+/* Returns the offset after the batches. */
+static int64_t note_records(const uint8_t *bytes, size_t size, int64_t seen[KEYS])
+{
+    struct record_batch_header h = {0};
+
+    assert_true(size > 0);
+    for (size_t at = 0; at < size; at += h.size) {
+        struct record_iter it;
+        struct record record;
+        assert_int_equal(record_batch_peek(bytes + at, size - at, &h), 0);
+        assert_int_equal(record_iter_init(&it, bytes + at, h.size, NULL), 0);
+        while (record_iter_next(&it, &record)) {
+            char key[16] = "";
+            memcpy(key, record.key, (size_t)record.key_length);
+            seen[strtoul(key, NULL, 10) % KEYS] = record.offset;
+        }
+    }
+    return record_batch_offset_next(&h);
+}
+
+static void assert_all_keys_are_served(void)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+    int64_t seen[KEYS];
+
+    assert_int_not_equal(leader, 0);
+    memset(seen, 0xff, sizeof seen);
+    struct door_conn *c = door_connect(&d, leader);
+    for (struct door_fetch f = {.part_max_bytes = 1 << 20, .max_bytes = 1 << 20}; f.offset < end_offset;) {
+        struct door_answer *a = door_wait(c, door_send_fetch(c, &topic, &f), LIMIT_MS);
+        assert_non_null(a);
+        f.offset = note_records(a->payload, a->header.payload_length, seen);
+        door_answer_free(a);
+    }
+    door_disconnect(c);
+    assert_memory_equal(seen, newest, sizeof seen);
+}
+
+/* The survivor no longer has the older values of most keys, so it must keep the newer ones. */
+static void lose_the_others_and_recover(void)
+{
+    assert_true(door_until(&d, extract_is_ahead, NULL, LIMIT_MS));
+    for (unsigned id = 1; id <= d.n; id++) {
+        sim_node_kill(d.nodes[id - 1].machine, SIM_END_POWER);
+    }
+    d.log_max_bytes = 1 << 30;
+    door_start(&d, SURVIVOR);
+    door_run(&d, 5000);
+    assert_true(extract_is_ahead(NULL));
+    (void)recover(RECOVER_METADATA_NAME);
+    int64_t told = recover("t");
+    assert_all_keys_are_served();
+    assert_int_equal(told, end_offset);
+
+    write_keys(5);
+    door_kill(&d, SURVIVOR);
+    door_start(&d, SURVIVOR);
+    door_run(&d, 3000);
+    assert_all_keys_are_served();
+    door_start(&d, 1);
+    door_start(&d, 2);
+    assert_true(door_until(&d, all_have_everything, NULL, LIMIT_MS));
+}
+
+static void a_full_follower_keeps_the_extract_that_it_has_copied(void **state)
+{
+    door_kill(&d, SURVIVOR);
+    d.log_max_bytes = 3 << 20;
+    door_run(&d, 3000);
+    for (uint32_t i = 0; i < 30; i++) {
+        write_keys(KEYS - i);
+    }
+    door_start(&d, SURVIVOR);
+    door_run(&d, 5000);
+    assert_in_range(partition_fsm_high_watermark(replica_on(SURVIVOR)->fsm), 1, end_offset - 1);
+    set_config("log.cleaner.min.compaction.lag.ms", "0");
+    lose_the_others_and_recover();
+}
+
+static void a_follower_that_awaits_a_snapshot_keeps_the_extract(void **state)
+{
+    write_keys(KEYS);
+    door_run(&d, 1000);
+    door_kill(&d, SURVIVOR);
+    door_run(&d, 3000);
+    write_keys(KEYS - 10);
+    write_keys(KEYS - 20);
+    set_config("log.cleaner.min.compaction.lag.ms", "0");
+    unsigned leader = door_leader(&d, &topic, 0);
+    assert_true(door_until(&d, leader_has_cut_its_log, &leader, 10 * LIMIT_MS));
+    door_start(&d, SURVIVOR);
+    lose_the_others_and_recover();
+}
+
+/* An abort would hide the committed records that the extract has of it. */
+static void skipping_ends_open_transactions_without_an_abort(void **state)
+{
+    struct partition_fsm *p = partition_fsm_new();
+    struct entry *begin = partition_fsm_begin_entry(&(struct transaction){.producer_id = 7});
+    size_t n_aborted;
+
+    begin->term = 1;
+    assert_int_equal(partition_fsm_apply(p, begin), 0);
+    partition_fsm_skip(p, 100, 4000);
+    assert_int_equal(partition_fsm_last_stable(p), 100);
+    (void)transactions_aborted(partition_fsm_transactions(p), &n_aborted);
+    assert_int_equal(n_aborted, 0);
+    assert_null(partition_fsm_check(p));
+    entry_release(begin);
+    partition_fsm_free(p);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_full_follower_keeps_the_extract_that_it_has_copied, setup_compacted,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_follower_that_awaits_a_snapshot_keeps_the_extract, setup_compacted, teardown),
+        cmocka_unit_test(skipping_ends_open_transactions_without_an_abort),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
