@@ -359,6 +359,14 @@ uint64_t copy_room(struct group_peer *peer)
     return smaller(rate * COPY_PACE_MS / 1000 + 1, GROUP_SEND_MAX_BYTES);
 }
 
+/* A rebuild grants only entries, and a follower may be unable to take those before it has the piece. */
+uint64_t copy_file_room(struct group_peer *peer)
+{
+    uint64_t room = copy_room(peer);
+
+    return room == 0 && peer->copy.on && is_rebuild(peer) ? COPY_PIECE_BYTES : room;
+}
+
 void copy_sent(struct group_peer *peer, uint64_t bytes)
 {
     struct group *g = peer->group;

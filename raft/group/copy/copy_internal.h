@@ -72,6 +72,7 @@ struct group_copies {
 /* copy.c */
 void copies_init(struct group_host *host);
 uint64_t copy_room(struct group_peer *peer);             /* bytes that the throttle lets @peer have now */
+uint64_t copy_file_room(struct group_peer *peer);        /* the same, for a piece of an extract or a sealed file */
 void copy_sent(struct group_peer *peer, uint64_t bytes); /* only while peer->copy.on */
 void copy_end(struct group_peer *peer);
 bool copy_has_turn(const struct group_peer *peer);

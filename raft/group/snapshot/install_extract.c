@@ -52,7 +52,7 @@ void install_feed_extract(struct group_peer *peer)
     const struct group_extract *x = &g->extracts.now;
     uint64_t first = peer->extract_next;
     bool is_due = first != 0 && first >= x->first && !peer->reading_state;
-    uint64_t room = !is_due ? 0 : g->leading ? copy_room(peer) : UINT64_MAX; /* only leaders give turns */
+    uint64_t room = !is_due ? 0 : g->leading ? copy_file_room(peer) : UINT64_MAX; /* only leaders give turns */
     uint64_t bytes = 0;
     uint32_t n = 0;
 

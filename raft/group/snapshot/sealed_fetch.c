@@ -91,7 +91,7 @@ void sealed_feed(struct group_peer *peer)
     }
     if (peer->wish.installs && group_still_leads(g)) {
         peer->extract_bytes = bytes_from(g, f, part);
-        room = copy_room(peer);
+        room = copy_file_room(peer);
     }
     /* Of a rotten file go single parts, so that the copy gets as far as it can. */
     while (part + n < f->parts && n < (f->rotten ? 1 : WAL_READ_ENTRIES_MAX) && bytes < snapshots_part_bytes(g) &&
