@@ -123,6 +123,9 @@ bool group_apply(struct group *g, uint32_t *budget)
         if (*budget == 0 || n == GROUP_APPLY_ENTRIES || g->apply_bytes > GROUP_APPLY_BYTES) {
             return false;
         }
+        if (snapshots_are_overdue(g)) {
+            break; /* snapshots_turn() takes one, now or when the applied entries are stored */
+        }
         if (n % PREFETCH_ENTRIES == 0) {
             prefetch_entries(g, commit);
         }

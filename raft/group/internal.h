@@ -147,6 +147,7 @@ struct group_snapshots {
     bool behind;                   /* take a snapshot soon: a start would have to apply much */
     bool hurry;                    /* the shard log is nearly full: take a snapshot soon, ... */
     bool tight;                    /* ... and begin the log after the newest one */
+    bool failed;                   /* the last attempt to take one has failed */
     uint64_t held_ms;              /* until then a follower needs the base and the log after it */
 };
 
@@ -397,6 +398,7 @@ struct group_host {
         uint64_t until_ms; /* ... unless it stores no piece until then */
     } extracting;
     struct list refused; /* user reads beyond the commit index: answered in the hook */
+    bool has_snapshots;  /* a start has found one, so the cluster allows them */
     uint32_t outstanding; /* unfinished writes and reads; the host is freed when there are none */
     bool closed;
 
@@ -534,6 +536,7 @@ void ladder_drop(struct group_snapshots *s, uint32_t n); /* the first @n */
 uint64_t snapshots_newest_index(const struct group *g); /* the last entry that a snapshot covers; 0: none */
 void snapshots_turn(struct group *g);
 void snapshots_sweep(struct group_host *host); /* at the end of a turn */
+bool snapshots_are_overdue(const struct group *g); /* a follower must take one before it applies more */
 bool snapshots_hold_state(const struct group *g); /* it is being encoded: nothing may be applied */
 void snapshots_stop(struct group *g); /* give up the snapshot that is being taken */
 void snapshots_free(struct group *g);

@@ -53,6 +53,7 @@
 #define SNAPSHOT_TAIL 64
 /* Between two snapshots, at least 1/16 of the log is applied. So their number grows only with the logarithm of the log. */
 #define SNAPSHOT_LOG_SHARE 16
+#define SNAPSHOT_OVERDUE 2 /* a follower applies at most so many times the bytes after which a snapshot is due */
 #define LADDER_MAX 64        /* snapshots that a group remembers, as places where its log can be cut */
 #define SUMMARY_SNAPSHOTS 8  /* a summary of the state log is written after so many snapshots, ... */
 #define SUMMARY_SHARE 100    /* ... if so many times its size was applied */

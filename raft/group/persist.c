@@ -145,6 +145,9 @@ void group_written(struct wal_write *write)
         int rv = core_persisted(g->core, sequence);
         assert(rv == 0 || rv == ERR_SHUTDOWN);
         (void)rv;
+        if (snapshots_are_overdue(g)) {
+            group_dirty(g);
+        }
         install_check(g);
         stand_due(g);
         group_after(g);

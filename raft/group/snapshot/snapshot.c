@@ -148,7 +148,7 @@ static bool may_take(const struct group *g)
     const _Atomic bool *allowed = g->host->params.snapshots_allowed;
 
     return g->ops->encode != NULL && snapshots_newest_index(g) < g->applied &&
-           (allowed == NULL || atomic_load_explicit(allowed, memory_order_relaxed));
+           (allowed == NULL || g->host->has_snapshots || atomic_load_explicit(allowed, memory_order_relaxed));
 }
 
 /* Lets groups take snapshots that have applied @least bytes since their last one, until these cover @bytes. Returns how
@@ -348,6 +348,18 @@ bool snapshots_hold_state(const struct group *g)
     return taking != NULL && !taking->encoded && !MUTANT(APPLY_WHILE_ENCODING);
 }
 
+/* A snapshot is taken only of stored entries. A follower that catches up gets entries that are committed already, so it
+ * would always apply them earlier, take no snapshot, and have no place to cut its log. */
+bool snapshots_are_overdue(const struct group *g)
+{
+    const struct group_snapshots *s = &g->snapshots;
+    uint64_t since = s->taking != NULL ? s->log_bytes - s->taking->at.log_bytes : bytes_since(s);
+
+    return since / SNAPSHOT_OVERDUE >= least_bytes(g) && since / SNAPSHOT_OVERDUE >= s->log_bytes / SNAPSHOT_LOG_SHARE &&
+           !g->leading && !only_applies(g) && g->install == NULL && !s->failed && due(g) && may_take(g) &&
+           !MUTANT(FULL_LACKS_SNAPSHOTS);
+}
+
 /* ---- cutting the log -------------------------------------------------------------------------------------------- */
 
 /* The newest snapshot that covers nothing which the owner needs. The last one of all is used only if the owner needs
@@ -432,6 +444,7 @@ void snapshots_turn(struct group *g)
             return;
         }
         begin(g);
+        s->failed = s->taking == NULL;
     }
     s->behind = false;
     s->hurry = false;
@@ -440,6 +453,7 @@ void snapshots_turn(struct group *g)
         int rv = g->ops->encode(g->data, s->taking->at.parts == 0, snapshots_part_bytes(g));
         if (rv != 0) {
             snapshots_stop(g); /* out of memory: its parts are never used */
+            s->failed = true;
         }
         if (!MUTANT(APPLY_WHILE_ENCODING)) { /* then the next part waits for other work */
             group_dirty(g);

@@ -66,6 +66,29 @@ static void a_follower_that_was_away_gets_a_snapshot(void **state)
     scene_free(s);
 }
 
+/* Its log can be cut only at them. */
+static void a_follower_that_catches_up_takes_snapshots_on_the_way(void **state)
+{
+    struct scene *s = scene_with_snapshots(1, &small, 1000);
+    struct mgroup *leader = scene_leader(s, 0);
+    uint32_t away = follower_of(leader);
+    uint64_t before = 0;
+
+    scene_put(s, leader, 1, 200);
+    sim_node_kill(s->machines[away], SIM_END_KILL);
+    put_many(s, leader, 2, 300);
+    scene_start(s, away);
+    check_equal(s);
+    sim_world_run_for(s->world, SIM_S);
+    const struct group_snapshots *taken = &s->members[away].groups[0].g->snapshots;
+    for (uint32_t i = 0; i < taken->n; i++) {
+        assert_in_range(taken->ladder[i].index - before, 1, 50);
+        before = taken->ladder[i].index;
+    }
+    assert_true(before >= 250);
+    scene_free(s);
+}
+
 /* A deposed leader's uncommitted entries reach beyond the snapshot that it gets (Raft 7). */
 static void an_install_drops_entries_beyond_the_snapshot(void **state)
 {
@@ -440,6 +463,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_that_was_away_gets_a_snapshot),
+        cmocka_unit_test(a_follower_that_catches_up_takes_snapshots_on_the_way),
         cmocka_unit_test(an_install_drops_entries_beyond_the_snapshot),
         cmocka_unit_test(power_may_fail_at_any_step_of_an_install),
         cmocka_unit_test(a_start_restores_the_snapshot_and_applies_the_rest),
