@@ -317,7 +317,7 @@ void wal_fresh_tidy_up(struct recover *r)
         wal_path(wal, f->ready ? "ready" : "wal", f->sequence, from);
         wal_path(wal, "ready", f->sequence, to);
         if (wal->n_ready < wal_ready_max(wal) && env_file_open(wal->env, from, ENV_OPEN_READ, &file) == 0) {
-            if (env_file_size(wal->env, file, &size) != 0) {
+            if (!env_file_is_reusable(wal->env, file) || env_file_size(wal->env, file, &size) != 0) {
                 size = 0;
             }
             env_file_close(wal->env, file);

@@ -16,6 +16,7 @@ struct pool_job {
     bool make;
     bool zero_fill;
     struct wal_file *file;   /* prepare: the file to open; retire: the file to close */
+    bool keeps;              /* retire: it has a place among the ready files */
     uint64_t sequence;
     int status;
     uint64_t disk_free;
@@ -110,6 +111,9 @@ static void retire_run(struct env_work *work)
     if (job->file->has_toc) {
         wal_path(job->job.wal, "toc", job->sequence, toc);
         (void)env_path_unlink(env, toc); /* the next start deletes it if this fails */
+    }
+    if (job->keeps && !env_file_is_reusable(env, job->file->file)) {
+        job->to[0] = 0;
     }
     wal_file_free(job->job.wal, job->file);
     job->file = NULL;
@@ -239,7 +243,7 @@ static void retire_complete(struct wal_job *base)
     struct pool_job *job = pool_job_of(base);
     struct wal *wal = base->wal;
 
-    if (job->to[0] != 0) {
+    if (job->keeps) {
         assert(wal->ready_coming > 0 && wal->n_ready < WAL_READY_FILES_MAX);
         wal->ready_coming--;
     }
@@ -313,6 +317,7 @@ void wal_retire(struct wal *wal, struct wal_file *file)
     wal_path(wal, "wal", file->sequence, job->from);
     if (file->size == wal->params.file_size_bytes && wal->n_ready + wal->ready_coming < wal_ready_max(wal)) {
         wal_path(wal, "ready", file->sequence, job->to);
+        job->keeps = true;
         wal->ready_coming++;
     }
     wal_job_start(wal, &job->job, retire_run, retire_complete, pool_job_destroy);

@@ -41,6 +41,34 @@ def fill(mount_point):
                 check(e.errno == errno.ENOSPC, str(e))
 
 
+def log_files(log):
+    """The name of each by its inode, which Btrfs never gives out again."""
+    return {entry.inode(): entry.name for entry in os.scandir(log) if entry.name.startswith(("wal-", "ready-"))}
+
+
+def replaces_older_files(cluster, cairn, log):
+    """Copies of the log's files are copied on write, like those that release 0.4.0 has made."""
+    node = cluster.nodes[1]
+    cluster.create_topic("old", 1, 1, LIMIT_S)
+    cairn.run("produce -t old", stdin=("x" * 9999 + "\n") * 2000)
+    node.kill()
+    for name in log_files(log).values():
+        shutil.copyfile(log / name, log / "copy")
+        (log / "copy").rename(log / name)
+    older = log_files(log)
+
+    def left():
+        found = {inode: name for inode, name in log_files(log).items() if inode in older}
+        check(all(name == older[inode] and name.startswith("wal-") for inode, name in found.items()), f"reuses {found}")
+        return len(found)
+
+    node.start()
+    cluster.wait_formed(limit_s=LIMIT_S)
+    before = left()
+    cairn.run("topic delete --purge old")
+    wait_until("an older file is deleted", lambda: left() < before, LIMIT_S)
+
+
 def survives_a_full_disk(cluster, mount_point):
     node = cluster.nodes[1]
     node.data_dir = str(mount_point / "data")
@@ -64,6 +92,9 @@ def survives_a_full_disk(cluster, mount_point):
         node.start()
         cluster.wait_formed(limit_s=LIMIT_S)
     cairn.until("consume -t t", says="record 999")
+    for ballast in mount_point.glob("ballast-*"):
+        ballast.unlink()
+    replaces_older_files(cluster, cairn, log)
     cluster.check_running()
 
 
