@@ -360,7 +360,7 @@ int wal_accepts(const struct wal *wal)
 
 int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
 {
-    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), 0, false);
+    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), wal->queue_bytes, false);
 }
 
 bool wal_has_kept_room(const struct wal *wal, unsigned percent)

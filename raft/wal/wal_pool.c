@@ -155,6 +155,17 @@ static void failed(struct wal *wal, const struct pool_job *job)
     }
 }
 
+/* The spare file is taken only when the disk has no room for a new one. Then it may also be smaller than is due. */
+static bool may_take_ready(const struct wal *wal)
+{
+    uint64_t size = wal_file_size_due(wal);
+
+    if (wal->disk_free < size) {
+        return wal->n_ready > 0 && wal->params.file_size_bytes > size / 2;
+    }
+    return wal->n_ready > WAL_SPARE_FILES && wal->params.file_size_bytes == size;
+}
+
 static void prepare_complete(struct wal_job *base)
 {
     struct pool_job *job = pool_job_of(base);
@@ -167,7 +178,7 @@ static void prepare_complete(struct wal_job *base)
         failed(wal, job);
         if (!job->make) {
             wal_prepare_next(wal); /* create a new file instead */
-        } else if (job->status == ERR_NO_SPACE && wal->n_ready > 0) {
+        } else if (job->status == ERR_NO_SPACE && may_take_ready(wal)) {
             wal_prepare_next(wal); /* use the spare file */
         }
         return; /* the tick tries again */
@@ -193,13 +204,6 @@ uint64_t wal_file_size_due(const struct wal *wal)
     return least > wal->params.file_size_bytes ? least : wal->params.file_size_bytes;
 }
 
-/* The spare file is taken only when the disk has no room for a new one. */
-static bool may_take_ready(const struct wal *wal, uint64_t size)
-{
-    return size == wal->params.file_size_bytes &&
-           (wal->n_ready > WAL_SPARE_FILES || (wal->n_ready > 0 && wal->disk_free < size));
-}
-
 void wal_prepare_next(struct wal *wal)
 {
     struct pool_job *job;
@@ -212,7 +216,8 @@ void wal_prepare_next(struct wal *wal)
         return; /* the tick tries again */
     }
     job->sequence = wal->file_sequence_last + 1;
-    job->size = wal_file_size_due(wal);
+    job->make = !may_take_ready(wal);
+    job->size = job->make ? wal_file_size_due(wal) : wal->params.file_size_bytes;
     job->file = wal_file_new(job->sequence, job->size);
     if (job->file == NULL) {
         free(job);
@@ -222,7 +227,6 @@ void wal_prepare_next(struct wal *wal)
     job->file->generation = env_random(wal->env);
     wal_file_set_salt(job->file, wal_salt(&wal->uuid, job->sequence, job->file->generation));
     wal_path(wal, "wal", job->sequence, job->to);
-    job->make = !may_take_ready(wal, job->size);
     if (!job->make) {
         wal_path(wal, "ready", wal->ready[--wal->n_ready], job->from);
         wal->stats.bytes_total -= job->size; /* until it is renamed */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "raft/wal/wal_limits.h"
+#include "raft/wal/wal_internal.h"
 #include "tests/unit/raft/wal/fixture.h"
 
 #define NOISE 9
@@ -343,6 +344,26 @@ static void neither_starting_nor_freeing_needs_new_space(void **state)
     fx_free(&fx);
 }
 
+static void a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one(void **state)
+{
+    struct fx fx;
+
+    fx_init(&fx, 39);
+    fx_open(&fx);
+    fx_settle(&fx);
+    for (uint64_t group = 1; wal_file_size_due(fx.wal) == fx.params.file_size_bytes; group++) {
+        fx_create(&fx, group, 11, true);
+    }
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+    uint64_t recycled = fx_stats(&fx).files_recycled;
+    uint64_t next = 1;
+    for (; fx_stats(&fx).files_recycled < recycled + 1 || fx.wal->next != NULL; next++) {
+        fx_append(&fx, 1, next, 1, 1, 3000);
+    }
+    fx_assert_log(&fx, 1, 1, next - 1);
+    fx_free(&fx);
+}
+
 static void what_a_recycled_file_held_before_is_refused(void **state)
 {
     struct fx fx;
@@ -466,6 +487,7 @@ int main(void)
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
+        cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
         cmocka_unit_test(the_cache_is_bounded_and_misses_are_counted),
         cmocka_unit_test(a_file_is_not_recycled_under_a_reader),
