@@ -34,6 +34,40 @@ static bool has_node(const uint32_t *nodes, size_t n, uint32_t node)
     return n > 0;
 }
 
+static bool is_full(const struct plan_node *n)
+{
+    return n->usable && n->log_bytes > n->log_bytes_max;
+}
+
+/* Such replicas never catch up by themselves, and only a move makes the partition healthy. */
+static set128 stuck_replicas(const struct plan *plan, const Cairn__Native__SurveyResponse *s,
+                             const Cairn__Native__SurveyPartition *from)
+{
+    set128 stuck = 0;
+
+    if (!from->led || from->move[0] != '\0' || from->n_level <= from->n_replicas / 2) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        uint32_t node = s->nodes[i]->node;
+        if (has_node(from->replicas, from->n_replicas, node) && !has_node(from->level, from->n_level, node) &&
+            is_full(&plan->nodes[i])) {
+            stuck |= set128_of(i);
+        }
+    }
+    return from->n_level + (size_t)set128_count(stuck) == from->n_replicas ? stuck : 0;
+}
+
+/* A full node must also have room for what its replicas lack. */
+static void count_lacking_bytes(struct plan *plan)
+{
+    for (struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
+        if (is_full(n) && n->bytes > n->log_bytes) {
+            n->log_bytes = n->bytes;
+        }
+    }
+}
+
 static void take_partition(struct plan *plan, const Cairn__Native__SurveyResponse *s,
                            const Cairn__Native__SurveyPartition *from)
 {
@@ -46,6 +80,7 @@ static void take_partition(struct plan *plan, const Cairn__Native__SurveyRespons
     p->load = (int64_t)from->bytes_in_per_s;
     p->leader_load = p->load * ((int64_t)from->n_replicas - 1) + (int64_t)from->bytes_out_per_s +
                      (int64_t)(from->requests_per_s * PLAN_REQUEST_BYTES);
+    p->stuck = stuck_replicas(plan, s, from);
     p->fixed = !from->led || from->under_replicated || from->move[0] != '\0';
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         uint32_t node = s->nodes[i]->node;
@@ -145,12 +180,12 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         const struct plan_partition *p = &plan->partitions[i];
         int n = set128_count(p->nodes & ~p->had);
-        if (!p->fixed && (n > 0 || s->nodes[p->leader]->node != s->partitions[i]->replicas[0])) {
+        if (n > 0 || (!p->fixed && s->nodes[p->leader]->node != s->partitions[i]->replicas[0])) {
             json_array_append_new(moves, move_json(s, s->partitions[i], p, n * p->bytes));
         }
         copies += n;
         bytes += n * p->bytes;
-        left_out += p->fixed;
+        left_out += p->fixed && n == 0;
     }
     if (s->cluster_id.len == sizeof(struct uuid)) {
         uuid_format((const void *)s->cluster_id.data, id);
@@ -175,6 +210,7 @@ json_t *document_plan(const Cairn__Native__SurveyResponse *s, unsigned goals, ui
         take_partition(&plan, s, s->partitions[i]);
     }
     plan_count(&plan);
+    count_lacking_bytes(&plan);
     before = plan;
     if (plan_make(&plan, goals)) {
         document = describe(s, &plan, throttle);

@@ -77,7 +77,9 @@ static bool bears(const struct plan *plan, uint32_t node, int64_t load)
 
 bool plan_may_move(const struct plan *plan, const struct plan_partition *p, uint32_t from, uint32_t to)
 {
-    return set128_has(p->nodes, from) && !set128_has(p->nodes, to) && !p->fixed && plan->nodes[from].usable &&
+    bool may_leave = !p->fixed || set128_has(p->stuck, from);
+
+    return set128_has(p->nodes, from) && !set128_has(p->nodes, to) && may_leave && plan->nodes[from].usable &&
            plan->nodes[to].usable && p->bytes <= room(&plan->nodes[to]) && rack_gain(plan, p, from, to) >= 0 &&
            bears(plan, to, plan_replica_load(p, from));
 }
@@ -151,15 +153,44 @@ static struct plan_partition *nearest(struct plan *plan, uint32_t from, uint32_t
 
 /* ---- The steps. Each makes its goal better, or returns false. ---------------------------------------------------- */
 
-static bool step_room(struct plan *plan, uint32_t from)
+/* @share: of the other nodes' room. */
+static bool relieve(struct plan *plan, uint32_t from, int64_t share)
 {
     uint32_t order[PLAN_NODES_MAX];
     int64_t excess = -room(&plan->nodes[from]);
+    int64_t wanted = 2 * excess < share ? 2 * excess : share;
 
-    for (uint32_t i = rank_by_replicas(plan, false, order); excess > 0 && i-- > 0;) {
-        struct plan_partition *p = nearest(plan, from, order[i], 2 * excess, excess / plan->n_partitions, INT64_MAX);
+    for (uint32_t i = rank_by_replicas(plan, false, order); i-- > 0;) {
+        struct plan_partition *p = nearest(plan, from, order[i], wanted, excess / plan->n_partitions, INT64_MAX);
         if (p != NULL) {
             plan_move(plan, p, from, order[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The room may not be enough for all nodes that need some, as when one node is added to a full cluster. So the fullest
+ * one always goes first. */
+static bool step_room(struct plan *plan)
+{
+    int64_t used_ppm[PLAN_NODES_MAX] = {0};
+    uint32_t order[PLAN_NODES_MAX];
+    int64_t all_room = 0;
+    uint32_t n_overfull = 0;
+
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        const struct plan_node *n = &plan->nodes[i];
+        if (n->usable && room(n) < 0) {
+            used_ppm[i] = (int64_t)(1e6 * (double)n->log_bytes / ((double)n->log_bytes_max + 1e6)) + 1;
+            n_overfull++;
+        } else if (n->usable) {
+            all_room += room(n);
+        }
+    }
+    rank(plan, used_ppm, order);
+    for (uint32_t i = 0; i < n_overfull; i++) {
+        if (relieve(plan, order[i], all_room / n_overfull)) {
             return true;
         }
     }
@@ -332,10 +363,8 @@ static unsigned place_replicas(struct plan *plan, unsigned goals, int load_third
     unsigned served = 0;
 
     plan->load_max = INT64_MAX;
-    for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        while ((goals & PLAN_BYTES) && step_room(plan, i)) {
-            served |= PLAN_BYTES;
-        }
+    while ((goals & PLAN_BYTES) && step_room(plan)) {
+        served |= PLAN_BYTES;
     }
     for_each_partition (p, plan) {
         while ((goals & PLAN_RACKS) && step_racks(plan, p)) {

@@ -35,7 +35,8 @@ struct plan_node {
 struct plan_partition {
     uint32_t topic; /* below plan.n_topics */
     bool coordinator;
-    bool fixed; /* it counts, but stays as it is */
+    bool fixed;   /* it counts, but stays as it is, ... */
+    set128 stuck; /* ... except for these replicas, which lag because their logs are full */
     int64_t bytes;
     int64_t load;        /* on each of its nodes */
     int64_t leader_load; /* on its leader, in addition */

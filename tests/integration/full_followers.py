@@ -112,4 +112,20 @@ def all_logs_beyond_limit(env):
         check(end in read_offsets(cairn), "the new record is missing")
 
 
-TESTS = {f.__name__: f for f in (full_follower_frees, full_follower_recovered, all_logs_beyond_limit)}
+def full_follower_rebalanced(env):
+    """The full node's partition is under-replicated, and must be moved all the same."""
+    with Cluster(env.cairnd, config=CONFIG) as cluster:
+        one = cluster.nodes[1]
+        cairn = fill_node_1(env, cluster, 95 * MEGABYTE)
+        wait_until("node 1 lags", lambda: cairn.json("partition list --under-replicated"), LIMIT_S, 0.2)
+        cluster.add_node().start()
+        cluster.wait_formed(4, LIMIT_S)
+        cairn.run(f"--timeout {LIMIT_S}s rebalance apply --yes --wait")
+        wait_until("node 1 has room", lambda: not is_full(cluster, one), LIMIT_S, 0.2)
+        check(len(read_offsets(cairn)) == 95 * MEGABYTE, "records are missing")
+
+
+TESTS = {
+    f.__name__: f
+    for f in (full_follower_frees, full_follower_recovered, all_logs_beyond_limit, full_follower_rebalanced)
+}

@@ -156,6 +156,28 @@ static void new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal(void **sta
     }
 }
 
+static void one_new_node_relieves_every_node_of_a_full_cluster(void **state)
+{
+    static const struct {
+        uint32_t nodes;
+        uint32_t partitions;
+    } clusters[] = {{3, 4}, {3, 6}, {3, 12}, {3, 100}, {6, 60}, {9, 300}};
+
+    for (size_t i = 0; i < sizeof clusters / sizeof clusters[0]; i++) {
+        uint32_t n = clusters[i].nodes;
+        begin(n + 1, n + 1);
+        add_topic(clusters[i].partitions, 3, n, GB);
+        for (uint32_t k = 0; k <= n; k++) {
+            plan.nodes[k].log_bytes += k < n ? GB / 8 : 0; /* besides the records */
+            plan.nodes[k].log_bytes_max = k < n ? plan.nodes[k].log_bytes : plan.nodes[0].log_bytes;
+        }
+        follow(PLAN_ALL);
+        for (uint32_t k = 0; k <= n; k++) {
+            assert_in_range(plan.nodes[k].log_bytes, 1, plan.nodes[k].log_bytes_max - GB);
+        }
+    }
+}
+
 static void room_goes_before_evenness(void **state)
 {
     begin(4, 4);
@@ -258,6 +280,7 @@ int main(void)
         cmocka_unit_test(a_cluster_of_the_largest_size_becomes_even),
         cmocka_unit_test(new_nodes_get_their_share_of_bytes_only_if_that_is_a_goal),
         cmocka_unit_test(room_goes_before_evenness),
+        cmocka_unit_test(one_new_node_relieves_every_node_of_a_full_cluster),
         cmocka_unit_test(skewed_load_is_spread_and_noise_moves_nothing),
         cmocka_unit_test(leadership_moves_before_replicas),
         cmocka_unit_test(a_partition_that_is_too_hot_is_not_passed_around),
