@@ -144,7 +144,7 @@ static void check_deaths(const struct fleet_node *n)
     for (const struct peer *peer = t->reports ? t->peers : NULL; peer != NULL; peer = peer->hh.next) {
         const struct fleet_node *other = peer->node <= c->n ? &c->nodes[peer->node - 1] : n;
         if (peer->life.died && peer->life.is_sure && !peer->life.met && other != n && other->node != NULL &&
-            !other->stopping && !other->replaced /* it counts its starts anew */ &&
+            !other->stopping && !other->replaced && !other->wiped /* these two count their starts anew */ &&
             node_cluster(other->node)->id.boot == peer->life.boot) {
             oracle_violation(c->oracle, "node %u counts node %u as dead, which lives", n->i + 1, peer->node);
         }
