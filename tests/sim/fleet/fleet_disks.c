@@ -13,7 +13,7 @@ static bool has_log_dirs(const struct fleet_node *n)
 {
     uint64_t seed = n->cluster->params->seed;
 
-    return seed % 5 >= 3 && (seed / 5 + n->i) % 2 == 0;
+    return !n->cluster->config.one_directory && seed % 5 >= 3 && (seed / 5 + n->i) % 2 == 0;
 }
 
 void fleet_disks_add(struct fleet_node *n)

@@ -6,13 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/partition/partition_check.h"
 #include "node/shard/partition/partition_internal.h"
-#include "proto/native/operate.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 #include "proto/record/record_builder.h"
+#include "raft/wal/wal_limits.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/world/bucket.h"
@@ -21,7 +22,9 @@
 #define PARTITIONS_MAX 3
 #define FILE_BYTES (128 << 10)
 #define RESERVE_BYTES (1 << 20)
-#define ROOM_BYTES (3 << 20) /* for records, on a small node */
+#define ROOM_BYTES (3 << 20)                                           /* for records, on a small node */
+#define READY_BYTES ((uint64_t)(WAL_READY_FILES_MIN + 1) * FILE_BYTES) /* that a log has allocated, but not written */
+#define SNAPSHOT_BYTES (64 << 10)
 #define VALUE_BYTES 3000
 #define BATCH_RECORDS 4
 #define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
@@ -31,6 +34,18 @@
 #define LIMIT_NS (40 * SIM_S)
 
 enum kind { DELETED, COMPACTED, TIERED, ONCE, QUEUE, KINDS };
+
+enum scene {
+    LAGS,          /* the small node lacks much, but what is left begins before its end, so it is offered no snapshot */
+    SHRINKS,       /* an operator sets the limit of all nodes below what they hold; for other kinds like TWO_SMALL */
+    TWO_SMALL,     /* of different sizes */
+    ALL_SMALL,     /* likewise */
+    AWAY,          /* the small node gets the records only after they were written */
+    ANY_LAG,       /* it may lack a few batches, or all that is left */
+    SMALL_CRASHES, /* like ANY_LAG, with power losses while the space is freed */
+    ANY_CRASHES,
+    SCENES
+};
 
 struct lane {
     struct full *full;
@@ -47,8 +62,12 @@ struct full {
     struct fleet_params params;
     struct fleet *fleet;
     enum kind kind;
+    enum scene scene;
     unsigned partitions;
-    unsigned small;      /* the index of the node that must fill up */
+    unsigned small;      /* the index of the smallest node */
+    unsigned n_small;    /* with those after it */
+    bool by_disk;        /* their file systems limit them, and not log.max.bytes */
+    int64_t compacted;   /* COMPACTED: the tombstones of partition 0 before this offset must expire */
     int64_t lane_bytes;  /* the client writes until each partition has so much */
     char setting[2][32]; /* the config that the client is to set next, and its value; empty: none */
     /* the client */
@@ -82,7 +101,8 @@ static struct partition *partition_on(const struct full *f, unsigned i, unsigned
     if (t == NULL || node == NULL) {
         return NULL;
     }
-    return partition_find(shards_at(cluster_shards(node_cluster(node)), 0), t->partitions[number].group);
+    uint64_t group = t->partitions[number].group;
+    return partition_find(shards_of_group(cluster_shards(node_cluster(node)), group), group);
 }
 
 /* From 1; 0: none. */
@@ -110,7 +130,7 @@ static void create_topic(struct full *f)
         [DELETED] = {{"retention.ms", "-1"}},
         [COMPACTED] = {{"cleanup.policy", "compact"},
                        {"min.compaction.lag.ms", "3600000"},
-                       {"segment.bytes", "200000"}},
+                       {"delete.retention.ms", "1000"}},
         [TIERED] = {{"remote.storage.enable", "true"}, {"segment.bytes", "200000"}, {"segment.ms", "1000"}},
         [ONCE] = {{"once.by", "key"}},
         [QUEUE] = {{"retention.ms", "-1"}},
@@ -132,22 +152,18 @@ static void on_altered(void *data, int status, const struct frame *frame)
 
 static void alter(struct full *f)
 {
-    Cairn__Native__ClusterConfigRequest cluster = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__AlterTopicRequest topic = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
-    bool of_cluster = strncmp(f->setting[0], "copy.", strlen("copy.")) == 0;
     Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
     unsigned node = client_any_node(f->net);
 
     config.key = f->setting[0];
     config.value = f->setting[1];
     topic.name = (char[]){TOPIC};
-    topic.configs = cluster.changes = &(Cairn__Native__KeyValue *){&config};
-    topic.n_configs = cluster.n_changes = 1;
-    topic.timeout_ms = cluster.timeout_ms = REQUEST_MS;
-    cluster.force = true;
-    f->asking = node != 0 &&
-                client_request(f->net, node, of_cluster ? CALL_CLUSTER_CONFIG : CALL_ALTER_TOPIC,
-                               of_cluster ? &cluster.base : &topic.base, NULL, 0, 2 * REQUEST_MS, on_altered, f) == 0;
+    topic.configs = &(Cairn__Native__KeyValue *){&config};
+    topic.n_configs = 1;
+    topic.timeout_ms = REQUEST_MS;
+    f->asking = node != 0 && client_request(f->net, node, CALL_ALTER_TOPIC, &topic.base, NULL, 0, 2 * REQUEST_MS,
+                                            on_altered, f) == 0;
 }
 
 static void on_produced(void *data, int status, const struct frame *frame)
@@ -184,6 +200,10 @@ static size_t build_batch(struct full *f, uint8_t **bytes)
         rv = f->kind == ONCE
                  ? record_builder_append(&b, &key, sizeof key, value, 0, NULL, 0, env_wall_ms(f->env))
                  : record_builder_append(&b, &short_key, 1, value, VALUE_BYTES, NULL, 0, env_wall_ms(f->env));
+    }
+    if (rv == 0 && f->kind == COMPACTED) {
+        uint8_t deleted_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
+        rv = record_builder_append(&b, &deleted_key, 1, NULL, -1, NULL, 0, env_wall_ms(f->env));
     }
     assert(rv == 0);
     rv = record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, bytes, &size);
@@ -295,9 +315,19 @@ static void client_ended(struct sim_node *machine, enum sim_end how, void *data)
 
 /* ---- the oracle -------------------------------------------------------------------------------------------------- */
 
-static struct wal *wal_on(const struct full *f, unsigned i)
+static struct shard *shard_on(const struct full *f, unsigned i, unsigned shard)
 {
-    return shard_wal(shards_at(cluster_shards(node_cluster(f->fleet->nodes[i].node)), 0));
+    return shards_at(cluster_shards(node_cluster(f->fleet->nodes[i].node)), shard);
+}
+
+static bool accepts_records(const struct full *f, unsigned i)
+{
+    for (unsigned shard = 0; shard < f->fleet->config.shards; shard++) {
+        if (wal_accepts(shard_wal(shard_on(f, i, shard))) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool has_leaders(const struct full *f)
@@ -310,29 +340,27 @@ static bool has_leaders(const struct full *f)
     return true;
 }
 
+/* A full leader refuses records too, but only until a node with room has taken over. */
 static bool is_written(const struct full *f)
 {
     for (unsigned i = 0; i < f->partitions; i++) {
-        if (f->lanes[i].bytes < f->lane_bytes && !f->lanes[i].refused) {
+        if (f->lanes[i].bytes < f->lane_bytes && !(f->lanes[i].refused && f->n_small > 1)) {
             return false;
         }
     }
     return true;
 }
 
-/* If all logs are small, the cleaner may have freed a little since the last refusal. */
-static bool is_full(const struct full *f)
+static bool small_node_refuses(const struct full *f)
 {
-    return f->lanes[0].refused || (f->fleet->nodes[f->small].node != NULL && wal_accepts(wal_on(f, f->small)) != 0);
-}
-
-static bool is_stopped(const struct full *f)
-{
-    struct node *node = f->fleet->nodes[f->small].node;
-    struct group_host_stats stats;
-
-    group_host_stats(shard_host(shards_at(cluster_shards(node_cluster(node)), 0)), &stats);
-    return stats.entries_refused > 0 || is_written(f);
+    for (unsigned shard = 0; f->fleet->nodes[f->small].node != NULL && shard < f->fleet->config.shards; shard++) {
+        struct group_host_stats stats;
+        group_host_stats(shard_host(shard_on(f, f->small, shard)), &stats);
+        if (stats.entries_refused > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Without this room, no pass could free the space of a compacted partition. */
@@ -340,10 +368,10 @@ static void check_copy_room(const struct full *f)
 {
     struct wal_space space;
 
-    wal_space(wal_on(f, f->small), &space);
+    wal_space(shard_wal(shard_on(f, f->small, 0)), &space);
     for (unsigned i = 0; i < f->partitions; i++) {
         uint64_t bytes = (uint64_t)batch_index_bytes(&partition_on(f, f->small, i)->index);
-        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + RESERVE_BYTES) {
+        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + f->fleet->config.shards * RESERVE_BYTES) {
             oracle_violation(f->fleet->oracle, "full: a follower has no room to compact partition %u", i);
         }
     }
@@ -391,7 +419,7 @@ static void check_readable(const struct full *f, const struct partition *p, cons
 static bool all_have_caught_up(const struct full *f)
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {
-        if (f->fleet->nodes[i].node == NULL || wal_accepts(wal_on(f, i)) != 0) {
+        if (f->fleet->nodes[i].node == NULL || !accepts_records(f, i)) {
             return false;
         }
         for (unsigned number = 0; number < f->partitions; number++) {
@@ -405,6 +433,18 @@ static bool all_have_caught_up(const struct full *f)
                 return false;
             }
             check_readable(f, p, &info);
+        }
+    }
+    return true;
+}
+
+/* A tombstone stays on all replicas until each has compacted the records before it. */
+static bool tombstones_are_gone(const struct full *f)
+{
+    for (unsigned i = 0; i < f->fleet->n; i++) {
+        const struct batch_extract *x = &partition_on(f, i, 0)->index.extract;
+        if (x->end == 0 || (x->passing_end > 0 && x->passing_begin < f->compacted)) {
+            return false;
         }
     }
     return true;
@@ -425,7 +465,7 @@ static void describe_node(const struct full *f, unsigned i)
     struct wal_space space;
     struct group_info info;
 
-    wal_space(wal_on(f, i), &space);
+    wal_space(shard_wal(shard_on(f, i, 0)), &space);
     printf("n%u: %" PRIu64 " of %" PRIu64 " bytes used, %" PRIu64 " dead; applied, log and bytes:", i + 1,
            space.used_bytes, space.limit_bytes, space.dead_bytes);
     for (unsigned number = 0; number < f->partitions && partition_on(f, i, number) != NULL; number++) {
@@ -469,42 +509,71 @@ static void set(struct full *f, const char *key, uint64_t value)
     await(f, is_set, "a config cannot be set");
 }
 
-/* With @is_away, the small node gets the records only afterwards. A tiered topic needs that, and a full bucket:
- * otherwise its leader frees space in time. */
-static void fill(struct full *f, bool is_away)
+static void write_until(struct full *f, int64_t lane_bytes)
 {
-    static const int percents[KINDS] = {[DELETED] = 150, [COMPACTED] = 110, [TIERED] = 150, [ONCE] = 60, [QUEUE] = 150};
-    struct fleet *c = f->fleet;
-
-    await(f, has_leaders, "the topic is not created");
-    if (f->kind == TIERED) {
-        c->backup->fault_ns = UINT64_MAX;
-        *sim_bucket_knobs(c->world) = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .full = true};
-    }
-    if (is_away) {
-        /* A log can be cut only at a snapshot, and a replica takes none within the megabytes that it applies at
-         * a time. At full speed, that would be a whole log of this size. */
-        set(f, "copy.max.bytes.per.second", 512 << 10);
-        set(f, "copy.unthrottled.bytes", 1024);
-        sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
-    }
-    f->lane_bytes = (int64_t)ROOM_BYTES / 100 * percents[f->kind] / f->partitions;
-    if (!is_away && fleet_draw(c, 0, 3) != 0) { /* then the small node lacks only a few batches */
-        await(f, is_stopped, "the small node refuses nothing");
-        sim_world_run_for(c->world, fleet_draw(c, 10, 60) * SIM_MS);
-    } else {
-        await(f, is_written, "the records are neither written nor refused");
-    }
+    f->lane_bytes = lane_bytes;
+    await(f, is_written, "the records are neither written nor refused");
     f->lane_bytes = 0;
+}
+
+static void fill_while_away(struct full *f)
+{
+    struct fleet *c = f->fleet;
+    int64_t bytes = (int64_t)ROOM_BYTES / 100 * 150 + (int64_t)(c->config.shards - 1) * RESERVE_BYTES;
+
+    /* A node that has no snapshot takes none until it has learnt the cluster's version again. */
+    write_until(f, (int64_t)2 * SNAPSHOT_BYTES);
+    sim_world_run_for(c->world, 100 * SIM_MS);
+    sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
+    /* Of once.by only the index goes, so the records must fit. */
+    write_until(f, f->kind == ONCE ? (int64_t)ROOM_BYTES / 100 * 60 : bytes / f->partitions);
     fleet_node_start(&c->nodes[f->small]);
-    await(f, is_full, "the small log does not fill up");
-    sim_world_run_for(c->world, fleet_draw(c, 0, 3000) * SIM_MS);
-    if (f->kind == COMPACTED && !is_away) {
+    await(f, small_node_refuses, "the small node refuses nothing");
+}
+
+static void fill_while_following(struct full *f)
+{
+    /* Of its room: more than cleaning a full log can free, and less than the leader will keep. */
+    static const uint64_t percents[KINDS] = {[DELETED] = 35, [COMPACTED] = 15, [ONCE] = 9, [QUEUE] = 35};
+    uint64_t lag_percent = f->scene == LAGS ? percents[f->kind] : fleet_draw(f->fleet, 0, 2 * percents[f->kind]);
+    int64_t lag_bytes = (int64_t)(ROOM_BYTES / 100 * lag_percent / f->partitions);
+    int64_t most_bytes = 0;
+
+    f->lane_bytes = INT64_MAX;
+    await(f, small_node_refuses, "the small node refuses nothing");
+    for (unsigned i = 0; i < f->partitions; i++) {
+        most_bytes = MAX(most_bytes, f->lanes[i].bytes);
+    }
+    write_until(f, most_bytes + lag_bytes);
+    if (f->kind == COMPACTED) {
         check_copy_room(f);
     }
 }
 
-/* Mostly, what is left begins before the end of the small node's log, so it is offered no snapshot. */
+/* The leader of a tiered topic frees space in time, unless the small node is away and the bucket is full. */
+static void fill(struct full *f)
+{
+    struct fleet *c = f->fleet;
+
+    await(f, has_leaders, "the topic is not created");
+    if (f->kind == COMPACTED) { /* so much stays in the log */
+        set(f, "segment.bytes", f->scene == LAGS ? ROOM_BYTES / 100 * 20 / f->partitions : 200000);
+    }
+    if (f->kind == TIERED) {
+        c->backup->fault_ns = UINT64_MAX;
+        c->backup->keyless = 0;
+        *sim_bucket_knobs(c->world) = (struct sim_bucket_knobs){.latency_max_ns = SIM_MS, .full = true};
+    }
+    if (f->kind == TIERED || f->scene == AWAY || f->scene == SHRINKS) {
+        fill_while_away(f);
+    } else if (f->n_small > 1) {
+        write_until(f, INT64_MAX);
+    } else {
+        fill_while_following(f);
+    }
+    sim_world_run_for(c->world, fleet_draw(c, 0, 3000) * SIM_MS);
+}
+
 static void free_space(struct full *f)
 {
     static const char *const keys[KINDS] = {[DELETED] = "retention.bytes",
@@ -512,55 +581,59 @@ static void free_space(struct full *f)
                                             [TIERED] = "local.retention.bytes",
                                             [ONCE] = "once.window.ms",
                                             [QUEUE] = "retention.bytes"};
-    uint64_t value = ROOM_BYTES / 100 * fleet_draw(f->fleet, 25, 50) / f->partitions;
+    uint64_t percent = fleet_draw(f->fleet, f->scene == LAGS ? 55 : 25, 60);
 
-    if (f->kind == COMPACTED || f->kind == ONCE) {
-        value = 1000;
-    }
-    set(f, keys[f->kind], value);
+    set(f, keys[f->kind], f->kind == COMPACTED || f->kind == ONCE ? 1000 : ROOM_BYTES / 100 * percent / f->partitions);
     if (f->kind == TIERED) {
         sim_bucket_knobs(f->fleet->world)->full = false;
     }
     await(f, live_data_fits, "the leaders do not delete");
+    f->compacted = partition_on(f, leader_of(f, 0) - 1, 0)->index.extract.end;
 }
 
-/* For their next starts: the small node, and the ones after it. */
+/* For their next starts: the small node, and the ones after it, which are up to a quarter larger. */
 static void set_limits(struct full *f, unsigned n_small)
 {
+    struct fleet *c = f->fleet;
+
     for (unsigned i = 0; i < n_small; i++) {
-        f->fleet->nodes[(f->small + i) % f->fleet->n].log_max_bytes = ROOM_BYTES + RESERVE_BYTES;
+        struct fleet_node *n = &c->nodes[(f->small + i) % c->n];
+        uint64_t bytes = ROOM_BYTES + (i == 0 ? 0 : fleet_draw(c, 0, ROOM_BYTES / 4));
+        if (f->by_disk) {
+            sim_node_set_disk_size(n->machine, bytes + RESERVE_BYTES + (uint64_t)c->config.shards * READY_BYTES);
+        } else {
+            n->log_max_bytes = bytes + (uint64_t)c->config.shards * RESERVE_BYTES;
+        }
     }
 }
 
 static void run(struct bank *b, struct full *f)
 {
     struct fleet *c = &b->fleet;
-    uint64_t scene = fleet_draw(c, 0, 7);
-    bool deletes = f->kind == DELETED || f->kind == QUEUE;
-    bool shrinks = deletes && scene == 0; /* an operator sets the limit of all nodes below what they hold */
-    unsigned n_small = f->kind != TIERED && (scene == 1 || scene == 2) ? (unsigned)scene + 1 : 1;
     struct sim_node *client = sim_node_new(c->world, "c0");
 
-    oracle_trace(c->oracle, "full: kind %d, %u partitions, scene %" PRIu64 ", n%u is small", f->kind, f->partitions,
-                 scene, f->small + 1);
-    set_limits(f, shrinks ? 0 : n_small);
+    oracle_trace(c->oracle, "full: kind %d, scene %d, %u partitions, %u shards, n%u is small%s", f->kind, f->scene,
+                 f->partitions, c->config.shards, f->small + 1, f->by_disk ? " by its disk" : "");
+    set_limits(f, f->by_disk || f->scene == SHRINKS ? 0 : f->n_small);
     bank_form(b);
+    set_limits(f, f->by_disk || f->scene == SHRINKS ? f->n_small : 0);
     sim_node_start(client, &(struct sim_program){client_starts, client_ended, f});
-    if (shrinks) {
-        set_limits(f, 1); /* it is away, and starts with this limit */
-    }
-    fill(f, f->kind == TIERED || scene == 3 || shrinks);
-    if (shrinks) {
+    fill(f);
+    if (f->scene == SHRINKS) {
         set_limits(f, c->n);
         restart(c, (f->small + 1) % c->n);
         restart(c, (f->small + 2) % c->n);
     }
     free_space(f);
-    for (uint64_t n = scene >= 6 ? fleet_draw(c, 1, 4) : 0; n > 0; n--) { /* all other scenes need no restart */
+    for (uint64_t n = f->scene >= SMALL_CRASHES ? fleet_draw(c, 1, 4) : 0; n > 0; n--) {
         sim_world_run_for(c->world, fleet_draw(c, 0, 1200) * SIM_MS);
-        restart(c, scene == 6 ? f->small : (unsigned)fleet_draw(c, 0, c->n - 1));
+        restart(c, f->scene == SMALL_CRASHES ? f->small : (unsigned)fleet_draw(c, 0, c->n - 1));
     }
     await(f, all_have_caught_up, "the live data fits, but a node stays full or behind");
+    if (f->kind == COMPACTED) {
+        set(f, "segment.ms", 1000); /* tombstones also wait for the rest of the log to be compacted */
+        await(f, tombstones_are_gone, "tombstones stay although every replica has caught up");
+    }
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
     f->lane_bytes = INT64_MAX;
@@ -570,12 +643,26 @@ static void run(struct bank *b, struct full *f)
     sim_node_kill(client, SIM_END_KILL);
 }
 
+/* Any 40 seeds in a row have each kind in each scene. */
+static void choose_scene(struct full *f, uint64_t seed)
+{
+    f->kind = (enum kind)(seed % KINDS);
+    f->scene = (enum scene)(seed / KINDS % SCENES);
+    if (f->scene == SHRINKS && f->kind != DELETED && f->kind != QUEUE) {
+        f->scene = TWO_SMALL;
+    }
+    f->n_small = 1;
+    if (f->kind != TIERED && (f->scene == TWO_SMALL || f->scene == ALL_SMALL)) {
+        f->n_small = f->scene == TWO_SMALL ? 2 : 3;
+    }
+}
+
 void fleet_run_full(const struct fleet_params *params, struct fleet_result *result)
 {
     struct full *f = calloc(1, sizeof *f);
 
     assert(f != NULL);
-    f->kind = (enum kind)(params->seed % KINDS);
+    choose_scene(f, params->seed);
     f->params = *params;
     f->params.backup = false;
     f->params.tier = f->kind == TIERED;
@@ -584,10 +671,12 @@ void fleet_run_full(const struct fleet_params *params, struct fleet_result *resu
     f->fleet = c;
     f->partitions = f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, 1, PARTITIONS_MAX);
     f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
-    c->config.shards = 1;
+    f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0;
+    c->config.shards = (unsigned)fleet_draw(c, 1, 2);
+    c->config.one_directory = true;
     c->config.log_file_bytes = FILE_BYTES;
     c->config.log_reserve_bytes = RESERVE_BYTES;
-    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 64 << 10, .state_percent = 50};
+    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES};
     c->workload.request_timeout_ms = REQUEST_MS;
     run(b, f);
     bank_end(b, result);
