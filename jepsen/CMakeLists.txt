@@ -47,7 +47,10 @@ if(NOT CAIRN_SANITIZE)
     add_test(NAME jepsen_operations_schedules
              COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations_schedules --faults kill,partition
                      --client java,franz-go --operations schedule+decommission,schedule-undelete+schedule-restore,schedule-promote)
-    set_tests_properties(jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules
+    add_test(NAME jepsen_operations_disks
+             COMMAND ${operations} --out ${CMAKE_BINARY_DIR}/jepsen/runs/operations_disks --faults none --client java
+                     --operations fill-node,add-disk,empty-disk,reassign-disk --allow long-pause)
+    set_tests_properties(jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules jepsen_operations_disks
                          PROPERTIES LABELS "jepsen;slow;full")
     add_test(NAME jepsen_sick
              COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/run --build-dir ${CMAKE_BINARY_DIR} --workload sick --seed 1
@@ -58,5 +61,6 @@ if(NOT CAIRN_SANITIZE)
     set_tests_properties(jepsen_sick jepsen_reach PROPERTIES LABELS "jepsen;slow;full")
     # The locks are those of the interop tests that install the same libraries.
     set_tests_properties(jepsen_operations jepsen_operations_faults jepsen_operations_mirrors jepsen_operations_schedules jepsen_sick
-                         jepsen_reach PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77 PROCESSORS 3 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
+                         jepsen_reach jepsen_operations_disks
+                         PROPERTIES TIMEOUT 1800 SKIP_RETURN_CODE 77 PROCESSORS 3 RESOURCE_LOCK "confluent-kafka-2;kafkajs")
 endif()

@@ -36,6 +36,7 @@ class Node:
         self.config = {}       # its own settings, which override the cluster's
         self.leaving = False   # the cluster was told to remove it
         self.disk = Disk(cluster.folder.disks, self.name)
+        self.disks = [self.disk]  # the first one has data.dir
         self.data_path = os.path.join(self.disk.path, "data")
         self.log_path = os.path.join(cluster.folder.path, self.name + ".log")
         self.faults_path = os.path.join(cluster.folder.disks, self.name + ".faults")
@@ -55,6 +56,17 @@ class Node:
     def set_faults(self, **faults):
         self.faults.update(faults)
         self.page[:] = FAULTS.pack(*self.faults.values())
+
+    @property
+    def log_dirs(self):
+        return [os.path.join(disk.path, "data") for disk in self.disks]
+
+    def add_disk(self):
+        """For its next start."""
+        self.disks.append(Disk(self.cluster.folder.disks, "%s-%d" % (self.name, len(self.disks) + 1)))
+        os.mkdir(self.log_dirs[-1])
+        self.config["log.dirs"] = ",".join(self.log_dirs)
+        os.sync()
 
     def start(self):
         c = self.cluster
@@ -156,7 +168,8 @@ class Node:
 
     def close(self):
         self.kill()
-        self.disk.close()
+        for disk in self.disks:
+            disk.close()
 
 
 class Cluster:

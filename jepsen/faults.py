@@ -87,14 +87,15 @@ def slow(cluster, nodes, rng):
 
 def power(cluster, nodes, rng):
     """the power fails: what was not synced is lost"""
-    for node in nodes:
-        node.disk.cut_power()
+    disks = [disk for node in nodes for disk in node.disks]
+    for disk in disks:
+        disk.cut_power()
     for node in nodes:
         node.kill()
 
     def end():
-        for node in nodes:
-            node.disk.restore_power()
+        for disk in disks:
+            disk.restore_power()
         start_all(nodes)
     return "power loss", end
 

@@ -14,6 +14,7 @@ operator  topic      the id of a topic that has appeared; :name, :begin (the tim
           assigned   {group [[topic partition] ...]} of the classic groups
           snapshot   {:offsets [[group id partition committed lost] ...], :topics [...]}; :final
           refusals   [[api code count] ...] of :node, since its start
+          measured   "rolling restart", or an operation on disks, which has lasted since :begin
           check      the findings of "cairn cluster check"; :healthy
 """
 
@@ -28,6 +29,7 @@ STARTUP_S = 240
 DELETION_SPREADS = 2 * SECOND  # a leader may acknowledge records until it learns that the topic is deleted
 LOOP_PER_SECOND = 100  # a client that backs off waits 100 ms or more before a retry
 LOOP_S = 3
+FAILOVER = 2 * SECOND  # a rolling restart may take so long too (I5), also if the measured one did not
 CONSUMERS = ("classic", "kip848", "share")
 UNSUPERVISED = ("loader", "old-monitor", "new-monitor")
 
@@ -303,6 +305,31 @@ def misdelivered(history: History):
         yield anomaly(text, op)
 
 
+# ---- 8. work on disks pauses producers no longer than a rolling restart ----
+
+
+def pauses(history: History) -> list:
+    """The longest send during each measured time. Faults cause pauses of their own, so a run with any has none."""
+    if any(op.process == "nemesis" and op.type == "invoke" for ops in history.events.values() for op in ops):
+        return []
+    sends = [op for op in history.events["send"] if op.process not in UNSUPERVISED]
+    found = []
+    for op in history.events["measured"]:
+        during = [s for s in sends if s.time >= op.more["begin"] and s.more["sent"] < op.time]
+        found.append((max((s.time - s.more["sent"] for s in during), default=0), op))
+    return found
+
+
+def long_pause(history: History):
+    """A producer waited longer during an operation on disks than during the rolling restart before it."""
+    found = pauses(history)
+    restart = max((pause for pause, op in found if op.value == "rolling restart"), default=0)
+    for pause, op in found:
+        if pause > max(restart, FAILOVER):
+            text = f"a producer waited {pause / SECOND:.1f} s during {op.value}"
+            yield anomaly(f"{text}, and {restart / SECOND:.1f} s during a rolling restart", op)
+
+
 CHECKERS = {
     "undelivered": undelivered,
     "no-progress": no_progress,
@@ -311,6 +338,7 @@ CHECKERS = {
     "offsets-topic": offsets_topic,
     "mirror-differs": mirror_differs,
     "misdelivered": misdelivered,
+    "long-pause": long_pause,
 }
 
 
@@ -328,6 +356,7 @@ def numbers(history: History) -> dict:
         "records delivered": len(history.events["poll"]),
         "copies compared": len(history.events["copy"]),
         "scheduled records arrived": sum(len(op.value) for op in history.events["arrived"] if op.more["final"]),
+        "longest pauses": ", ".join(f"{op.value} {pause / SECOND:.1f} s" for pause, op in pauses(history)) or "none",
         "fixes run": ", ".join(sorted({op.more["code"] for op in history.events["fix"]})) or "none",
         "highest rate of refusals": f"{rates[worst]:.0f}/s ({worst[1]}, {worst[2]})" if worst else "none",
     }

@@ -16,13 +16,13 @@ from cluster import Cluster
 from history import Recorder
 from schedule import Schedule
 
-from . import observe
-from .actions import OPERATIONS
+from . import actions, disks, observe
 from .admin import Admin, CommandFailed
 from .clients import ClientFailed, Clients
 from .mirrors import Pair
 from .topics import random_topic
 
+OPERATIONS = actions.OPERATIONS | disks.OPERATIONS
 TOPICS = ("orders", "payments", "events")
 CONFIG = {"http.listen": f"0.0.0.0:{observe.HTTP}", "retention.check.interval.ms": "1000"}
 UNSUITABLE_FAULTS = ("member", "flip")  # the operator changes the members; a corrupt and a lost disk are one too many
@@ -30,6 +30,11 @@ UNSUITABLE_FAULTS = ("member", "flip")  # the operator changes the members; a co
 
 def say(text: str) -> None:
     print(time.strftime("%H:%M:%S ") + text, flush=True)
+
+
+def needs_kafka_tools(rounds: list[list[str]]) -> bool:
+    """Without fixed @rounds, every operation may occur."""
+    return not rounds or any(name in disks.OPERATIONS for names in rounds for name in names)
 
 
 def random_rounds(rng: random.Random):
@@ -146,10 +151,12 @@ def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[st
     cluster.config.update(CONFIG)
     second.config.update(CONFIG)
     cluster.network.bring_clients_near()
+    kafka_tools = programs.pop(disks.TOOLS, [])
     clients = Clients(cluster, programs, seed)
     refusals = observe.Refusals(cluster)
     work = Run(args, cluster, clients, seed)
     work.admin.pair = Pair(work.admin, second)
+    work.admin.kafka_tools = kafka_tools
     work.admin.mount_store()
     try:
         cluster.start(checkers.STARTUP_S)
@@ -183,4 +190,4 @@ def run(args: argparse.Namespace, folder, seed: int, programs: dict[str, list[st
     anomalies = {name: len(bad) for name, bad in verdict.items() if bad}
     with open(os.path.join(folder.path, "verdict.json"), "w") as f:
         json.dump({"seed": seed, "anomalies": anomalies, "problems": problems, **numbers}, f, indent=1)
-    return not problems and not anomalies
+    return not problems and set(anomalies) <= set(args.allow.split(","))

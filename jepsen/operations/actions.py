@@ -224,7 +224,9 @@ def replace(admin: Admin) -> None:
     node = admin.rng.choice(admin.cluster.nodes)
     with admin.cluster.machines:
         node.kill()
-        shutil.rmtree(node.data_path)
+        for directory in node.log_dirs:
+            shutil.rmtree(directory)
+            os.mkdir(directory)
         admin.run("node", "replace", node.id, "--yes")
         node.start()
         admin.wait(f"{node.name} serves", lambda: node.serves)

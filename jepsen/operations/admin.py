@@ -31,6 +31,7 @@ class Admin:
         self.copies: dict[str, Topic] = {}  # undeleted or restored under other names
         self.output = ""  # of the last command, except for queries
         self.pair = None  # see mirrors.py
+        self.kafka_tools: list[str] = []  # the command that runs their classes; see disks.py
         self.timers = []  # of this round; see timers.py
         self.numbers = itertools.count(1)
         self.store = os.path.join(cluster.folder.disks, "store")  # the bucket's file system

@@ -12,6 +12,7 @@ TESTS = HERE.parents[2] / "tests"
 sys.path[:0] = [str(TESTS / "interop"), str(TESTS / "integration"), str(TESTS)]
 
 import clients
+import reassign
 from exactly_once import FRANZ_GO
 
 
@@ -52,7 +53,11 @@ def kafkajs(_folder: Path) -> list[str]:
     return ["env", f"NODE_PATH={client.home}/node_modules", "node", str(HERE / "kafkajs.js")]
 
 
+def kafka_tools(_folder: Path) -> list[str]:
+    return ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", reassign.fetch("4.4.0") + "/*"]
+
+
 if __name__ == "__main__":
-    INSTALL = {"librdkafka": librdkafka, "java": java, "franz-go": franz_go, "kafkajs": kafkajs}
+    INSTALL = {f.__name__.replace("_", "-"): f for f in (librdkafka, java, franz_go, kafkajs, kafka_tools)}
     Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
     print(json.dumps({library: INSTALL[library](Path(sys.argv[1])) for library in sys.argv[2:]}))

@@ -395,5 +395,34 @@ class Misdelivered(Case):
         self.judge([[1, 1001, 1000]], True, primary=[[1, 1000, 1000]])
 
 
+class LongPause(Case):
+    def measure(self, what, pause_s):
+        begin = self.seconds * operations.SECOND
+        self.seconds += pause_s - 1
+        self.add("p", "send", len(self.ops), "ok", at=["t", 0, len(self.ops)], key="k", sent=begin)
+        self.add("operator", "measured", what, begin=begin)
+
+    def test_as_long_as_a_restart(self):
+        self.measure("rolling restart", 5)
+        self.measure("empty-disk", 5)
+        self.expect()
+
+    def test_longer(self):
+        self.measure("rolling restart", 5)
+        self.measure("empty-disk", 6)
+        self.expect("long-pause")
+
+    def test_as_long_as_a_failover(self):
+        self.measure("rolling restart", 1)
+        self.measure("empty-disk", 2)
+        self.expect()
+
+    def test_with_a_fault(self):
+        self.measure("rolling restart", 1)
+        self.add("nemesis", "kill", ["n1"], "invoke")
+        self.measure("empty-disk", 6)
+        self.expect()
+
+
 if __name__ == "__main__":
     unittest.main()
