@@ -8,6 +8,8 @@
 #include "proto/base/address.h"
 #include "proto/tls/tls_name.h"
 
+#define LOST_HOSTS_REPORT_MS 86400000u
+
 static const char *const role_names[] = {[TLS_PEER] = "nodes", [TLS_SERVER] = "clients"};
 
 /* One look at the files. It may outlive the node. */
@@ -85,6 +87,45 @@ static void warn_if_foreign(const struct cluster *c, const struct tls_context *b
               "may refuse it: run cairn cluster check\"");
 }
 
+/* Appends to @lost (ERRMSG_SIZE) those of @hosts that @now does not name. Returns whether there are any. */
+static bool add_lost_hosts(const struct tls_context *now, const char *hosts, char *lost)
+{
+    bool found = false;
+
+    while (hosts != NULL && *hosts != '\0') {
+        size_t size = strcspn(hosts, ",");
+        size_t at = strlen(lost);
+        char host[ENV_ADDRESS_MAX];
+
+        (void)snprintf(host, sizeof host, "%.*s", (int)size, hosts);
+        if (!now->library->names_host(now, host)) {
+            found = true;
+            if ((size_t)snprintf(lost + at, ERRMSG_SIZE - at, "%s%s", at > 0 ? "," : "", host) >= ERRMSG_SIZE - at) {
+                lost[at] = '\0';
+            }
+        }
+        hosts += size + (hosts[size] == ',');
+    }
+    return found;
+}
+
+/* Clients may connect through a load balancer or a service, whose name only the old certificate shows. The name may
+ * also have been dropped on purpose, so this is no refusal. */
+static void warn_of_lost_hosts(const struct cluster *c, struct cluster_certificate *own, const struct tls_context *now)
+{
+    char lost[ERRMSG_SIZE] = "";
+    char quoted[2 * ERRMSG_SIZE];
+
+    if (add_lost_hosts(now, own->context->hosts, lost)) {
+        log_event(c->env->logger, LOG_WARN, "certificate_lacks_names",
+                  "names=%s text=\"the old certificate had these names; clients that use them cannot connect\"",
+                  log_quote(quoted, sizeof quoted, lost));
+        own->lost_until_ms = env_now_ms(c->env) + LOST_HOSTS_REPORT_MS;
+    }
+    (void)add_lost_hosts(now, own->lost_hosts, lost);
+    memcpy(own->lost_hosts, lost, sizeof lost);
+}
+
 static void read_files(struct env_work *work)
 {
     struct certificates_job *job = container_of(work, struct certificates_job, work);
@@ -118,6 +159,9 @@ static void take(struct cluster *c, struct certificates_job *job, enum tls_role 
     }
     if (role == TLS_PEER && own->context != NULL && found->context != NULL) {
         warn_if_foreign(c, own->context, found->context);
+    }
+    if (role == TLS_SERVER && own->context != NULL && found->context != NULL) {
+        warn_of_lost_hosts(c, own, found->context);
     }
     tls_context_free(own->context);
     own->context = found->context;

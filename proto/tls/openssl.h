@@ -29,5 +29,6 @@ bool openssl_name(const X509 *certificate, char out[TLS_NAME_SIZE]); /* false: i
 /* These two leave @out empty if there is no such name, or it is too long. */
 void openssl_kafka_name(const X509 *certificate, char out[TLS_NAME_SIZE]);
 void openssl_alternative_name(const X509 *certificate, char out[TLS_NAME_SIZE]); /* such as "DNS=app.example" */
+char *openssl_hosts(const X509 *certificate); /* separated by commas, from malloc(); NULL: out of memory */
 
 #endif

@@ -179,6 +179,7 @@ static int take_certificate(struct openssl_context *c, struct parts *p)
     if (!openssl_name(own, c->base.name)) {
         return REFUSE(p, TLS_CERTIFICATE, "the certificate's name has more than %d bytes", TLS_NAME_SIZE - 1);
     }
+    c->base.hosts = openssl_hosts(own);
     taken = SSL_CTX_use_certificate(c->ctx, own) == 1 && SSL_CTX_use_PrivateKey(c->ctx, p->key) == 1;
     for (int i = 1; taken && i < sk_X509_num(chain); i++) {
         taken = SSL_CTX_add1_chain_cert(c->ctx, sk_X509_value(chain, i)) == 1;
@@ -411,5 +412,6 @@ bool openssl_names_host(const struct tls_context *context, const char *host)
 void openssl_context_free(struct tls_context *context)
 {
     SSL_CTX_free(((struct openssl_context *)context)->ctx);
+    free(context->hosts);
     free(context);
 }

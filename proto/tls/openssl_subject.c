@@ -1,6 +1,7 @@
 /* Writes the subject of a certificate as text: as OpenSSL spells it, which is the name that Cairn shows, and as Java's
  * X500Principal spells it, which is the name in the ACLs of a Kafka cluster. Both follow RFC 2253, but they differ in
  * attribute names, escaping, and the order within a multi-valued RDN. */
+#include <arpa/inet.h>
 #include <string.h>
 
 #include "proto/tls/openssl.h"
@@ -65,6 +66,45 @@ void openssl_alternative_name(const X509 *certificate, char out[TLS_NAME_SIZE])
     }
     (void)take_text(bio, written, out);
     GENERAL_NAMES_free(names);
+}
+
+/* A name with a comma, a blank or a NUL is no host name, so no client can depend on it. */
+static void add_host(FILE *out, const GENERAL_NAME *name)
+{
+    const ASN1_STRING *value = name->type == GEN_DNS || name->type == GEN_IPADD ? name->d.ia5 : NULL;
+    int size = value != NULL ? ASN1_STRING_length(value) : 0;
+    const char *host = size > 0 ? (const char *)ASN1_STRING_get0_data(value) : NULL;
+    char address[INET6_ADDRSTRLEN];
+
+    if (name->type == GEN_IPADD) {
+        bool is_address = size == sizeof(struct in_addr) || size == sizeof(struct in6_addr);
+        host = is_address
+                   ? inet_ntop(size == sizeof(struct in_addr) ? AF_INET : AF_INET6, host, address, sizeof address)
+                   : NULL;
+    } else if (host != NULL && strcspn(host, ", ") != (size_t)size) {
+        host = NULL;
+    }
+    if (host != NULL) {
+        (void)fprintf(out, "%s%s", ftell(out) > 0 ? "," : "", host);
+    }
+}
+
+char *openssl_hosts(const X509 *certificate)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    char *hosts = NULL;
+    size_t size;
+    FILE *out = open_memstream(&hosts, &size);
+
+    for (int i = 0; out != NULL && i < sk_GENERAL_NAME_num(names); i++) {
+        add_host(out, sk_GENERAL_NAME_value(names, i));
+    }
+    GENERAL_NAMES_free(names);
+    if (out != NULL && fclose(out) != 0) {
+        free(hosts);
+        return NULL;
+    }
+    return hosts;
 }
 
 /* ---- Kafka's spelling -------------------------------------------------------------------------------------------- */

@@ -130,3 +130,12 @@ bool tls_issued_by(const char *certificate, const struct tls_pair *authority)
     sk_X509_pop_free(issuers, X509_free);
     return issued;
 }
+
+char *tls_hosts_of(const char *certificate)
+{
+    STACK_OF(X509) *chain = openssl_certificates(certificate);
+    char *hosts = chain != NULL ? openssl_hosts(sk_X509_value(chain, 0)) : NULL;
+
+    sk_X509_pop_free(chain, X509_free);
+    return hosts;
+}

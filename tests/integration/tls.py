@@ -1,4 +1,5 @@
 """Locks go onto a running cluster and off again; certificates; safe defaults; limits for strangers."""
+import contextlib
 import json
 import os
 import pathlib
@@ -181,6 +182,36 @@ def bad_files(smith, node):
         client.call(native.HELLO)
 
 
+def renewal_keeps_names(smith, node):
+    names = ["127.0.0.1", "lb.example.org", "any.pods.example.org", "fd00::1"]
+
+    def accepted():
+        found = []
+        for name in names:
+            with socket.create_connection(("127.0.0.1", node.kafka_port), 60) as s, contextlib.suppress(ssl.SSLError):
+                smith.context().wrap_socket(s, server_hostname=name).close()
+                found.append(name)
+        return found
+
+    def renew(options):
+        status, _, errors = smith.attempt("cluster cert --dir certs --renew " + options)
+        check(status == 0, errors)
+        smith.copy_certificates()
+        return errors
+    every = "--node 1=127.0.0.1,lb.example.org,*.pods.example.org,fd00:0::1"
+    for options in (every, "", "", every):
+        check(renew(options) == "" and accepted() == names, "after --renew %s: %s" % (options, accepted()))
+    check("certificate_lacks_names" not in node.log() + smith.attempt("cluster check")[1], "a false warning")
+    lost = "lb.example.org,fd00::1"
+    check(lost in renew("--node 1=127.0.0.1,*.pods.example.org"), "the command drops names silently")
+    check(accepted() == [names[0], names[2]], "--node does not drop names")
+    check(re.search("certificate_lacks_names names=\"?" + lost, node.log()), "the node does not warn")
+    renew("")
+    smith.until("cluster check", "note: The new certificate of node 1 lacks names of the old one: " + lost, "tls")
+    renew(every)
+    check("certificate_lacks_names" not in smith.attempt("cluster check")[1], "the note stays")
+
+
 def principals(smith, node):
     def users():
         return {c["user"] for c in smith.clients() if c["authentication"] == "certificate"}
@@ -225,6 +256,7 @@ def certificates(env):
         check(json.loads(smith.get(node, "/subjects/s/versions/1/schema", smith.context())) == json.loads(schema), "HTTPS")
         smith.set("listener.http.tls=accepted")
         check(smith.get(node, "/health", None) == "ok\n" and not smith.greets(node, None), "a listener's own setting")
+        renewal_keeps_names(smith, node)
         bad_files(smith, node)
         principals(smith, node)
         handshakes.attack(smith, node, 500, 1000, env.seed)

@@ -200,8 +200,72 @@ void authorities_close(struct authorities *a)
 
 /* ---- holders ---- */
 
-bool authority_issue(struct authorities *a, enum holder holder, const char *name, const char *hosts, uint32_t days,
-                     bool renew)
+static bool has_host(const char *hosts, const char *host)
+{
+    size_t size = strlen(host);
+
+    for (const char *at = hosts; at != NULL; at = strchr(at, ',')) {
+        at += *at == ',';
+        if (strcspn(at, ",") == size && strncasecmp(at, host, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The hosts of the certificate @old that are not among @hosts. The caller frees them. NULL: @old is damaged. */
+static char *other_hosts(const char *old, const char *hosts)
+{
+    char *all = tls_hosts_of(old);
+    char *others = all != NULL ? calloc(1, strlen(all) + 1) : NULL;
+    char *end = others;
+
+    for (char *rest = all; others != NULL && rest != NULL;) {
+        const char *host = strsep(&rest, ",");
+        if (!has_host(hosts, host) && !has_host(others, host)) {
+            end = stpcpy(stpcpy(end, end > others ? "," : ""), host);
+        }
+    }
+    free(all);
+    return others;
+}
+
+static bool issue_with_old_hosts(struct tls_order order, const char *old, uint32_t days, struct tls_pair *out)
+{
+    char *others = other_hosts(old, order.hosts);
+    size_t size = strlen(order.hosts);
+    char *all = NULL;
+
+    if (asprintf(&all, "%s%s%s", order.hosts, size > 0 && order.hosts[size - 1] != ',' ? "," : "",
+                 others != NULL ? others : "") < 0) {
+        free(others);
+        return fail("out of memory");
+    }
+    order.hosts = all;
+    bool ok = issue(order, days, out);
+    free(all);
+    free(others);
+    return ok;
+}
+
+static void warn_of_lost_hosts(const char *stem, const char *old, const char *made)
+{
+    char *hosts = tls_hosts_of(made);
+    char *lost = hosts != NULL ? other_hosts(old, hosts) : NULL;
+
+    if (lost == NULL) {
+        (void)fail("warning: the old %s.crt could not be read. If it had other names, add them with --node", stem);
+    } else if (lost[0] != '\0') {
+        (void)fail("warning: the new %s.crt lacks these names of the old one: %s. If clients connect by them, add them "
+                   "to --node and renew again before you copy the files",
+                   stem, escaped(lost));
+    }
+    free(lost);
+    free(hosts);
+}
+
+bool authority_issue(struct authorities *a, enum holder holder, const char *name, const char *hosts, bool keep_hosts,
+                     uint32_t days, bool renew)
 {
     char common_name[TLS_NAME_SIZE];
     struct tls_order order = {.common_name = common_name, .authority = &a->of[holder], .hosts = hosts};
@@ -216,8 +280,11 @@ bool authority_issue(struct authorities *a, enum holder holder, const char *name
     snprintf(stem, sizeof stem, "%s/%s", dir, holders[holder]);
     ok = load(stem, "crt", &old);
     if (ok && (old == NULL || renew)) {
-        ok = issue(order, days, &made) && make_dir(dir) && store(a, stem, "key", made.key) &&
-             store(a, stem, "crt", made.certificate);
+        ok = old != NULL && keep_hosts ? issue_with_old_hosts(order, old, days, &made) : issue(order, days, &made);
+        ok = ok && make_dir(dir) && store(a, stem, "key", made.key) && store(a, stem, "crt", made.certificate);
+        if (ok && old != NULL && holder == HOLDER_NODE) {
+            warn_of_lost_hosts(stem, old, made.certificate);
+        }
     }
     tls_pair_close(&made);
     free(old);

@@ -27,9 +27,10 @@ bool authorities_open(struct authorities *a, const char *dir); /* makes what is 
 void authorities_close(struct authorities *a);
 bool authority_add(struct authorities *a, enum holder holder);
 bool authority_drop_old(struct authorities *a, enum holder holder);
-/* A certificate that exists stays, unless @renew. @name: a node's id, or a client's name. @hosts: as in tls_order. */
-bool authority_issue(struct authorities *a, enum holder holder, const char *name, const char *hosts, uint32_t days,
-                     bool renew);
+/* A certificate that exists stays, unless @renew. @name: a node's id, or a client's name. @hosts: as in tls_order. With
+ * @keep_hosts the new certificate also has those of the old one; otherwise a warning names those that it lacks. */
+bool authority_issue(struct authorities *a, enum holder holder, const char *name, const char *hosts, bool keep_hosts,
+                     uint32_t days, bool renew);
 /* Copy the certificates of the authorities into the directories of all holders. */
 bool authorities_spread(struct authorities *a);
 

@@ -105,14 +105,15 @@ static bool make(struct authorities *all, const struct cert_args *a, const struc
 
     for (size_t i = 0; ok && cluster != NULL && i < cluster->count; i++) {
         snprintf(id, sizeof id, "%u", cluster->nodes[i].node);
-        ok = authority_issue(all, HOLDER_NODE, id, hosts_of(cluster->nodes[i].addresses, hosts), a->days, a->renew);
+        ok = authority_issue(all, HOLDER_NODE, id, hosts_of(cluster->nodes[i].addresses, hosts), true, a->days,
+                             a->renew);
     }
     for (size_t i = 0; ok && i < a->nodes.count; i++) {
         int digits = snprintf(id, sizeof id, "%.*s", (int)strcspn(a->nodes.items[i], "="), a->nodes.items[i]);
-        ok = authority_issue(all, HOLDER_NODE, id, a->nodes.items[i] + digits + 1, a->days, a->renew);
+        ok = authority_issue(all, HOLDER_NODE, id, a->nodes.items[i] + digits + 1, false, a->days, a->renew);
     }
     for (size_t i = 0; ok && i < a->clients.count; i++) {
-        ok = authority_issue(all, HOLDER_CLIENT, a->clients.items[i], NULL, a->days, a->renew);
+        ok = authority_issue(all, HOLDER_CLIENT, a->clients.items[i], NULL, false, a->days, a->renew);
     }
     return ok && authorities_spread(all);
 }
@@ -172,9 +173,10 @@ const struct command command_cluster_cert = {
                 "  cairn cluster cert --dir certs --node 4=node4.example.org,10.0.0.4\n"
                 "  cairn cluster cert --dir certs --client billing\n"
                 "  cairn cluster cert --dir certs --renew\n",
-    .notes = "Without --node and --client, it asks the cluster for its nodes and their addresses. It only writes "
-             "files; you copy them. Rotating a CA takes three steps; copy the files to all machines after each: "
-             "--add-authority, --renew, --drop-authority.",
+    .notes = "Without --node and --client, it asks the cluster for its nodes and their addresses, and --renew "
+             "keeps the other names of their old certificates. With --node, a certificate has exactly the given names. "
+             "It only writes files; you copy them. Rotating a CA takes three steps; copy the files to all machines "
+             "after each: --add-authority, --renew, --drop-authority.",
     .args = cert_table,
     .run = run_cert,
 };
