@@ -47,6 +47,7 @@
 #define EXIT_CORRECT_FIRST 2
 #define FILES_SPARE 1024         /* for log files, peers and listeners, besides client connections */
 #define STOP_GRACE_MS 20000      /* after stop.timeout.ms; a node that is not closed by then hangs */
+#define ADDRESSES_RETRY_MS 1000
 #define ADDRESSES_MAX_BYTES 4096 /* of the file with the bound addresses */
 
 static_assert(sizeof(((struct conn_listener_params *)NULL)->name) == sizeof(((struct cluster_listener *)NULL)->name) &&
@@ -73,6 +74,7 @@ struct program {
     struct disk_check disk_check;
     struct cpu_throttling cpu_throttling;
     struct timer stuck;
+    struct timer addresses_retry;
     char errmsg[CONFIG_ERRMSG_SIZE];
     bool stopping;
 };
@@ -325,7 +327,7 @@ static size_t addresses_format(const struct program *p, const char *between, con
 }
 
 /* <data.dir>/addresses, for scripts: with port 0 they cannot know the address otherwise. Not synced, because the file
- * is useless after a crash. A node with a full disk starts without it. */
+ * is useless after a crash. A node with a full disk starts without it, and writes it when there is room. */
 static int addresses_write(struct program *p)
 {
     char data[ADDRESSES_MAX_BYTES + 1];
@@ -344,6 +346,15 @@ static int addresses_write(struct program *p)
     rv = env_file_write(p->env, file, &iov, 1, 0, ENV_SYNC_NONE);
     env_file_close(p->env, file);
     return rv != 0 ? rv : env_path_rename(p->env, temporary, path);
+}
+
+static void addresses_retry(struct timer *timer)
+{
+    struct program *p = container_of(timer, struct program, addresses_retry);
+
+    if (addresses_write(p) != 0) {
+        env_timer_start(p->env, timer, ADDRESSES_RETRY_MS);
+    }
 }
 
 static void addresses_remove(struct program *p)
@@ -404,6 +415,7 @@ static void on_terminate(struct env *env, void *data, int signum)
     log_event(&p->logger, LOG_INFO, "signal", "node=%" PRIu32 " signal=%d", p->config.node_id, signum);
     addresses_remove(p);
     (void)env_path_unlink(env, p->admin_listen + strlen(ADDRESS_UNIX));
+    env_timer_stop(env, &p->addresses_retry);
     env_timer_start(env, &p->stuck, (uint64_t)p->config.stop_timeout_ms + STOP_GRACE_MS);
     node_stop(p->node, p->config.stop_timeout_ms, on_closed, p);
 }
@@ -458,6 +470,7 @@ static int run_node(struct program *p)
     }
     if (rv == ERR_NO_SPACE) {
         log_event(&p->logger, LOG_WARN, "addresses_not_written", "error=%s", err_name(rv));
+        env_timer_start(p->env, &p->addresses_retry, ADDRESSES_RETRY_MS);
     } else if (rv != 0) {
         snprintf(p->errmsg, sizeof p->errmsg, "data.dir = %s: file addresses: %s", p->config.data_dir, err_text(rv));
         end_at_once(p, p->errmsg, EXIT_FAILURE);
@@ -507,6 +520,7 @@ static int run(struct program *p)
     env_add_azure(p->env);
     env_uv_end_connections_on_crash();
     timer_init(&p->stuck, on_stuck);
+    timer_init(&p->addresses_retry, addresses_retry);
     status = run_node(p);
     env_uv_free(p->env);
 out:

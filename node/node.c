@@ -18,6 +18,7 @@
 #include "node/service/task/task.h"
 
 #define POOL_KEEP_SHARE 3 /* freed buffers of up to this part of the clients' memory are kept for reuse */
+#define ADMIN_SOCKET_RETRY_MS 1000
 
 struct node {
     struct env *env;
@@ -33,9 +34,23 @@ struct node {
     uint32_t (*open_files)(void);
     unsigned stopping; /* parts that are still closing */
     char addresses[METADATA_LISTENERS_MAX][ENV_ADDRESS_MAX];
+    char admin_listen[ENV_PATH_MAX + 32];
+    struct timer admin_retry; /* runs while admin.sock is missing */
     void (*closed)(void *data);
     void *closed_data;
 };
+
+static void retry_admin_socket(struct timer *timer)
+{
+    struct node *n = container_of(timer, struct node, admin_retry);
+    char errmsg[ERRMSG_SIZE];
+
+    if (conns_serve_admin(n->conns, n->admin_listen, errmsg) == 0) {
+        log_event(n->env->logger, LOG_INFO, "admin_socket_created", "node=%u", cluster_self(node_cluster(n)));
+    } else {
+        env_timer_start(n->env, timer, ADMIN_SOCKET_RETRY_MS);
+    }
+}
 
 void node_more_metrics(void *data, struct metrics_text *text)
 {
@@ -225,9 +240,13 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     if (conns_serve(n->conns, n->service, errmsg) != 0) {
         env_fatal(n->env, errmsg);
     }
-    /* Only now, when the data directory is locked. Some file systems have no sockets; the node works there too. */
+    /* Only now, when the data directory is locked. The node also works without it: the disk may be full, and some file
+     * systems have no sockets. */
+    timer_init(&n->admin_retry, retry_admin_socket);
     if (params->admin_listen != NULL && conns_serve_admin(n->conns, params->admin_listen, errmsg) != 0) {
         log_event(n->env->logger, LOG_WARN, "admin_socket_missing", "text=\"%s\"", errmsg);
+        (void)snprintf(n->admin_listen, sizeof n->admin_listen, "%s", params->admin_listen);
+        env_timer_start(n->env, &n->admin_retry, ADMIN_SOCKET_RETRY_MS);
     }
     free(control_params);
     *out = n;
@@ -303,6 +322,7 @@ void node_stop(struct node *n, uint32_t limit_ms, void (*closed)(void *data), vo
 {
     n->closed = closed;
     n->closed_data = data;
+    env_timer_stop(n->env, &n->admin_retry);
     log_event(n->env->logger, LOG_INFO, "node_stopping", "node=%u limit_ms=%u", cluster_self(control_cluster(n->control)), limit_ms);
     control_hand_over(n->control, limit_ms, has_clients, handed_over, n);
 }
@@ -310,6 +330,7 @@ void node_stop(struct node *n, uint32_t limit_ms, void (*closed)(void *data), vo
 void node_abandon(struct node *n)
 {
     assert(n->http == NULL);
+    env_timer_stop(n->env, &n->admin_retry);
     io_threads_leave_loop(n->io);
     service_abandon(n->service);
     conns_abandon(n->conns);
