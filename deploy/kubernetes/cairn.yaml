@@ -180,20 +180,23 @@ data:
         done
     }
     
+    # The pod's first address decides. [::] also accepts IPv4, but cannot be bound where the kernel has no IPv6.
     print_listeners() {
-        local listeners=client@0.0.0.0:7400 kafka=kafka@0.0.0.0:9092 advertised=client@$HOST:7400,kafka@$HOST:9092
+        local any=0.0.0.0
+        [[ ${POD_IP-} != *:* ]] || any='[::]'
+        local listeners=client@$any:7400 kafka=kafka@$any:9092 advertised=client@$HOST:7400,kafka@$HOST:9092
         local client_port=7400 kafka_port=9092
         if [ -n "${CLIENT_NODE_PORT_BASE-}" ]; then
             client_port=$((CLIENT_NODE_PORT_BASE + POD_NUMBER))
             kafka_port=$((KAFKA_NODE_PORT_BASE + POD_NUMBER))
         fi
         if [ -n "${EXTERNAL_HOST-}" ]; then
-            listeners+=,externalclient@0.0.0.0:17400
-            kafka+=,externalkafka@0.0.0.0:19092
+            listeners+=,externalclient@$any:17400
+            kafka+=,externalkafka@$any:19092
             advertised+=,externalclient@$EXTERNAL_HOST:$client_port,externalkafka@$EXTERNAL_HOST:$kafka_port
         fi
         printf '%s = %s\n' listeners "$listeners" kafka.listeners "$kafka" advertised.listeners "$advertised" \
-            peer.listen 0.0.0.0:7500 peer.advertised "$HOST:7500" http.listen 0.0.0.0:9404
+            peer.listen "$any:7500" peer.advertised "$HOST:7500" http.listen "$any:9404"
     }
     
     # Also sets $node, the node ID.
@@ -446,7 +449,7 @@ spec:
       labels:
         app: "cairn"
       annotations:
-        checksum/scripts: "5eccdfaa5e117b51"
+        checksum/scripts: "1efccf768c7bdc2d"
     spec:
       terminationGracePeriodSeconds: 2592000
       serviceAccountName: cairn
@@ -487,6 +490,9 @@ spec:
             - name: POD_ZONE # empty where Kubernetes does not copy this label to pods
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: POD_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.podIP}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
