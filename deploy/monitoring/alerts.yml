@@ -1,11 +1,12 @@
 # Alert rules for Prometheus. Scrape all nodes of a cluster in one job. CairnClusterDown and CairnNotScraped
-# expect the name "cairn".
+# expect the name "cairn". A cluster is identified by the labels "job" and, on Kubernetes, "namespace".
 # The links to the documentation begin with the external label "cairn": set it to the HTTP address of a node.
 groups:
   - name: cairn
     rules:
       - alert: CairnClusterDown
-        expr: sum by (job) (up{job="cairn"}) == 0 or absent(up{job="cairn"})
+        # Targets that have disappeared count as down for an hour, because absent() is false while another namespace has any.
+        expr: sum by (job, namespace) (up{job="cairn"} or 0 * last_over_time(up{job="cairn"}[1h])) == 0 or absent(up{job="cairn"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -14,7 +15,7 @@ groups:
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnClusterDown"
       - alert: CairnPartitionsWithoutLeader
         # The median, because a single node that is cut off knows no leaders.
-        expr: quantile by (job) (0.5, cairn_partitions_without_leader) > 0
+        expr: quantile by (job, namespace) (0.5, cairn_partitions_without_leader) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -22,7 +23,7 @@ groups:
           description: "Nobody can write or read them. Start their nodes: cairn partition list --leaderless"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsWithoutLeader"
       - alert: CairnMetadataWithoutLeader
-        expr: sum by (job) (cairn_metadata_leader) == 0
+        expr: sum by (job, namespace) (cairn_metadata_leader) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -30,7 +31,7 @@ groups:
           description: "Topics and nodes cannot change. Start the nodes that are down: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataWithoutLeader"
       - alert: CairnPartitionsAtRisk
-        expr: sum by (job) (cairn_partitions_at_risk) > 0
+        expr: sum by (job, namespace) (cairn_partitions_at_risk) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -54,7 +55,7 @@ groups:
           description: "Remove other programs' files, or enlarge it. Never delete files in data.dir."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDiskFull"
       - alert: CairnDiskHangs
-        expr: max by (job) (cairn_check_finding{code="disk_hangs"})
+        expr: max by (job, namespace) (cairn_check_finding{code="disk_hangs"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -62,13 +63,22 @@ groups:
           description: "If it does not recover, stop that node. To see which: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDiskHangs"
       - alert: CairnGroupLostRecords
-        expr: max by (job, group) (cairn_group_alarm{code="group_lost_records"})
+        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"})
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Consumer group {{ $labels.group }} has lost unread records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupLostRecords"
+      - alert: CairnClientsAffected
+        # Every error of cairn cluster check, except those on which another critical alert is based.
+        expr: max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has an error that affects clients: {{ $labels.code }}"
+          description: "To see what to do: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnClientsAffected"
       - alert: CairnNotScraped
         expr: up{job="cairn"} == 0
         for: 2m
@@ -78,7 +88,7 @@ groups:
           description: "Read its last log lines, and start it."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNotScraped"
       - alert: CairnNodesMissing
-        expr: max by (job) (cairn_nodes_missing) > 0
+        expr: max by (job, namespace) (cairn_nodes_missing) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -86,7 +96,7 @@ groups:
           description: "Start or decommission them: cairn node list"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNodesMissing"
       - alert: CairnLinkSlow
-        expr: max by (job) (cairn_check_finding{code="link_slow"})
+        expr: max by (job, namespace) (cairn_check_finding{code="link_slow"})
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -94,7 +104,7 @@ groups:
           description: "Check the MTU and the network of the node that is named first by: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLinkSlow"
       - alert: CairnMetadataBehind
-        expr: max by (job) (cairn_check_finding{code="metadata_behind"})
+        expr: max by (job, namespace) (cairn_check_finding{code="metadata_behind"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -102,7 +112,7 @@ groups:
           description: "Repair its disk or network, or stop it. To see which: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataBehind"
       - alert: CairnMovesStalled
-        expr: sum by (job) (cairn_moves_stalled) > 0
+        expr: sum by (job, namespace) (cairn_moves_stalled) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -118,7 +128,7 @@ groups:
           description: "cairn_topic_bytes shows which topics take the space."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFilling"
       - alert: CairnUpgradeNotFinalized
-        expr: max by (job) (cairn_upgrade_not_finalized) == 1
+        expr: max by (job, namespace) (cairn_upgrade_not_finalized) == 1
         for: 1d
         labels: {severity: warning}
         annotations:
@@ -126,7 +136,7 @@ groups:
           description: "If all nodes work well: cairn cluster upgrade --finalize"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnUpgradeNotFinalized"
       - alert: CairnSlowDisk
-        expr: histogram_quantile(0.99, rate(cairn_log_sync_duration_seconds_bucket[5m])) > 0.25 or on (job, instance) cairn_check_finding{code="disk_slow"}
+        expr: histogram_quantile(0.99, rate(cairn_log_sync_duration_seconds_bucket[5m])) > 0.25 or on (job, namespace, instance) cairn_check_finding{code="disk_slow"}
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -158,7 +168,7 @@ groups:
           description: "Its standard error or log.file is blocked, too slow or full."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogLinesDropped"
       - alert: CairnGroupRetentionRisk
-        expr: max by (job, group) (cairn_group_alarm{code="group_retention_risk"})
+        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_retention_risk"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -166,7 +176,7 @@ groups:
           description: "Increase the retention, and see why the group is behind: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupRetentionRisk"
       - alert: CairnGroupBehind
-        expr: max by (job, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk"})
+        expr: max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk"})
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -174,7 +184,7 @@ groups:
           description: "To see the partitions and their members: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupBehind"
       - alert: CairnMirrorStopped
-        expr: count by (job, mirror, topic, cause) (cairn_mirror_partition_problem{state="stopped"})
+        expr: count by (job, namespace, mirror, topic, cause) (cairn_mirror_partition_problem{state="stopped"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -183,9 +193,9 @@ groups:
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorStopped"
       - alert: CairnMirrorBehind
         expr: >-
-          max by (job, mirror) (cairn_mirror_lag_seconds) > 300
-          or max by (job, mirror) (cairn_mirror_offsets_age_seconds) > 300
-          or max by (job, mirror) (min_over_time(cairn_mirror_partitions{state="waiting"}[5m])) > 0
+          max by (job, namespace, mirror) (cairn_mirror_lag_seconds) > 300
+          or max by (job, namespace, mirror) (cairn_mirror_offsets_age_seconds) > 300
+          or max by (job, namespace, mirror) (min_over_time(cairn_mirror_partitions{state="waiting"}[5m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -193,7 +203,7 @@ groups:
           description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorBehind"
       - alert: CairnMirrorSourceWritten
-        expr: max by (job, mirror) (cairn_mirror_problems{code="source_still_written"})
+        expr: max by (job, namespace, mirror) (cairn_mirror_problems{code="source_still_written"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -201,7 +211,7 @@ groups:
           description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorSourceWritten"
       - alert: CairnBackupFailing
-        expr: max by (job, code) (cairn_check_finding{code=~"backup_.*|bucket_unclaimed"})
+        expr: max by (job, namespace, code) (cairn_check_finding{code=~"backup_.*|bucket_unclaimed"})
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -209,7 +219,7 @@ groups:
           description: "To see the cause: cairn backup describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
       - alert: CairnTierUploadsBehind
-        expr: max by (job, code) (cairn_check_finding{code=~"tier_upload_.*"})
+        expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_upload_.*"})
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -217,7 +227,7 @@ groups:
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTierUploadsBehind"
       - alert: CairnTieredTopicUnavailable
-        expr: max by (job, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
+        expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -225,7 +235,7 @@ groups:
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
       - alert: CairnOtherFinding
-        expr: max by (job, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -3,13 +3,13 @@ import itertools
 import json
 import os
 import re
-import shutil
 import socket
 import struct
 import subprocess
 import tarfile
 import urllib.request
 
+import alert_rules
 from cluster import Cluster, check, say, wait_until
 from operating import Operator
 
@@ -56,15 +56,6 @@ def names_exist(page):
         check(named and named <= known, "%s names metrics that do not exist: %s" % (user, named - known))
 
 
-def promtool(folder):
-    """Debian 12 has it only in the package of the server, which would start if it were installed."""
-    if shutil.which("promtool"):
-        return "promtool"
-    subprocess.run("apt-get -qq download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool",
-                   shell=True, cwd=folder, check=True)
-    return os.path.join(folder, "usr/bin/promtool")
-
-
 def promtool_agrees(program, page, folder):
     queries = [t["expr"] for panel in json.loads(read(DEPLOY, USERS[1]))["panels"] for t in panel["targets"]]
     rules = [{"record": "q%d" % i, "expr": q.replace("$__rate_interval", "1m")} for i, q in enumerate(queries)]
@@ -84,15 +75,17 @@ def pages_when_nothing_works(program, folder):
     tests = []
     for ups, others, alerts in cases:
         series = {'up{job="cairn",instance="%d"}' % i: values for i, values in enumerate(ups)} | others
-        tests.append({"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
-                      "promql_expr_test": [{
-                          "expr": 'count by (alertname) (ALERTS{alertstate="firing",severity="critical"})',
-                          "eval_time": "5m",
-                          "exp_samples": [{"labels": '{alertname="%s"}' % name, "value": 1} for name in alerts]}]})
-    with open(os.path.join(folder, "alerts_test.yml"), "w") as f:
-        json.dump({"rule_files": [os.path.join(DEPLOY, USERS[0])], "tests": tests}, f)
-    done = subprocess.run([program, "test", "rules", f.name], capture_output=True, text=True)
-    check(done.returncode == 0, "promtool test rules: %s%s" % (done.stdout, done.stderr))
+        tests.append(alert_rules.case(series, "count by (alertname) (%s)" % alert_rules.CRITICAL, "5m",
+                                      ['{alertname="%s"}' % name for name in alerts]))
+    alert_rules.run_cases(program, folder, tests)
+
+
+def clusters_are_kept_apart():
+    for labels in re.findall(r"\b(?:by|on) \((.*?)\)", read(DEPLOY, USERS[0])):
+        check(labels.startswith("job, namespace"), "an alert mixes clusters: by (%s)" % labels)
+    for target in (t for panel in json.loads(read(DEPLOY, USERS[1]))["panels"] for t in panel["targets"]):
+        mixed = re.search(r'\b(?:cairn|process)_\w+\b(?!{job="\$job", namespace="\$namespace")', target["expr"])
+        check(mixed is None, "a panel mixes clusters: " + target["expr"])
 
 
 def alerts_name_groups(program, folder):
@@ -104,14 +97,9 @@ def alerts_name_groups(program, folder):
                   'cairn_check_finding{job="cairn",severity="warning",code="group_%s"}' % code: "1+0x70",
                   'cairn_group_alarm{job="cairn",instance="0",group="g",code="group_%s"}' % code: "1+0x68 stale",
                   'cairn_group_alarm{job="cairn",instance="1",group="g",code="group_%s"}' % code: "_x69 1 1"}
-        tests.append({"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in series.items()],
-                      "promql_expr_test": [{
-                          "expr": 'count by (alertname, group) (ALERTS{alertstate="firing"})', "eval_time": "69m",
-                          "exp_samples": [{"labels": '{alertname="CairnGroup%s",group="g"}' % alert, "value": 1}]}]})
-    with open(os.path.join(folder, "groups_test.yml"), "w") as f:
-        json.dump({"rule_files": [os.path.join(DEPLOY, USERS[0])], "tests": tests}, f)
-    done = subprocess.run([program, "test", "rules", f.name], capture_output=True, text=True)
-    check(done.returncode == 0, "promtool test rules: %s%s" % (done.stdout, done.stderr))
+        tests.append(alert_rules.case(series, 'count by (alertname, group) (ALERTS{alertstate="firing"})', "69m",
+                                      ['{alertname="CairnGroup%s",group="g"}' % alert]))
+    alert_rules.run_cases(program, folder, tests)
 
 
 def lost_records_are_reported(cluster, operator):
@@ -184,10 +172,12 @@ def monitoring(env):
             wait_until("%s is %d" % (series, value), lambda: total(cluster, series) == value, 60, 0.2)
         page = scrape(cluster.nodes[1], "?partitions=*")
         names_exist(page)
-        program = promtool(cluster.dir)
+        program = alert_rules.promtool(cluster.dir)
         promtool_agrees(program, page, cluster.dir)
         pages_when_nothing_works(program, cluster.dir)
         alerts_name_groups(program, cluster.dir)
+        alert_rules.run_cases(program, cluster.dir, alert_rules.error_cases() + alert_rules.two_cluster_cases())
+        clusters_are_kept_apart()
         report_is_whole(operator)
 
 

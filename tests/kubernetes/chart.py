@@ -6,11 +6,15 @@ import json
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import yaml
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "integration"))
+import alert_rules
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy/helm/cairn"
@@ -357,9 +361,31 @@ class Chart(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run(["helm", "package", CHART, "--destination", folder], check=True, capture_output=True)
             (package,) = Path(folder).iterdir()
-            self.assertEqual(
-                render(MONITORED, chart=package)["PrometheusRule", "cairn"]["spec"], yaml.safe_load(alerts)
-            )
+            spec = render(MONITORED, chart=package, options=["--namespace=prod"])["PrometheusRule", "cairn"]["spec"]
+        expected = yaml.safe_load(alerts)
+        for rule in (rule for group in expected["groups"] for rule in group["rules"]):
+            rule["expr"] = rule["expr"].replace('{job="cairn"}', "")
+        for rule in (rule for group in spec["groups"] for rule in group["rules"]):
+            self.assertNotRegex(rule["expr"], r'\b(up|cairn_\w+)\b(?!{job="cairn", namespace="prod")')
+            rule["expr"] = re.sub(r'job="cairn", namespace="prod"(, )?', "", rule["expr"]).replace("{}", "")
+        self.assertEqual(spec, expected)
+
+    def test_releases_with_one_name_do_not_hide_each_others_outage(self):
+        groups = [
+            group | {"name": namespace}
+            for namespace in ("staging", "prod")
+            for group in render(MONITORED, options=["--namespace", namespace])["PrometheusRule", "cairn"]["spec"][
+                "groups"
+            ]
+        ]
+        with tempfile.TemporaryDirectory() as folder:
+            rules = Path(folder, "rules.yml")
+            rules.write_text(json.dumps({"groups": groups}))
+            alert_rules.run_cases(alert_rules.promtool(folder), folder, alert_rules.two_cluster_cases(), rules)
+
+    def test_pods_know_their_address(self):
+        variable = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
+        self.assertIn(variable, pod_of(render())["containers"][0]["env"])
 
     def test_alerts_follow_the_job(self):
         objects = render(MONITORED + ",monitoring.job=logs")

@@ -17,6 +17,7 @@ spec:
       interval: {{ $monitoring.interval }}
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
+        - {action: replace, targetLabel: namespace, replacement: {{ quote .Release.Namespace }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
       {{- if .Values.tls.enabled }}
       tlsConfig:
@@ -32,9 +33,18 @@ spec:
         password: {name: {{ quote . }}, key: password}
       {{- end }}
 ---
-{{- $rules := .Files.Get "files/alerts.yml" | replace "job=\"cairn\"" (printf "job=%q" $job) }}
+{{- $rules := .Files.Get "files/alerts.yml" }}
 {{- with $monitoring.consoleUrl }}
 {{- $rules = replace "{{ $externalLabels.cairn }}" (trimSuffix "/" .) $rules }}
+{{- end }}
+{{- /* Each release has its own copy of the rules, so every selector is limited to its own nodes. */}}
+{{- $own := printf "job=%q, namespace=%q" $job .Release.Namespace }}
+{{- $spec := fromYaml $rules }}
+{{- range $group := $spec.groups }}
+{{- range $rule := $group.rules }}
+{{- $expr := regexReplaceAll "\\bcairn_\\w+" $rule.expr "${0}{job=\"cairn\"}" | replace "}{" ", " }}
+{{- $_ := set $rule "expr" (replace "job=\"cairn\"" $own $expr) }}
+{{- end }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -42,5 +52,5 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{ $labels }}
 spec:
-  {{- $rules | trim | nindent 2 }}
+  {{- toYaml $spec | nindent 2 }}
 {{- end }}

@@ -1,0 +1,102 @@
+"""Runs alert rules on invented series, with promtool."""
+
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+RULES = ROOT / "deploy/monitoring/alerts.yml"
+CRITICAL = 'ALERTS{alertstate="firing",severity="critical"}'
+CRITICAL_WITHIN = "3m"
+
+
+def promtool(folder):
+    """Debian 12 has it only in the package of the server, which would start if it were installed."""
+    if shutil.which("promtool"):
+        return "promtool"
+    unpack = "apt-get -qq download prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool"
+    subprocess.run(unpack, shell=True, cwd=folder, check=True)
+    return str(Path(folder, "usr/bin/promtool"))
+
+
+def case(series, query, time, labels):
+    """`series` has a value each minute. At `time`, `query` must return just a 1 for each set of `labels`."""
+    samples = [{"labels": each, "value": 1} for each in labels]
+    return {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [{"expr": query, "eval_time": time, "exp_samples": samples}],
+    }
+
+
+def run_cases(program, folder, cases, rules=RULES):
+    path = Path(folder, "cases.yml")
+    path.write_text(json.dumps({"rule_files": [str(rules)], "tests": cases}))
+    done = subprocess.run([program, "test", "rules", path], capture_output=True, text=True)
+    assert done.returncode == 0, f"promtool test rules: {done.stdout}{done.stderr}"
+
+
+def finding_codes():
+    """All that a node can report. Some get their severity at run time, so each is tried as an error."""
+    sources = "".join(path.read_text() for path in (ROOT / "node").rglob("*.[ch]"))
+    codes = set(
+        re.findall(r'check_add\(\s*\w+,[^";]*"(\w+)"', sources) + re.findall(r'X\(\w+, "(group_\w+)"\)', sources)
+    )
+    assert {"metadata_no_quorum", "certificate_expires", "group_lost_records"} <= codes, codes
+    return sorted(codes)
+
+
+def error_cases():
+    """Each finding has its own cluster. An error pages once, also if its node changes; a short one does not."""
+    codes = finding_codes()
+
+    def cluster_for_each(severity, *nodes):
+        common = f'job="cairn",severity="{severity}"'
+        return {'up{job="cairn"}': "1+0x9"} | {
+            f'cairn_check_finding{{{common},namespace="{code}",instance="{n}",code="{code}"}}': values
+            for code in codes
+            for n, values in enumerate(nodes)
+        }
+
+    query = f"count by (namespace) ({CRITICAL})"
+    paged = [f'{{namespace="{code}"}}' for code in codes]
+    return [
+        case(cluster_for_each("error", "1+0x9"), query, CRITICAL_WITHIN, paged),
+        case(cluster_for_each("error", "1 1 stale", "_ _ 1+0x7"), query, CRITICAL_WITHIN, paged),
+        case(cluster_for_each("error", "1 stale"), f"count_over_time({CRITICAL}[9m])", "9m", []),
+        case(cluster_for_each("warning", "1+0x9"), 'ALERTS{alertname="CairnClientsAffected"}', "9m", []),
+    ]
+
+
+def two_cluster_cases():
+    """Two clusters have the same job and the same instances. Only that in the namespace prod has a fault."""
+    healthy = {"up": 1, "cairn_metadata_leader": 1, "cairn_partitions_without_leader": 0, "cairn_partitions_at_risk": 0}
+
+    def series(namespace, nodes, values):
+        return {
+            f'{metric}{{job="cairn",namespace="{namespace}",instance="cairn-{n}"}}': text
+            for metric, text in values.items()
+            for n in range(nodes)
+        }
+
+    def steady(values):
+        return {metric: f"{value}+0x20" for metric, value in values.items()}
+
+    faults = [
+        ("CairnClusterDown", steady({"up": 0})),
+        ("CairnClusterDown", {"up": "1 1 stale"}),
+        ("CairnMetadataWithoutLeader", steady(healthy | {"cairn_metadata_leader": 0})),
+        ("CairnPartitionsWithoutLeader", steady(healthy | {"cairn_partitions_without_leader": 4})),
+        ("CairnPartitionsAtRisk", steady(healthy | {"cairn_partitions_at_risk": 4})),
+    ]
+    return [
+        case(
+            series("staging", 5, steady(healthy)) | series("prod", 3, values),
+            f"count by (alertname, job, namespace) ({CRITICAL})",
+            "15m",
+            [f'{{alertname="{alert}",job="cairn",namespace="prod"}}'],
+        )
+        for alert, values in faults
+    ]
