@@ -263,8 +263,9 @@ static void heartbeat_done(struct service_groups *g)
     const struct streams_topology *t = h->streams.group_topology;
     int error = h->beat->request.error;
 
-    /* A member with an older topology gets the tasks of the group's, whose topics its request did not name. */
-    for (uint32_t i = 0; error == 0 && h->streams.stale && i < t->n_topics; i++) {
+    /* Endpoints and statuses name the topics of the group's topology. The sender may have joined with an older one, or
+     * may use the id of another member. */
+    for (uint32_t i = 0; error == 0 && t != NULL && i < t->n_topics; i++) {
         error = service_authorize(r->service, &r->ctx, ACL_TOPIC, t->topics[i].name);
     }
     if (error != 0) {

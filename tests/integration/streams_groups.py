@@ -103,14 +103,21 @@ def hidden_topics(side):
         values = {**NO_TASKS, **TOPOLOGY, "rebalance_timeout_ms": 600000, **changes}
         return kafka.ask("streams_group_heartbeat", group_id="newer", member_id=member, **values).errors()
 
+    def beat_as_first():
+        values = {**NO_TASKS, "topology": None, "member_epoch": epoch, "endpoint_information_epoch": -1}
+        return kafka.ask("streams_group_heartbeat", group_id="newer", member_id="first", **values)
+
     side.run("config set group.newer.streams.session.timeout.ms=600000")
     wait_until("the first member has joined", lambda: not join("first", epoch=1), LIMIT_S)
     side.run("group describe newer --json", says="orders")
+    epoch = kafka.ask("streams_group_describe", group_ids=["newer"]).all("member_epoch")[0]
+    same("a heartbeat with all rights", beat_as_first().errors(), [])
     side.run("user create root --admin", stdin="correct-horse")
     side.run("acl allow ANONYMOUS --read group:newer --describe topic:public")
     side.run("config set authorization=enforce --force")
     older = join("second", source_topics="public", state_changelog_topics=[])
     same("a member with the older topology", older, [TOPIC_FORBIDDEN])
+    same("a heartbeat with the id of another member", beat_as_first().errors(), [TOPIC_FORBIDDEN])
     described = side.run("group describe newer --json", says="first")
     check("orders" not in described, f"a hidden topic is named: {described}")
     say("its topics stay hidden")

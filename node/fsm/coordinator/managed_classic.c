@@ -184,6 +184,7 @@ int managed_sync(struct coordinator *c, struct live_member *m, struct coordinato
     if (rv != 0) {
         return rv;
     }
+    s->managed = true;
     m->sync_awaited = false;
     group_touch(c, m);
     s->protocol_type_out = blob_acquire(m->group->protocol_type);

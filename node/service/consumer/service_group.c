@@ -330,6 +330,11 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
             log_reason(s, LOG_DEBUG, "group_member_joined", op->u.join.group, op->u.join.member, op->u.join.reason);
         }
         break;
+    case COORDINATOR_SYNC: /* the sender may use the id of another member */
+        if (op->u.request.error == 0 && op->u.sync.managed && op->u.sync.assignment != NULL) {
+            op->u.request.error = drop_hidden_partitions(g, &op->u.sync.assignment);
+        }
+        break;
     case COORDINATOR_LEAVE:
         log_leavers(s, &op->u.leave);
         break;
