@@ -11,6 +11,7 @@
 
 #define TIMEOUT_MS 10000u /* if the client names none */
 #define GROUP_PREFIX "group."
+#define OWNER_PREFIX "managed.by."
 
 struct config_request {
     struct native_request request;
@@ -26,21 +27,28 @@ struct listed {
 
 /* ---- rights ---- */
 
-static bool is_of_groups(enum cluster_config id)
+static bool begins(const char *text, const char *prefix)
 {
-    return id < CLUSTER_CONFIGS && strncmp(cluster_config_rows[id].rule.key, GROUP_PREFIX "*.", strlen(GROUP_PREFIX "*.")) == 0;
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Whether @key is a config of a group, or the record of the "cairn apply" that owns one. @group may be NULL. */
+static bool is_of_group(const char *key, char group[CLUSTER_CONFIG_KEY_SIZE])
+{
+    enum cluster_config id = cluster_config_find(begins(key, OWNER_PREFIX) ? key + strlen(OWNER_PREFIX) : key, group);
+
+    return id < CLUSTER_CONFIGS && begins(cluster_config_rows[id].rule.key, GROUP_PREFIX "*.");
 }
 
 static bool concerns_only_groups(const Cairn__Native__ClusterConfigRequest *m)
 {
     for (size_t i = 0; i < m->n_changes; i++) {
-        if (!is_of_groups(cluster_config_find(m->changes[i]->key, NULL))) {
+        if (!is_of_group(m->changes[i]->key, NULL)) {
             return false;
         }
     }
-    return m->n_changes > 0 || is_of_groups(cluster_config_find(m->wanted, NULL)) ||
-           (cluster_config_find(m->wanted, NULL) == CLUSTER_CONFIGS &&
-            strncmp(m->wanted, GROUP_PREFIX, strlen(GROUP_PREFIX)) == 0);
+    bool is_whole_key = cluster_config_find(m->wanted, NULL) < CLUSTER_CONFIGS;
+    return m->n_changes > 0 || (is_whole_key ? is_of_group(m->wanted, NULL) : begins(m->wanted, GROUP_PREFIX));
 }
 
 /* A right on the cluster covers all configs. As in Kafka's API, a right on a group covers those of the group. */
@@ -60,21 +68,13 @@ static int authorize(struct service *s, struct config_request *r, const Cairn__N
     }
     r->only_groups = !service_may(s, ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME);
     for (size_t i = 0; rv == 0 && i < MAX(m->n_changes, 1); i++) {
-        if (is_of_groups(cluster_config_find(m->n_changes > 0 ? m->changes[i]->key : m->wanted, group))) {
+        if (is_of_group(m->n_changes > 0 ? m->changes[i]->key : m->wanted, group)) {
             rv = service_authorize(s, ctx, ACL_GROUP, group);
         }
     }
     (void)snprintf(text, ERRMSG_SIZE, "user %.100s is not authorized for \"%s\" on the cluster, or on group \"%.60s\"",
                    ctx->who->principal, acl_operation_name(operation), group);
     return rv == ERR_GROUP_FORBIDDEN ? ERR_FORBIDDEN : rv;
-}
-
-/* @group "": the row with the default. */
-static bool is_visible(const struct config_request *r, enum cluster_config id, const char *group)
-{
-    return !r->only_groups ||
-           (is_of_groups(id) &&
-            (group[0] == '\0' || service_may(r->config.service, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_GROUP, group)));
 }
 
 /* ---- the list ---- */
@@ -94,34 +94,48 @@ static void describe(struct listed *listed, enum cluster_config id, const struct
     out->value = set != NULL ? set->value : out->value_default;
 }
 
+/* Rights on groups show their configs, and the defaults that apply to them. */
+static bool is_visible(const struct config_request *r, const struct listed *l)
+{
+    char group[CLUSTER_CONFIG_KEY_SIZE];
+
+    if (!r->only_groups || l->id == CLUSTER_CONFIG_DEAD_PREFIX) {
+        return true;
+    }
+    return is_of_group(l->config.key, group) &&
+           (!l->config.is_set || service_may(r->config.service, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_GROUP, group));
+}
+
 static int by_key(const void *a, const void *b)
 {
     return strcmp((*(Cairn__Native__ClusterConfig *const *)a)->key, (*(Cairn__Native__ClusterConfig *const *)b)->key);
 }
 
-/* Fills @listed, and @sorted with pointers into it. Returns how many there are. */
+/* Fills @listed, and @sorted with pointers to those that the client may see. Returns their number. */
 static size_t list_configs(const struct config_request *r, struct listed *listed, Cairn__Native__ClusterConfig **sorted)
 {
     const struct metadata_fsm *m = service_metadata(r->config.service);
     size_t n = 0;
 
     for (enum cluster_config id = 0; id < CLUSTER_CONFIGS; id++) {
-        if (is_visible(r, id, "")) {
-            describe(&listed[n++], id, NULL);
-        }
+        describe(&listed[n++], id, NULL);
     }
     cluster_config_for_each (set, m) {
         char name[CLUSTER_CONFIG_KEY_SIZE];
         enum cluster_config id = cluster_config_find(set->key, name);
-        if (id < CLUSTER_CONFIGS && is_visible(r, id, name)) { /* a key without a name is visible only if all rows are */
+        if (id < CLUSTER_CONFIGS) {
             describe(&listed[name[0] == '\0' ? id : n++], id, set);
         }
     }
+    size_t n_visible = 0;
     for (size_t i = 0; i < n; i++) {
-        sorted[i] = &listed[i].config;
+        listed[i].config.inherited = (char *)(uintptr_t)service_config_inherited(r->config.service, listed[i].id);
+        if (is_visible(r, &listed[i])) {
+            sorted[n_visible++] = &listed[i].config;
+        }
     }
-    qsort(sorted, n, sizeof(Cairn__Native__ClusterConfig *), by_key);
-    return n;
+    qsort((void *)sorted, n_visible, sizeof(Cairn__Native__ClusterConfig *), by_key);
+    return n_visible;
 }
 
 /* The help would be most of a long list, so it is sent once for each row. */
@@ -152,9 +166,6 @@ static void answer_list(struct config_request *r, Cairn__Native__ClusterConfigRe
         native_fail(&r->request, ERR_NOMEM, NULL);
     } else {
         response->n_configs = list_configs(r, listed, response->configs);
-        for (size_t i = 0; i < response->n_configs; i++) {
-            listed[i].config.inherited = (char *)(uintptr_t)service_config_inherited(r->config.service, listed[i].id);
-        }
         if (r->request.long_answer) {
             omit_repeated_help(response);
         }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/cli/schemas/registry.h"
+#include "client/src/admin/admin_config.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/schema/json_printer.h"
 
@@ -91,10 +92,11 @@ bool live_read_configs(struct live *l)
 {
     struct cairn_config_list *list;
     struct cairn_error error;
+    const char *wanted = l->needs_only_group_configs ? "group." : "";
 
     cli_answered(l->cli);
     if (l->status != EXIT_OK ||
-        !succeeded(l, cairn_admin_get_configs(l->cli->client, l->cli->timeout_ms, &list, &error), &error)) {
+        !succeeded(l, admin_get_configs(l->cli->client, wanted, l->cli->timeout_ms, &list, &error), &error)) {
         return false;
     }
     if (list->stale) {

@@ -29,6 +29,7 @@ struct live {
     struct cli *cli;
     int status; /* not EXIT_OK: a call has failed, and the error was printed. No further call is made */
     bool quiet; /* an error is kept in @why instead of being printed */
+    bool needs_only_group_configs; /* so rights on groups suffice, and @configs may lack the others */
     const char *why;
     const Cairn__Native__TopicDefinitions *definitions;
     const Cairn__Native__Caller *caller; /* after live_read_rules() */

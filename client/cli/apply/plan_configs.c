@@ -1,5 +1,6 @@
 /* Plans the configs of the cluster and of groups. The owner of the config KEY is the config managed.by.KEY. */
 #include "client/cli/apply/plan.h"
+#include "client/cli/cluster/own_rights.h"
 #include "proto/native/operate.pb-c.h"
 
 #define REQUEST_CHANGES_MAX 64
@@ -213,6 +214,36 @@ static bool is_implied(const struct plan *p, const char *key)
     return text_is(declared != NULL ? declared->value : plan_config(p, retries, false), "true");
 }
 
+static bool declares_only_groups(const struct plan *p)
+{
+    item_for_each (config, p->declared->configs) {
+        if (((const struct declared_config *)config->value)->group[0] == '\0') {
+            return false;
+        }
+    }
+    return p->declared->subjects == NULL && !p->prune;
+}
+
+/* Without the right on the cluster, a hidden config would look like one that is not set. */
+static bool sees_declared_groups(const struct plan *p)
+{
+    struct item *seen = NULL;
+    struct cairn_error error;
+
+    item_for_each (config, plan_config(p, "authorization", false) == NULL ? p->declared->configs : NULL) {
+        const char *group = ((const struct declared_config *)config->value)->group;
+        if (item_find(seen, group) != NULL) {
+            continue;
+        }
+        if (own_right_check(p->live.cli, "describe-configs", "group", group, &error) != 0) {
+            problem(config->at, "cannot read the configs of group \"%s\": %s", group, error.text);
+            return false;
+        }
+        item_add(&seen, group, NULL);
+    }
+    return true;
+}
+
 void plan_configs(struct plan *p)
 {
     struct item *declared = p->declared->configs;
@@ -220,8 +251,12 @@ void plan_configs(struct plan *p)
     if (declared == NULL && p->declared->subjects == NULL && !p->prune) {
         return;
     }
+    p->live.needs_only_group_configs = declares_only_groups(p);
     if (!live_read_configs(&p->live)) {
         plan_unreadable(p, declared, "configs and the owners of subjects", "describe-configs");
+        return;
+    }
+    if (!sees_declared_groups(p)) {
         return;
     }
     item_for_each (owner, p->prune ? p->live.configs : NULL) {

@@ -55,7 +55,7 @@ void owner_show_change(struct plan *p, const struct owned *thing, const char *ow
 /* The nodes do this themselves for topics, users, ACLs and quotas. */
 void owner_keep_newer(struct plan *p, enum phase phase)
 {
-    struct live now = {.cli = p->live.cli};
+    struct live now = {.cli = p->live.cli, .needs_only_group_configs = p->live.needs_only_group_configs};
 
     for (size_t i = 0; i < p->n_steps[phase] && !p->adopt && !p->takes_back; i++) {
         const struct plan_request *request = &p->steps[phase][i]->real;

@@ -7,6 +7,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/src/admin/admin_config.h"
 #include "proto/native/operate.pb-c.h"
 
 static const char *source_of(const struct cairn_config *c)
@@ -128,13 +129,14 @@ static int run_get(struct cli *cli, const struct command *command, int argc, cha
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (cairn_admin_get_configs(cli->client, cli_left_ms(cli), &list, &error) != 0) {
+    const char *prefix = operands < argc ? argv[operands] : "";
+    if (admin_get_configs(cli->client, prefix, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);
     }
     if (list->stale) {
         fprintf(stderr, "cairn: the metadata group did not answer, so these values may be stale\n");
     }
-    rv = show(cli, list, operands < argc ? argv[operands] : "");
+    rv = show(cli, list, prefix);
     cairn_config_list_free(list);
     return rv;
 }

@@ -1,12 +1,12 @@
-#include <cairn/operate.h>
+#include "client/src/admin/admin_config.h"
 
 #include "client/src/admin/admin_result.h"
 #include "proto/native/operate.pb-c.h"
 
 #define CHANGES_MAX 64
 
-int cairn_admin_get_configs(struct cairn_client *client, uint32_t timeout_ms, struct cairn_config_list **list,
-                            struct cairn_error *error)
+int admin_get_configs(struct cairn_client *client, const char *wanted, uint32_t timeout_ms,
+                      struct cairn_config_list **list, struct cairn_error *error)
 {
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__ClusterConfigResponse *in = NULL;
@@ -14,6 +14,7 @@ int cairn_admin_get_configs(struct cairn_client *client, uint32_t timeout_ms, st
     int rv = ARGUMENTS("get configs", error, {"list", list});
 
     m.long_answer = true;
+    m.wanted = admin_borrow(wanted);
     if (rv == 0) {
         rv = admin_ask(client, &m, timeout_ms, "get configs", &in, error);
     }
@@ -35,6 +36,12 @@ int cairn_admin_get_configs(struct cairn_client *client, uint32_t timeout_ms, st
     }
     **list = (struct cairn_config_list){configs, in->n_configs, in->stale};
     return 0;
+}
+
+int cairn_admin_get_configs(struct cairn_client *client, uint32_t timeout_ms, struct cairn_config_list **list,
+                            struct cairn_error *error)
+{
+    return admin_get_configs(client, "", timeout_ms, list, error);
 }
 
 void cairn_config_list_free(struct cairn_config_list *list)

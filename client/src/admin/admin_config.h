@@ -1,0 +1,12 @@
+/* For the cairn command only. */
+#ifndef CAIRN_CLIENT_SRC_ADMIN_CONFIG_H
+#define CAIRN_CLIENT_SRC_ADMIN_CONFIG_H
+
+#include <cairn/operate.h>
+
+/* cairn_admin_get_configs() for a caller who needs only the keys that begin with @wanted. If those are configs of
+ * groups, rights on groups are enough, and the list then has only the configs of these groups. */
+int admin_get_configs(struct cairn_client *client, const char *wanted, uint32_t timeout_ms,
+                      struct cairn_config_list **list, struct cairn_error *error);
+
+#endif
