@@ -7,6 +7,7 @@
 #include "node/service/access/service_session.h"
 #include "node/service/service_rights.h"
 #include "node/service/service_view.h"
+#include "proto/auth/acl_text.h"
 #include "proto/auth/sasl.h"
 #include "proto/auth/scram.h"
 
@@ -256,13 +257,16 @@ json_t *api_acls(struct api_call *c)
 {
     Cairn__Native__AclList *list = message_new(c->route->shown);
     const AccessItems *all = api_described(c)->items;
-    bool ok = list != NULL;
+    bool ok = list != NULL && api_set_text(list, "not_enforced", api_described(c)->not_enforced);
     json_t *json;
 
     for (size_t i = 0; ok && i < all->n_acls; i++) {
         ok = api_describe_acl(message_add(list, "acls"), all->acls[i]);
     }
     json = ok ? message_json(api_page(c, list, "acls")) : NULL;
+    if (c->page.limit == 0) { /* the whole list equals the JSON of "cairn acl list", whose warnings are not part of it */
+        json_object_del(json, "not_enforced");
+    }
     message_free(list);
     return json;
 }
@@ -310,7 +314,7 @@ static void check_new_acl(struct api_call *c, const Acl *acl)
     if (acl->operation != ACL_ALL && (acl_operations_of(acl->resource) >> acl->operation & 1) == 0) {
         api_fail(c, ERR_INVALID, "a %s has no operation \"%s\"", acl_resource_name(acl->resource),
                  acl_operation_name(acl->operation));
-    } else if (has_pattern(acl->name) || (acl->prefixed && strcmp(acl->name, ACL_EVERY) == 0)) {
+    } else if (acl_has_plain_star(acl->name, acl->prefixed)) {
         api_fail(c, ERR_INVALID, "a * inside a resource name is not a wildcard: use a prefixed ACL");
     } else {
         api_check_principal(c, acl->user, acl->role);

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/native/native_group.h"
+#include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
 
 /* ---- authenticate ------------------------------------------------------------------------------------------------ */
@@ -125,13 +126,24 @@ static int change(struct service_access *a)
     return 0;
 }
 
+/* Passwords and quotas apply whatever the setting of authorization is. Administrators matter only beside other rules. */
+static bool changes_rules(const struct service_access *a)
+{
+    return a->put.n_acls + a->remove.n_acls > 0 || access_has_role(&a->put) || access_has_role(&a->remove) ||
+           (a->put.n_admins + a->remove.n_admins > 0 && rules_exist(a->service));
+}
+
 static void altered(struct service_access *a)
 {
     Cairn__Native__AlterAccessResponse response = CAIRN__NATIVE__ALTER_ACCESS_RESPONSE__INIT;
+    struct not_enforced open;
 
     if (a->error != 0) {
         native_fail(request_of(a), a->error, a->text);
         return;
+    }
+    if (changes_rules(a) && rules_not_enforced(a->service, &open)) {
+        response.not_enforced = open.warning;
     }
     response.knows_roles = true;
     response.removed = a->removed;
@@ -240,7 +252,11 @@ static void answer_lists(struct native_request *request, const Cairn__Native__De
     AccessItems items = CAIRN__NATIVE__ACCESS_ITEMS__INIT;
     Cairn__Native__Caller caller = caller_of(s, &request->ctx);
     void *blocks[3] = {NULL, NULL, NULL};
+    struct not_enforced open;
 
+    if ((m->tables == 0 || rules_exist(s)) && rules_not_enforced(s, &open)) {
+        response.not_enforced = open.warning;
+    }
     for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
         const struct access_list *list = &service_access_state(s)->tables[table];
         access_items_set(&items, table, list->items, (m->tables >> table & 1) != 0 ? list->n : 0);
@@ -275,6 +291,7 @@ static void answer_check(struct native_request *request, const Cairn__Native__De
     struct role_list *roles;
     const char *admin_role;
     const Acl *rule;
+    struct not_enforced open;
 
     if (m->check->role[0] != '\0' || access_check(ACCESS_ACLS, &m->check->base, text) != 0) {
         native_fail(request, ERR_INVALID, m->check->role[0] != '\0' ? "a check needs a user; pass its roles separately" : text);
@@ -287,6 +304,9 @@ static void answer_check(struct native_request *request, const Cairn__Native__De
     }
     response.allowed = service_access_check(request->session->service, m->check, roles, &admin_role, &rule);
     role_list_release(roles);
+    if (rules_not_enforced(request->session->service, &open)) {
+        response.not_enforced = open.warning;
+    }
     response.items = &items;
     admin.user = m->check->user;
     admin.role = (char *)(uintptr_t)admin_role;

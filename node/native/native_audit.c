@@ -7,6 +7,7 @@
 #include "node/native/native_internal.h"
 #include "node/service/audit_names.h"
 #include "node/service/service_audit.h"
+#include "proto/auth/acl_text.h"
 #include "proto/native/merge.h"
 
 struct account {
@@ -51,9 +52,10 @@ static void print_message(struct account *a, const char *name, const ProtobufCMe
         if (rule->role[0] != '\0') { /* first, where no user's name can be */
             fprintf(a->out, " role=%s", rule->role);
         }
-        fprintf(a->out, " %s%s%s %s %s %s%s from %s", rule->deny ? "deny" : "allow", rule->role[0] != '\0' ? "" : " ",
+        fprintf(a->out, " %s%s%s %s %s %s%s%s from %s", rule->deny ? "deny" : "allow", rule->role[0] != '\0' ? "" : " ",
                 rule->user, acl_operation_name(rule->operation), acl_resource_name(rule->resource), rule->name,
-                rule->prefixed ? "*" : "", rule->host);
+                rule->prefixed ? "*" : "", acl_has_plain_star(rule->name, false) && !rule->prefixed ? " (literal)" : "",
+                rule->host);
     } else if (m->descriptor != &cairn__native__mirror_secrets__descriptor) {
         walk(a, m, print);
     }

@@ -143,6 +143,7 @@ def users_and_acls(s):
         s.api("users/bob", "POST", wrong, status=400)
     same("the users", s.api("users"), json.loads(s.cairn("user list --json")))
     same("the ACLs", s.api("acls"), json.loads(s.cairn("acl list --json")))
+    same("the warning", s.api("acls?limit=1")["not_enforced"].split(":")[0], "ACLs and roles are not enforced")
 
     s.user = "bob"
     for node in s.nodes:

@@ -73,6 +73,7 @@ scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails fai
           give_back kill_follower pause_leader slow_follower terminate start_orders start_deaths grow grow_from_one
           second_cluster schema_import schema_numbers command record_files command_no_majority flood
           blocked_log closed_standard_files idle_clients)
+scenarios("" unit_allows_system_calls admin_socket_comes_late pod_addresses rules_in_force)
 scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room compaction
           rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged listed_alone
           rotten_before_compaction metadata_damaged two_nodes_lost several_at_once mirror_sync restore_space locks

@@ -148,7 +148,8 @@ def plan_and_apply(u):
     check("+ topic dlq.billing" in plan and "partitions: 2\n+     retention.ms: 2592000000" in plan, plan)
     check(u.run("export") == empty, "a dry run has changed something")
     done = u.attempt("apply files")
-    check(done.returncode == 0 and done.stdout == plan + "Applied.\n" and "cairn:" not in done.stderr, done)
+    check(done.returncode == 0 and done.stdout == plan + "Applied.\n" and done.stderr.count("cairn:") == 1, done)
+    check("cairn: warning: ACLs and roles are not enforced" in done.stderr, done)
     check(u.json("apply files") == {"name": "default", "changes": [], "applied": False}, "a second run")
     check("+ config group.billing.share.isolation.level" in plan, plan)
     warnings = u.attempt("apply files --check --name other").stderr

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/auth/acl_text.h"
 #include "proto/auth/sasl.h"
 #include "proto/base/text.h"
 #include "proto/base/units.h"
@@ -159,6 +160,9 @@ void declare_acls(struct declaration *d, const struct node *at, const Acl *model
     }
     if (text_begins(model->user, ACL_ROLE_PREFIX) || text_begins(model->role, ACL_ROLE_PREFIX)) {
         warning(at, "\"" ACL_ROLE_PREFIX "\" becomes part of the name: for a role, write \"role: NAME\" without it");
+    }
+    if (acl_has_false_wildcard(model, text)) {
+        warning(at, "%s", text);
     }
     for (size_t i = 0; i < operations->n; i++) {
         const struct node *word = operations->items[i];

@@ -89,6 +89,7 @@ struct plan {
     bool only_warns;         /* a loss needs no consent, so earlier compaction is reported too */
     bool is_denied;          /* it lacks such a right, so its trials end */
     bool defaults_change;    /* see loss_defaults_change() */
+    bool not_enforced;       /* a node has said so of the rules that the plan changes */
     bool quiet;              /* no warnings, because an earlier plan has printed them */
 };
 

@@ -3,6 +3,7 @@
 
 #include "client/cli/apply/config_loss.h"
 #include "client/cli/apply/plan.h"
+#include "client/cli/cluster/rule_change.h"
 #include "proto/native/merge.h"
 
 #define WINDOW 16 /* requests under way at once, in phases whose steps do not depend on each other */
@@ -126,6 +127,7 @@ static int await(struct plan *p, const struct step *step, struct admin_call *cal
         rv = registry_outcome(step, (const Cairn__Native__RegistryResponse *)answer, error);
     } else if (rv == 0 && number == CALL_ALTER_ACCESS) {
         warn_of_unconfirmed(p, step, (const Cairn__Native__AlterAccessResponse *)answer);
+        p->not_enforced |= ((const Cairn__Native__AlterAccessResponse *)answer)->not_enforced[0] != '\0';
     } else if (rv == 0) {
         warn_of_review(p, step, answer);
     }
@@ -212,6 +214,9 @@ int plan_run(struct plan *p, bool trial)
             owner_keep_newer(p, phase);
         }
         run_phase(p, phase, trial);
+    }
+    if (p->not_enforced && goes_on(p, trial)) { /* a later phase may have changed the setting */
+        rules_ask_and_warn(p->live.cli);
     }
     cli_limit(0);
     return cli_interrupted(p->live.cli) ? EXIT_FAILED : p->live.status;

@@ -51,9 +51,6 @@ static void read_acl(struct declaration *d, const struct node *n)
     acl.role = node_text(n, "role", "");
     acl.prefixed = node_flag(n, "prefixed");
     acl.deny = node_flag(n, "deny");
-    if (!text_is(acl.name, ACL_EVERY) && text_ends(acl.name, "*")) {
-        warning(n, "the \"*\" in \"%s\" is no wildcard: for a prefix, remove it and add \"prefixed: true\"", acl.name);
-    }
     declare_acls(d, n, &acl, node_list(n, "operations"));
 }
 

@@ -3,17 +3,18 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/rule_change.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/revocation.h"
 #include "client/cli/output/json.h"
-#include "proto/auth/access.h"
+#include "proto/auth/acl_text.h"
 
-#define RESOURCE_SIZE (ACL_NAME_MAX + 32)
 #define RULES_MAX (ACL_OPERATION_END * ARG_LIST_MAX)
 #define RESOURCES                                                                                                      \
     "A RESOURCE is the name of a topic, or topic:NAME, group:NAME, transactional-id:NAME, subject:NAME, or the word "  \
     "cluster. A * at the end of a name matches any suffix. The user * matches all users, and ANONYMOUS is a client "   \
-    "that has not authenticated."
+    "that has not authenticated. In literal:TYPE:NAME and prefixed:TYPE:NAME, a * is an ordinary character, as in "    \
+    "Kafka's tools."
 
 struct acl_args {
     struct arg_list resources[ACL_OPERATION_END];
@@ -74,12 +75,14 @@ static const struct arg check_table[] = {
 /* @word is a part of the command line, and is cut into the rule's texts. */
 static int parse_resource(const struct command *command, const char *word, struct cairn_acl *rule)
 {
-    char *name = (char *)(uintptr_t)word;
+    bool is_literal = strncmp(word, ACL_LITERAL_WORD, strlen(ACL_LITERAL_WORD)) == 0;
+    bool is_prefixed = strncmp(word, ACL_PREFIXED_WORD, strlen(ACL_PREFIXED_WORD)) == 0;
+    char *name = (char *)(uintptr_t)(is_literal || is_prefixed ? strchr(word, ':') + 1 : word);
     uint32_t operation = access_number_of(acl_operation_name, rule->operation);
     uint32_t resource;
     size_t length;
 
-    rule->resource = strchr(word, ':') != NULL ? strsep(&name, ":") : strcmp(word, "cluster") == 0 ? word : "topic";
+    rule->resource = strchr(name, ':') != NULL ? strsep(&name, ":") : strcmp(name, "cluster") == 0 ? name : "topic";
     resource = access_number_of(acl_resource_name, rule->resource);
     length = strlen(name);
     if (resource == 0) {
@@ -89,11 +92,14 @@ static int parse_resource(const struct command *command, const char *word, struc
     if (command != &command_acl_revoke && operation != ACL_ALL && (acl_operations_of(resource) >> operation & 1) == 0) {
         return cli_usage(command, "a %s has no operation \"%s\"", rule->resource, rule->operation);
     }
-    if (strcspn(name, "*") + 1 < length) {
+    if (is_literal || is_prefixed) {
+        rule->prefixed = is_prefixed;
+    } else if (strcspn(name, "*") + 1 < length) {
         return cli_usage(command, "\"%s\": a * is allowed only at the end of a name", name);
+    } else {
+        rule->prefixed = length > 1 && name[length - 1] == '*';
+        name[length - rule->prefixed] = '\0';
     }
-    rule->prefixed = length > 1 && name[length - 1] == '*';
-    name[length - rule->prefixed] = '\0';
     rule->name = resource == ACL_CLUSTER ? ACL_CLUSTER_NAME : name;
     return EXIT_OK;
 }
@@ -129,10 +135,21 @@ int acl_check_role(const struct command *command, const char *role)
     return EXIT_OK;
 }
 
-static const char *resource_text(const struct cairn_acl *rule, char out[RESOURCE_SIZE])
+static const char *resource_text(const struct cairn_acl *rule, char out[ACL_RESOURCE_TEXT_SIZE])
 {
-    snprintf(out, RESOURCE_SIZE, "%s:%s%s", rule->resource, rule->name, rule->prefixed ? "*" : "");
-    return strcmp(rule->resource, "cluster") == 0 ? "cluster" : out;
+    return acl_resource_text(rule->resource, rule->name, rule->prefixed, out);
+}
+
+static void warn_of_false_wildcard(const struct cairn_acl *rule, const char *role)
+{
+    Acl acl = acl_make(rule->user, ACL_NOTHING, ACL_TOPIC, rule->name, rule->host);
+    char text[ERRMSG_SIZE];
+
+    acl.role = (char *)(uintptr_t)role;
+    acl.prefixed = rule->prefixed;
+    if (acl_has_false_wildcard(&acl, text)) {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(text));
+    }
 }
 
 static json_t *rule_json(const struct cairn_acl *rule, const char *role)
@@ -166,7 +183,7 @@ static void print_rules(const struct cli *cli, const struct cairn_access *all, c
 {
     const char *titles[] = {"USER", "PERMISSION", "OPERATION", "RESOURCE", "HOST", NULL, NULL};
     json_t *list = json_array();
-    char text[RESOURCE_SIZE];
+    char text[ACL_RESOURCE_TEXT_SIZE];
 
     if (all->acl_count > 0 && all->acls[0].user[0] == '\0') { /* the rules of roles come first */
         titles[5] = "ROLE";
@@ -252,7 +269,6 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     struct acl_args a = {.host = ACL_EVERY, .deny = command == &command_acl_deny};
     struct cairn_acl rules[RULES_MAX];
     struct cairn_access change = {.acls = rules};
-    struct cairn_error error;
     int rv = begin_change(cli, command, argc, argv, &a);
 
     if (rv >= 0 ||
@@ -277,10 +293,13 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     if (revokes) {
         return revoke_rules(cli, &change, &role, &a);
     }
-    rv = a.role != NULL ? cairn_admin_change_role(cli->client, NULL, &role, cli_left_ms(cli), NULL, &error)
-                        : cairn_admin_change_access(cli->client, NULL, &change, cli_left_ms(cli), NULL, &error);
-    if (rv != 0) {
-        return cli_fail(&error);
+    rv = rule_change(cli, (struct access_side){0},
+                     a.role != NULL ? (struct access_side){.role = &role} : (struct access_side){.access = &change});
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    for (size_t i = 0; i < change.acl_count; i++) {
+        warn_of_false_wildcard(&rules[i], role.name);
     }
     if (!cli->json) {
         puts("Added:");
@@ -304,6 +323,12 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         return cli_fail(&error);
     }
     print_rules(cli, all, NULL, &a);
+    for (size_t i = 0; i < all->acl_count; i++) {
+        if (is_selected(&a, all->acls[i].user, cairn_access_acl_role(all, i))) {
+            warn_of_false_wildcard(&all->acls[i], cairn_access_acl_role(all, i));
+        }
+    }
+    rules_warn(admin_access_not_enforced(all));
     size_t n;
     const struct cairn_role_member *members = cairn_access_members(all, &n);
     for (size_t i = 0; a.user != NULL && i < n; i++) {
@@ -368,6 +393,7 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
         return cli_fail(&error);
     }
     print_verdict(cli, verdict);
+    rules_warn(admin_access_not_enforced(verdict));
     rv = verdict->allowed ? EXIT_OK : EXIT_FAILED;
     cairn_access_free(verdict);
     return rv;
@@ -414,7 +440,7 @@ static bool is_implied(const struct cairn_access *all, const struct cairn_acl *r
 static void print_missing(const struct cairn_acl *rule)
 {
     bool administers = strcmp(rule->resource, "cluster") == 0 && strncmp(rule->operation, "alter", 5) == 0;
-    char text[RESOURCE_SIZE];
+    char text[ACL_RESOURCE_TEXT_SIZE];
 
     fputs(rule->deny                                                ? "# a rule denies: "
           : strchr(rule->name, '*') != NULL || rule->user[0] == '-' ? "# odd name: "
@@ -491,7 +517,8 @@ const struct command command_acl_revoke = {
     .operands = "USER",
     .examples =
         "  cairn acl revoke billing --read 'payments-*'\n  cairn acl revoke billing --deny --all payments-cards\n",
-    .notes = "Exits with 1 if one of the rules did not exist. A node that is cut off cannot learn of the change; the "
+    .notes = "Give each resource as \"cairn acl list\" shows it, such as literal:topic:pii-* for a * that is no wildcard. "
+             "Exits with 1 if one of the rules did not exist. A node that is cut off cannot learn of the change; the "
              "command names such nodes.",
     .args = rule_table,
     .confirm = "Revoke these rules of user",

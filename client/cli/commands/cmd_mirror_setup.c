@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/cli/apply/config_loss.h"
+#include "client/cli/cluster/rule_change.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/schemas.h"
 #include "client/cli/mirror/setup.h"
@@ -197,6 +198,9 @@ static int change(struct setup *s, bool creates)
     if (rv == EXIT_OK) {
         await_topics(s);
         print_result(s, creates);
+    }
+    if (rv == EXIT_OK && (r->copy_acls || r->sync_acls)) {
+        rules_ask_and_warn(s->cli);
     }
     return rv;
 }

@@ -1,5 +1,6 @@
 /* Roles: who has them without a token, and which of them make administrators. */
 #include "client/cli/cli.h"
+#include "client/cli/cluster/rule_change.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/revocation.h"
 #include "client/cli/output/json.h"
@@ -49,7 +50,6 @@ static int remove_from_role(struct cli *cli, const struct cairn_role *role, bool
 static int run_change(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct role_args a = {0};
-    struct cairn_error error;
     int at;
     int rv = cli_parse(cli, command, argc, argv, &a, &at);
 
@@ -75,10 +75,8 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     if (command == &command_role_revoke) {
         return remove_from_role(cli, &role, a.require_all);
     }
-    if (cairn_admin_change_role(cli->client, NULL, &role, cli_left_ms(cli), NULL, &error) != 0) {
-        return cli_fail(&error);
-    }
-    return cli_done(cli, "role", role.name, "altered");
+    rv = rule_change(cli, (struct access_side){0}, (struct access_side){.role = &role});
+    return rv != EXIT_OK ? rv : cli_done(cli, "role", role.name, "altered");
 }
 
 static void print_json(const struct cairn_access *all)

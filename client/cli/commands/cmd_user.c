@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/rule_change.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/revocation.h"
 #include "client/cli/output/json.h"
@@ -185,7 +186,6 @@ static int run_put(struct cli *cli, const struct command *command, int argc, cha
     struct cairn_user put = {.password = password};
     struct cairn_user remove;
     struct user_args a = {0};
-    struct cairn_error error;
     int rv = cli_begin(cli, command, argc, argv, &a, "user", &put.name);
 
     if (rv >= 0) {
@@ -208,12 +208,9 @@ static int run_put(struct cli *cli, const struct command *command, int argc, cha
     put.scram_sha_256 = put.scram_sha_512 = a.password;
     put.admin = a.admin;
     remove = (struct cairn_user){.name = put.name, .admin = a.no_admin};
-    if (cairn_admin_change_access(cli->client, &(struct cairn_access){.users = &remove, .user_count = 1},
-                                  &(struct cairn_access){.users = &put, .user_count = 1}, cli_left_ms(cli), NULL,
-                                  &error) != 0) {
-        return cli_fail(&error);
-    }
-    return cli_done(cli, "user", put.name, creates ? "created" : "altered");
+    rv = rule_change(cli, (struct access_side){.access = &(struct cairn_access){.users = &remove, .user_count = 1}},
+                     (struct access_side){.access = &(struct cairn_access){.users = &put, .user_count = 1}});
+    return rv != EXIT_OK ? rv : cli_done(cli, "user", put.name, creates ? "created" : "altered");
 }
 
 static bool is_member(const struct cairn_access *all, const char *user)

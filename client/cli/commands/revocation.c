@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "client/cli/cluster/rule_change.h"
 #include "proto/native/merge.h"
 
 int revocation_run(struct cli *cli, struct access_side items, const char *name, bool require_all,
@@ -29,6 +30,7 @@ int revocation_run(struct cli *cli, struct access_side items, const char *name, 
         (void)fprintf(stderr, "cairn: the change is committed, but the node that answered runs an older release, which "
                               "does not tell whether all nodes have it\n");
     }
+    rules_warn(response->not_enforced);
     message_free(response);
     return EXIT_OK;
 }

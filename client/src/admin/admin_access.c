@@ -235,6 +235,14 @@ static const AccessItems *items_of(const struct cairn_access *access)
     return access != NULL ? ((const struct result *)access)->items : &none;
 }
 
+const char *admin_access_not_enforced(const struct cairn_access *access)
+{
+    const struct result *r = (const struct result *)access;
+    const Cairn__Native__DescribeAccessResponse *in = r->n_parts > 0 ? (void *)r->parts[0].answer : NULL;
+
+    return in != NULL ? in->not_enforced : "";
+}
+
 const char *cairn_access_acl_role(const struct cairn_access *access, size_t index)
 {
     return index < items_of(access)->n_acls ? items_of(access)->acls[index]->role : "";

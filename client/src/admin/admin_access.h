@@ -16,5 +16,7 @@ struct access_side {
  * message_free(). */
 int admin_change_access(struct cairn_client *client, struct access_side remove, struct access_side put,
                         uint32_t timeout_ms, Cairn__Native__AlterAccessResponse **response, struct cairn_error *error);
+/* The field not_enforced of the response from which @access was made. */
+const char *admin_access_not_enforced(const struct cairn_access *access);
 
 #endif

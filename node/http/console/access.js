@@ -46,7 +46,7 @@ export const ruleOf = a => [`${a.permission} ${a.operation} `, shownResource(a),
 
 // What makes the rules weaker than they look.
 export function aclWarnings() {
-  const {acls = [], not_enforced} = use('acls').data ?? {}, odd = acls.filter(hasFalseWildcard)
+  const odd = (use('acls').data?.acls ?? []).filter(hasFalseWildcard), not_enforced = use('acls?limit=1').data?.not_enforced
   return [note(not_enforced, 'bad'), note(odd.length > 0 && html`In <a href="#/acls?find=no+wildcard">${many(odd.length, 'ACL')}</a>,
     a * is an ordinary character, so it does not match other names. To cover a prefix of resource names, create the ACL again here.`)]
 }

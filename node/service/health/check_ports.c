@@ -32,6 +32,12 @@ static void check_certificate(struct check *c, enum tls_role role)
     if (cluster_certificate_expires(cluster, role, text)) {
         check_add(c, severity, "certificate_expires", RENEW, "%s", text);
     }
+    if (own->lost_hosts[0] != '\0' && env_now_ms(c->service->env) < own->lost_until_ms) {
+        check_add(c, CHECK_NOTE, "certificate_lacks_names",
+                  "if clients use them: cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, with all names",
+                  "The new certificate of node %u lacks names of the old one: %s", cluster_self(cluster),
+                  own->lost_hosts);
+    }
 }
 
 static void check_links(struct check *c)
@@ -45,21 +51,6 @@ static void check_links(struct check *c)
         if (transport_peer_up(links, node) && !transport_peer_encrypted(links, node)) {
             check_add(c, CHECK_WARNING, "link_plain", "cairn config alter peers.tls=required --dry-run",
                       "Node %u prefers TLS, but speaks plaintext to node %u", cluster_self(cluster), node);
-        }
-    }
-}
-
-/* A new cluster on a network asks for a login by itself, but only an operator can write its rules. */
-static void check_rules(struct check *c)
-{
-    for (unsigned i = 0; i < PORT_PEERS; i++) {
-        const struct cluster_port *port = cluster_port(service_cluster(c->service), i);
-        if (port->exposed && guard_authentication(c->service, port->name) == AUTHENTICATION_REQUIRED &&
-            guard_authorization(c->service, port->name) != AUTHORIZATION_ENFORCE) {
-            check_add(c, CHECK_NOTE, "rules_off", "cairn config alter authorization=enforce --dry-run",
-                      "Every user who can log in at node %u may do everything, like an administrator",
-                      service_self(c->service));
-            return;
         }
     }
 }
@@ -104,7 +95,6 @@ void check_ports(struct check *c)
     check_certificate(c, TLS_PEER);
     check_certificate(c, TLS_SERVER);
     check_links(c);
-    check_rules(c);
     check_denied_roles(c);
     if (c->survey->distrust[0] != '\0') {
         check_add(c, CHECK_WARNING, "certificate_distrusted",

@@ -17,7 +17,16 @@ struct refusal {
     char reason[ERRMSG_SIZE];     /* the last one, quoted */
 };
 
+/* What the log has said about rules that have no effect. */
+struct rule_log {
+    uint64_t revision; /* of the metadata */
+    uint64_t next_ms;
+    bool not_enforced;
+    size_t false_wildcards;
+};
+
 struct health_feature {
+    struct rule_log rule_log;
     struct check_hook *check_hooks;
     struct service_reporter *reporter; /* NULL: none */
     struct refusal refusals[REFUSALS_MAX];
@@ -29,6 +38,9 @@ struct health_feature {
     uint64_t refusal_logged_ms[16]; /* when a client may be named again, by a hash of its connection */
 };
 
+struct check;
+void check_rules(struct check *c);
+void log_rule_warnings(struct service *s);
 void service_report_batch_sender(struct service *s, const struct produce_refusal *r);
 void service_report_schedule_sender(struct service *s, const struct produce_refusal *r);
 

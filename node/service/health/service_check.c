@@ -16,6 +16,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_own_condition,
     check_metadata_copy,
     check_refusals,
+    check_rules,
     check_oidc,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
@@ -100,6 +101,7 @@ void service_health_tick(struct service *s)
 {
     struct health_feature *h = s->health;
 
+    log_rule_warnings(s);
     if (service_is_current(s) && env_now_ms(s->env) >= h->settle_ms) {
         uint64_t next = metadata_fsm_group_next(service_metadata(s));
 

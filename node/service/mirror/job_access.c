@@ -13,6 +13,7 @@
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/mirror/source_roles.h"
 #include "node/service/service_guard.h"
+#include "proto/auth/acl_text.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_client_quotas.h"
 #include "proto/native/merge.h"
@@ -171,6 +172,9 @@ static void take_rule(struct mirror_round *round, const struct kafka_describe_ac
                    name);
     } else if (valid) {
         c->source.items[c->source.n++] = &rule->base;
+        if (!c->counts && acl_has_false_wildcard(rule, why)) {
+            round_note(round, MIRROR_FALSE_WILDCARD, NULL, -1, "as at the source, %s", why);
+        }
     } else if (!c->counts) {
         struct mirror_note *note = (rule->deny ? round_block : round_note)(
             round, round->code, NULL, -1, "the ACL that %s \"%.100s\" access to \"%.100s\" was skipped: %s",

@@ -4,6 +4,7 @@
 
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/service_view.h"
+#include "proto/auth/acl_text.h"
 
 #define NAMED_MAX 20
 #define COMMAND_SIZE 300 /* it must fit into a note */
@@ -104,13 +105,9 @@ const char *local_item_name(enum access_table table, const ProtobufCMessage *ite
 
 static void revoke_rule(struct shell_command *c, const Acl *a)
 {
-    char resource[LOCAL_ITEM_NAME_SIZE] = "cluster";
+    char resource[ACL_RESOURCE_TEXT_SIZE];
 
-    if (a->resource != ACL_CLUSTER) {
-        (void)snprintf(resource, sizeof resource, "%s:%s%s", acl_resource_name(a->resource), a->name,
-                       a->prefixed ? "*" : "");
-    }
-    c->unusable = strchr(a->name, '*') != NULL && (a->prefixed || strcmp(a->name, ACL_EVERY) != 0);
+    (void)acl_resource_text(acl_resource_name(a->resource), a->name, a->prefixed, resource);
     bool of_role = a->role[0] != '\0';
     append_word(c, of_role ? "cairn acl revoke --role " : "cairn acl revoke ", of_role ? a->role : a->user);
     append_word(c, a->deny ? " --deny --" : " --", acl_operation_name(a->operation));

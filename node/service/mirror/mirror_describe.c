@@ -199,7 +199,7 @@ static enum mirror_severity severity_of(const char *code)
         strcmp(code, "partition_stalled") == 0 || strcmp(code, MIRROR_SYNC_DIFFERS) == 0 ||
         strcmp(code, MIRROR_SYNC_LOCAL) == 0 || strcmp(code, MIRROR_SYNC_OFF) == 0 ||
         strcmp(code, MIRROR_RECORDS_WILL_EXPIRE) == 0 || strcmp(code, "records_missing") == 0 ||
-        strcmp(code, "source_not_watched") == 0) {
+        strcmp(code, "source_not_watched") == 0 || strcmp(code, MIRROR_FALSE_WILDCARD) == 0) {
         return MIRROR_NOTE;
     }
     return MIRROR_WARNING;

@@ -20,6 +20,7 @@
 /* Warnings of the readiness report. They neither stop a promotion nor become findings. */
 #define MIRROR_SYNC_LOCAL "local_difference" /* see local_changes.h and local_items.h */
 #define MIRROR_SYNC_OFF "not_synced"         /* the mirror lacks the option that copies something */
+#define MIRROR_FALSE_WILDCARD "acl_false_wildcard"
 
 /* Whether the jobs may change anything now. A forced promotion can end that in the middle of a round. */
 static inline bool mirror_syncs(const struct metadata_mirror *mirror)
