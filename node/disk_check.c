@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
+#include "node/service/health/check_disk_move.h"
 #include "node/service/service_view.h"
 #include "raft/env/env_uv_cow.h"
 
@@ -35,6 +36,7 @@ static void check_bytes(struct check *c, const struct config *config, const stru
     const struct statvfs *fs = &d->fs;
     uint64_t free_bytes = (uint64_t)fs->f_bavail * fs->f_frsize;
     char fix[ERRMSG_SIZE];
+    struct check_finding *f = NULL;
 
     if (fs->f_blocks == 0) {
         return; /* no size limit, as on ramfs */
@@ -44,15 +46,19 @@ static void check_bytes(struct check *c, const struct config *config, const stru
              "topics; never delete files in %s",
              d->key);
     if (free_bytes < config->log_file_bytes) {
-        check_add(c, CHECK_ERROR, "disk_full", fix,
-                  "%s is full: %" PRIu64 " MiB are free, too little for another log file", d->name, free_bytes >> 20);
+        f = check_add(c, CHECK_ERROR, "disk_full", fix,
+                      "%s is full: %" PRIu64 " MiB are free, too little for another log file", d->name,
+                      free_bytes >> 20);
     } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c, d)) {
-        check_add(c, CHECK_ERROR, "disk_full", fix, "%s is full: %" PRIu64 " MiB are free, less than log.reserve.bytes",
-                  d->name, free_bytes >> 20);
+        f = check_add(c, CHECK_ERROR, "disk_full", fix,
+                      "%s is full: %" PRIu64 " MiB are free, less than log.reserve.bytes", d->name, free_bytes >> 20);
     } else if (free_bytes < 2 * config->log_reserve_bytes && fs->f_bavail < fs->f_blocks / LOW_DIVISOR) {
-        check_add(c, CHECK_WARNING, "disk_filling", fix,
-                  "%s is nearly full: %" PRIu64 " MiB are free, and log.reserve.bytes is %" PRIu64 " MiB", d->name,
-                  free_bytes >> 20, config->log_reserve_bytes >> 20);
+        f = check_add(c, CHECK_WARNING, "disk_filling", fix,
+                      "%s is nearly full: %" PRIu64 " MiB are free, and log.reserve.bytes is %" PRIu64 " MiB", d->name,
+                      free_bytes >> 20, config->log_reserve_bytes >> 20);
+    }
+    if (f != NULL) {
+        check_advise_disk_move(c, d->shards, f);
     }
 }
 

@@ -78,6 +78,14 @@ static bool is_drained(const struct control *c)
     return n != NULL && n->drained;
 }
 
+bool control_node_steady(const struct control *c, uint32_t node)
+{
+    const struct metadata_node *n = metadata_fsm_node(c->metadata, node);
+
+    return n != NULL && !n->drained && !cluster_node_starting(c->cluster, node) &&
+           (cluster_node_condition(c->cluster, node) & (NODE_DEGRADED | NODE_STOPPING | NODE_FLAPPING)) == 0;
+}
+
 static bool must_leave(const struct control *c, uint64_t group)
 {
     return fitness(c, c->node, group) == UNFIT || cluster_node_link_cut(c->cluster, c->node);
@@ -118,6 +126,18 @@ static bool give_back(struct control *c)
     return n == most;
 }
 
+/* Whether @r would only hand the leadership back, to be renewed. It does so if it is the last one with a mark, and
+ * this node is steady (move_plan.c). */
+static bool is_renewed_next(const struct control *c, const struct metadata_partition *p, const struct metadata_replica *r)
+{
+    uint32_t marks = 0;
+
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        marks += p->replicas[i].renew;
+    }
+    return r->renew && marks == 1 && control_node_steady(c, c->node);
+}
+
 /* Another node that can lead @p. 0: there is none. Successors differ from partition to partition. A new replica that
  * leads ends its move first: a replica that leaves would only hand the leadership back. */
 static uint32_t successor(const struct control *c, const struct metadata_partition *p)
@@ -127,7 +147,7 @@ static uint32_t successor(const struct control *c, const struct metadata_partiti
 
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[(i + p->partition) % p->n_replicas];
-        if (!r->adding && !(r->removing && ends_move) && is_fitter(c, r->node, p->group)) {
+        if (!r->adding && !(r->removing && ends_move) && !is_renewed_next(c, p, r) && is_fitter(c, r->node, p->group)) {
             return r->node;
         }
     }

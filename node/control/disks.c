@@ -128,9 +128,15 @@ uint32_t disks_choose_shard(const struct control *c, uint64_t group)
     if (shards_count(c->shards) == 1 || !cluster_chooses_shard(c->cluster, group)) {
         return shard_map_default(c->shards, group);
     }
+    const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
+    const struct metadata_replica *own = reconcile_own_replica(c, p);
+    if (own != NULL && own->wanted_shard != 0 && own->wanted_shard <= shards_count(c->shards) &&
+        !describe_shard(c, own->wanted_shard - 1U).nearly_full) {
+        return own->wanted_shard - 1U;
+    }
     const struct former_shard *former = &c->former_shards[group % FORMER_SHARDS];
     if (former->group == group && !describe_shard(c, former->shard).nearly_full) {
         return former->shard;
     }
-    return best_shard(c, metadata_fsm_stored_partition(c->metadata, group));
+    return best_shard(c, p);
 }

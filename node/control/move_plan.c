@@ -31,6 +31,12 @@ static bool leaves(const struct move_view *v, const struct move_member *m)
     return r == NULL || r->removing;
 }
 
+static bool is_marked(const struct move_view *v, const struct move_member *m)
+{
+    const struct metadata_replica *r = listed(v, m->replica);
+    return r != NULL && r->renew;
+}
+
 static bool dead(const struct move_view *v, const struct move_member *m)
 {
     return !m->alive || listed(v, m->replica) == NULL;
@@ -120,6 +126,47 @@ static bool dead_voter_stays(const struct move_view *v, const struct survey *s)
     return s->voters == 3 && s->ready > 0 && listed(v, s->dead->replica) != NULL && !MUTANT(MOVE_LEAVES_TWO);
 }
 
+/* Whether the group can do without the voter @m for as long as a copy takes, and the copy can begin. */
+static bool can_spare(const struct move_view *v, const struct move_member *m)
+{
+    for (const struct move_member *other = v->members; other < v->members + v->n_members; other++) {
+        if (other != m && !(other->level && other->steady)) {
+            return false;
+        }
+    }
+    return m->alive;
+}
+
+/* The members are the wanted replicas, all as voters. The leader is renewed last, so that it hands over only once. With
+ * fewer than three voters nothing is renewed, and the end of the move clears the marks. */
+static struct move_step renew_voter(const struct move_view *v)
+{
+    struct move_step next = wait("the other replicas are not all in sync, or a node is down or may stop");
+    const struct move_member *heir = NULL;
+    const struct move_member *chosen = NULL;
+    bool any = false;
+
+    for (const struct move_member *m = v->members; m < v->members + v->n_members; m++) {
+        any |= is_marked(v, m);
+        if (is_marked(v, m) && can_spare(v, m) && (chosen == NULL || chosen->replica == v->self)) {
+            chosen = m;
+        }
+        if (m->replica != v->self && (heir == NULL || m->may_lead)) {
+            heir = m;
+        }
+    }
+    if (!any || v->n_members < MOVE_RENEWAL_VOTERS_MIN) {
+        return step(MOVE_DONE, 0, 0);
+    }
+    if (chosen != NULL && chosen->replica != v->self) {
+        next = step(MOVE_REMOVE, chosen->replica, chosen->node);
+    } else if (chosen != NULL && heir != NULL) {
+        next = step(MOVE_HAND_OVER, heir->replica, heir->node);
+    }
+    next.renews = true;
+    return next;
+}
+
 /* All wanted replicas are members. Exchange voters. */
 static struct move_step exchange(const struct move_view *v)
 {
@@ -144,7 +191,7 @@ static struct move_step exchange(const struct move_view *v)
         return step(MOVE_HAND_OVER, s.heir->replica, s.heir->node); /* a leader cannot remove itself */
     }
     if (s.leaving == 0 && s.voters == s.wanted && s.voters == v->n_members) {
-        return step(MOVE_DONE, 0, 0);
+        return renew_voter(v);
     }
     return wait(s.ready > 0 || s.voters > s.wanted ? "no majority of the new members is alive and in sync"
                                                    : "the new replicas are not in sync yet");
@@ -172,7 +219,10 @@ struct move_step move_plan(const struct move_view *v)
         if (listed(v, m->replica) == NULL && m->replica >= v->issued) {
             return wait("this node's metadata is older than the group's members");
         }
-        if (!m->voter && leaves(v, m)) {
+        if (!m->voter && (leaves(v, m) || is_marked(v, m))) {
+            return step(MOVE_REMOVE, m->replica, m->node);
+        }
+        if (is_marked(v, m) && m->replica != v->self && v->n_members < v->n_listed && MUTANT(RENEW_TWO_TOGETHER)) {
             return step(MOVE_REMOVE, m->replica, m->node);
         }
     }

@@ -8,6 +8,7 @@
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "proto/base/mutant.h"
 
 struct members_op {
     struct shard_op op;
@@ -17,12 +18,13 @@ struct members_op {
     uint64_t term; /* in which this node led the group before the barrier */
     uint64_t revision;
     bool moves; /* else only replicas were replaced */
-    bool may_add; /* it is this group's turn to get new members */
+    bool may_add; /* it is this group's turn to get new members, or to renew one */
     enum group_copy_kind copy_kind;
     uint64_t newest;
     struct living_node {
         uint32_t node;
         bool may_lead;
+        bool steady;
     } alive[METADATA_MEMBERS_MAX];
     uint32_t n_alive;
     struct move_view view;
@@ -31,7 +33,7 @@ struct members_op {
     /* the outcome */
     struct move_step step;
     bool looked;  /* so the next two count */
-    bool held;    /* the next step adds a member, and has to wait */
+    bool held;    /* the next step adds a member or begins a renewal, and has to wait */
     bool blocked; /* it waits for something that may take for ever */
     bool taken; /* the step was taken, or is confirmed by a majority */
 };
@@ -64,6 +66,7 @@ static void view_members(struct members_op *op, struct group *g)
         m->voter = from->role == CORE_VOTER;
         m->alive = from->id == v->self || living != NULL;
         m->may_lead = living != NULL && living->may_lead;
+        m->steady = living != NULL && living->steady;
         m->level = m->alive && group_is_level(g, from->id);
     }
 }
@@ -149,6 +152,18 @@ static bool needs_repair(const struct move_view *v)
     return false;
 }
 
+static bool changes_disk(const struct move_view *v)
+{
+    for (const struct metadata_replica *r = v->listed; r < v->listed + v->n_listed; r++) {
+        if (r->wanted_shard != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A renewal that cannot begin is held, too: otherwise all of them would begin together when their obstacle is gone. One
+ * that has cost a voter keeps its turn however long it waits, so that no further group loses one for the same reason. */
 static void pace(struct members_op *op, struct group *g)
 {
     bool repair = op->copy_kind != GROUP_COPY_REPAIR && needs_repair(&op->view); /* a pause must not hold it up */
@@ -157,8 +172,14 @@ static void pace(struct members_op *op, struct group *g)
     group_copy_as(g, repair ? GROUP_COPY_REPAIR : op->copy_kind);
     group_health(g, &health);
     op->looked = true;
+    if (op->step.renews) {
+        op->blocked = op->step.kind == MOVE_WAIT;
+        op->held = op->blocked || (!op->may_add && !MUTANT(RENEW_UNPACED));
+        return;
+    }
     op->held = op->step.kind == MOVE_ADD && !op->may_add && !repair;
-    op->blocked = op->step.kind == MOVE_WAIT && (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
+    op->blocked = op->step.kind == MOVE_WAIT && !(repair && changes_disk(&op->view)) &&
+                  (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
 }
 
 static void members_run(struct shard *shard, struct shard_op *shard_op)
@@ -311,7 +332,8 @@ static bool aim(struct control *c, struct members_op *op)
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && op->n_alive < METADATA_MEMBERS_MAX; i++) {
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;
         if (cluster_node_alive(c->cluster, node)) {
-            op->alive[op->n_alive++] = (struct living_node){node, balance_may_lead(c, node, p->group)};
+            op->alive[op->n_alive++] =
+                (struct living_node){node, balance_may_lead(c, node, p->group), control_node_steady(c, node)};
         }
     }
     return true;
@@ -414,7 +436,7 @@ static void choose_round(struct control *c)
     }
     c->moves.settled_gains = any ? c->moves.settled_gains : cluster_led_gains(c->cluster);
     for (const struct leader *at = first; any && (p = next_unsettled(c, &at, &l)) != NULL;) {
-        if (l->changing || (!p->moves && successors-- > 0) || places[copy_kind(c, p)]-- > 0) {
+        if (l->changing || (!p->moves && successors-- > 0) || (!l->blocked && places[copy_kind(c, p)]-- > 0)) {
             rate = throttle_of_targets(c, p, rate);
             look_at(c, p, true);
         } else if (waiting++ / CONTROL_MOVES_LOOKS == c->moves.rotor / CONTROL_MOVES_LOOKS) {

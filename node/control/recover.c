@@ -391,6 +391,7 @@ bool control_majority_runs(const struct control *c, const struct metadata_partit
 {
     int before = 0; /* those that run, less the others */
     int after = 0;
+    bool lacks_voter = false; /* perhaps, because a replica is being copied to another disk */
 
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
         bool runs = r->node == c->node ? !control_replica_damaged(c, p->group)
@@ -399,8 +400,9 @@ bool control_majority_runs(const struct control *c, const struct metadata_partit
 
         before += r->adding ? 0 : vote;
         after += r->removing ? 0 : vote;
+        lacks_voter |= r->wanted_shard != 0 && !r->adding && runs;
     }
-    return before > 0 && after > 0 && !p->lost;
+    return before > (lacks_voter ? 1 : 0) && after > 0 && !p->lost;
 }
 
 bool control_metadata_majority_runs(const struct control *c)

@@ -19,7 +19,9 @@ static uint64_t rate_of(const struct control *c, enum cluster_config id, uint32_
 uint64_t throttle_of_targets(const struct control *c, const struct metadata_partition *p, uint64_t rate)
 {
     for (uint32_t i = 0; i < p->n_replicas; i++) {
-        uint64_t asked = p->replicas[i].adding ? rate_of(c, CLUSTER_CONFIG_FOLLOWER_RATE, p->replicas[i].node) : rate;
+        const struct metadata_replica *r = &p->replicas[i];
+        enum cluster_config id = r->adding ? CLUSTER_CONFIG_FOLLOWER_RATE : CLUSTER_CONFIG_LOG_DIRS_RATE;
+        uint64_t asked = r->adding || r->wanted_shard != 0 ? rate_of(c, id, r->node) : rate;
         rate = asked < rate ? asked : rate;
     }
     return rate;

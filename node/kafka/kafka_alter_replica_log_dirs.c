@@ -1,93 +1,112 @@
-/* AlterReplicaLogDirs. A replica cannot move between the disks of a node, so a request succeeds only if it names the
- * directory that the replica has. The rollback plans of kafka-reassign-partitions do that. */
-#include "node/kafka/kafka_replicas.h"
-#include "node/service/admin/service_topic.h"
+/* AlterReplicaLogDirs (KIP-113): moves replicas to another directory of this node. A request for the directory that a
+ * replica has takes an earlier request back, which is how kafka-reassign-partitions cancels. */
+#include "node/kafka/kafka_internal.h"
+#include "node/service/admin/service_disks.h"
 #include "proto/kafka/messages/alter_replica_log_dirs.h"
 
-#define READ_TIMEOUT_MS 2000 /* for current metadata: the tool has just started the reassignment on another node */
+#define TIMEOUT_MS 10000 /* the request has none */
 
 struct state {
     struct kafka_request *r;
     struct kafka_alter_replica_log_dirs_request m;
-    struct service_topic read;
+    struct kafka_alter_replica_log_dirs_response response;
+    struct service_disks disks; /* with a move for each partition of the request, in its order */
+    uint32_t *targets;
 };
 
-static bool is_dir_of(const struct service *s, uint32_t shard, struct kafka_string path)
+static int16_t code_of(int error)
 {
-    return kafka_string_equal(path, kafka_string(service_log_dir(s, shard)));
-}
-
-static bool is_log_dir(const struct service *s, struct kafka_string path)
-{
-    for (uint32_t shard = 0; shard < service_shards(s); shard++) {
-        if (is_dir_of(s, shard, path)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* @p NULL: the partition does not exist. */
-static int16_t check_replica(const struct service *s, const struct metadata_partition *p, struct kafka_string path)
-{
-    if (!is_log_dir(s, path)) {
+    switch (error) {
+    case ERR_EXISTS:
+        return KAFKA_ERROR_NONE;
+    case ERR_CONFIG:
         return KAFKA_ERROR_LOG_DIR_NOT_FOUND;
-    }
-    if (p == NULL) {
-        return KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION;
-    }
-    if (!kafka_has_local_replica(s, p)) {
+    case ERR_NOT_FOUND:
         return KAFKA_ERROR_REPLICA_NOT_AVAILABLE;
+    case ERR_NO_SPACE:
+        return KAFKA_ERROR_KAFKA_STORAGE_ERROR;
+    case ERR_REFUSED:
+    case ERR_VERSION:
+        return KAFKA_ERROR_POLICY_VIOLATION;
+    default:
+        return kafka_error_from_err(error, KAFKA_CONTROLLER);
     }
-    return is_dir_of(s, service_shard_of(s, p->group), path) ? 0 : KAFKA_ERROR_POLICY_VIOLATION;
-}
-
-/* False: out of memory. */
-static bool fill_topic(struct kafka_request *r, struct kafka_string path, int16_t refusal,
-                       const struct kafka_alter_replica_log_dirs_request_topic *in,
-                       struct kafka_alter_replica_log_dirs_response_topic *out)
-{
-    const struct metadata_topic *t = kafka_find_readable_topic(r, in->name);
-
-    out->topic_name = in->name;
-    out->partitions = kafka_alloc(r, (size_t)in->partitions_count, sizeof *out->partitions);
-    out->partitions_count = in->partitions_count;
-    for (int32_t i = 0; out->partitions != NULL && i < in->partitions_count; i++) {
-        out->partitions[i].partition_index = in->partitions[i];
-        out->partitions[i].error_code =
-            refusal != 0 ? refusal : check_replica(r->service, metadata_topic_partition(t, in->partitions[i]), path);
-    }
-    return out->partitions != NULL;
 }
 
 static void answer(struct state *s, int16_t refusal)
 {
-    struct kafka_alter_replica_log_dirs_response response;
+    const struct control_move *move = s->disks.move.moves;
+
+    for (int32_t i = 0; i < s->response.results_count; i++) {
+        const struct kafka_alter_replica_log_dirs_response_topic *topic = &s->response.results[i];
+
+        for (int32_t k = 0; k < topic->partitions_count; k++, move++) {
+            topic->partitions[k].error_code = (int16_t)(refusal != 0 ? refusal : code_of(move->error));
+        }
+    }
+    kafka_answer(s->r, &s->response);
+}
+
+static void cleanup(struct kafka_request *r)
+{
+    struct state *s = r->state;
+
+    service_disks_close(&s->disks);
+}
+
+static void moves_stored(struct service_move *move)
+{
+    answer(container_of(move, struct state, disks.move), 0);
+}
+
+/* Adds the moves of a topic, and their places in the response. False: out of memory. */
+static bool add_topic(struct state *s, uint32_t targets, const struct kafka_alter_replica_log_dirs_request_topic *in)
+{
+    struct kafka_alter_replica_log_dirs_response_topic *out = &s->response.results[s->response.results_count++];
+    const char *name = kafka_text(s->r, in->name);
+
+    out->topic_name = in->name;
+    out->partitions = kafka_alloc(s->r, (size_t)in->partitions_count, sizeof *out->partitions);
+    if (name == NULL || out->partitions == NULL) {
+        return false;
+    }
+    for (; out->partitions_count < in->partitions_count; out->partitions_count++) {
+        int32_t partition = in->partitions[out->partitions_count];
+
+        out->partitions[out->partitions_count].partition_index = partition;
+        s->targets[s->disks.move.n] = targets;
+        s->disks.move.moves[s->disks.move.n++] = (struct control_move){
+            .topic = name, .partition = (uint32_t)partition, .error = targets == 0 ? ERR_CONFIG : 0};
+    }
+    return true;
+}
+
+/* Errors: ERR_NOMEM. */
+static int add_moves(struct state *s)
+{
     size_t topics = 0;
+    size_t partitions = 0;
 
     for (int32_t i = 0; i < s->m.dirs_count; i++) {
         topics += (size_t)s->m.dirs[i].topics_count;
-    }
-    kafka_alter_replica_log_dirs_response_init(&response);
-    response.results = kafka_alloc(s->r, topics, sizeof *response.results);
-    bool ok = response.results != NULL;
-    for (int32_t i = 0; i < s->m.dirs_count; i++) {
-        const struct kafka_alter_replica_log_dirs_request_dir *dir = &s->m.dirs[i];
-        for (int32_t k = 0; ok && k < dir->topics_count; k++) {
-            ok = fill_topic(s->r, dir->path, refusal, &dir->topics[k], &response.results[response.results_count++]);
+        for (int32_t k = 0; k < s->m.dirs[i].topics_count; k++) {
+            partitions += (size_t)s->m.dirs[i].topics[k].partitions_count;
         }
     }
-    if (ok) {
-        kafka_answer(s->r, &response);
-    } else {
-        kafka_drop(s->r);
-    }
-}
+    kafka_alter_replica_log_dirs_response_init(&s->response);
+    s->response.results = kafka_alloc(s->r, topics, sizeof *s->response.results);
+    s->disks.move.moves = kafka_alloc(s->r, partitions, sizeof *s->disks.move.moves);
+    s->targets = kafka_alloc(s->r, partitions, sizeof *s->targets);
+    bool ok = s->response.results != NULL && s->disks.move.moves != NULL && s->targets != NULL;
+    for (int32_t i = 0; ok && i < s->m.dirs_count; i++) {
+        const struct kafka_alter_replica_log_dirs_request_dir *dir = &s->m.dirs[i];
+        uint32_t targets = service_disks_shards(s->r->service, dir->path.data, (size_t)dir->path.length);
 
-/* If there is no leader to ask, answer with what this node knows. */
-static void read_done(struct service_topic *read)
-{
-    answer(container_of(read, struct state, read), 0);
+        for (int32_t k = 0; ok && k < dir->topics_count; k++) {
+            ok = add_topic(s, targets, &dir->topics[k]);
+        }
+    }
+    return ok ? 0 : ERR_NOMEM;
 }
 
 int kafka_alter_replica_log_dirs(struct kafka_request *r)
@@ -99,6 +118,9 @@ int kafka_alter_replica_log_dirs(struct kafka_request *r)
     }
     s->r = r;
     int rv = kafka_alter_replica_log_dirs_request_decode(&r->message, r->version, &r->arena, &s->m);
+    if (rv == 0) {
+        rv = add_moves(s);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -108,8 +130,11 @@ int kafka_alter_replica_log_dirs(struct kafka_request *r)
         answer(s, refusal);
         return 0;
     }
-    s->read.timeout_ms = READ_TIMEOUT_MS;
-    s->read.done = read_done;
-    service_read_metadata(r->service, &r->ctx, &s->read);
+    r->state = s;
+    r->cleanup = cleanup;
+    s->disks.targets = s->targets;
+    s->disks.move.timeout_ms = TIMEOUT_MS;
+    s->disks.move.done = moves_stored;
+    service_disks_move(r->service, &r->ctx, &s->disks);
     return 0;
 }

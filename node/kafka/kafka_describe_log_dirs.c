@@ -40,7 +40,15 @@ static void measure(const struct service_status *status, uint32_t shards,
     result->total_bytes = (int64_t)used + result->usable_bytes;
 }
 
-/* Copy the replicas of @all that belong to @shards into @result. False: out of memory. */
+/* Whether the local replica of @p is to move to one of @shards. */
+static bool heads_for(const struct service *s, const struct metadata_partition *p, uint32_t shards)
+{
+    const struct metadata_replica *r = metadata_replica_on(p, service_self(s));
+
+    return r != NULL && r->wanted_shard != 0 && r->wanted_shard <= SHARDS_MAX && (shards >> (r->wanted_shard - 1) & 1) != 0;
+}
+
+/* Copy the replicas of @all that belong to @shards, or will, into @result. False: out of memory. */
 static bool select_replicas(struct kafka_request *r, const struct kafka_describe_log_dirs_response_result *all,
                             uint32_t shards, struct kafka_describe_log_dirs_response_result *result)
 {
@@ -61,6 +69,10 @@ static bool select_replicas(struct kafka_request *r, const struct kafka_describe
             const struct metadata_partition *at = metadata_topic_partition(t, from->partitions[k].partition_index);
             if (at != NULL && (shards >> service_shard_of(r->service, at->group) & 1) != 0) {
                 to->partitions[to->partitions_count++] = from->partitions[k];
+            } else if (at != NULL && heads_for(r->service, at, shards)) {
+                to->partitions[to->partitions_count] = from->partitions[k];
+                to->partitions[to->partitions_count].partition_size = 0; /* the copy begins after the old one is gone */
+                to->partitions[to->partitions_count++].is_future_key = true;
             }
         }
         result->topics_count += to->partitions_count > 0;

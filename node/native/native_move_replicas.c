@@ -53,7 +53,7 @@ static void stored(struct service_move *move)
         return;
     }
     Cairn__Native__ReplicaMove *items = calloc(move->n + 1, sizeof *items);
-    response.moves = calloc(move->n + 1, sizeof(Cairn__Native__ReplicaMove *));
+    response.moves = (Cairn__Native__ReplicaMove **)calloc(move->n + 1, sizeof(Cairn__Native__ReplicaMove *));
     if (r->disks.error != 0 || items == NULL || response.moves == NULL) {
         native_fail(&r->request, r->disks.error != 0 ? r->disks.error : ERR_NOMEM, NULL);
     } else {
@@ -64,7 +64,7 @@ static void stored(struct service_move *move)
         response.omitted = r->disks.omitted;
         native_answer(&r->request, 0, &response.base, NULL);
     }
-    free(response.moves);
+    free((void *)response.moves);
     free(items);
 }
 
@@ -115,7 +115,8 @@ static bool resolve(const struct service *s, const Cairn__Native__MoveReplicasRe
     if (r->targets == 0 || (empties && r->disks.sources == 0)) {
         return false;
     }
-    snprintf(text, ERRMSG_SIZE, "the replicas need another directory of node %u as their target: see log.dirs", m->node);
+    snprintf(text, ERRMSG_SIZE, "the replicas need another directory of node %u as their target: see log.dirs",
+             m->node);
     return (r->targets & ~r->disks.sources) != 0;
 }
 

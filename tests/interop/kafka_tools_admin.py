@@ -95,6 +95,37 @@ def reassignments(t):
     t.run("reassign-partitions @ --list", "No partition reassignments found", wait=True)
 
 
+def log_dirs(t):
+    def directories():
+        [report] = json_in(t.run("log-dirs @ --describe --topic-list swapped", "logDir"))
+        dirs = [(broker["broker"], d) for broker in report["brokers"] for d in broker["logDirs"]]
+        return sorted((p["isFuture"], broker, d["logDir"]) for broker, d in dirs for p in d["partitions"])
+
+    def tool(options, *says, **checks):
+        return t.run("reassign-partitions @ --reassignment-json-file plan.json " + options, *says, **checks)
+
+    t.run("topics @ --create --topic swapped --replica-assignment 1:2:3", "Created")
+    t.cairn.run("produce --topic swapped", stdin="a\nb\n")
+    before = wait_until("all replicas are reported", lambda: len(found := directories()) == 3 and found, 120, 0.5)
+    goal = [directory[:-1] + ("2" if directory.endswith("1") else "1") for _, _, directory in before]
+    partition = {"topic": "swapped", "partition": 0, "replicas": [1, 2, 3], "log_dirs": goal}
+    t.file("plan.json", {"version": 1, "partitions": [partition]})
+
+    t.cairn.run("rebalance pause")
+    tool("--execute", "Successfully started moving log directory")
+    check(directories() == before + [(True, i + 1, goal[i]) for i in range(3)], "each replica has a future directory")
+    tool("--verify", "replica swapped-0-3 is still in progress")
+    tool("--cancel", f"Successfully started moving log directory to {before[0][2]}")
+    t.run("reassign-partitions @ --list", "No partition reassignments found", wait=True)
+    check(directories() == before, "the cancellation leaves the replicas where they are")
+
+    t.cairn.run("rebalance resume")
+    tool("--execute --replica-alter-log-dirs-throttle 1000000", "Successfully started moving log directory")
+    tool("--verify", *(f"replica swapped-0-{i} completed successfully" for i in (1, 2, 3)), lacks="still", wait=True)
+    check(directories() == [(False, i + 1, goal[i]) for i in range(3)], "all three replicas have changed their disk")
+    check(t.cairn.run("consume --topic swapped").split() == ["a", "b"], "the records are there")
+
+
 def elections(t):
     t.run("topics @ --create --topic led --replica-assignment 2:1:3", "Created")
     t.run("topics @ --describe --topic led", "Leader: 2", wait=True)
@@ -229,4 +260,4 @@ def lost_node(t):
     t.run("topics @ --describe --topic spread", "Leader: 3", wait=True)
 
 
-SCENARIOS = [topics, reassignments, elections, configs, access, cluster, lost_node]
+SCENARIOS = [topics, reassignments, log_dirs, elections, configs, access, cluster, lost_node]

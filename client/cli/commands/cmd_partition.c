@@ -1,11 +1,13 @@
-/* Moves partitions between nodes, and lists them. */
+/* Moves partitions between nodes and disks, and lists them. */
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/disk_moves.h"
 #include "client/cli/cluster/moves.h"
 #include "client/cli/commands/commands.h"
+#include "client/src/admin_call.h"
 #include "proto/api/change_review.h"
 #include "proto/native/merge.h"
 
@@ -14,6 +16,10 @@
 struct move_args {
     const char *to;
     uint32_t replicas;
+    uint32_t node;
+    const char *dir;
+    const char *shard;
+    const char *from_dir;
     bool cancel;
     bool wait;
     bool dry_run;
@@ -24,11 +30,16 @@ static const struct arg move_table[] = {
      "the new replica nodes; the first is the preferred leader"},
     {"replicas", 0, ARG_U32, offsetof(struct move_args, replicas), "N",
      "set the number of replicas; the cluster chooses the nodes, and prefers the current ones"},
+    {"node", 0, ARG_U32, offsetof(struct move_args, node), "NODE", "move the replica on this node to another disk"},
+    {"dir", 0, ARG_TEXT, offsetof(struct move_args, dir), "DIR", "with --node: the target, a directory of its log.dirs"},
+    {"shard", 0, ARG_TEXT, offsetof(struct move_args, shard), "N", "with --node: the target shard, in place of --dir"},
+    {"from-dir", 0, ARG_TEXT, offsetof(struct move_args, from_dir), "DIR",
+     "with --node, in place of a partition: move all replicas out of this directory"},
     {"cancel", 0, ARG_FLAG, offsetof(struct move_args, cancel), NULL,
      "cancel the move, and return to the previous nodes"},
     {"wait", 'w', ARG_FLAG, offsetof(struct move_args, wait), NULL, "wait until the move has finished"},
     ARG_DEFAULT_NO_WAIT(offsetof(struct move_args, wait)),
-    {"dry-run", 0, ARG_FLAG, offsetof(struct move_args, dry_run), NULL, "only show the target nodes"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct move_args, dry_run), NULL, "only show the targets"},
     {0},
 };
 
@@ -62,6 +73,55 @@ static int tell_dry_run(const struct cli *cli, const char *name, struct cairn_no
     return EXIT_OK;
 }
 
+/* @words are the @count operands. */
+static int move_to_disk(struct cli *cli, const struct command *command, const struct move_args *a, int count,
+                        const char *const *words)
+{
+    Cairn__Native__MoveReplicasRequest m = CAIRN__NATIVE__MOVE_REPLICAS_REQUEST__INIT;
+    uint32_t nodes[CAIRN_REPLICAS_MAX];
+    const char *operand = "";
+    char topic[300];
+    int64_t shard = 0;
+
+    if (a->node == 0) {
+        return cli_usage(command, "--dir, --shard and --from-dir need --node");
+    }
+    if (a->replicas != 0 || a->cancel) {
+        return cli_usage(command, "--replicas and --cancel concern the whole partition, and take no --node");
+    }
+    if ((a->dir != NULL && a->shard != NULL) || (a->dir == NULL && a->shard == NULL && a->from_dir == NULL)) {
+        return cli_usage(command, "--node needs either --dir or --shard, or --from-dir");
+    }
+    if ((a->dir != NULL && a->dir[0] == '\0') || (a->from_dir != NULL && a->from_dir[0] == '\0')) {
+        return cli_usage(command, "the name of a directory is empty");
+    }
+    if (a->from_dir != NULL && (count > 0 || a->to != NULL)) {
+        return cli_usage(command, "--from-dir moves all replicas of a directory, and takes no partition and no --to");
+    }
+    int rv = a->shard != NULL ? cli_number(command, "--shard", a->shard, 0, UINT32_MAX, &shard) : EXIT_OK;
+    if (rv == EXIT_OK) {
+        rv = parse_nodes(command, a->to, nodes, &m.n_nodes);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    rv = cli_begin_parsed(cli, command, count, words, a->from_dir == NULL ? "partition" : NULL, &operand);
+    if (rv >= 0) {
+        return rv;
+    }
+    snprintf(topic, sizeof topic, "%s", operand);
+    rv = a->from_dir == NULL ? cli_partition(command, topic, &m.partition) : EXIT_OK;
+    m.node = a->node;
+    m.topic = topic;
+    m.nodes = nodes;
+    m.from_dir = admin_borrow(a->from_dir);
+    m.dir = admin_borrow(a->dir);
+    m.has_shard = a->shard != NULL;
+    m.shard = (uint32_t)shard;
+    m.dry_run = a->dry_run;
+    return rv != EXIT_OK ? rv : disk_moves_run(cli, &m, a->wait);
+}
+
 static int run_move(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct move_args a = {0};
@@ -69,8 +129,17 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     struct cairn_error error;
     const char *operand = NULL;
     char topic[300];
-    int rv = cli_begin(cli, command, argc, argv, &a, "partition", &operand);
+    int first;
+    int rv = cli_parse(cli, command, argc, argv, &a, &first);
 
+    if (rv >= 0) {
+        return rv;
+    }
+    const char *const *words = (const char *const *)argv + first;
+    if (a.node != 0 || a.dir != NULL || a.shard != NULL || a.from_dir != NULL) {
+        return move_to_disk(cli, command, &a, argc - first, words);
+    }
+    rv = cli_begin_parsed(cli, command, argc - first, words, "partition", &operand);
     if (rv >= 0) {
         return rv;
     }
@@ -109,14 +178,19 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
 
 const struct command command_partition_move = {
     .name = "partition move",
-    .summary = "Move a partition to other nodes, or change its number of replicas",
+    .summary = "Move a partition to other nodes or disks, or change its number of replicas",
     .operands = "TOPIC/PARTITION",
     .examples = "  cairn partition move orders/0 --to 1,2,3\n"
                 "  cairn partition move orders/0 --replicas 3 --wait\n"
+                "  cairn partition move orders/0 --node 2 --dir /mnt/disk3/cairn --wait\n"
+                "  cairn partition move --node 2 --from-dir /mnt/disk1/cairn --dry-run\n"
                 "  cairn partition move orders/0 --cancel\n",
-    .notes = "The partition stays available while it moves, and never has fewer copies than before. With two replicas "
-             "it goes offline if either node fails: use one, three or five. The coordinators of consumer groups move "
-             "as the partitions of __consumer_offsets.",
+    .notes = "The partition stays available while it moves to other nodes, and never has fewer copies than before. With "
+             "two replicas it goes offline if either node fails: use one, three or five. The coordinators of consumer "
+             "groups move as the partitions of __consumer_offsets.\n\n"
+             "A replica that moves to another disk is deleted, and copied again from the other nodes. So the partition "
+             "needs at least three replicas, and has one fewer meanwhile. Together with --to, --node and --dir choose "
+             "the disk of a new replica.",
     .args = move_table,
     .run = run_move,
 };

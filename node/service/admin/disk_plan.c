@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/control/move_plan.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
 
-#define RENEWAL_REPLICAS_MIN 3
 #define PLAIN_PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 
 static bool has_shard(uint32_t shards, uint32_t shard)
@@ -141,11 +141,15 @@ static int check_replica(struct service *s, const struct metadata_partition *p, 
     if (rv != 0) {
         return rv;
     }
-    if (metadata_is_coordinator(p->group) || !cluster_chooses_shard(service_cluster(s), p->group)) {
-        snprintf(m->text, sizeof m->text, "this replica moves only with its whole log, while node %u is stopped", self);
+    if (metadata_is_coordinator(p->group)) {
+        snprintf(m->text, sizeof m->text, "a coordinator moves only with its whole log, while node %u is stopped",
+                 self);
+    } else if (!cluster_chooses_shard(service_cluster(s), p->group)) {
+        snprintf(m->text, sizeof m->text, "node %u does not choose the shards of its replicas yet", self);
+        return ERR_VERSION;
     } else if (p->topic->deleted_ms != 0) {
         snprintf(m->text, sizeof m->text, "its topic is deleted; to free the space now: cairn topic purge");
-    } else if (!is_there && r != NULL && !r->adding && replicas < RENEWAL_REPLICAS_MIN) {
+    } else if (!is_there && r != NULL && !r->adding && replicas < MOVE_RENEWAL_VOTERS_MIN) {
         snprintf(m->text, sizeof m->text,
                  "the partition has fewer than 3 replicas, so it must leave node %u and return: cairn partition move "
                  "TOPIC/PARTITION --to OTHER_NODES --wait, and then again with --to NODES --node %u --dir DIR",
@@ -213,7 +217,8 @@ bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, si
 
         snprintf(shard, sizeof shard, "%u", m.disk.shard);
         return (size_t)snprintf(command, size, "cairn partition move %s/%u --node %u %s %s", p->topic->name,
-                                p->partition, m.disk.node, is_plain ? "--dir" : "--shard", is_plain ? dir : shard) < size;
+                                p->partition, m.disk.node, is_plain ? "--dir" : "--shard",
+                                is_plain ? dir : shard) < size;
     }
     return false;
 }

@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/cluster/condition.h"
 #include "node/service/health/advice.h"
+#include "node/service/health/check_disk_move.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
@@ -140,6 +141,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     }
     if (f != NULL) {
         name_largest_topics(c, shards, f);
+        check_advise_disk_move(c, shards, f);
     }
 }
 

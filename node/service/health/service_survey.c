@@ -179,13 +179,56 @@ static enum survey_move judge_targets(const struct service *s, struct survey_par
 
     for (const struct metadata_replica *r = out->p->replicas; r < out->p->replicas + wanted; r++) {
         bool lives = service_node_presumed_alive(s, r->node);
-        if (r->adding && (!lives || cluster_log_full(service_cluster(s), r->node, out->p->group))) {
+        bool is_filled = r->adding || (r->wanted_shard != 0 && !r->renew);
+        if (((is_filled || r->renew) && !lives) ||
+            (is_filled && cluster_log_full(service_cluster(s), r->node, out->p->group))) {
             out->target = r->node;
             return lives ? SURVEY_MOVE_NO_ROOM : SURVEY_MOVE_TARGET_DEAD;
         }
         alive += lives;
     }
     return alive > wanted / 2 ? SURVEY_MOVE_NONE : SURVEY_MOVE_NO_QUORUM;
+}
+
+static bool is_level(const struct survey_partition *part, uint32_t node)
+{
+    for (uint32_t i = 0; i < part->n_level; i++) {
+        if (part->level[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A node for whose sake no replica of the partition leaves for another disk (node/control/move_plan.c). 0: none. */
+static uint32_t node_delaying_disk_move(struct service *s, const struct survey_partition *part)
+{
+    const struct metadata_partition *p = part->p;
+    uint32_t delaying = 0;
+    bool any_marked = false;
+
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + metadata_partition_wanted(p); r++) {
+        bool is_stuck =
+            part->size != NULL && !is_level(part, r->node) && cluster_log_full(service_cluster(s), r->node, p->group);
+        bool is_ready = service_node_presumed_alive(s, r->node) && control_node_steady(service_control(s), r->node);
+
+        any_marked |= r->renew;
+        if ((is_stuck || !is_ready) && !r->renew) { /* a marked one may leave first */
+            delaying = r->node;
+        }
+    }
+    return any_marked ? delaying : 0;
+}
+
+/* Whether a replica has left for another disk. No pause holds its copy. */
+static bool refills_replica(const struct survey_partition *part)
+{
+    for (const struct metadata_replica *r = part->p->replicas; r < part->p->replicas + part->p->n_replicas; r++) {
+        if (r->wanted_shard != 0 && !r->renew && !r->adding && !is_level(part, r->node)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool majority_lives(const struct service *s, const struct metadata_partition *p)
@@ -206,12 +249,18 @@ static enum survey_move judge_move(const struct service_survey *v, struct survey
     enum survey_move obstacle = judge_targets(v->service, out);
 
     if (v->stale || (service_leader_of(v->service, out->p->group, NULL) == 0 && !majority_lives(v->service, out->p))) {
+        out->target = 0;
         return SURVEY_MOVE_NO_QUORUM;
     }
     if (obstacle != SURVEY_MOVE_NONE) {
         return obstacle;
     }
-    if (!out->p->automatic && cluster_config_number(service_metadata(v->service), CLUSTER_CONFIG_MOVES_PAUSED)) {
+    out->target = refills_replica(out) ? 0 : node_delaying_disk_move(v->service, out);
+    if (out->target != 0) {
+        return SURVEY_MOVE_NO_QUORUM;
+    }
+    if (!out->p->automatic && !refills_replica(out) &&
+        cluster_config_number(service_metadata(v->service), CLUSTER_CONFIG_MOVES_PAUSED)) {
         return SURVEY_MOVE_PAUSED;
     }
     if (h == NULL) {
@@ -252,11 +301,11 @@ static void judge_replicas(const struct service *s, const struct group_health *h
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
         bool is_new = r->adding && !r->removing;
         origin += !r->adding;
-        out->move_bytes += is_new ? h->log_bytes : 0;
+        out->move_bytes += is_new || r->wanted_shard != 0 ? h->log_bytes : 0;
         for (uint32_t i = 0; i < h->n_level; i++) {
             is_new &= h->level[i] != r->node;
         }
-        lacking += is_new;
+        lacking += is_new || r->renew;
     }
     out->under_replicated = out->n_level < (origin < wanted ? origin : wanted);
     out->at_risk = out->under_replicated && out->n_level <= h->voters / 2 + 1;
@@ -308,6 +357,15 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
     } else if (part->move == SURVEY_MOVE_NO_ROOM) {
         snprintf(why, ERRMSG_SIZE, "the target, node %u, has no room", part->target);
         snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
+    } else if (part->move == SURVEY_MOVE_NO_QUORUM && part->target != 0) {
+        snprintf(why, ERRMSG_SIZE,
+                 "a replica leaves its disk only while all others are in sync, and node %u is down, drained, unhealthy "
+                 "or full",
+                 part->target);
+        snprintf(fix, ERRMSG_SIZE,
+                 "see what node %u needs: cairn cluster check; if it is full, move its replica first; or: cairn "
+                 "rebalance cancel --stalled",
+                 part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM) {
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
         snprintf(fix, ERRMSG_SIZE, "%s",

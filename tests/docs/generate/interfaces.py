@@ -7,7 +7,7 @@ from generate.source import ROOT, STRING, expanded, prose, strings, table
 KAFKA_REMARKS = {
     "Produce": "one batch for each partition in a request",
     "AlterConfigs": "as IncrementalAlterConfigs",
-    "AlterReplicaLogDirs": "only to the directory that the replica has",
+    "AlterReplicaLogDirs": "for partitions with at least three replicas",
     "CreateDelegationToken": "always refused",
     "RenewDelegationToken": "always refused",
     "ExpireDelegationToken": "always refused",

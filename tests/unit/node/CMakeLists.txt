@@ -15,7 +15,7 @@ add_dependencies(test_node_main cairnd)
 
 add_library(cairn_test_control STATIC fixture/node_fleet.c)
 target_link_libraries(cairn_test_control PUBLIC cairn_flags cairn_control cairn_sim_env)
-foreach(part calls formation leaders topics moves members identity rot large disks)
+foreach(part calls formation leaders topics moves members identity rot large disks renewals)
     cairn_test(test_control_${part} SOURCES control/test_control_${part}.c LIBS cairn_test_control)
 endforeach()
 foreach(part clock copy mismatch stranger)

@@ -405,11 +405,47 @@ static void a_voter_whose_data_is_gone_leaves_before_its_successor_votes(void **
     assert_step(&v, MOVE_REMOVE, 1);
 }
 
+/* Voters 1, 2 and 3, of which 1 leads. Bit i of @marks: replica i + 1 is to be renewed. */
+static struct move_view renewing(unsigned marks)
+{
+    struct move_view v = {.n_listed = 3, .issued = 4, .n_members = 3, .self = 1};
+
+    for (uint32_t i = 1; i <= 3; i++) {
+        bool mark = (marks >> (i - 1) & 1) != 0;
+        v.listed[i - 1] = (struct metadata_replica){.replica = i, .node = i, .renew = mark, .returning = mark};
+        v.members[i - 1] = (struct move_member){i, i, true, true, true, true, true};
+    }
+    return v;
+}
+
+static void a_voter_is_renewed_only_while_the_others_can_do_without_it(void **state)
+{
+    struct move_view v = renewing(07);
+
+    assert_step(&v, MOVE_REMOVE, 2);
+    v.members[2].level = false; /* its disk is full, for example */
+    assert_step(&v, MOVE_REMOVE, 3);
+    v.members[2].alive = false;
+    assert_step(&v, MOVE_WAIT, 0);
+    v = renewing(02);
+    v.members[2].steady = false;
+    assert_step(&v, MOVE_WAIT, 0);
+    v.members[1].voter = false;
+    assert_step(&v, MOVE_REMOVE, 2);
+    v = renewing(01);
+    v.members[2].may_lead = false;
+    assert_step(&v, MOVE_HAND_OVER, 2);
+    v = renewing(02);
+    v.n_listed = v.n_members = 2;
+    assert_step(&v, MOVE_DONE, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_move_ends_and_never_costs_a_majority),
         cmocka_unit_test(the_leader_that_leaves_hands_over_to_a_node_that_may_lead),
+        cmocka_unit_test(a_voter_is_renewed_only_while_the_others_can_do_without_it),
         cmocka_unit_test(a_dead_voter_of_three_stays_until_its_successor_votes),
         cmocka_unit_test(a_voter_whose_data_is_gone_leaves_before_its_successor_votes),
     };
