@@ -64,6 +64,8 @@ sim_test(full_logs default --seeds 10 --extra=--full) # the first two scenes, fo
 sim_long(full_logs 40 --extra=--full)
 sim_test(grow default --seeds 4 --seconds 8 "--extra=--light --grow")
 sim_long(grow 40 --seconds 8 "--extra=--light --grow")
+sim_test(renewals default --seeds 4 --seconds=20 "--extra=--renewals --light")
+sim_long(renewals 20 --extra=--renewals)
 sim_test(partial default --seeds 3 "--extra=--partial any")
 sim_long(partial 40 "--extra=--partial any")
 # The cost grows with the square of the nodes. Nine are enough for a metadata group that outgrows a core's inline members.

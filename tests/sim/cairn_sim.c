@@ -17,7 +17,7 @@ static int usage(void)
     fprintf(
         stderr,
         "usage: cairn-sim --seed N [--seconds S] [--nodes 1..%d] [--faults LIST|none] [--moves] [--light] [--members] "
-        "[--grow] [--trace] [--mutant NAME]\n"
+        "[--grow] [--renewals] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --zones --nodes %d..%d [--light] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --once|--schedule|--streams [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --bank old|new [--trace] [--mutant NAME]\n"
@@ -94,6 +94,10 @@ int main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--moves") == 0) {
             params.moves = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--renewals") == 0) {
+            params.renewals = true;
             continue;
         }
         if (strcmp(argv[i], "--zones") == 0) {

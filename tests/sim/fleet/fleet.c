@@ -12,6 +12,7 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_renewals.h"
 #include "tests/sim/fleet/fleet_zones.h"
 #include "tests/sim/oracle/oracle_tier.h"
 
@@ -123,7 +124,7 @@ static void isolate_some(struct sim_world *world, void *data)
 static void wipe_one(struct sim_world *world, void *data)
 {
     struct fleet *c = data;
-    struct fleet_node *n = &c->nodes[fleet_draw(c, 0, c->n - 1)];
+    struct fleet_node *n = &c->nodes[fleet_renewals_node_to_wipe(c, (unsigned)fleet_draw(c, 0, c->n - 1))];
     bool ready = oracle_counts(c->oracle)->topics_created >= c->workload.n_topics;
 
     for (unsigned i = 0; i < c->n; i++) {
@@ -492,6 +493,7 @@ static void liveness(struct fleet *c)
 
     wait_fresh(c);
     oracle_trace(c->oracle, "cluster: every partition has acknowledged something new");
+    fleet_renewals_wait(c);
     if (sim_world_now(c->world) < end) {
         sim_world_run_until(c->world, end);
     }
@@ -734,6 +736,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
         fleet_draw_moves(c);
     }
     (params->light ? make_light_machines : make_machines)(c);
+    fleet_renewals_start(c);
     if (c->workload.members) {
         fleet_members_start(c);
     }

@@ -443,11 +443,38 @@ struct turn {
     unsigned looks; /* so far */
 };
 
-static void note_members(struct seen_group *all, const struct core *core)
+void oracle_expect_two_voters(struct oracle *o)
+{
+    o->two_voters = true;
+}
+
+/* @config is committed, and follows the members that @all had. */
+static void check_renewal(struct oracle *o, struct seen_group *all, const struct core_config *config)
+{
+    if (core_config_voters(config) < 2) {
+        oracle_violation(o, "group %" PRIu64 ": a renewal has left a single voter", all->id);
+    }
+    for (uint32_t i = 0; i < all->n_removed && i < CORE_MEMBERS_MAX; i++) {
+        if (core_config_find(config, all->removed[i]) != NULL) {
+            oracle_violation(o, "group %" PRIu64 ": replica %" PRIu64 " was removed, and is a member again", all->id,
+                             all->removed[i]);
+        }
+    }
+    for (uint32_t i = 0; i < all->n_members; i++) {
+        if (core_config_find(config, all->members[i]) == NULL) {
+            all->removed[all->n_removed++ % CORE_MEMBERS_MAX] = all->members[i];
+        }
+    }
+}
+
+static void note_members(struct oracle *o, struct seen_group *all, const struct core *core)
 {
     const struct core_config *config = core_config(core);
     if (!core_leader_ready(core) || !core_config_committed(core) || core_term(core) < all->members_term) {
         return;
+    }
+    if (o->two_voters && all->id != METADATA_GROUP && !metadata_is_coordinator(all->id)) {
+        check_renewal(o, all, config);
     }
     all->members_term = core_term(core);
     all->n_members = config->n;
@@ -492,6 +519,7 @@ static void look(void *data, struct group *g)
                          core_replica(g->core));
     }
     r = oracle_get_replica(o, t->i, g->id);
+    oracle_counts(o)->renewals += r->replica != 0 && r->replica != core_replica(g->core) && r->shard != t->shard->id;
     oracle_same_replica(r, core_replica(g->core));
     r->shard = t->shard->id;
     r->turn = o->turns[t->i][r->shard];
@@ -520,7 +548,7 @@ static void look(void *data, struct group *g)
             r->group->voters = voters; /* entries committed in this turn may have been committed before the change */
         }
     }
-    note_members(r->group, g->core);
+    note_members(o, r->group, g->core);
     if (core_role(g->core) == CORE_LEADER && (!r->leads || r->term != core_term(g->core))) {
         note_leader(o, r, g->replica, core_term(g->core));
     }
