@@ -113,8 +113,8 @@ void kafka_send_away_if_outdated(struct kafka_request *r, bool lacks_leader)
     }
     if (service_is_degraded(r->service)) {
         session->leaving = "this node is degraded, so the client should ask another node for metadata";
-    } else if (lacks_leader && service_is_cut_off(r->service)) {
-        session->leaving = "this node is cut off from the cluster, so the client should ask another node for metadata";
+    } else if (lacks_leader && service_misses_peers(r->service)) {
+        session->leaving = "this node is cut off from other nodes, so the client should ask another node for metadata";
     }
 }
 

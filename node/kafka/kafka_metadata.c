@@ -59,7 +59,8 @@ static bool fill_brokers(struct kafka_request *r, struct kafka_metadata_response
     for (uint32_t i = 0; i < n; i++) {
         const struct metadata_node *node = metadata_fsm_node_at(m, i);
         struct kafka_metadata_response_broker *out = &response->brokers[response->brokers_count];
-        if (!(lists_all || is_listed(r, node->node)) || !kafka_endpoint(r, node->node, &out->host, &out->port)) {
+        bool may_serve = lists_all || is_listed(r, node->node) || service_node_behind_cut(r->service, node->node);
+        if (!may_serve || !kafka_endpoint(r, node->node, &out->host, &out->port)) {
             continue;
         }
         out->node_id = (int32_t)node->node;

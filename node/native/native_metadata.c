@@ -44,7 +44,7 @@ int native_hello(struct native_session *session, struct native_call *call)
     response.node = service_self(session->service);
     response.node_version = (char *)(uintptr_t)service_version(session->service);
     response.is_cut_off = service_is_cut_off(session->service);
-    response.is_sick = service_has_fault(session->service) || response.is_cut_off;
+    response.is_sick = service_has_fault(session->service) || service_misses_peers(session->service);
     response.message_max_bytes = FRAME_MESSAGE_MAX;
     response.payload_max_bytes = NATIVE_PAYLOAD_MAX_BYTES;
     native_answer(request, 0, &response.base, NULL);

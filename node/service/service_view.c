@@ -6,6 +6,7 @@
 #include "node/cluster/condition.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
+#include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
 #include "raft/transport/quality.h"
 
@@ -43,6 +44,17 @@ bool service_is_current(const struct service *s)
 bool service_is_cut_off(const struct service *s)
 {
     return cluster_is_cut_off(service_cluster(s));
+}
+
+bool service_misses_peers(const struct service *s)
+{
+    return service_is_cut_off(s) ||
+           (cluster_node_link_cut(service_cluster(s), service_self(s)) && !MUTANT(CUT_LINK_KEEPS_CLIENTS));
+}
+
+bool service_node_behind_cut(const struct service *s, uint32_t node)
+{
+    return cluster_node_link_cut(service_cluster(s), service_self(s)) && !cluster_node_missed(service_cluster(s), node);
 }
 
 bool service_is_unreachable(const struct service *s)

@@ -145,6 +145,31 @@ static void a_cut_off_node_lists_all_brokers_and_sends_clients_away(void **state
     door_close(&d);
 }
 
+/* The only replica of one partition is behind the cut, so no hand-over helps. */
+static void a_node_with_a_cut_link_sends_away_the_clients_that_it_cannot_help(void **state)
+{
+    struct kafka_metadata_response r;
+    struct uuid single;
+
+    open_cluster();
+    assert_int_equal(door_create_topic(&d, "single", 3, 1, &single), 0);
+    sim_net_block(d.world, d.nodes[0].machine, d.nodes[SICK - 1].machine, true);
+    sim_net_block(d.world, d.nodes[SICK - 1].machine, d.nodes[0].machine, true);
+    kafka_door_open(&k, &d, SICK);
+    door_run(&d, 20000);
+    assert_true(greets_as_sick(SICK));
+    assert_false(greets_as_sick(2));
+    assert_true(ask_metadata("t", &r));
+    assert_int_equal(r.brokers_count, 3);
+    door_run(&d, 1000);
+    assert_false(k.ended);
+    (void)ask_metadata("single", &r);
+    door_run(&d, 1000);
+    assert_true(k.ended);
+    kafka_door_close(&k);
+    door_close(&d);
+}
+
 static void a_node_that_lacks_a_topic_does_not_list_all_topics(void **state)
 {
     struct kafka_metadata_response r;
@@ -224,6 +249,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_off_node_lists_all_brokers_and_sends_clients_away),
+        cmocka_unit_test(a_node_with_a_cut_link_sends_away_the_clients_that_it_cannot_help),
         cmocka_unit_test(a_node_that_lacks_a_topic_does_not_list_all_topics),
         cmocka_unit_test(a_partition_that_needs_a_sick_node_refuses_batches_at_once),
         cmocka_unit_test(a_node_that_lacks_a_user_is_fenced_until_it_has_it),
