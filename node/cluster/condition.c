@@ -78,18 +78,32 @@ static uint32_t judge_flushes(const struct cluster *c, uint32_t flush_ms)
 }
 
 /* Until the metadata is confirmed, the ports' modes are only a guess. */
-static uint32_t judge_listeners(const struct cluster *c)
+static bool lacks_certificate_in(const struct cluster *c, int64_t ms)
 {
-    uint32_t bits = c->condition.listener_unreachable ? NODE_LISTENER_UNREACHABLE : 0;
+    bool requires_tls = false;
 
     for (uint32_t i = 0; c->metadata.confirmed && i < c->n_listeners; i++) {
-        if (c->ports.all[i].mode == TLS_REQUIRED &&
-            !tls_usable(c->certificates.of[TLS_SERVER].context, env_wall_ms(c->env)) &&
-            !MUTANT(EXPIRED_CERTIFICATE_LEADS)) {
-            bits |= NODE_CERTIFICATE_INVALID;
+        requires_tls |= c->ports.all[i].mode == TLS_REQUIRED;
+    }
+    return requires_tls && !tls_usable(c->certificates.of[TLS_SERVER].context, env_wall_ms(c->env) + ms);
+}
+
+/* Certificates that were issued together expire within seconds of each other. Moving leaderships would then help no
+ * new client, and would stop those that are connected, because they cannot connect to the new leader. */
+static uint32_t judge_certificate(const struct cluster *c)
+{
+    const struct metadata_fsm *m = c->metadata.fsm;
+
+    if (!lacks_certificate_in(c, 0)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !MUTANT(EXPIRED_CERTIFICATE_LEADS); i++) {
+        const struct transport_report *report = transport_peer_report(c->transport, metadata_fsm_node_at(m, i)->node);
+        if (report != NULL && report->revision != 0 && (report->condition & NODE_CERTIFICATE_ENDING) == 0) {
+            return NODE_CERTIFICATE_INVALID | NODE_LISTENER_UNREACHABLE;
         }
     }
-    return bits;
+    return NODE_CERTIFICATE_INVALID;
 }
 
 /* At first the metadata leader may be the sick node, and it can only resign if the others count as healthy. */
@@ -175,13 +189,15 @@ void condition_tick(struct cluster *c)
         report.flush_ms = MAX(report.flush_ms, shard.flush_high_ms);
     }
     bits |= judge_stuck_links(c);
-    bits |= judge_listeners(c);
+    bits |= judge_certificate(c);
+    bits |= k->listener_unreachable ? NODE_LISTENER_UNREACHABLE : 0;
     bits |= judge_flapping(c);
     bits |= narrow_tick(c, commits_late);
     uint32_t outdated = outdated_tick(c);
     uint32_t faults = bits | judge_outdated(k, outdated);
 
     k->bits = faults | outdated | count_recovery(k, faults != 0) | (k->stopping ? NODE_STOPPING : 0);
+    k->bits |= lacks_certificate_in(c, CERTIFICATE_ENDING_MS) ? NODE_CERTIFICATE_ENDING : 0;
 
     /* The shards wait longer before they resign than the last probe of a narrow link takes, so both can overlap. */
     bool resigns = (faults & NODE_DEGRADED) != 0 || k->resigning || k->narrow.step == NARROW_CONFIRMING;

@@ -20,17 +20,19 @@ enum node_condition {
     NODE_RECOVERING = 128,   /* it has or lately had a fault of its own, so it gets no leadership back */
     NODE_FLAPPING = 1 << 14, /* most peers lose it for a moment, again and again */
     NODE_STOPPING = 256,     /* not a fault: it received SIGTERM */
-    NODE_LISTENER_UNREACHABLE = 512, /* its peers cannot reach one of its listeners, which works on other nodes */
-    NODE_CERTIFICATE_INVALID = 1024  /* a listener requires TLS, and the certificate has expired or is missing */
+    NODE_LISTENER_UNREACHABLE = 512, /* nobody can connect to one of its listeners, which works on other nodes */
+    NODE_CERTIFICATE_INVALID = 1024, /* a listener requires TLS, and the certificate has expired or is missing */
+    NODE_CERTIFICATE_ENDING = 2048   /* not a fault: that is so now, or will be within CERTIFICATE_ENDING_MS */
 };
 #define DISK_SLOW_MS 250
+#define CERTIFICATE_ENDING_MS 60000
 #define NODE_LINKS_BAD (NODE_LINKS_STUCK | NODE_LINKS_NARROW)
 /* Without NODE_RECOVERING, it is not known yet whether this node or the metadata leader has the fault. */
 #define NODE_OUTDATED (NODE_BEHIND | NODE_FENCED)
 /* New clients cannot connect. Those that are connected may stay, because the node serves them correctly. */
 #define NODE_UNREACHABLE (NODE_LISTENER_UNREACHABLE | NODE_CERTIFICATE_INVALID)
 /* A degraded node gives up its leaderships. Unless it is only unreachable, it sends Kafka clients to other nodes. */
-#define NODE_DEGRADED (NODE_LINKS_BAD | NODE_OUTDATED | NODE_UNREACHABLE)
+#define NODE_DEGRADED (NODE_LINKS_BAD | NODE_OUTDATED | NODE_LISTENER_UNREACHABLE)
 
 /* @node may be this one. 0: it is well, is not heard, or runs an older program. */
 uint32_t cluster_node_condition(const struct cluster *c, uint32_t node);

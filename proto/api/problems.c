@@ -32,6 +32,7 @@ struct rule {
 static const struct rule rules[] = {
     {"cluster_mismatch", "node_down", SAME_NODE, NULL},
     {"certificate_invalid", "node_not_asked certificate_expires certificate_refused", SAME_NODE, NULL},
+    {"certificate_invalid", "certificate_distrusted", ANYWHERE, "has expired"},
     {"listener_unreachable", "node_not_asked", SAME_NODE, NULL},
     {"disk_hangs", "node_down metadata_behind", SAME_NODE, NULL},
     {"link_slow", "node_down metadata_behind", SAME_NODE, NULL},

@@ -97,8 +97,11 @@ void check_ports(struct check *c)
     check_links(c);
     check_denied_roles(c);
     if (c->survey->distrust[0] != '\0') {
+        bool has_expired = strstr(c->survey->distrust, "has expired") != NULL;
         check_add(c, CHECK_WARNING, "certificate_distrusted",
-                  "give all nodes their files from the same cairn cluster cert --dir", "%s", c->survey->distrust);
+                  has_expired ? "compare the clocks; if they agree: " RENEW
+                              : "give all nodes their files from the same cairn cluster cert --dir",
+                  "%s", c->survey->distrust);
     }
     for (unsigned i = 0; i < PORTS; i++) {
         const struct cluster_port *port = cluster_port(cluster, i);

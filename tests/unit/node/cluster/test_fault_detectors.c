@@ -142,9 +142,14 @@ static void set_peers(const char *kinds)
     }
 }
 
+static int64_t wall_ms(struct env *env)
+{
+    return (int64_t)w.now_ms;
+}
+
 static void start(const char *peers)
 {
-    static const struct env_ops ops = {.now_ns = now_ns};
+    static const struct env_ops ops = {.now_ns = now_ns, .wall_ms = wall_ms};
 
     memset(&w, 0, sizeof w);
     w.env.ops = &ops;
@@ -347,6 +352,38 @@ static void a_node_flaps_only_if_most_peers_say_so(void **state)
     }
 }
 
+static void an_expired_certificate_ends_leaderships_only_if_a_peer_has_a_lasting_one(void **state)
+{
+    enum { ENDING = NODE_CERTIFICATE_ENDING, INVALID = ENDING | NODE_CERTIFICATE_INVALID | NODE_RECOVERING };
+    static const struct {
+        enum tls_mode mode;
+        int64_t until_ms;
+        uint32_t peers[2];
+        uint32_t condition;
+    } rows[] = {
+        {TLS_REQUIRED, 100000, {0, 0}, 0},
+        {TLS_REQUIRED, 30000, {0, 0}, ENDING},
+        {TLS_REQUIRED, 1000, {0, 0}, INVALID | NODE_LISTENER_UNREACHABLE},
+        {TLS_REQUIRED, 1000, {INVALID, 0}, INVALID | NODE_LISTENER_UNREACHABLE},
+        {TLS_REQUIRED, 1000, {INVALID, ENDING}, INVALID},
+        {TLS_ACCEPTED, 1000, {0, 0}, 0},
+    };
+    static struct tls_context certificate;
+
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        start("ww");
+        certificate.until_ms = rows[i].until_ms;
+        w.cluster.certificates.of[TLS_SERVER].context = &certificate;
+        w.cluster.ports.all[w.cluster.n_listeners++].mode = rows[i].mode;
+        w.cluster.metadata.confirmed = true;
+        for (uint32_t id = 2; id <= 3; id++) {
+            w.nodes[id].report = (struct transport_report){.condition = rows[i].peers[id - 2], .revision = 1};
+        }
+        expect(i, run(2000), rows[i].condition);
+        expect(i, w.resigns, (rows[i].condition & NODE_LISTENER_UNREACHABLE) != 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -356,6 +393,7 @@ int main(void)
         cmocka_unit_test(a_node_flaps_only_if_most_peers_say_so),
         cmocka_unit_test(a_disk_is_slow_only_beside_faster_ones_that_write),
         cmocka_unit_test(a_log_is_judged_only_while_its_loop_runs),
+        cmocka_unit_test(an_expired_certificate_ends_leaderships_only_if_a_peer_has_a_lasting_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
