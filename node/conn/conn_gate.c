@@ -62,7 +62,7 @@ static void count_newcomer(struct conn *conn)
     }
     if (c->stats.newcomers >= c->params.gate.newcomers_max && !make_room(conn)) {
         c->stats.refused++;
-        service_probes_note_refusal(c->service);
+        service_probes_pause(c->service);
         conn_close(conn, "connections.unauthenticated.max is reached");
         return;
     }

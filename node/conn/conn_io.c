@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
-#include "node/service/health/service_probes.h"
 #include "node/service/service_thread.h"
 
 #define RETRY_MS 2 /* see conns.retry */
@@ -511,7 +510,6 @@ void conn_accept(struct env_listener *listener, void *data, struct env_conn *soc
     c->stats.accepted++;
     if (!conn_place_free(c, env_conn_peer(c->env, socket)) || (conn = calloc(1, sizeof *conn)) == NULL) {
         c->stats.refused++;
-        service_probes_note_refusal(c->service);
         env_conn_close(c->env, socket, NULL, NULL);
         return;
     }

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/health/service_probes.h"
 #include "proto/base/address.h"
 
 /* ---- memory ---------------------------------------------------------------------------------------------------------- */
@@ -100,6 +101,9 @@ void conn_share_sweep(struct conns *c)
 {
     if (!c->on_thread) {
         give_descriptors_back(c);
+    }
+    if (!c->on_thread && c->stats.open + CONN_SPARE_PLACES >= places(c)) {
+        service_probes_pause(c->service);
     }
     list_for_each (pos, &c->open) {
         measure_pace(list_entry(pos, struct conn, link));

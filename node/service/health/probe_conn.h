@@ -14,8 +14,8 @@ struct probe_conns {
 
 /* Calls `done` once, perhaps inside the call, unless memory is short or the connections are closed first. */
 void probe_conns_start(struct probe_conns *all, const Cairn__Native__ProbedListener *listener);
-void probe_conns_expire(struct probe_conns *all); /* ends the probes that have taken too long */
-void probe_conns_close(struct probe_conns *all);  /* @all may be freed at once */
+void probe_conns_expire(struct probe_conns *all);  /* ends the probes that have taken too long */
+void probe_conns_close(struct probe_conns *all);   /* @all may be freed at once */
 void probe_conns_abandon(struct probe_conns *all); /* the node is gone (simulation) */
 
 #endif

@@ -110,8 +110,9 @@ bool probe_rules_is_due(const struct probe_peers *peers, const struct probe_peer
 {
     uint32_t rounds = peer->history[i].rounds;
 
-    return peer->is_neighbor && (rounds < PROBE_RETRY_ROUNDS || rounds % PROBE_RETRY_ROUNDS == 0 ||
-                                 compare(peers, peer, peer->report->listeners[i]->name, PROBE_FAULT_ROUNDS).working > 0);
+    return peer->is_neighbor &&
+           (rounds < PROBE_RETRY_ROUNDS || rounds % PROBE_RETRY_ROUNDS == 0 ||
+            compare(peers, peer, peer->report->listeners[i]->name, PROBE_FAULT_ROUNDS).working > 0);
 }
 
 struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i)
@@ -121,8 +122,8 @@ struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i)
     if (h->misses >= PROBE_FAULT_ROUNDS) {
         return h->failure.outcome != PROBE_NONE ? h->failure : (struct probe_result){.outcome = PROBE_TIMEOUT};
     }
-    return (struct probe_result){.outcome = h->was_reached && h->rounds <= PROBE_FAULT_ROUNDS ? PROBE_REACHED
-                                                                                              : PROBE_NONE};
+    return (struct probe_result){.outcome =
+                                     h->was_reached && h->rounds <= PROBE_FAULT_ROUNDS ? PROBE_REACHED : PROBE_NONE};
 }
 
 /* One peer that reaches the listener clears it. A peer that has never reached it may be in another network, so its word

@@ -8,8 +8,8 @@
 #include "proto/native/listener_probe.h"
 
 #define PROBE_ROUND_MS 2000
-#define PROBE_FAULT_ROUNDS 4 /* a listener must fail in so many rounds, while it works on another node */
-#define PROBE_NEIGHBORS 3    /* a node probes so many nodes before it and after it, in the order of their ids */
+#define PROBE_FAULT_ROUNDS 4  /* a listener must fail in so many rounds, while it works on another node */
+#define PROBE_NEIGHBORS 3     /* a node probes so many nodes before it and after it, in the order of their ids */
 #define PROBE_RETRY_ROUNDS 15 /* a listener that works on no node is probed only once in so many rounds */
 
 /* This node's probes of one listener of a peer. */

@@ -12,9 +12,9 @@
 #include "proto/base/mutant.h"
 #include "proto/native/merge.h"
 
-#define REPORT_ROUNDS_MAX 3                       /* an older report is dropped */
-#define REFUSAL_ROUNDS (2 * PROBE_FAULT_ROUNDS)   /* after a refusal, no listener becomes faulty for so long */
-#define FIRST_PROGRAM_VERSION 11                  /* programs that know only older cluster versions ignore reports */
+#define REPORT_ROUNDS_MAX 3      /* an older report is dropped */
+#define PAUSE_ROUNDS 5           /* of service_probes_pause() */
+#define FIRST_PROGRAM_VERSION 11 /* programs that know only older cluster versions ignore reports */
 
 typedef Cairn__Native__ListenerReport Report;
 typedef Cairn__Native__ProbedListener Listener;
@@ -28,8 +28,9 @@ struct probes {
     struct probe_conns conns;
     struct probe_peers peers;
     struct listener_list listeners; /* of this node */
-    Report own;                     /* has them, and no results */
-    uint32_t refusal_rounds;        /* that are left of REFUSAL_ROUNDS */
+    uint32_t n_listeners;
+    Report own;            /* has them, except during a pause, and no results */
+    uint32_t pause_rounds; /* that are left */
 };
 
 static struct probes *probes_of(const struct service *s)
@@ -81,6 +82,9 @@ void health_handle_listeners(struct task *t, void *request)
             all->peers.n++;
         }
         drop_outdated_report(t->service, p);
+        if (report->n_listeners == 0) {
+            memset(p->history, 0, sizeof p->history);
+        }
         message_free(p->report);
         p->report = message_copy(report);
         p->report_ms = env_now_ms(t->service->env);
@@ -117,18 +121,19 @@ static void age_reports(const struct service *s, struct probe_peers *peers)
 /* Bad links also fail probes, and have their own finding. */
 static void judge_listeners(struct service *s, struct probes *all)
 {
-    uint32_t condition = cluster_node_condition(service_cluster(s), all->peers.self);
-    bool has_other_cause = all->refusal_rounds > 0 || (condition & NODE_LINKS_BAD) != 0;
+    bool has_bad_links = (cluster_node_condition(service_cluster(s), all->peers.self) & NODE_LINKS_BAD) != 0;
+    bool is_paused = all->pause_rounds > 0;
     bool any_fault = false;
 
-    all->refusal_rounds -= all->refusal_rounds > 0;
-    for (uint32_t i = 0; i < all->own.n_listeners; i++) {
-        Listener *l = all->own.listeners[i];
-        struct probe_result fault = probe_rules_judge(&all->peers, i, l->name);
+    all->pause_rounds -= is_paused;
+    all->own.n_listeners = is_paused ? 0 : all->n_listeners;
+    for (uint32_t i = 0; i < all->n_listeners; i++) {
+        Listener *l = &all->listeners.items[i];
+        struct probe_result fault = is_paused ? (struct probe_result){0} : probe_rules_judge(&all->peers, i, l->name);
         bool is_new = fault.outcome != PROBE_NONE && l->outcome == PROBE_NONE;
         char text[PROBE_TEXT_SIZE];
 
-        if (is_new && has_other_cause) {
+        if (is_new && has_bad_links) {
             continue;
         }
         l->outcome = fault.outcome;
@@ -190,21 +195,20 @@ static void probes_init(struct task *t)
 {
     struct cluster *cluster = service_cluster(t->service);
     struct probes *all = t->state;
-    uint32_t n;
-    const struct cluster_listener *listeners = cluster_listeners(cluster, &n);
+    const struct cluster_listener *listeners = cluster_listeners(cluster, &all->n_listeners);
 
     all->conns = (struct probe_conns){.env = t->service->env, .cluster = *cluster_uuid(cluster), .done = probe_done};
     list_init(&all->conns.items);
     all->peers.self = cluster_self(cluster);
     all->own = (Report)CAIRN__NATIVE__LISTENER_REPORT__INIT;
     all->own.listeners = all->listeners.pointers;
-    for (uint32_t i = 0; i < n; i++) {
+    for (uint32_t i = 0; i < all->n_listeners; i++) {
         Listener *l = &all->listeners.items[i];
         *l = (Listener)CAIRN__NATIVE__PROBED_LISTENER__INIT;
         l->node = all->peers.self;
         l->name = (char *)(uintptr_t)listeners[i].name;
         l->address = (char *)(uintptr_t)listeners[i].address;
-        all->own.listeners[all->own.n_listeners++] = l;
+        all->listeners.pointers[i] = l;
     }
 }
 
@@ -243,12 +247,12 @@ void service_probes_enable(struct service *s)
     s->health->probes_listeners = true;
 }
 
-void service_probes_note_refusal(struct service *s)
+void service_probes_pause(struct service *s)
 {
     struct probes *all = probes_of(s);
 
     if (all != NULL) {
-        all->refusal_rounds = REFUSAL_ROUNDS;
+        all->pause_rounds = PAUSE_ROUNDS;
     }
 }
 

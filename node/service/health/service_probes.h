@@ -10,8 +10,9 @@
 struct service;
 
 void service_probes_enable(struct service *s);
-/* This node has refused a connection because of its limits. So probes may fail now, although its addresses work. */
-void service_probes_note_refusal(struct service *s);
+/* This node is at a limit of its connections, so a probe would be refused or take the place of a client. Its reports
+ * name no listeners for a while. */
+void service_probes_pause(struct service *s);
 /* The listeners of @node, which may be this one, and their faults. Valid until the end of the turn. NULL: that node is
  * down, or one of the two does not take part. */
 const Cairn__Native__ListenerReport *service_listener_report(const struct service *s, uint32_t node);

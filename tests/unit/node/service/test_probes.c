@@ -1,0 +1,251 @@
+/* The probes of listeners: their rules as a table, and what a listener does with a probe. cairn-sim --partial checks
+ * what clients gain from them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/cluster/condition.h"
+#include "node/service/health/probe_rules.h"
+#include "node/service/health/service_probes.h"
+#include "tests/unit/node/fixture/door.h"
+
+#define NODES_MAX 9
+#define ROWS(rows) (sizeof(rows) / sizeof((rows)[0]))
+
+/* ---- the rules ---- */
+
+/* Each node has one listener. The index is the node's id less 1. */
+static struct model_node {
+    struct probe_peers peers;
+    Cairn__Native__ListenerReport reports[NODES_MAX]; /* from the others */
+    Cairn__Native__ProbedListener results[NODES_MAX];
+    Cairn__Native__ProbedListener *pointers[NODES_MAX];
+} nodes[NODES_MAX];
+static char name[] = "kafka";
+static Cairn__Native__ProbedListener listener = {.name = name};
+static Cairn__Native__ProbedListener *listeners[] = {&listener};
+
+static struct probe_peer *peer_of(size_t node, size_t peer)
+{
+    return &nodes[node].peers.items[peer - (peer > node)];
+}
+
+static void open_model(size_t n)
+{
+    memset(nodes, 0, sizeof nodes);
+    for (size_t i = 0; i < n; i++) {
+        nodes[i].peers.self = (uint32_t)i + 1;
+        nodes[i].peers.n = (uint32_t)n - 1;
+        for (size_t k = 0; k < n; k++) {
+            nodes[i].results[k].name = name;
+            nodes[i].pointers[k] = &nodes[i].results[k];
+            nodes[i].reports[k] = (Cairn__Native__ListenerReport){
+                .listeners = listeners, .n_listeners = 1, .results = &nodes[i].pointers[k], .n_results = 1};
+            if (k != i) {
+                peer_of(i, k)->node = (uint32_t)k + 1;
+            }
+        }
+    }
+}
+
+/* One letter for each node. Its listener is open (.) or blocked (x), or it is down (-), or it can only be reached
+ * itself (o). Other letters are networks that reach nothing outside. */
+static bool reaches(const char *layout, size_t from, size_t to)
+{
+    if (layout[to] == 'x' || layout[from] == 'o') {
+        return false;
+    }
+    return layout[to] == '.' || layout[to] == 'o' || layout[from] == layout[to];
+}
+
+/* Returns a bit for each node that is faulty in this round. */
+static unsigned run_round(const char *layout)
+{
+    size_t n = strlen(layout);
+    unsigned faulty = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        for (size_t k = 0; k < n; k++) {
+            if (k != i) {
+                peer_of(i, k)->report = layout[i] != '-' && layout[k] != '-' ? &nodes[i].reports[k] : NULL;
+            }
+        }
+        probe_rules_next_round(&nodes[i].peers);
+        faulty |= (unsigned)(probe_rules_judge(&nodes[i].peers, 0, name).outcome != PROBE_NONE) << i;
+        for (size_t k = 0; k < n; k++) {
+            struct probe_peer *p = k != i ? peer_of(i, k) : NULL;
+            nodes[k].results[i].outcome = p != NULL ? probe_rules_result(p, 0).outcome : PROBE_NONE;
+            if (p != NULL && probe_rules_is_due(&nodes[i].peers, p, 0)) {
+                probe_rules_record(
+                    &p->history[0],
+                    (struct probe_result){.outcome = reaches(layout, i, k) ? PROBE_REACHED : PROBE_REFUSED});
+            }
+        }
+    }
+    return faulty;
+}
+
+static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
+{
+    static const struct {
+        const char *layouts[4]; /* one after the other */
+        unsigned faulty;        /* at the end; no other node may ever be */
+        unsigned earlier;       /* unless it is one of these */
+    } rows[] = {
+        {{"..."}, 0, 0},
+        {{"..x"}, 4, 0},
+        {{"...", "..x"}, 4, 0},
+        {{"..x", "..."}, 0, 4},
+        {{"...", "..x", "-.x"}, 4, 0}, /* nobody is left to compare with */
+        {{"...", "..x", "xxx"}, 0, 4}, /* a firewall that is closed node by node */
+        {{"xxx"}, 0, 0},
+        {{"...", "xxx", "..."}, 0, 0},
+        {{"xxx", "xxx", "..x"}, 4, 0},
+        {{".xx"}, 0, 0}, /* only one node can be reached from inside */
+        {{"...", ".xx"}, 6, 0},
+        {{"...xx"}, 24, 0},
+        {{"...", "..o"}, 0, 0},
+        {{"aab"}, 0, 0},
+        {{"aaabb", "aaab-"}, 0, 0},
+        {{"aaaabbbbb"}, 0, 0},
+        {{"abcabcabc"}, 0, 0},
+        {{"x.......x"}, 257, 0},
+        {{"..", ".x"}, 0, 0},
+    };
+
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        unsigned ever = 0;
+        unsigned faulty = 0;
+
+        open_model(strlen(rows[i].layouts[0]));
+        for (const char *const *layout = rows[i].layouts; *layout != NULL; layout++) {
+            for (int round = 0; round < PROBE_RETRY_ROUNDS + 2 * PROBE_FAULT_ROUNDS; round++) {
+                faulty = run_round(*layout);
+                ever |= faulty;
+            }
+        }
+        if (faulty != rows[i].faulty || ever != (rows[i].faulty | rows[i].earlier)) {
+            fail_msg("row %zu: the faulty nodes are %#x, and were %#x", i, faulty, ever);
+        }
+    }
+}
+
+static void a_short_outage_is_no_fault(void **state)
+{
+    open_model(3);
+    for (int round = 0; round < 10 * PROBE_FAULT_ROUNDS; round++) {
+        assert_int_equal(run_round(round % PROBE_FAULT_ROUNDS == 0 ? "..." : "..x"), 0);
+    }
+}
+
+/* ---- the listener ---- */
+
+static struct door d;
+
+static void a_response_names_the_node_only_to_its_own_cluster(void **state)
+{
+    struct uuid ours = {{1}};
+    struct uuid theirs = {{2}};
+    uint8_t request[PROBE_REQUEST_SIZE];
+    uint8_t response[PROBE_RESPONSE_SIZE];
+
+    probe_encode_request(&ours, request);
+    assert_true(probe_respond(request, &ours, 2, "kafka", response));
+    assert_int_equal(probe_decode_response(response, 2, "kafka").outcome, PROBE_REACHED);
+    assert_int_equal(probe_decode_response(response, 2, "client").outcome, PROBE_OTHER_LISTENER);
+    assert_int_equal(probe_decode_response(response, 3, "kafka").outcome, PROBE_OTHER_NODE);
+    assert_int_equal(probe_decode_response(response, 3, "kafka").answered_node, 2);
+    assert_true(probe_respond(request, &theirs, 2, "kafka", response));
+    assert_int_equal(probe_decode_response(response, 2, "kafka").outcome, PROBE_OTHER_CLUSTER);
+    assert_memory_equal(response + 4, (uint8_t[8]){0}, 8);
+    memcpy(response, request, sizeof request); /* from a server that echoes */
+    assert_int_equal(probe_decode_response(response, 2, "kafka").outcome, PROBE_OTHER_PROGRAM);
+}
+
+static void open_cluster(void)
+{
+    door_open(&d, 3);
+    for (unsigned i = 0; i < d.n; i++) {
+        service_probes_enable(node_service(d.nodes[i].node));
+    }
+    door_run(&d, 10000);
+}
+
+static bool is_unreachable(void *data)
+{
+    return (cluster_node_condition(node_cluster(d.nodes[2].node), 3) & NODE_LISTENER_UNREACHABLE) != 0;
+}
+
+static void only_malformed_probes_are_logged(void **state)
+{
+    door_defaults(&d);
+    open_cluster();
+    assert_int_equal(d.closed_lines, 0);
+    struct door_conn *c = door_connect(&d, 1);
+
+    door_bytes(c, (uint8_t[PROBE_REQUEST_SIZE]){PROBE_FIRST_BYTE}, PROBE_REQUEST_SIZE);
+    assert_true(door_until_ended(c, 1000));
+    assert_int_equal(d.closed_lines, 1);
+    door_close(&d);
+}
+
+/* A probe would take the place of an idle client, or be refused, so that all clients moved on to the next node. */
+static void a_node_at_its_connection_limit_is_not_probed(void **state)
+{
+    struct door_conn *clients[2 * CONN_SPARE_PLACES];
+    struct conns_stats stats;
+
+    door_defaults(&d);
+    d.connections_max = ROWS(clients);
+    open_cluster();
+    for (size_t i = 0; i < ROWS(clients); i++) {
+        clients[i] = door_connect(&d, 3);
+        door_run(&d, 500);
+    }
+    assert_false(door_until(&d, is_unreachable, NULL, 40000));
+    conns_stats(node_conns(d.nodes[2].node), &stats);
+    assert_int_equal(stats.open, ROWS(clients));
+    assert_int_equal(stats.evicted + stats.refused, 0);
+    for (size_t i = 0; i < ROWS(clients); i++) {
+        door_disconnect(clients[i]);
+    }
+    assert_false(door_until(&d, is_unreachable, NULL, 30000));
+    assert_int_not_equal(service_listener_report(node_service(d.nodes[0].node), 3)->n_listeners, 0);
+    door_close(&d);
+}
+
+static void a_node_without_probes_is_not_probed(void **state)
+{
+    struct conns_stats stats;
+
+    door_defaults(&d);
+    open_cluster();
+    door_kill(&d, 3);
+    door_start(&d, 3);
+    door_run(&d, 10000);
+    conns_stats(node_conns(d.nodes[2].node), &stats);
+    assert_int_equal(stats.accepted, 0);
+    assert_null(service_listener_report(node_service(d.nodes[0].node), 3));
+    assert_non_null(service_listener_report(node_service(d.nodes[0].node), 2));
+    door_stop(&d, 1);
+    door_run(&d, 3000);
+    door_close(&d);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_listener_is_faulty_only_if_it_works_elsewhere),
+        cmocka_unit_test(a_short_outage_is_no_fault),
+        cmocka_unit_test(a_response_names_the_node_only_to_its_own_cluster),
+        cmocka_unit_test(only_malformed_probes_are_logged),
+        cmocka_unit_test(a_node_at_its_connection_limit_is_not_probed),
+        cmocka_unit_test(a_node_without_probes_is_not_probed),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
