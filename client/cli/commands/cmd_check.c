@@ -3,6 +3,7 @@
 
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
+#include "client/src/admin/admin_listeners.h"
 #include "proto/api/problems.h"
 #include "proto/native/merge.h"
 
@@ -11,6 +12,8 @@
 struct check_args {
     bool errors_only;
     bool all;
+    bool no_probes;
+    const char *required_listener;
 };
 
 static const struct arg check_table[] = {
@@ -18,6 +21,10 @@ static const struct arg check_table[] = {
      "exit with 0 if there are only warnings"},
     {"all", 'a', ARG_FLAG, offsetof(struct check_args, all), NULL,
      "list every finding; in a cluster of more than 16 nodes, only three of a kind are listed"},
+    {"no-probes", 0, ARG_FLAG, offsetof(struct check_args, no_probes), NULL,
+     "do not probe the nodes' advertised listeners from this machine"},
+    {"require-listener", 0, ARG_TEXT, offsetof(struct check_args, required_listener), "NAME",
+     "warn unless this machine reaches this listener, such as kafka, on every node"},
     {0},
 };
 
@@ -105,6 +112,20 @@ static void print_problems(const struct cli *cli, const struct cairn_survey *s, 
     message_free(list);
 }
 
+static int ask(struct cli *cli, const struct check_args *a, struct cairn_survey **s)
+{
+    struct cairn_error error;
+
+    if (a->no_probes) {
+        return survey_ask(cli, CAIRN_SURVEY_FINDINGS, s);
+    }
+    cli_limit(0); /* each node has a time limit of its own */
+    if (admin_survey_with_probes(cli->client, a->required_listener, cli->timeout_ms, s, &error) != 0) {
+        return cli_fail(&error);
+    }
+    return EXIT_OK;
+}
+
 static int run_check(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct check_args a = {0};
@@ -113,7 +134,10 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
     unsigned warnings = 0;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
-    if (rv >= 0 || (rv = survey_ask(cli, CAIRN_SURVEY_FINDINGS, &s)) != EXIT_OK) {
+    if (rv < 0 && a.no_probes && a.required_listener != NULL) {
+        return cli_usage(command, "--require-listener needs probes, so it cannot be used with --no-probes");
+    }
+    if (rv >= 0 || (rv = ask(cli, &a, &s)) != EXIT_OK) {
         return rv;
     }
     for (size_t i = 0; i < s->finding_count; i++) {
@@ -140,7 +164,8 @@ const struct command command_cluster_check = {
     .examples = "  cairn cluster check\n  cairn cluster check --errors-only --json\n",
     .notes =
         "An error affects clients now. A warning needs attention soon. A note is informational. The command exits with "
-        "1 if there is an error or a warning, and with 3 if no node answers. It asks every node, and needs no quorum.",
+        "1 if there is an error or a warning, and with 3 if no node answers. It asks every node, and needs no quorum. "
+        "It also probes the advertised listeners: one that this machine reaches on only some nodes is a note.",
     .args = check_table,
     .run = run_check,
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/src/admin/admin_listeners.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/merge.h"
 
@@ -105,6 +106,89 @@ static bool add_old_node(Cairn__Native__SurveyResponse *whole, uint32_t node)
     return add_finding(whole, CAIRN_SEVERITY_NOTE, "program_old",
                        "install the new program there, and: cairn-rolling-restart --help",
                        "Node %u still runs an older program, which cannot check its disk and replicas", node);
+}
+
+/* ---- probes from this machine ---- */
+
+#define FIX_UNREACHABLE "check the firewalls, routes and DNS records between this machine and that address"
+
+static bool has_answered(const Cairn__Native__SurveyResponse *whole, uint32_t node)
+{
+    for (size_t i = 0; i < whole->n_nodes; i++) {
+        if (whole->nodes[i]->node == node) {
+            return whole->nodes[i]->answered;
+        }
+    }
+    return false;
+}
+
+/* Whether a listener has this name, and this node or this outcome. */
+static bool has_listener(Cairn__Native__ProbedListener **listeners, size_t n, const char *name, uint32_t node,
+                         uint32_t outcome)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(listeners[i]->name, name) == 0 &&
+            (node != 0 ? listeners[i]->node == node : listeners[i]->outcome == outcome)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool add_probe_findings(Cairn__Native__SurveyResponse *whole, Cairn__Native__ProbedListener **probed, size_t n,
+                               const char *required)
+{
+    char why[PROBE_TEXT_SIZE];
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < n; i++) {
+        const Cairn__Native__ProbedListener *l = probed[i];
+        bool is_required = required != NULL && strcmp(l->name, required) == 0;
+        enum cairn_severity severity = is_required ? CAIRN_SEVERITY_WARNING : CAIRN_SEVERITY_NOTE;
+
+        if (probe_has_failed(l->outcome) && (is_required || has_listener(probed, n, l->name, 0, PROBE_REACHED))) {
+            ok = add_finding(whole, severity, "listener_unreachable_here",
+                             is_required ? FIX_UNREACHABLE : "if clients run here, " FIX_UNREACHABLE,
+                             "Node %u is unreachable from this machine on its listener \"%s\" at %.100s: %s", l->node,
+                             l->name, l->address, probe_failure_text(l, why));
+        }
+    }
+    for (size_t i = 0; ok && required != NULL && i < whole->n_nodes; i++) {
+        uint32_t node = whole->nodes[i]->node;
+        if (whole->nodes[i]->answered && !has_listener(whole->listeners, whole->n_listeners, required, node, 0)) {
+            ok = add_finding(whole, CAIRN_SEVERITY_WARNING, "listener_unreachable_here",
+                             "check the name, and the release, listener.probes and connections.max of that node",
+                             "Node %u was not probed: it has not announced a listener \"%.64s\" for probes", node,
+                             required);
+        }
+    }
+    return ok;
+}
+
+/* Nodes that have not answered, and listeners that the nodes have found faulty, have a finding already. */
+static bool probe_listeners(Cairn__Native__SurveyResponse *whole, const char *required)
+{
+    Cairn__Native__ProbedListener **probed = calloc(whole->n_listeners + 1, sizeof *probed);
+    size_t ordered = whole->n_findings;
+    struct uuid cluster = {0};
+    size_t n = 0;
+
+    for (size_t i = 0; probed != NULL && i < whole->n_listeners; i++) {
+        Cairn__Native__ProbedListener *l = whole->listeners[i];
+        bool is_required = required != NULL && strcmp(l->name, required) == 0;
+        if (l->outcome == PROBE_NONE && has_answered(whole, l->node) && (whole->n_nodes > 1 || is_required)) {
+            probed[n++] = l;
+        }
+    }
+    if (whole->cluster_id.len == sizeof cluster) {
+        memcpy(&cluster, whole->cluster_id.data, sizeof cluster);
+    }
+    bool ok = probed != NULL && admin_probe_listeners(&cluster, probed, n) &&
+              add_probe_findings(whole, probed, n, required);
+
+    merge_order_findings(whole, ordered);
+    free(probed);
+    return ok;
 }
 
 /* ---- the result ---- */
@@ -213,8 +297,8 @@ static bool ask_others(struct cairn_client *client, unsigned what, uint32_t time
     return ok;
 }
 
-int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms, struct cairn_survey **survey,
-                       struct cairn_error *error)
+static int run_survey(struct cairn_client *client, unsigned what, bool probes, const char *required,
+                      uint32_t timeout_ms, struct cairn_survey **survey, struct cairn_error *error)
 {
     Cairn__Native__SurveyRequest m = request_of(what, true);
     Cairn__Native__SurveyResponse *whole = NULL;
@@ -229,12 +313,25 @@ int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t time
         return rv;
     }
     merge_survey_begin(whole);
-    ok = ask_others(client, what, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS, whole);
+    ok = ask_others(client, what, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS, whole) &&
+         (!probes || probe_listeners(whole, required));
     if (!ok) {
         message_free(whole);
     }
     *survey = ok ? build(whole) : NULL;
     return *survey != NULL ? 0 : error_set(error, ERR_NOMEM, "survey the cluster: out of memory");
+}
+
+int cairn_admin_survey(struct cairn_client *client, unsigned what, uint32_t timeout_ms, struct cairn_survey **survey,
+                       struct cairn_error *error)
+{
+    return run_survey(client, what, false, NULL, timeout_ms, survey, error);
+}
+
+int admin_survey_with_probes(struct cairn_client *client, const char *required, uint32_t timeout_ms,
+                             struct cairn_survey **survey, struct cairn_error *error)
+{
+    return run_survey(client, CAIRN_SURVEY_FINDINGS, true, required, timeout_ms, survey, error);
 }
 
 void cairn_survey_free(struct cairn_survey *survey)
