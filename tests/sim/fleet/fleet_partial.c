@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/condition.h"
 #include "node/service/health/service_check.h"
@@ -156,13 +157,13 @@ void partial_drain(struct partial *p, bool drained)
     propose(p, &command, false);
 }
 
-static void require_tls(struct partial *p)
+static void require_tls(struct partial *p, const char *key)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
     Cairn__Command__Setting setting = CAIRN__COMMAND__SETTING__INIT;
 
-    setting.key = (char[]){"peers.tls"};
+    setting.key = (char *)(uintptr_t)key;
     setting.value = (char[]){"required"};
     body.set = (Cairn__Command__Setting *[]){&setting};
     body.n_set = 1;
@@ -382,13 +383,19 @@ static void start(struct partial *p)
     }
     await(p, has_formed, "the cluster does not form");
     if (fleet_has_tls(c)) {
-        require_tls(p);
+        require_tls(p, "peers.tls");
+    }
+    if (p->scene->has_client_tls) {
+        require_tls(p, "listener.kafka.tls");
     }
     partial_change_user(p, false);
     struct fleet_machine *m = fleet_machine_add(c, "c0");
 
     m->kinds[m->n++] = &client_producer_idempotent;
     m->kinds[m->n++] = &client_real_producer;
+    if (p->scene->has_kafka_client) {
+        m->kinds[m->n++] = &client_partial_kafka;
+    }
     fleet_machine_start(m);
     m = fleet_machine_add(c, "c1");
     m->kinds[m->n++] = &client_admin;
@@ -474,9 +481,12 @@ static void configure(struct partial *p, struct sim_params *sim)
 
     sim_rng_init(&c->rng, params->seed ^ 0x51c4);
     c->n = params->nodes != 0 ? params->nodes : sizes[fleet_draw(c, 0, sizeof sizes / sizeof sizes[0] - 1)];
+    c->n = MAX(c->n, p->scene->nodes);
     p->victim = &c->nodes[fleet_draw(c, 0, c->n - 1)];
     c->config = (struct fleet_config){.seeds = c->n, .log_file_bytes = 4u << 20, .cache_bytes = 16u << 20};
     c->config.shards = (uint32_t)fleet_draw(c, 1, 2);
+    c->config.probes = true;
+    c->config.tls = p->scene->has_client_tls;
     coordinator_config_default(&c->config.groups);
     c->workload = (struct workload){.n_nodes = c->n,
                                     .n_topics = 1,

@@ -14,6 +14,9 @@ struct scene {
     void (*begin)(struct partial *p);
     void (*step)(struct partial *p); /* every 100 ms while it lasts; may be NULL */
     const char *finding;             /* that must name the victim, unless the victim counts as down; NULL: none may */
+    unsigned nodes;                  /* at least; 0: any number */
+    bool has_kafka_client;           /* fleet_partial_kafka.c */
+    bool has_client_tls;             /* the Kafka listener requires TLS */
     bool is_heavy;                   /* it needs a load that fills a narrow link */
     bool has_slow_syncs;             /* so that no event loop writes to its log itself */
     bool stops_writes;               /* a control in which nobody can promise progress */
@@ -40,6 +43,8 @@ struct partial {
     struct fleet_node *to_stop; /* by the operator; NULL: none */
     bool has_lost_node;         /* a node has stopped */
 };
+
+extern const struct client_kind client_partial_kafka;
 
 /* @name "any": the seed chooses. NULL: there is no such scene, and the known ones were printed. */
 const struct scene *partial_scene(const char *name, uint64_t seed);

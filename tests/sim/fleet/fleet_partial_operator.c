@@ -45,13 +45,14 @@ static void dry_run_done(struct operator_state *o, const Cairn__Native__DrainNod
     o->dry_runs++;
 }
 
-/* The cluster can spare the victim. Of three nodes, it can spare no other. */
+/* The cluster can spare the victim. Of three nodes, it can spare no other, unless only clients notice the fault. */
 static void drain_done(struct operator_state *o, const Cairn__Native__DrainNodeResponse *r)
 {
     struct partial *p = o->p;
     bool is_victim = o->target == p->victim;
 
-    if (r->drained && p->fleet.n == 3 && o->target == &p->fleet.nodes[(p->victim->i + 2) % 3]) {
+    if (r->drained && p->fleet.n == 3 && !p->scene->has_kafka_client &&
+        o->target == &p->fleet.nodes[(p->victim->i + 2) % 3]) {
         oracle_violation(p->fleet.oracle, "%s: node %u is drained, although it cannot be stopped", p->scene->name,
                          o->target->i + 1);
     }

@@ -10,7 +10,10 @@
 #define MTU_BYTES 1400
 #define LOSS_PPM 200000
 #define REDIAL_LIMIT_NS (6 * SIM_S)
-#define FAILOVER_LIMIT_NS (6 * SIM_S)  /* I5 with the longest failure-detection time, and the clients' retries */
+#define FAILOVER_LIMIT_NS (6 * SIM_S)      /* I5 with the longest failure-detection time, and the clients' retries */
+#define CLIENT_FAULT_LIMIT_NS (25 * SIM_S) /* the probes or the cut take 12 s to show, and clients have timeouts */
+#define NATIVE_PORT 9092
+#define KAFKA_PORT 9093
 #define RECEIVE_MAX_BYTES (256u << 20) /* as in fleet_node.c */
 
 enum direction { OUT = 1, IN = 2, BOTH = OUT | IN, ALL_LINKS = 4 };
@@ -247,12 +250,74 @@ static void freeze(struct partial *p)
     }
 }
 
+/* ---- faults that only clients notice ---- */
+
+static void block_port(struct partial *p)
+{
+    sim_net_block_port(p->fleet.world, p->victim->machine, fleet_draw(&p->fleet, 0, 1) == 0 ? NATIVE_PORT : KAFKA_PORT);
+    p->write_limit_ns = CLIENT_FAULT_LIMIT_NS;
+}
+
+/* Returns when the victim serves again. An empty @address is the right one. */
+static void advertise(struct partial *p, const char *address)
+{
+    (void)snprintf(p->victim->kafka_advertised, sizeof p->victim->kafka_advertised, "%s", address);
+    sim_node_kill(p->victim->machine, SIM_END_KILL);
+    for (int i = 0; i < 100 && (p->victim->node == NULL || !cluster_is_current(partial_cluster(p->victim))); i++) {
+        fleet_node_start(p->victim);
+        sim_world_run_for(p->fleet.world, 100 * SIM_MS);
+    }
+}
+
+/* That of another node, as in a copied configuration. */
+static void advertise_wrong_address(struct partial *p)
+{
+    char address[32];
+
+    (void)snprintf(address, sizeof address, "n%u:%d", (p->victim->i + 1) % p->fleet.n + 1, KAFKA_PORT);
+    advertise(p, address);
+    p->begin_ns = sim_world_now(p->fleet.world);
+    p->write_limit_ns = CLIENT_FAULT_LIMIT_NS;
+}
+
+static void let_certificate_expire(struct partial *p)
+{
+    standin_certify_node(&p->victim->certificates, p->victim->i + 1, 1, env_wall_ms(p->victim->env) + 3000);
+}
+
+/* From both other replicas of a partition, so that it can have no leader that the victim reaches. */
+static void cut_two_links(struct partial *p)
+{
+    struct fleet *c = &p->fleet;
+    const struct metadata_partition *part =
+        metadata_fsm_topic_named(cluster_metadata(partial_cluster(p->victim)), "t0")->partitions;
+
+    while (metadata_replica_on(part, p->victim->i + 1) == NULL) {
+        part++;
+    }
+    for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        if (n != p->victim && metadata_replica_on(part, n->i + 1) != NULL) {
+            sim_net_block(c->world, p->victim->machine, n->machine, true);
+            sim_net_block(c->world, n->machine, p->victim->machine, true);
+        }
+    }
+    p->write_limit_ns = CLIENT_FAULT_LIMIT_NS;
+}
+
 /* ---- controls ---- */
 
 /* Neither end is to blame. */
 static void flap_link(struct partial *p)
 {
     block_link(p, is_away(p));
+}
+
+/* The producers use the other listener. */
+static void block_all_kafka_ports(struct partial *p)
+{
+    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+        sim_net_block_port(p->fleet.world, n->machine, KAFKA_PORT);
+    }
 }
 
 static void all_narrow(struct partial *p)
@@ -371,6 +436,14 @@ static const struct scene scenes[] = {
     {"steady_changes", lag, change_steadily, .finding = NULL},
     {"false_report", report_falsely, report_falsely, .finding = NULL},
     {"no_quorum", lose_quorum, .stops_writes = true},
+    {"blocked_port", block_port, .finding = "listener_unreachable", .has_operator = true, .has_kafka_client = true,
+     .ends_leaderships = true},
+    {"wrong_address", advertise_wrong_address, .finding = "listener_unreachable", .has_operator = true,
+     .has_kafka_client = true, .ends_leaderships = true},
+    {"expired_certificate", let_certificate_expire, .finding = "certificate_invalid", .has_operator = true,
+     .has_kafka_client = true, .has_client_tls = true, .ends_leaderships = true},
+    {"two_cuts", cut_two_links, .nodes = 5, .has_operator = true, .has_kafka_client = true},
+    {"all_ports_blocked", block_all_kafka_ports, .finding = NULL},
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 
@@ -398,10 +471,15 @@ void partial_heal(struct partial *p)
     set_links(p, ALL_LINKS, sim_net_lose, 0);
     set_links(p, ALL_LINKS, narrow, 0);
     sim_net_heal(c->world);
+    if (p->victim->kafka_advertised[0] != '\0') {
+        advertise(p, "");
+    }
     sim_world_knobs(c->world)->net.buffer_bytes = 512u << 10;
     set_receive_memory(p, RECEIVE_MAX_BYTES);
     for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
         sim_node_starve(n->machine, 0);
+        sim_net_block_port(c->world, n->machine, 0);
+        standin_certify_node(&n->certificates, n->i + 1, 1, INT64_MAX);
         fleet_disk_stalls(n, false);
         fleet_node_start(n);
     }
