@@ -40,7 +40,7 @@ class RoundRobin(http.server.ThreadingHTTPServer):
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
                 connection.request(self.command, self.path, body or None, dict(self.headers))
                 response = connection.getresponse()
-                if self.path.startswith("/api/v1/topics") and response.status == 200:
+                if re.match(r"/api/v1/(activity/)?topics", self.path) and response.status == 200:
                     self.server.served.add(node)
                 self.send_response_only(response.status)
                 for name, value in response.getheaders():
@@ -90,13 +90,15 @@ def approve(b, user, process):
 def console(s, b, url, proxy):
     def lists_topics_everywhere():
         proxy.served.clear()
+        first_turns = itertools.count()
 
         def reload():
+            proxy.turns = itertools.count(next(first_turns))  # otherwise each load might go the same way
             b.refresh()
             b.shows("Log out dave", "dev-events")
             return proxy.served == {node.id for node in s.running()}
 
-        wait_until("each node has served the session", reload, 300)
+        wait_until("each node has served the session", reload, 120)
 
     b.execute_cdp_cmd("Network.clearBrowserCookies", {})
     b.get(url + "#/topics")
@@ -110,7 +112,7 @@ def console(s, b, url, proxy):
     lists_topics_everywhere()
     check(s.nodes[2].term() == 0, "the node did not stop cleanly")
     s.nodes[2].start()
-    s.wait_formed()
+    wait_until("the node serves clients", lambda: s.cairn("topic list -b unix:node2/admin.sock", None), 120)
     lists_topics_everywhere()
     b.press("Log out")
     for _ in s.nodes:
