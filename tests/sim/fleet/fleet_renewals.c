@@ -32,6 +32,9 @@ static unsigned draw_node(struct renewer *r)
 {
     const struct fleet *c = r->fleet;
 
+    if (c->workload.moves) {
+        return 1; /* the mover drains it until all moves have ended, and renewals on other nodes would wait for that */
+    }
     if (c->config.wipe) {
         return 1 + fleet_renewals_node_to_wipe(c, 0);
     }
@@ -41,14 +44,16 @@ static unsigned draw_node(struct renewer *r)
 /* Mostly the shard that does not have the replica. The other one takes an earlier request back. */
 static uint32_t draw_shard(struct renewer *r, unsigned id, const char *topic, uint32_t partition)
 {
-    struct node *node = r->fleet->nodes[id - 1].node;
+    const struct fleet_node *n = &r->fleet->nodes[id - 1];
+    struct node *node = n->stopping ? NULL : n->node;
     const struct metadata_topic *t =
         node != NULL ? metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), topic) : NULL;
+    const struct shards *shards = t != NULL ? cluster_shards(node_cluster(node)) : NULL;
 
-    if (t == NULL || partition >= t->n_partitions || client_random(r->net, CANCEL_EVERY) == 0) {
+    if (shards == NULL || partition >= t->n_partitions || client_random(r->net, CANCEL_EVERY) == 0) {
         return (uint32_t)client_random(r->net, 2);
     }
-    return shard_map_find(cluster_shards(node_cluster(node)), t->partitions[partition].group) == 0 ? 1 : 0;
+    return shard_map_find(shards, t->partitions[partition].group) == 0 ? 1 : 0;
 }
 
 static void cancel_done(void *data, int status, const struct frame *frame)
