@@ -266,7 +266,7 @@ void service_session_open(struct service *s, const struct service_context *ctx, 
 
 static const char text_logout_pending[] =
     "the session has ended on this node, which cannot reach the majority of the cluster. The other nodes accept the "
-    "session until it can. If this node restarts before then, log out again";
+    "session until it can. If this node restarts before then, they accept it until it expires";
 
 static bool is_closing(const struct service *s, const uint8_t *digest)
 {
