@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/http/api_internal.h"
+#include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
 
 #define DESCRIBE_TIMEOUT_MS 3000U
@@ -148,7 +149,7 @@ json_t *api_topic_access(struct api_call *c)
                        .asked = acl_make("", operation, ACL_TOPIC, m->name, ACL_EVERY),
                        .out = message_new(c->route->shown)};
 
-    r.ok = api_set_text(r.out, "not_enforced", api_described(c)->not_enforced);
+    r.ok = api_set_text(r.out, "not_enforced", m->not_enforced);
     if (m->first_admin[0] != '\0') {
         add_grant(&r, m->first_admin, "", NULL);
     }
@@ -175,9 +176,12 @@ void api_ask_topic_access(struct api_call *c)
 {
     Cairn__Native__DescribeAccessRequest describe = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
     Cairn__Native__TopicAccessQuery *m = c->request;
+    struct not_enforced open;
 
+    (void)rules_not_enforced(c->service, &open); /* also if there are no rules, when the list would be empty */
     if ((m->operation[0] == '\0' && !api_set_text(m, "operation", "read")) ||
-        !api_set_text(m, "first_admin", service_first_admin(c->service))) {
+        !api_set_text(m, "first_admin", service_first_admin(c->service)) ||
+        !api_set_text(m, "not_enforced", open.warning)) {
         c->error = ERR_NOMEM;
         return;
     }

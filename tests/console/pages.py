@@ -21,7 +21,7 @@ LISTS = {"": "All partitions are online", "topics": "30 days", "groups": MARKUP,
          "transactions": "No transactions", "users": "No users", "roles": "No roles", "acls": "No ACLs", "mirrors": "No mirrors",
          "backup": "No backups", "quotas": "No quotas", "configs": "authentication off cluster"}
 TABS = {"topics/orders": "ord_2999", "topics/orders/partitions": "orders/5", "topics/orders/groups": "billing",
-        "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/access": "Nobody may read",
+        "topics/orders/dead": "gateway timeout", "topics/orders/schema": "No schema", "topics/orders/access": "ACLs and roles are not enforced",
         "topics/orders/settings": "retention.ms"}
 OLD_SAMPLES = """const real = fetch
 window.fetch = async (url, options) => {

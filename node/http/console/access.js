@@ -45,9 +45,9 @@ const shownResource = a => [resourceOf(a), hasFalseWildcard(a) && html` <small c
 export const ruleOf = a => [`${a.permission} ${a.operation} `, shownResource(a), a.host !== '*' && ' from ' + a.host]
 
 // What makes the rules weaker than they look.
-export function aclWarnings() {
+export function aclWarnings(notEnforced) {
   const odd = (use('acls').data?.acls ?? []).filter(hasFalseWildcard), not_enforced = use('acls?limit=1').data?.not_enforced
-  return [note(not_enforced, 'bad'), note(odd.length > 0 && html`In <a href="#/acls?find=no+wildcard">${many(odd.length, 'ACL')}</a>,
+  return [note(notEnforced ?? not_enforced, 'bad'), note(odd.length > 0 && html`In <a href="#/acls?find=no+wildcard">${many(odd.length, 'ACL')}</a>,
     a * is an ordinary character, so it does not match other names. To cover a prefix of resource names, create the ACL again here.`)]
 }
 

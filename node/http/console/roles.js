@@ -51,7 +51,7 @@ const OPERATIONS = ['read', 'write', 'describe', 'delete', 'alter', 'describe-co
 const whom = ({user, role}) => user === '*' ? 'Everybody' : user || `Everybody with role "${role}"`
 const reason = g => [g.admin ? 'Administrator' : html`<span class="mono">${ruleOf(g.acl)}</span>`, g.user && g.role && `, by role "${g.role}"`]
 
-// The tab "Access" of a topic. Administrators' rights and the ACLs apply also to a topic that does not exist yet.
+// The tab "Access" of a topic.
 export function topicAccess({id, name, q}) {
   const operation = OPERATIONS.find(o => o === q.operation) ?? 'read'
   const denied = needsOnCluster('describe', null)
@@ -59,9 +59,9 @@ export function topicAccess({id, name, q}) {
   const answer = use(`topics/${id}/access?operation=${operation}&${paging()}`)
   return html`<form class="row bottom" data-input="${on(values => go({...values, skip: null}))}">
     ${select('Who can', 'operation', operation, OPERATIONS.map(o => [o]))}
-    ${button('Grant…', needsOnCluster('alter', () => grant({name})), 'sp')}</form>${aclWarnings()}
+    ${button('Grant…', needsOnCluster('alter', () => grant({name})), 'sp')}</form>${aclWarnings(answer.data?.not_enforced)}
     ${loaded(answer, ({grants, denials}) => [
-    grants.length ? paged('Allowed', [['Who', '', whom, whom], ['Because of', '', reason]], grants, answer.total) : empty(`Nobody may ${operation} this topic`),
+    grants.length ? paged('Allowed', [['Who', '', whom, whom], ['Because of', '', reason]], grants, answer.total) : empty('No ACL allows it, and there is no administrator'),
     denials.length > 0 && html`<h2>Except</h2>${table('Denied', [['Who', '', whom], ['Because of', 'mono', ruleOf]], denials)}`])}
     <p class="soft apart">The identity provider knows whose tokens have a role. Anybody who can open a node's admin.sock may do everything.</p>
     ${same(`cairn acl check USER ${operation} ${word(name)}`)}`
