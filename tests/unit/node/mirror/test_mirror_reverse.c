@@ -168,7 +168,7 @@ static void a_cancelled_switchover_opens_its_reversed_topics(void **state)
     AWAIT(is_open("in"));
 }
 
-static void forget_reversal(struct env *env, void *node)
+static void forget_reversal(struct node *node)
 {
     uint64_t group = topic_here("in")->partitions[0].group;
     struct partition *p = partition_find(shards_of_group(cluster_shards(node_cluster(node)), group), group);
@@ -185,7 +185,7 @@ static void a_leader_with_old_metadata_does_not_open_the_partition(void **state)
     AWAIT(is_fenced(0));
     door_run(&d, 1000);
     for (unsigned i = 0; i < NODES; i++) {
-        assert_true(sim_node_call(d.nodes[i].machine, forget_reversal, d.nodes[i].node));
+        forget_reversal(d.nodes[i].node);
     }
     door_run(&d, 5000);
     assert_true(is_fenced(0));
