@@ -10,16 +10,16 @@ struct cluster;
 
 /* Bits. Wire values, never renumbered. */
 enum node_condition {
-    NODE_LINKS_STUCK = 1,    /* its links with most peers deliver nothing, although pings pass */
-    NODE_LINKS_NARROW = 2,   /* they carry less than its load, and much less than the links between its peers */
-    NODE_BEHIND = 4,         /* it does not get changes of the metadata that the others have */
-    NODE_FENCED = 8,         /* it lacks a change of users, ACLs or configs, so it serves no clients */
-    NODE_DISK_HANGS = 16,    /* the log of a shard has stood still for long; only that shard resigns */
-    NODE_SHARD_BLOCKED = 32, /* the loop of a shard does not run, so the whole node has fallen silent */
-    NODE_DISK_SLOW = 64,     /* a shard's flushes take DISK_SLOW_MS, and much longer than those of most peers */
-    NODE_RECOVERING = 128,   /* it has or lately had a fault of its own, so it gets no leadership back */
-    NODE_FLAPPING = 1 << 14, /* most peers lose it for a moment, again and again */
-    NODE_STOPPING = 256,     /* not a fault: it received SIGTERM */
+    NODE_LINKS_STUCK = 1,            /* its links with most peers deliver nothing, although pings pass */
+    NODE_LINKS_NARROW = 2,           /* they carry less than its load, and much less than the links between its peers */
+    NODE_BEHIND = 4,                 /* it does not get changes of the metadata that the others have */
+    NODE_FENCED = 8,                 /* it lacks a change of users, ACLs or configs, so it serves no clients */
+    NODE_DISK_HANGS = 16,            /* the log of a shard has stood still for long; only that shard resigns */
+    NODE_SHARD_BLOCKED = 32,         /* the loop of a shard does not run, so the whole node has fallen silent */
+    NODE_DISK_SLOW = 64,             /* a shard's flushes take DISK_SLOW_MS, and much longer than those of most peers */
+    NODE_RECOVERING = 128,           /* it has or lately had a fault of its own, so it gets no leadership back */
+    NODE_FLAPPING = 1 << 14,         /* most peers lose it for a moment, again and again */
+    NODE_STOPPING = 256,             /* not a fault: it received SIGTERM */
     NODE_LISTENER_UNREACHABLE = 512, /* nobody can connect to one of its listeners, which works on other nodes */
     NODE_CERTIFICATE_INVALID = 1024, /* a listener requires TLS, and the certificate has expired or is missing */
     NODE_CERTIFICATE_ENDING = 2048   /* not a fault: that is so now, or will be within CERTIFICATE_ENDING_MS */
