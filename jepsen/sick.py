@@ -186,7 +186,10 @@ class Run:
         while not self.clients.over.wait(SEND_INTERVAL_S):
             client.acked = {}
             client.tell("send", "commit", *(f"{TOPIC},{key},{AVRO_PREFIX}{next(self.values):08}" for key in keys))
-            client.replies.get()
+            if client.replies.get() and client.role == "transactional":  # it may have timed out, and be fenced
+                client.acked = {}
+                self.clients.stop([client])
+                client.start([TOPIC])
             for value, (partition, offset) in client.acked.items():
                 self.record(client.name, "ok", "acked", value, partition=partition, offset=offset)
                 self.written.add((client.name, partition))
