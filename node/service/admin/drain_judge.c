@@ -95,6 +95,18 @@ static bool is_broken(const struct judgement *j, const struct member *a, const s
     return (a->broken[b - j->members] || b->broken[a - j->members]) && !MUTANT(DRAIN_IGNORES_LINKS);
 }
 
+/* This node may be at one end of a broken link itself. */
+static bool is_running(const struct service *s, const struct judgement *j, const struct member *m)
+{
+    bool is_heard = service_node_alive(s, m->node) && m->links != LINKS_AWAITED;
+
+    for (const struct member *other = j->members; other < j->members + j->n_members; other++) {
+        is_heard |= !service_node_alive(s, m->node) && other != m && other->links == LINKS_KNOWN &&
+                    !other->broken[m - j->members];
+    }
+    return is_heard;
+}
+
 static void rate_members(struct service *s, struct judgement *j)
 {
     struct cluster *c = service_cluster(s);
@@ -103,8 +115,7 @@ static void rate_members(struct service *s, struct judgement *j)
     for (struct member *m = j->members; m < end; m++) {
         const struct metadata_node *n = metadata_fsm_node(service_metadata(s), m->node);
         uint32_t condition = MUTANT(DRAIN_TRUSTS_SICK_NODES) ? 0 : cluster_node_condition(c, m->node);
-        bool works = n != NULL && m->node != j->node && cluster_node_alive(c, m->node) && m->links != LINKS_AWAITED &&
-                     (condition & NODE_UNRELIABLE) == 0;
+        bool works = n != NULL && m->node != j->node && is_running(s, j, m) && (condition & NODE_UNRELIABLE) == 0;
 
         m->serves = works && (condition & NODE_DEGRADED) == 0;
         m->votes = works && !n->drained; /* another drained node may have been told already that it can stop */
@@ -113,6 +124,7 @@ static void rate_members(struct service *s, struct judgement *j)
     for (struct member *a = j->members; a < end; a++) {
         bool is_suspect = a->links == LINKS_UNKNOWN && cluster_node_link_cut(c, a->node);
         for (const struct member *b = j->members; b < end; b++) {
+            a->broken[b - j->members] |= a->node == service_self(s) && !cluster_node_alive(c, b->node);
             a->broken[b - j->members] |= is_suspect && a != b && cluster_node_link_cut(c, b->node);
             a->apart_from = b->serves && is_broken(j, a, b) ? b->node : a->apart_from;
         }

@@ -73,6 +73,9 @@ static void response_received(void *data, int status, const struct frame *frame)
     struct operator_state *o = data;
 
     o->is_asking = false;
+    if (status == 0 && frame->header.status == ERR_REFUSED && o->target != o->p->victim) {
+        o->step = OPERATOR_UNDRAINS;
+    }
     if (status != 0 || frame->header.status != 0) {
         return;
     }
@@ -115,7 +118,8 @@ static void operate(void *data)
     }
     m.node = o->target->i + 1;
     m.change = o->step; /* the steps have the numbers of their changes */
-    m.unless_blocked = true;
+    /* A cut link must also stop a drain without --wait. */
+    m.unless_blocked = p->scene->finding != NULL || c->n > 3 || o->target == p->victim;
     o->is_asking = client_request(o->net, (o->step == OPERATOR_DRY_RUNS ? o->dry_runs : via) + 1, CALL_DRAIN_NODE,
                                   &m.base, NULL, 0, REQUEST_TIMEOUT_MS, response_received, o) == 0;
 }
