@@ -70,6 +70,8 @@ sim_test(partial default --seeds 3 "--extra=--partial any")
 foreach(scene blocked_port wrong_address expired_certificate two_cuts all_ports_blocked)
     sim_test(partial_${scene} "" --seeds 1 "--extra=--partial ${scene}")
 endforeach()
+sim_test(partial_cut_link default --from 2 --seeds 3 "--extra=--partial cut_link")
+sim_test(partial_flapping default --from 2 --seeds 2 "--extra=--partial flapping")
 sim_long(partial 40 "--extra=--partial any")
 # The cost grows with the square of the nodes. Nine are enough for a metadata group that outgrows a core's inline members.
 sim_test(zones "" --seeds 1 --seconds 7 "--extra=--zones --nodes 9")

@@ -284,8 +284,7 @@ static bool awaits_links(const struct service *s, const struct judgement *j)
     bool awaits = false;
 
     for (const struct member *m = j->members; m < j->members + j->n_members; m++) {
-        bool is_needed = m->node != j->node || m->node == service_self(s); /* this node's test finds hung peers */
-        awaits |= is_needed && m->links == LINKS_AWAITED && service_node_alive(s, m->node);
+        awaits |= m->links == LINKS_AWAITED && service_node_alive(s, m->node);
     }
     return awaits && env_now_ms(s->env) < j->limit_ms;
 }

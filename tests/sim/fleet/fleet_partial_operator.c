@@ -41,6 +41,10 @@ static void dry_run_done(struct operator_state *o, const Cairn__Native__DrainNod
         oracle_violation(o->p->fleet.oracle, "%s: without node %u, %u partitions would stop, but %u through node %u",
                          o->p->scene->name, o->target->i + 1, o->stopping, r->stopping, o->dry_runs + 1);
     }
+    if (r->replicas > 0 && r->behind == r->replicas) {
+        oracle_violation(o->p->fleet.oracle, "%s: node %u runs, but through node %u none of its replicas is in sync",
+                         o->p->scene->name, o->target->i + 1, o->dry_runs + 1);
+    }
     o->stopping = r->stopping;
     o->dry_runs++;
 }
