@@ -126,11 +126,11 @@ static int change(struct service_access *a)
     return 0;
 }
 
-/* Passwords and quotas apply whatever the setting of authorization is. Administrators matter only beside other rules. */
+/* Passwords, quotas and new administrators work as expected whatever the setting of authorization is. */
 static bool changes_rules(const struct service_access *a)
 {
     return a->put.n_acls + a->remove.n_acls > 0 || access_has_role(&a->put) || access_has_role(&a->remove) ||
-           (a->put.n_admins + a->remove.n_admins > 0 && rules_exist(a->service));
+           (a->remove.n_admins > 0 && rules_exist(a->service));
 }
 
 static void altered(struct service_access *a)

@@ -28,8 +28,7 @@ RULE_COMMANDS = (
     "acl check vera read t",
     "role add viewers vera",
     "role add operators --admin",
-    "user create otto --admin",
-    "user delete otto",
+    "user alter otto --no-admin",
     "role revoke operators --admin",
     "role revoke viewers vera",
     "acl revoke --role viewers --deny --write t",
@@ -52,10 +51,12 @@ def notes(cairn):
 def enforcement(cairn, node):
     check(warnings(cairn, "user create root --admin") + warnings(cairn, "acl list") == "", "a warning without rules")
     check("rules_off" not in notes(cairn) and "rules_not_enforced" not in node.log(), "a finding without rules")
+    cairn.run("user create otto --admin", stdin="a long password")
     for line in RULE_COMMANDS:
         check(OPEN in warnings(cairn, line), f"cairn {line} does not warn")
     check(OPEN in warnings(cairn, "apply -", DECLARATION % "a"), "cairn apply does not warn")
     check(warnings(cairn, "quota alter --user vera --produce 1M") == "", "quotas are always in force")
+    check(warnings(cairn, "user alter otto --admin") == "", "an administrator has all rights in any case")
     wait_until("the log warns", lambda: "rules_not_enforced" in node.log(), 60)
     for change, listeners, fix in (
         ("authorization=report", 's "client", "kafka"', "authorization=enforce"),
