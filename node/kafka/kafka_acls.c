@@ -1,6 +1,7 @@
 /* DescribeAcls, CreateAcls, DeleteAcls. Kafka's clients do not know rules for subjects, so only mirrors see them. */
 #include <stdlib.h>
 
+#include "node/fsm/schema/registry.h"
 #include "node/kafka/kafka_access.h"
 #include "node/service/access/security_settings.h"
 #include "proto/kafka/messages/create_acls.h"
@@ -167,8 +168,24 @@ static void describe_members(struct kafka_access *k, struct kafka_describe_acls_
     }
 }
 
+/* A client that may describe the cluster can read the rules that hide them, so the numbers reveal little. */
+static void count_hidden(const struct kafka_request *r, struct kafka_describe_acls_response *response)
+{
+    const struct metadata_fsm *m = service_metadata(r->service);
+
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const char *name = list_entry(pos, struct metadata_topic, link)->name;
+        response->hidden_topics +=
+            strncmp(name, "__", 2) != 0 && !service_may(r->service, &r->ctx, ACL_DESCRIBE, ACL_TOPIC, name);
+    }
+    for (const struct registry_subject *s = metadata_fsm_registry(m)->subjects; s != NULL; s = s->hh.next) {
+        response->hidden_subjects += s->n > 0 && !service_may(r->service, &r->ctx, ACL_DESCRIBE, ACL_SUBJECT, s->name);
+    }
+}
+
 static void describe_security(struct kafka_access *k, struct kafka_describe_acls_response *response)
 {
+    count_hidden(k->r, response);
     response->security_settings = kafka_string("");
     if (!service_may(k->r->service, &k->r->ctx, ACL_DESCRIBE_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         return;

@@ -61,31 +61,24 @@ def is_paused(side):
 
 
 @contextlib.contextmanager
-def changing_offsets(side, topic):
-    """As a consumer with assigned partitions does. Meanwhile the source is never quiet."""
-    stop = threading.Event()
-
-    def commit():
-        for number in itertools.count():
-            side.until(f"group reset-offsets late{number} --topic {topic} --to-earliest --execute")
-            if stop.wait(1):
-                return
-
-    with ThreadPoolExecutor() as pool:
-        committer = pool.submit(commit)
+def active_group(side):
+    """The group "late" has offsets of a mirrored topic. It may still join, for a topic that is not mirrored."""
+    side.until("produce local", stdin="x\n")
+    with side.start("consume local --group late --from earliest --follow", stdout=subprocess.PIPE) as consumer:
         try:
+            consumer.stdout.readline()
             yield
         finally:
-            stop.set()
-        committer.result()
+            consumer.terminate()
 
 
 def cancel(east, west, line):
-    """An open transaction holds the command before the promotion, and changing offsets hold the promotion."""
+    """An open transaction holds the command before the promotion, and a consumer holds the promotion."""
     transaction, repeater = Producer(east, "open"), Producer(east, key="id")
     batches = [(transaction, "orders", 1, "debit", 0), (repeater, "once", 0, "kept", 0), (repeater, "once", 0, "-", 1)]
     for producer, topic, partition, value, _ in batches:
         producer.send(topic, partition, value)
+    east.run("group reset-offsets late --topic once --to-earliest --execute")
     check(interrupt(east, line, "refuses writes") and is_paused(east), "the topics were not fenced")
     same("the retries", [producer.attempt(*batch) for producer, *batch in batches], [0, 0, 0])
     same("a new batch", transaction.attempt("orders", 1, "credit", 1), READ_ONLY)
@@ -98,7 +91,7 @@ def cancel(east, west, line):
     for command in "mirror list", "mirror describe west", "cluster check":
         east.run(command, None, f"cairn mirror switchover west --source {west.cluster.bootstrap()}")
 
-    with changing_offsets(east, "once"):
+    with active_group(east):
         transaction.commit()
         check(interrupt(east, line, "Done: started"), "the promotion was not started")
         revision = west.json("mirror describe east")["topics_revision"]

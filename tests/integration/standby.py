@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cairntest import Cairn, Cluster, check, wait_until
 from mirror_reverse import CONFIG, LIMIT_S, Producer, registry_url, same, wait_equal
-from mirror_switchover import changing_offsets, interrupt, switch_line
+from mirror_switchover import active_group, interrupt, switch_line
 from wire import Kafka
 
 SITE = Path(__file__).resolve().parents[2] / "deploy" / "site"
@@ -88,14 +88,20 @@ def each_permission_is_missed(east, west, grant):
 
 
 def refusals_change_nothing(east, west, line):
-    east.run("user create refunds", stdin="secret\n")
+    east.run("user create refunds --admin", stdin="secret\n")
     west.run("config alter listener.kafka.authorization=report")
     east.run(f"{line} --strict", 1, 'user "refunds" can log in to the source, but not here')
     west.run("mirror check east", says='listener.kafka.authorization is "" at the source, and "report" here')
+    west.run("mirror describe east", says='user "refunds" is an administrator only at the source')
     west.run("config alter listener.kafka.authorization=")
 
-    east.run("acl deny mirror --describe subject:ledger-key")  # which the mirror cannot notice
+    east.run("acl deny mirror --describe subject:ledger-key")
+    east.run("acl deny mirror --describe topic:secret")
     east.run("schema register ledger-key", stdin='"string"')
+    east.run("topic create secret -p 1")
+    for kind in "topics", "subjects":
+        west.until("mirror check east", says=f"{kind} that the source hides")
+    east.run("topic delete secret --yes")
     east.run(line, 1, "the standby lacks the schemas of subject ledger-key")
     east.run("acl revoke mirror --deny --describe subject:ledger-key --yes")
 
@@ -119,6 +125,9 @@ def standby_permissions(env):
         east.run("schema register ledger-value", stdin=SCHEMA)
         east.run("produce ledger --schema ledger-value", stdin='{"id": "pay-1"}\n')
         east.run("group reset-offsets billing --topic ledger --to-latest --execute")
+        east.run("acl revoke mirror --read 'topic:*' --yes")
+        west.run(f"mirror check {from_east}", None, "may not describe all topics")
+        east.run("acl allow mirror --read 'topic:*'")
         west.run(f"mirror create east {from_east} --sync-acls --sync-quotas")
         each_permission_is_missed(east, west, grant)
 
@@ -149,7 +158,7 @@ def standby_pause(env):
         for topic in "orders", "local":
             east.until(f"topic create {topic} -p 1 --if-missing")
         east.run("produce orders", stdin="first\n")
-        east.run("group reset-offsets billing --topic orders --to-latest --execute")
+        east.run("group reset-offsets late --topic orders --to-latest --execute")
         west.until(f"mirror create east --from {east.cluster.kafka_bootstrap()} --exclude local")
         wait_equal(east, west, "orders")
         line = switch_line("west", west)
@@ -159,11 +168,16 @@ def standby_pause(env):
         check(interrupt(east, line, "refuses writes"), "the topics were not fenced")
         same("the refused joins", join_errors(east, "orders"), [True] * 3)
         same("those for another topic", join_errors(east, "local"), [False] * 3)
-        with east.start("consume orders --group late --count 1", stdout=subprocess.PIPE) as waiting:
+        with Kafka(east.cluster.nodes[1]) as client:
+            commit = client.ask("offset_commit", 8, group_id="late", generation_id_or_member_epoch=-1, name="orders")
+        same("a commit", commit.errors(), [COORDINATOR_LOAD_IN_PROGRESS])
+        with east.start("consume orders --group new --count 1", stdout=subprocess.PIPE) as waiting:
             east.run(f"{line} --max-pause 1s", 1, "not promoted within --max-pause")
             same("what the consumer gets afterwards", waiting.stdout.read(), "first\n")
-        transaction.commit()
-        with changing_offsets(east, "orders"):
+
+        check(interrupt(east, line, "refuses writes"), "the topics were not fenced")
+        with active_group(east):
+            transaction.commit()
             east.run(f"{line} --max-pause 3s", 1, "Cancelled the switchover")
         same("the standby's promotion", west.json("mirror describe east")["promotion"], "none")
         east.until("produce orders", stdin="second\n")

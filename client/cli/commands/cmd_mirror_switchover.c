@@ -21,7 +21,7 @@
 static const struct arg switchover_table[] = {
     REVERSE_ARGS("the standby, as for --bootstrap"),
     {"strict", 0, ARG_FLAG, offsetof(struct reverse_args, strict), NULL,
-     "do not begin if the standby lacks a user or a subject, or has other security settings"},
+     "do not begin if the standby lacks users or subjects, has other security settings, or would repeat records"},
     {"max-pause", 0, ARG_DURATION_MS, offsetof(struct reverse_args, max_pause_ms), "TIME",
      "cancel the switchover if the standby is not promoted this long after writes have stopped (no limit)"},
     {"cancel", 0, ARG_FLAG, offsetof(struct reverse_args, cancel), NULL,
@@ -714,11 +714,11 @@ static int report(const struct switchover *s)
     if (r->args.cancel && began && r->there == NULL) {
         (void)fprintf(stderr,
                       "warning: the standby may be promoted, now or later. Keep clients away from it; if it "
-                      "returns, run \"cairn mirror promote --cancel\" there. If that is too late, both clusters "
-                      "accept writes. " MIRRORS_STANDBY_AGAIN "\n");
+                      "returns, run \"cairn mirror promote MIRROR --cancel\" there at once. If that is too late, both "
+                      "clusters accept writes. " MIRRORS_STANDBY_AGAIN "\n");
     }
     if (s->pause_exceeded) {
-        return fail("the standby was not promoted within --max-pause: \"cairn mirror check\" there shows why");
+        return fail("the standby was not promoted within --max-pause: remove what it was waiting for, and try again");
     }
     if (r->n_diverged > 0) {
         return fail("the standby was promoted by hand, without all records: run \"cairn mirror replay\" there");
@@ -756,6 +756,9 @@ static int run_switchover(struct cli *cli, const struct command *command, int ar
         rv = report(&s);
     } else if (s.began_ms != 0) {
         (void)fail("the switchover may be unfinished: \"cairn mirror list\" shows the command that resumes it");
+    }
+    if (rv == EXIT_UNREACHABLE && s.began_ms != 0 && !a->force) {
+        (void)fail("if the standby is lost, --cancel --force lets this cluster accept writes again");
     }
     json_decref(s.told);
     json_decref(s.topics);

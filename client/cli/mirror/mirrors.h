@@ -8,6 +8,7 @@
 #include "client/cli/cli.h"
 #include "client/src/admin/admin_mirror.h"
 
+#define CHECK_TIMEOUT_MS 120000 /* without --timeout: a large source needs many requests */
 #define MIRRORS_STANDBY_AGAIN                                                                                          \
     "To make the promoted cluster a standby again, save what clients wrote to it with \"cairn mirror export\", "       \
     "delete "                                                                                                          \
@@ -69,7 +70,7 @@ bool readiness_is_newer(const MirrorReadiness *report, uint64_t since_ns);
 int readiness_await(struct cli *cli, const char *name, uint64_t since_ns, Cairn__Native__DescribeMirrorsResponse **all);
 /* Whether the report repeats @note of the mirror's status. */
 bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__MirrorNote *note);
-/* Whether @note says that clients may fail after they have moved, although it stops no promotion. */
+/* Whether @note says that clients may fail or repeat records after they have moved, although it stops no promotion. */
 bool readiness_affects_clients(const Cairn__Native__MirrorNote *note);
 void readiness_print(const struct cli *cli, FILE *out, const MirrorReadiness *report);
 json_t *readiness_json(const MirrorReadiness *report);

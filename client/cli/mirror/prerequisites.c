@@ -203,6 +203,13 @@ static bool belongs_to_mirror(const MirrorStatus *m, const char *subject)
     return mirrors_find_topic(m, topic) != NULL;
 }
 
+static int list_subjects(struct cli *cli, json_t **out)
+{
+    cli_answered(cli); /* the command may have waited for long */
+    cli_limit(0);
+    return registry_ask(cli, "GET", NULL, false, out, "/subjects");
+}
+
 int prerequisites_find_subjects(struct reversal *r, json_t *missing)
 {
     struct rights rights = rights_in(&r->source);
@@ -211,10 +218,10 @@ int prerequisites_find_subjects(struct reversal *r, json_t *missing)
     json_t *there = NULL;
     json_t *subject;
     size_t i;
-    int rv = registry_ask(r->cli, "GET", NULL, false, &here, "/subjects");
+    int rv = list_subjects(r->cli, &here);
 
     if (rv == EXIT_OK) {
-        rv = registry_ask(&r->source, "GET", NULL, false, &there, "/subjects");
+        rv = list_subjects(&r->source, &there);
     }
     json_array_foreach(there, i, subject)
     {

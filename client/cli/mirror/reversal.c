@@ -200,7 +200,8 @@ static int create_mirror(struct reversal *r, const struct connection *connection
     request->n_excluded_groups = r->old->n_excluded_groups;
     request->has_sync_acls = request->sync_acls = r->old->sync_acls;
     request->has_sync_quotas = request->sync_quotas = r->old->sync_quotas;
-    if (admin_check_mirror(r->cli->client, request, r->cli->timeout_ms, r->cli->command->name, &seen, &error) != 0) {
+    uint32_t timeout_ms = r->cli->timeout_given ? r->cli->timeout_ms : CHECK_TIMEOUT_MS;
+    if (admin_check_mirror(r->cli->client, request, timeout_ms, r->cli->command->name, &seen, &error) != 0) {
         return cli_fail(&error);
     }
     request->source_cluster = seen->source_cluster;

@@ -140,8 +140,8 @@ static int get(struct download *d, const char *before, const char *subject, cons
     if (code != CURLE_OK) {
         fprintf(stderr, "%s\n", escaped(d->error[0] != '\0' ? d->error : curl_easy_strerror(code)));
     } else if (status == 401 || status == 403) {
-        fprintf(stderr, "HTTP status %ld; check basic.auth.user.info=USER:PASSWORD in the file of --source-config\n",
-                status);
+        fprintf(stderr, "HTTP status %ld; check basic.auth.user.info=USER:PASSWORD in the file of --source-config%s\n",
+                status, status == 403 ? ", and that this user has Read and DescribeConfigs on the subjects" : "");
     } else {
         fprintf(stderr, "HTTP status %ld%s\n", status, status == 200 ? ", but the answer is not JSON" : "");
     }

@@ -5,8 +5,6 @@
 #include "client/cli/mirror/schemas.h"
 #include "proto/native/merge.h"
 
-#define CHECK_TIMEOUT_MS 120000 /* without --timeout: a large source needs many requests */
-
 void setup_close(struct setup *s)
 {
     if (s->request != NULL) {

@@ -5,6 +5,8 @@
 
 #include <jansson.h>
 
+#define SECURITY_ADMINISTRATORS "administrators" /* this member is an object with keys such as: user "alice" */
+
 struct service;
 
 /* An object with the keys of cluster and node configs, and their values as strings. It has no secrets, and leaves out

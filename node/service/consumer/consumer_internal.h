@@ -31,7 +31,7 @@ void service_clear_queues(struct service *s, struct service_group_call *call);
  */
 void service_fill_retry_offsets(struct service_group_call *call, void (*done)(struct service_group_call *call));
 
-/* group_switchover.c. Errors: ERR_LEADER_NOT_READY @op would add a member, and must wait for a switchover. */
+/* group_switchover.c. Errors: ERR_LEADER_NOT_READY @op must wait for the end of a switchover. */
 int service_check_switchover(const struct service *s, struct coordinator_op *op) MUST_USE;
 
 void service_init_lags(struct service *s);

@@ -1,5 +1,6 @@
-/* Keeps new members out of the groups that a switchover moves to the standby. Its promotion waits until they are empty,
- * so one consumer that is restarted would leave both clusters read-only. Clients retry after the error. */
+/* Keeps new members and offset commits out of the groups that a switchover moves to the standby. Its promotion waits
+ * until they are empty and unchanged, so one consumer that is restarted would leave both clusters read-only. Clients
+ * retry after the error. */
 #include <stdio.h>
 
 #include "node/service/admin/mirror_ownership.h"
@@ -43,11 +44,32 @@ static bool heartbeat_must_wait(const struct metadata_fsm *m, const struct coord
     return waits;
 }
 
+/* A consumer with assigned partitions needs no join. Open transactions must be able to end. */
+static bool commit_must_wait(const struct metadata_fsm *m, const struct coordinator_commit *commit)
+{
+    if (commit->pends || !mirror_switchover_takes_group(m, commit->group, NULL)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < commit->n_parts; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic(m, &commit->parts[i].topic);
+        if (t != NULL && t->mirroring.state == MIRROR_REVERSING && t->mirroring.mirror->spec->switchover != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int service_check_switchover(const struct service *s, struct coordinator_op *op)
 {
-    if (op->verb == COORDINATOR_BEAT && heartbeat_must_wait(service_metadata(s), &op->u.beat)) {
+    const struct metadata_fsm *m = service_metadata(s);
+
+    if (op->verb == COORDINATOR_BEAT && heartbeat_must_wait(m, &op->u.beat)) {
         op->u.beat.text = "a switchover is moving this group to the standby";
         return ERR_LEADER_NOT_READY;
     }
-    return op->verb == COORDINATOR_JOIN && join_must_wait(service_metadata(s), &op->u.join) ? ERR_LEADER_NOT_READY : 0;
+    if ((op->verb == COORDINATOR_JOIN && join_must_wait(m, &op->u.join)) ||
+        (op->verb == COORDINATOR_COMMIT && commit_must_wait(m, &op->u.commit))) {
+        return ERR_LEADER_NOT_READY;
+    }
+    return 0;
 }

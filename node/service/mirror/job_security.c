@@ -88,6 +88,15 @@ static void compare_settings(struct mirror_round *round, json_t *there, json_t *
     const char *key;
     json_t *value;
 
+    json_object_foreach (json_object_get(there, SECURITY_ADMINISTRATORS), key, value) {
+        if (json_object_get(json_object_get(here, SECURITY_ADMINISTRATORS), key) == NULL) {
+            mirror_note_set_remedy(
+                round_note(round, "users_missing", NULL, -1, "%.200s is an administrator only at the source", key),
+                "make it one here too");
+        }
+    }
+    (void)json_object_del(there, SECURITY_ADMINISTRATORS);
+    (void)json_object_del(here, SECURITY_ADMINISTRATORS);
     json_object_foreach (there, key, value) {
         if (!json_equal(value, json_object_get(here, key))) {
             note_difference(round, key, value, json_object_get(here, key));
@@ -97,6 +106,20 @@ static void compare_settings(struct mirror_round *round, json_t *there, json_t *
         if (json_object_get(there, key) == NULL) {
             note_difference(round, key, NULL, value);
         }
+    }
+}
+
+/* job_visibility.c cannot notice a rule that denies only some names. */
+static void note_hidden(struct mirror_round *round, const struct kafka_describe_acls_response *m)
+{
+    if (m->hidden_topics > 0) {
+        round_note(round, "topics_hidden", NULL, -1,
+                   "topics that the source hides from the mirror's user, and that are not copied: %d",
+                   (int)m->hidden_topics);
+    }
+    if (m->hidden_subjects > 0 && round_mirror(round)->spec->registry != NULL) {
+        round_note(round, "subjects_hidden", NULL, -1, "subjects that the source hides from the mirror's user: %d",
+                   (int)m->hidden_subjects);
     }
 }
 
@@ -112,6 +135,7 @@ static void settings_received(struct task *task, struct mirror_request *request)
     if (!was_read(round, request, code, "security settings")) {
         return;
     }
+    note_hidden(round, m);
     struct kafka_string text = m->security_settings;
     json_t *there = text.length > 0 ? json_loadb(text.data, (size_t)text.length, 0, NULL) : NULL;
     json_t *here = security_settings(round->service);

@@ -20,9 +20,10 @@
 #include "proto/kafka/messages/list_groups.h"
 #include "proto/native/merge.h"
 
-#define CHECKS_MAX 8      /* at the same time, on one node */
-#define BATCH 100         /* topics or groups in one request */
-#define RESOURCE_GROUP 32 /* Kafka's number */
+#define CHECKS_MAX 8           /* at the same time, on one node */
+#define BATCH 100              /* topics or groups in one request */
+#define METADATA_VERSION_MIN 4 /* older requests create the topics that they ask for */
+#define RESOURCE_GROUP 32      /* Kafka's number */
 
 typedef Cairn__Native__CheckMirrorResponse Response;
 
@@ -66,7 +67,9 @@ struct source_check {
         struct kafka_describe_configs_request configs;
         struct kafka_describe_log_dirs_request log_dirs;
         struct kafka_describe_groups_request described;
+        struct kafka_metadata_request metadata;
     } body;
+    struct kafka_metadata_request_topic unused_topic;
     struct kafka_describe_configs_request_resource resources[BATCH];
     struct kafka_string group_ids[BATCH];
 };
@@ -408,10 +411,36 @@ static void versions_listed(struct task *task, struct mirror_request *request)
     send_to(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
 }
 
+static void unused_topic_described(struct task *task, struct mirror_request *request)
+{
+    const struct kafka_metadata_response *m = request->response;
+    struct source_check *c = task->state;
+
+    if (request->error == 0 && m->topics_count > 0 &&
+        m->topics[0].error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED) {
+        NOTE(c, MIRROR_WARNING, "topics_hidden", NULL,
+             "The source's user may not describe all topics, so there may be matching topics that would not be copied");
+    }
+    conclude(c);
+}
+
+/* As job_visibility.c, which does it for a mirror that exists. */
+static void check_visibility(struct source_check *c)
+{
+    if (c->mirror != 0) {
+        conclude(c);
+        return;
+    }
+    c->unused_topic.name = kafka_string(MIRROR_UNUSED_NAME);
+    c->body.metadata = (struct kafka_metadata_request){.topics = &c->unused_topic, .topics_count = 1};
+    c->request.request.version_min = METADATA_VERSION_MIN;
+    send_to(c, &c->request, KAFKA_API_METADATA, &c->body.metadata, unused_topic_described);
+}
+
 static void check_broker(struct source_check *c)
 {
     if (c->broker >= source_of(c)->brokers_count) {
-        conclude(c);
+        check_visibility(c);
         return;
     }
     kafka_api_versions_request_init(&c->body.versions);

@@ -299,9 +299,14 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
     }
     const struct metadata_topic *audit = metadata_fsm_topic_named(saved->metadata, METADATA_AUDIT_TOPIC);
     if (restore_is_whole(spec) && audit != NULL && restore_saved_has(saved, audit)) {
+        char id[UUID_TEXT_SIZE];
+        struct uuid cluster;
+
+        memcpy(cluster.bytes, spec->cluster.data, sizeof cluster.bytes);
         restore_warn(notes, response,
                      "the source's audit log is not restored, because this cluster keeps its own. To get a copy, "
-                     "restore once more after the finish, with --topic " METADATA_AUDIT_TOPIC " --as old-audit");
+                     "restore once more after the finish, with --cluster %s --topic %s --as old-audit",
+                     uuid_format(&cluster, id), METADATA_AUDIT_TOPIC);
     }
     warn_about_defaults(s, saved, spec, notes, response);
     warn_about_following(saved, spec, notes, response);
