@@ -858,7 +858,9 @@ static void broken_metadata_is_found(void **state)
     EXPECT_BROKEN(p->preferred_node, 4, "preferred node");
     EXPECT_BROKEN(p->replicas[1].node, 4, "not part of the cluster");
     EXPECT_BROKEN(p->replicas[1], p->replicas[0], "two replicas on one node");
-    EXPECT_BROKEN(p->replicas[1].adding, true, "without a move");
+    struct metadata_replica adding = p->replicas[1];
+    adding.adding = true;
+    EXPECT_BROKEN(p->replicas[1], adding, "without a move");
     EXPECT_BROKEN(p->replicas[1].replica, t->partitions[1].replicas[0].replica, "used twice");
 }
 
