@@ -109,8 +109,20 @@ static bool add_lost_hosts(const struct tls_context *now, const char *hosts, cha
     return found;
 }
 
+static bool is_for_another_host(const struct cluster *c)
+{
+    char text[ERRMSG_SIZE];
+
+    for (unsigned port = 0; port < PORTS; port++) {
+        if (cluster_certificate_lacks_host(c, port, text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Clients may connect through a load balancer or a service, whose name only the old certificate shows. The name may
- * also have been dropped on purpose, so this is no refusal. */
+ * also have been dropped on purpose, so this is no refusal. If the old one was a mistake, only the log says so. */
 static void warn_of_lost_hosts(const struct cluster *c, struct cluster_certificate *own, const struct tls_context *now)
 {
     char lost[ERRMSG_SIZE] = "";
@@ -121,6 +133,9 @@ static void warn_of_lost_hosts(const struct cluster *c, struct cluster_certifica
                   "names=%s text=\"the old certificate had these names; clients that use them cannot connect\"",
                   log_quote(quoted, sizeof quoted, lost));
         own->lost_until_ms = env_now_ms(c->env) + LOST_HOSTS_REPORT_MS;
+    }
+    if (is_for_another_host(c)) {
+        lost[0] = '\0';
     }
     (void)add_lost_hosts(now, own->lost_hosts, lost);
     memcpy(own->lost_hosts, lost, sizeof lost);
