@@ -264,7 +264,7 @@ json_t *api_acls(struct api_call *c)
         ok = api_describe_acl(message_add(list, "acls"), all->acls[i]);
     }
     json = ok ? message_json(api_page(c, list, "acls")) : NULL;
-    if (c->page.limit == 0) { /* the whole list equals the JSON of "cairn acl list", whose warnings are not part of it */
+    if (c->page.limit == 0) { /* the whole list equals the JSON of "cairn acl list", which has no warnings */
         json_object_del(json, "not_enforced");
     }
     message_free(list);
