@@ -42,9 +42,7 @@ static void check_bytes(struct check *c, const struct config *config, const stru
         return; /* no size limit, as on ramfs */
     }
     snprintf(fix, sizeof fix,
-             "remove other programs' files from that file system, or enlarge it, or reduce the retention of large "
-             "topics; never delete files in %s",
-             d->key);
+             "remove other programs' files from that file system, or enlarge it; never delete files in %s", d->key);
     if (free_bytes < config->log_file_bytes) {
         f = check_add(c, CHECK_ERROR, "disk_full", fix,
                       "%s is full: %" PRIu64 " MiB are free, too little for another log file", d->name,
