@@ -82,6 +82,9 @@ static const struct {
     {"mirror", 4, " role-acls "},
     {"user", 4, " require-all "},
     {"", 5, " avro-bytes "},
+    {"cluster check", 5, " no-probes require-listener "},
+    {"mirror switchover", 5, " max-pause strict "},
+    {"partition move", 5, " dir from-dir node shard "},
 };
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
