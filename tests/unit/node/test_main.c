@@ -23,7 +23,7 @@
 
 #define LIMIT_MS 30000
 #define STEP_MS 5
-#define TEXT_SIZE 16384
+#define TEXT_SIZE 65536
 
 struct fixture {
     char dir[128];
