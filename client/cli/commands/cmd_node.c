@@ -1,4 +1,5 @@
 /* Takes nodes out of service for a while, and shows whether they can be stopped. */
+#include <cairn/operate.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -9,6 +10,7 @@
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */
+#define SURVEY_MS 2000
 #define WAIT_S 60
 #define HAND_OVER_S 10 /* at least, for a drain that begins late; the systemd unit allows 75 s in all */
 
@@ -62,6 +64,38 @@ static int refuse(const struct cairn_drain_info *info, int64_t node)
         fprintf(stderr, "%s\n", info->name_count < info->stopping ? " ..." : "");
     }
     return EXIT_FAILED;
+}
+
+/* A healthy cluster can have this obstacle, so cairn cluster check does not report it. Returns whether it has. */
+static bool explain_two_replicas(struct cli *cli, uint32_t node)
+{
+    struct cairn_survey *survey;
+    struct cairn_error error;
+    const char *topic = NULL;
+
+    if (cli_interrupted(cli) ||
+        cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, SURVEY_MS, &survey, &error) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < survey->partition_count && topic == NULL; i++) {
+        const struct cairn_nodes *replicas = &survey->partitions[i].replicas;
+        if (replicas->count == 2 && (replicas->ids[0] == node || replicas->ids[1] == node)) {
+            topic = survey->partitions[i].topic;
+        }
+    }
+    bool found = survey->node_count == 2 || topic != NULL;
+
+    if (survey->node_count == 2) {
+        fprintf(stderr, "The cluster has two nodes, and a majority of two needs both. To stop a node without an "
+                        "outage, add a third node, and give each topic three replicas.\n");
+    } else if (topic != NULL) {
+        fprintf(stderr,
+                "Topic %s has two replicas, and a majority of two needs both. Give each such topic a third: cairn "
+                "topic alter %s --replication 3\n",
+                topic, topic);
+    }
+    cairn_survey_free(survey);
+    return found;
 }
 
 static void show_single(const struct cairn_drain_info *info)
@@ -145,6 +179,7 @@ static int dry_run(struct cli *cli, int64_t node)
     if (info->stopping > 0) {
         info->leading = 0; /* nobody has tried to take over */
         rv = refuse(info, node);
+        (void)explain_two_replicas(cli, (uint32_t)node);
     } else if (cli->json) {
         rv = show(cli, info, node);
     } else {
@@ -184,6 +219,7 @@ static int drain_and_wait(struct cli *cli, uint32_t node)
     }
     bool was_drained = info->drained;
     bool may_be_drained = true;
+    bool is_explained = false;
 
     cairn_drain_info_free(info);
     rv = ask(cli, node, CAIRN_DRAIN_BEGIN_IF_SAFE, true, is_drained_and_can_stop, &info);
@@ -193,13 +229,15 @@ static int drain_and_wait(struct cli *cli, uint32_t node)
             info->leading = 0; /* nobody has tried to take over */
         }
         rv = is_drained_and_can_stop(info) ? show(cli, info, node) : refuse(info, node);
+        is_explained = info->stopping > 0 && explain_two_replicas(cli, node);
         cairn_drain_info_free(info);
     }
     if (rv == EXIT_OK) {
         return rv;
     }
     if (!may_be_drained) {
-        fprintf(stderr, "Node %u was not drained. For the cause, see: cairn cluster check\n", node);
+        fprintf(stderr, "Node %u was not drained.%s\n", node,
+                is_explained ? "" : " For the cause, see: cairn cluster check");
     } else if (!was_drained && take_back(cli, node)) {
         fprintf(stderr, "The drain of node %u was undone, so it may lead partitions again.\n", node);
     } else {

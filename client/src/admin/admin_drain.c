@@ -47,12 +47,17 @@ int cairn_admin_drain_node(struct cairn_client *client, uint32_t node, enum cair
     if (rv != 0) {
         return rv;
     }
-    snprintf(what, sizeof what, "%s node %u", change == CAIRN_DRAIN_END ? "undrain" : "drain", node);
+    const char *verb = change == CAIRN_DRAIN_END ? "undrain" : "drain";
+
+    snprintf(what, sizeof what, "%s node %u", change == CAIRN_DRAIN_TELL ? "get the state of" : verb, node);
     m.node = node;
     m.unless_blocked = change == CAIRN_DRAIN_BEGIN_IF_SAFE;
     m.change = (uint32_t)(m.unless_blocked ? CAIRN_DRAIN_BEGIN : change);
     m.timeout_ms = timeout_ms;
-    rv = admin_ask(client, &m, timeout_ms, what, &answer, error);
+    /* A node may wait several seconds for a silent peer, and a repeated request would begin that wait again. */
+    struct admin_call call = {.client = client, .request = &m, .timeout_ms = timeout_ms, .tolerates_repeats = true};
+
+    rv = admin_run(&call, what, &answer, error);
     if (rv != 0) {
         return rv;
     }

@@ -99,13 +99,22 @@ static void ask_cancelled(struct task *t)
     finish(*(struct service_drain **)t->state, task_new_error(t->service), NULL);
 }
 
+static bool is_retriable(int error)
+{
+    return error != ERR_TIMEOUT && err_retriable(error);
+}
+
 /* Nodes differ in what they can reach, so one node judges for all (drain_judge.c). */
 static void ask(struct service_drain *d, peer_response_cb *cb)
 {
     static const struct task_kind kind = {.size = sizeof(struct service_drain *), .cancelled = ask_cancelled};
     Cairn__Cluster__DrainQuestion question = CAIRN__CLUSTER__DRAIN_QUESTION__INIT;
-    struct peer_call call = {
-        .name = PEER_DRAIN, .request = &question, .group = METADATA_GROUP, .deadline_ms = d->deadline_ms, .data = d};
+    struct peer_call call = {.name = PEER_DRAIN,
+                             .request = &question,
+                             .group = METADATA_GROUP,
+                             .deadline_ms = d->deadline_ms,
+                             .retriable = is_retriable,
+                             .data = d};
     struct task *t = task_new(d->service, &kind);
 
     if (t == NULL) {
@@ -122,6 +131,20 @@ static void ask(struct service_drain *d, peer_response_cb *cb)
     task_call(t, &call, cb);
 }
 
+/* If the metadata leader is alive but does not answer, this node judges. By now it knows which nodes hang. */
+static bool ask_again(struct task *t, const struct peer_response *response, peer_response_cb *cb)
+{
+    struct service_drain *d = response->data;
+
+    if (response->error != ERR_TIMEOUT || env_now_ms(d->service->env) >= d->deadline_ms) {
+        return false;
+    }
+    d->tests_links = d->tests_links && !service_node_alive(d->service, response->node);
+    task_finish(t);
+    ask(d, cb);
+    return true;
+}
+
 static void tell(struct task *t, struct peer_response *response)
 {
     struct service_drain *d = response->data;
@@ -133,6 +156,13 @@ static void tell(struct task *t, struct peer_response *response)
     finish(d, error, NULL);
 }
 
+static void tell_or_ask_again(struct task *t, struct peer_response *response)
+{
+    if (!ask_again(t, response, tell_or_ask_again)) {
+        tell(t, response);
+    }
+}
+
 /* ---- the change ------------------------------------------------------------------------------------------------ */
 
 static void changed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
@@ -142,7 +172,7 @@ static void changed(struct cluster_proposal *proposal, int error, const struct m
         finish(d, error, reply == NULL ? NULL : reply->text);
         return;
     }
-    ask(d, tell);
+    ask(d, tell_or_ask_again);
 }
 
 static void propose(struct service_drain *d)
@@ -163,6 +193,9 @@ static void begin_unless_harmful(struct task *t, struct peer_response *response)
     const Cairn__Native__DrainNodeResponse *state = response->message;
     struct service_drain *d = response->data;
 
+    if (ask_again(t, response, begin_unless_harmful)) {
+        return;
+    }
     if (response->error != 0 || (d->unless_blocked && (state->blocked || state->obstacle[0] != '\0'))) {
         tell(t, response);
         return;
@@ -188,7 +221,7 @@ static void current(struct cluster_barrier *barrier, int error)
         snprintf(text, sizeof text, "node %u is not part of the cluster", d->node);
         finish(d, ERR_NOT_FOUND, text);
     } else if (d->change == SERVICE_DRAIN_TELL || n->drained == (d->change == SERVICE_DRAIN_BEGIN)) {
-        ask(d, tell);
+        ask(d, tell_or_ask_again);
     } else if ((error = metadata_fsm_require(m, METADATA_MOVES_VERSION, "draining of nodes", text)) != 0) {
         finish(d, error, text);
     } else if (d->change == SERVICE_DRAIN_BEGIN) {
