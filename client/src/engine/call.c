@@ -293,10 +293,18 @@ static void call_probe(const struct engine_call *c)
     }
 }
 
+static bool is_about(const char *trouble, const char *address)
+{
+    size_t size = strlen(address);
+
+    return strncmp(trouble, address, size) == 0 && (trouble[size] == ':' || trouble[size] == ' ');
+}
+
 /* The call has timed out without any error from a node. A node that accepted a connection may have held it back. */
 static void call_explain_timeout(struct engine_call *c)
 {
     const struct engine *engine = c->engine;
+    const struct meta_node *only = c->pinned ? meta_node_get(c->engine, c->target, NULL) : NULL;
     const struct conn *ready = NULL;
 
     list_for_each (pos, &engine->conns) {
@@ -314,6 +322,8 @@ static void call_explain_timeout(struct engine_call *c)
     } else if (ready != NULL && c->sent > 0) {
         snprintf(c->text, sizeof c->text,
                  "a node got the request, but has not completed it; there may be no quorum: run \"cairn cluster check\"");
+    } else if (only != NULL && !is_about(engine->trouble, only->address)) {
+        snprintf(c->text, sizeof c->text, "the node at %.100s did not answer", only->address);
     } else {
         snprintf(c->text, sizeof c->text, "no node answered%s%.200s", engine->trouble[0] != '\0' ? ": " : "",
                  engine->trouble);
