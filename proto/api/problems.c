@@ -19,7 +19,7 @@ typedef Cairn__Native__SurveyResponse Survey;
 
 /* ---- which finding follows from which ---- */
 
-enum scope { ANYWHERE, SAME_NODE, SAME_GROUP };
+enum scope { ANYWHERE, SAME_NODE, SAME_GROUP, SAME_FIX };
 
 struct rule {
     const char *cause;
@@ -28,12 +28,18 @@ struct rule {
     const char *says; /* not NULL: the effect has several possible causes, and its text must contain this */
 };
 
+#define OF_MISSING_LINKS                                                                                               \
+    "node_down link_cut metadata_no_quorum metadata_at_risk leaderless deleted_topic_leaderless at_risk "              \
+    "under_replicated move_stalled"
+
 /* The first rule that fits decides. No code may be its own indirect cause. */
 static const struct rule rules[] = {
     {"cluster_mismatch", "node_down", SAME_NODE, NULL},
     {"certificate_invalid", "node_not_asked certificate_expires certificate_refused", SAME_NODE, NULL},
     {"certificate_invalid", "certificate_distrusted", ANYWHERE, "has expired"},
     {"listener_unreachable", "node_not_asked", SAME_NODE, NULL},
+    {"certificate_invalid", OF_MISSING_LINKS, SAME_FIX, NULL},
+    {"certificate_distrusted", OF_MISSING_LINKS, SAME_FIX, NULL},
     {"disk_hangs", "node_down metadata_behind", SAME_NODE, NULL},
     {"link_slow", "node_down metadata_behind", SAME_NODE, NULL},
     {"node_flapping", "node_down metadata_behind", SAME_NODE, NULL},
@@ -121,6 +127,9 @@ static bool fits(const struct rule *rule, const Finding *cause, const Finding *e
 {
     if (cause->severity <= SEVERITY_NOTE || strcmp(cause->code, rule->cause) != 0) {
         return false;
+    }
+    if (rule->scope == SAME_FIX) {
+        return cause->fix[0] != '\0' && strstr(effect->fix, cause->fix) != NULL;
     }
     if (rule->scope == SAME_NODE) {
         return node_of(cause) != 0 && node_of(cause) == node_of(effect);

@@ -291,10 +291,43 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
     node->throttle_bytes_per_s = answer != NULL ? answer->throttle_bytes_per_s : 0;
 }
 
+static bool names_node(const char *text, unsigned long node)
+{
+    for (const char *at = strcasestr(text, "node "); at != NULL; at = strcasestr(at + 1, "node ")) {
+        if (strtoul(at + strlen("node "), NULL, 10) == node) {
+            return node != 0;
+        }
+    }
+    return false;
+}
+
+/* Only the ends of a cut link know that a certificate is the cause. Without memory, the old advice stays. */
+static void explain_cut_links(Cairn__Native__SurveyResponse *whole)
+{
+    for (size_t i = 0; i < whole->n_findings; i++) {
+        Cairn__Native__Finding *cut = whole->findings[i];
+        if (strcmp(cut->code, "link_cut") != 0 || strncmp(cut->text, "Node ", strlen("Node ")) != 0) {
+            continue;
+        }
+        for (size_t k = 0; k < whole->n_findings; k++) {
+            const Cairn__Native__Finding *f = whole->findings[k];
+            bool is_cause = strncmp(f->code, "certificate_", strlen("certificate_")) == 0 &&
+                            strstr(f->text, "TLS handshakes") != NULL &&
+                            names_node(f->text, strtoul(cut->text + strlen("Node "), NULL, 10));
+            char *fix = is_cause && cut->fix[0] != '\0' ? strdup(f->fix) : NULL;
+            if (fix != NULL) {
+                free(cut->fix);
+                cut->fix = fix;
+            }
+        }
+    }
+}
+
 void merge_survey_begin(Cairn__Native__SurveyResponse *whole)
 {
     message_sort(whole, "partitions", by_place, false);
     merge_order_findings(whole, 0);
+    explain_cut_links(whole);
     for (size_t i = 0; i < whole->n_nodes; i++) {
         take_logs(whole->nodes[i], whole->nodes[i]->node == whole->node ? whole : NULL);
     }
@@ -421,5 +454,6 @@ bool merge_survey(Cairn__Native__SurveyResponse *whole, Cairn__Native__SurveyNod
         take_partitions(whole, part);
     }
     merge_order_findings(whole, ordered);
+    explain_cut_links(whole);
     return part == NULL || take_decisions(whole, part);
 }

@@ -47,6 +47,7 @@ static void on_connect(struct env *env, void *data, int status, struct env_conn 
     peer->life.refused_ms = status == ERR_REFUSED ? env_now_ms(env) : 0;
     if (status != 0) {
         peer->tried = true;
+        peer->failed_handshakes = 0;
         complain(peer, status);
         dial_later(&peer->dials[lane]);
         return;

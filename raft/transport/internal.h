@@ -191,6 +191,7 @@ struct peer {
     struct quality quality;
     bool requires_tls;       /* it has refused plaintext */
     uint64_t plain_until_ms; /* TLS to it has failed */
+    uint32_t failed_handshakes; /* of TLS, in a row */
     UT_hash_handle hh;
 };
 
@@ -314,7 +315,7 @@ const struct tls_context *secure_context(const struct peer *peer); /* to call it
 /* Whether @link may speak for @node. Errors: ERR_TLS with @text. */
 int secure_check(const struct link *link, uint32_t node, char *text) MUST_USE;
 bool secure_refused(struct link *link, int err); /* true: the peer only wants TLS, and the next attempt has it */
-void secure_link_ends(struct link *link);
+void secure_link_ends(struct link *link, int err);
 bool secure_outdated(const struct link *link, uint64_t now_ms); /* it does not fit the mode any more */
 
 /* handshake.c */

@@ -129,7 +129,7 @@ void link_close(struct link *link, const char *reason, int err)
         assert(t->strangers > 0);
         t->strangers--;
     }
-    secure_link_ends(link);
+    secure_link_ends(link, err);
     link->state = LINK_CLOSING;
     link->peer = NULL;
     list_remove(&link->flush_link);

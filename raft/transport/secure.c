@@ -2,11 +2,15 @@
  *
  * Nodes learn of a new mode at different times, and a node that was down knows an old one. So a node with a certificate
  * answers TLS in every mode, and calls with TLS whoever asks for it. Then any two modes work together. */
+#include "raft/transport/secure.h"
+
 #include <stdio.h>
 
 #include "proto/base/mutant.h"
 #include "proto/tls/tls_name.h"
 #include "raft/transport/internal.h"
+
+#define HANDSHAKES_FAILED_MIN 3 /* a peer that is stopping or busy also ends one */
 
 void transport_set_tls(struct transport *t, enum tls_mode mode, const struct tls_context *context)
 {
@@ -28,6 +32,19 @@ bool transport_peer_encrypted(const struct transport *t, uint32_t node)
 
     return transport_peer_up(t, node) && peer->out[TRANSPORT_URGENT]->stream.tls != NULL &&
            peer->out[TRANSPORT_DATA]->stream.tls != NULL;
+}
+
+enum transport_tls_fault transport_peer_tls_fault(const struct transport *t, uint32_t node)
+{
+    const struct peer *peer = peer_find(t, node);
+
+    if (peer == NULL || transport_peer_up(t, node)) {
+        return TRANSPORT_TLS_NO_FAULT;
+    }
+    if ((t->tls_mode == TLS_REQUIRED || peer->requires_tls) && secure_context(peer) == NULL) {
+        return TRANSPORT_TLS_OWN_CERTIFICATE;
+    }
+    return peer->failed_handshakes >= HANDSHAKES_FAILED_MIN ? TRANSPORT_TLS_HANDSHAKES_FAIL : TRANSPORT_TLS_NO_FAULT;
 }
 
 const struct tls_context *secure_context(const struct peer *peer)
@@ -65,8 +82,20 @@ bool secure_refused(struct link *link, int err)
     return secure_context(link->peer) != NULL;
 }
 
-void secure_link_ends(struct link *link)
+/* A node without a valid certificate closes the connection without an alert. */
+static bool has_failed_handshake(const struct link *link, int err)
 {
+    const struct stream *s = &link->stream;
+
+    return link->state != LINK_UP &&
+           (err == ERR_TLS || (err == ERR_CLOSED && s->ended && s->state == STREAM_HANDSHAKE));
+}
+
+void secure_link_ends(struct link *link, int err)
+{
+    if (link->outgoing && link->peer != NULL && (link->stream.tls != NULL || link->state == LINK_UP)) {
+        link->peer->failed_handshakes = has_failed_handshake(link, err) ? link->peer->failed_handshakes + 1 : 0;
+    }
     if (!link->outgoing || link->peer == NULL || link->stream.tls == NULL) {
         return;
     }

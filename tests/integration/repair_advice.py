@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 """What Cairn tells an operator to do after a failure works: repair_advice.py BUILD_DIR SCENARIO"""
 
+import contextlib
 import os
 import re
 import shutil
+import socket
+import struct
 import subprocess
 import sys
+import threading
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -84,6 +88,15 @@ def run_stop_hook(cairn, node):
     return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
 
 
+def answer_probes(listener, node):
+    """See proto/native/listener_probe.h."""
+    with contextlib.suppress(OSError):
+        while True:
+            with listener.accept()[0] as connection, contextlib.suppress(ConnectionError):
+                connection.recv(8)
+                connection.sendall(b"\xc7CN!" + struct.pack("<II", node, 0))
+
+
 def silent_node(build_dir):
     """To its peers, a suspended node looks like one behind a broken network."""
     with Cluster.started(build_dir) as cluster:
@@ -103,6 +116,13 @@ def silent_node(build_dir):
         cairn.until("node undrain 3 --wait")
         cluster.nodes[3].term()
         cairn.until("cluster check", 1, "cairn node decommission 3")
+
+        # If a firewall resets connections to the peer port, the node seems stopped, but its client port answers.
+        host, port = cluster.nodes[3].address.rsplit(":", 1)
+        with socket.create_server((host, int(port))) as listener:
+            threading.Thread(target=answer_probes, args=(listener, 3), daemon=True).start()
+            printed = cairn.until("cluster check", 1, "node 3 answers on its client port")
+            check(not re.search(r"\bstart |decommission|node replace", printed), printed)
 
 
 def majority_lost(build_dir):

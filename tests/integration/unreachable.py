@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import socket
 import subprocess
 import time
@@ -105,6 +106,8 @@ def check_probes_listeners(env):
         smith.until("cluster check --require-listener kafka", "The cluster is healthy")
         smith.run("cluster check --require-listener kafak", status=1, says="Node 2 was not probed")
         smith.run("cluster check --require-listener kafka --no-probes", status=2)
+        smith.cluster.create_topic("t", 1, replication=2)
+        smith.run("node drain 1 --dry-run", status=1, says="a majority of two needs both")
 
         advertise(two, two.address)
         finding = await_finding(smith, "listener_unreachable_here", "another listener of that node answers")
@@ -142,6 +145,18 @@ def install_expiring_certificate(smith, node):
     check(False, "the node has not loaded the certificate")
 
 
+def await_certificate_advice(smith, node, cause):
+    """The check through `node` begins with `cause`, and blames neither the network nor a stopped node."""
+    words = [smith.program, "cluster", "check", "-b", f"unix:{node.data_dir}/admin.sock"]
+
+    def fits():
+        printed = subprocess.run(words, capture_output=True, text=True, check=False).stdout
+        wrong = re.search(r"repair the network|\bstart |partition recover", printed)
+        return printed.startswith("== " + cause) and not wrong
+
+    wait_until(f"the check through node {node.id} says: {cause}", fits, 90, 1)
+
+
 def expired_certificate(env):
     with Locksmith.of_new_cluster(env.build_dir, 3) as smith:
         three = smith.cluster.nodes[3]
@@ -159,6 +174,17 @@ def expired_certificate(env):
         smith.copy_certificates([three])
         await_finding(smith, "node_recovering", "Node 3", "tls")
         check(not findings(smith, "certificate_invalid", "tls"), "the renewal has not ended the fault")
+
+        install_expiring_certificate(smith, three)
+        two = smith.cluster.nodes[2]
+        two.term()
+        two.start()
+        await_certificate_advice(smith, two, "Node 3 has no valid certificate")
+        await_certificate_advice(smith, smith.cluster.nodes[1], "Node 3 has no valid certificate")
+        three.term()
+        three.start()
+        await_certificate_advice(smith, three, "Node 3 has no valid certificate")
+        await_certificate_advice(smith, two, "Node 3 fails TLS handshakes")
 
 
 TESTS = {test.__name__: test for test in (unreachable_listener, check_probes_listeners, expired_certificate)}

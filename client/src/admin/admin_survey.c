@@ -1,5 +1,6 @@
 /* Asks one node for the whole cluster, then all other nodes for themselves, and merges the answers. */
 #include <cairn/operate.h>
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 
 #include "client/src/admin/admin_listeners.h"
 #include "client/src/admin/admin_result.h"
+#include "client/src/admin_call.h"
 #include "proto/native/merge.h"
 
 #define NODE_TIMEOUT_MS 3000u
@@ -191,6 +193,94 @@ static bool probe_listeners(Cairn__Native__SurveyResponse *whole, const char *re
     return ok;
 }
 
+/* ---- nodes that seem stopped to their peers, because a firewall refuses connections ---- */
+
+#define FIX_PEER_PORT "repair the network between the nodes (firewall of the peer port)"
+
+static bool advises_start(const Cairn__Native__Finding *f)
+{
+    return strncmp(f->fix, "start ", strlen("start ")) == 0 || strstr(f->fix, ", and start it") != NULL;
+}
+
+static bool replace_text(char **text, const char *with)
+{
+    char *copy = strdup(with);
+
+    if (copy != NULL) {
+        free(*text);
+        *text = copy;
+    }
+    return copy != NULL;
+}
+
+/* Takes back the advice to start, replace or remove @node, and to recover from its loss. */
+static bool correct_advice(const Cairn__Native__SurveyResponse *whole, Cairn__Native__Finding *f, uint32_t node)
+{
+    char down[32];
+    char start[32];
+    char removal[48];
+    char text[ERRMSG_SIZE];
+    char *recovery = strstr(f->fix, "; if most nodes are gone for good");
+
+    (void)snprintf(down, sizeof down, "Node %u is down", node);
+    (void)snprintf(start, sizeof start, "start node %u", node);
+    (void)snprintf(removal, sizeof removal, "cairn node decommission %u", node);
+    bool is_down = strcmp(f->code, "node_down") == 0 && strncmp(f->text, down, strlen(down)) == 0;
+    bool starts_it = strncmp(f->fix, start, strlen(start)) == 0 && !isdigit((unsigned char)f->fix[strlen(start)]);
+    bool starts_all =
+        strncmp(f->fix, "start the", strlen("start the")) == 0 && strcmp(f->code, "node_awaits_disk") != 0;
+
+    if (recovery != NULL) {
+        *recovery = '\0';
+    }
+    if (!(is_down && advises_start(f)) && !starts_it && !starts_all && strcmp(f->fix, removal) != 0) {
+        return true;
+    }
+    (void)snprintf(text, sizeof text, "node %u answers on its client port: " FIX_PEER_PORT, node);
+    if (!replace_text(&f->fix, text)) {
+        return false;
+    }
+    (void)snprintf(text, sizeof text, "Node %u is running, but node %u cannot reach it", node, whole->node);
+    return !is_down || replace_text(&f->text, text);
+}
+
+static bool find_running_nodes(Cairn__Native__SurveyResponse *whole)
+{
+    typedef Cairn__Native__ProbedListener Listener;
+    Listener *listeners = calloc(whole->n_nodes + 1, sizeof *listeners);
+    Listener **probed = (Listener **)calloc(whole->n_nodes + 1, sizeof *probed);
+    struct uuid cluster = {0};
+    bool ok = listeners != NULL && probed != NULL;
+    bool any_stopped = false;
+    size_t n = 0;
+
+    for (size_t i = 0; i < whole->n_findings; i++) {
+        any_stopped |= strcmp(whole->findings[i]->code, "node_down") == 0 && advises_start(whole->findings[i]);
+    }
+    for (size_t i = 0; ok && any_stopped && i < whole->n_nodes; i++) {
+        if (!whole->nodes[i]->alive) {
+            cairn__native__probed_listener__init(&listeners[n]);
+            listeners[n].node = whole->nodes[i]->node;
+            listeners[n].address = whole->nodes[i]->address;
+            probed[n] = &listeners[n];
+            n++;
+        }
+    }
+    if (whole->cluster_id.len == sizeof cluster) {
+        memcpy(&cluster, whole->cluster_id.data, sizeof cluster);
+    }
+    ok = ok && admin_probe_listeners(&cluster, probed, n);
+    for (size_t i = 0; ok && i < n; i++) {
+        bool runs = listeners[i].outcome == PROBE_REACHED || listeners[i].outcome == PROBE_OTHER_LISTENER;
+        for (size_t k = 0; ok && runs && k < whole->n_findings; k++) {
+            ok = correct_advice(whole, whole->findings[k], listeners[i].node);
+        }
+    }
+    free((void *)probed);
+    free(listeners);
+    return ok;
+}
+
 /* ---- the result ---- */
 
 static struct cairn_survey_partition partition_of(const Cairn__Native__SurveyPartition *p)
@@ -315,6 +405,10 @@ static int run_survey(struct cairn_client *client, unsigned what, bool probes, c
     merge_survey_begin(whole);
     ok = ask_others(client, what, timeout_ms < NODE_TIMEOUT_MS ? timeout_ms : NODE_TIMEOUT_MS, whole) &&
          (!probes || probe_listeners(whole, required));
+    /* Behind admin.sock the command has dialled no node yet, so it respects listener.probes = false. */
+    if (ok && probes && (whole->n_listeners > 0 || !client->admin_socket)) {
+        ok = find_running_nodes(whole);
+    }
     if (!ok) {
         message_free(whole);
     }

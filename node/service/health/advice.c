@@ -4,6 +4,7 @@
 
 #include "node/service/service_internal.h"
 #include "raft/transport/quality.h"
+#include "raft/transport/secure.h"
 
 enum node_state advice_node_state(const struct service *s, uint32_t node)
 {
@@ -15,6 +16,9 @@ enum node_state advice_node_state(const struct service *s, uint32_t node)
     }
     if (q.is_stopped) {
         return NODE_STATE_STOPPED;
+    }
+    if (transport_peer_tls_fault(cluster_transport(c), node) != TRANSPORT_TLS_NO_FAULT) {
+        return NODE_STATE_NO_TLS;
     }
     return q.is_heard || cluster_node_heard_by_others(c, node) ? NODE_STATE_UNREACHABLE : NODE_STATE_SILENT;
 }
@@ -31,7 +35,11 @@ const char *advice_for_node(const struct service *s, uint32_t node, const char *
     if (state == NODE_STATE_STOPPED) {
         return if_stopped;
     }
-    (void)snprintf(fix, ERRMSG_SIZE, "node %u %s", node, advice[state]);
+    if (state == NODE_STATE_NO_TLS) {
+        (void)snprintf(fix, ERRMSG_SIZE, ADVICE_CERTIFICATE);
+    } else {
+        (void)snprintf(fix, ERRMSG_SIZE, "node %u %s", node, advice[state]);
+    }
     return fix;
 }
 
@@ -39,9 +47,17 @@ const char *advice_for_missing(const struct service *s, const char *if_stopped)
 {
     const struct metadata_fsm *m = service_metadata(s);
     uint32_t count[NODE_STATE_ALIVE + 1] = {0};
+    uint32_t voters[CORE_MEMBERS_MAX];
+    uint32_t n_voters = service_metadata_voters(s, voters);
 
+    for (uint32_t i = 0; i < n_voters; i++) { /* after a start without a quorum, the metadata may list no nodes */
+        count[advice_node_state(s, voters[i])]++;
+    }
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         count[advice_node_state(s, metadata_fsm_node_at(m, i)->node)]++;
+    }
+    if (count[NODE_STATE_NO_TLS] > 0) {
+        return ADVICE_CERTIFICATE;
     }
     if (count[NODE_STATE_SILENT] > 0) {
         return "check the machines and the network (firewall, MTU) of the nodes that do not answer: cairn node list";

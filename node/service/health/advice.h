@@ -7,10 +7,16 @@
 
 struct service;
 
+/* proto/api/problems.c finds the consequences of a certificate by this text in their fixes. */
+#define ADVICE_CERTIFICATE                                                                                             \
+    "the nodes need valid certificates to connect: cairn cluster cert --dir DIR --renew, and copy the files to "       \
+    "tls.dir"
+
 enum node_state {
     NODE_STATE_STOPPED,     /* nothing listens on its peer port */
     NODE_STATE_SILENT,      /* its machine is off, it hangs, or the network drops its packets */
     NODE_STATE_UNREACHABLE, /* it runs, but this node has no working link to it */
+    NODE_STATE_NO_TLS,      /* its certificate or that of this node prevents a link */
     NODE_STATE_ALIVE
 };
 enum node_state advice_node_state(const struct service *s, uint32_t node);

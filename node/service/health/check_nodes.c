@@ -179,7 +179,7 @@ static void advise_node_down(const struct check *c, uint32_t node, uint32_t lack
 
     if (advice_node_state(c->service, node) != NODE_STATE_STOPPED) {
         size_t at = strlen(advice_for_node(c->service, node, "", fix));
-        if (c->survey->stale) {
+        if (c->survey->stale && advice_node_state(c->service, node) != NODE_STATE_NO_TLS) {
             snprintf(fix + at, ERRMSG_SIZE - at, "; run this check through it too, because node %u may be cut off",
                      service_self(c->service));
         }

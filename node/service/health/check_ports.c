@@ -3,12 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/service/health/service_check.h"
+#include "node/cluster/condition.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/token_roles.h"
+#include "node/service/health/advice.h"
+#include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 #include "proto/auth/jwks.h"
+#include "raft/transport/secure.h"
 
 #define RENEW "cairn cluster cert --dir DIR --renew, and copy the files to tls.dir"
 
@@ -40,12 +43,48 @@ static void check_certificate(struct check *c, enum tls_role role)
     }
 }
 
+static void report_no_certificate(struct check *c, uint32_t node)
+{
+    check_add(c, CHECK_ERROR, "certificate_invalid", ADVICE_CERTIFICATE,
+              "Node %u has no valid certificate, so its TLS handshakes with other nodes fail", node);
+}
+
+static void check_handshakes(struct check *c, uint32_t node)
+{
+    struct cluster *cluster = service_cluster(c->service);
+
+    /* The node that checks the whole cluster may have lost its link to that node, and with it the report. */
+    if (!c->whole && cluster_port(cluster, PORT_PEERS)->mode == TLS_REQUIRED && cluster_node_link_cut(cluster, node) &&
+        (cluster_node_condition(cluster, node) & NODE_CERTIFICATE_INVALID) != 0) {
+        report_no_certificate(c, node);
+    }
+    if (advice_node_state(c->service, node) != NODE_STATE_NO_TLS) {
+        return;
+    }
+    if (transport_peer_tls_fault(cluster_transport(cluster), node) == TRANSPORT_TLS_OWN_CERTIFICATE) {
+        report_no_certificate(c, cluster_self(cluster));
+    } else {
+        check_add(c, CHECK_WARNING, "certificate_distrusted", ADVICE_CERTIFICATE,
+                  "Node %u fails TLS handshakes with node %u: probably a certificate has expired, is missing or is "
+                  "not trusted",
+                  node, cluster_self(cluster));
+    }
+}
+
 static void check_links(struct check *c)
 {
+    uint32_t voters[CORE_MEMBERS_MAX];
+    uint32_t n_voters = service_metadata_voters(c->service, voters);
     const struct metadata_fsm *m = service_metadata(c->service);
     struct cluster *cluster = service_cluster(c->service);
     const struct transport *links = cluster_transport(cluster);
 
+    for (uint32_t i = 0; i < n_voters; i++) { /* after a start without a quorum, the metadata may list no nodes */
+        check_handshakes(c, voters[i]);
+    }
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        check_handshakes(c, metadata_fsm_node_at(m, i)->node);
+    }
     for (uint32_t i = 0; cluster_port(cluster, PORT_PEERS)->mode == TLS_PREFERRED && i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         if (transport_peer_up(links, node) && !transport_peer_encrypted(links, node)) {
@@ -117,7 +156,9 @@ void check_ports(struct check *c)
     }
     if (n > 0) {
         check_add(c, cluster_ports_unguarded(cluster) ? CHECK_WARNING : CHECK_NOTE, "ports_open",
-                  "cairn cluster cert --help; or, to leave them open, insecure = true in cairnd.conf",
+                  cluster_ports_unguarded(cluster)
+                      ? "cairn cluster cert --help; or, to leave them open, insecure = true in cairnd.conf"
+                      : "nothing, if you trust the whole network; otherwise: cairn cluster cert --help",
                   "Node %u has ports on the network that do not require both TLS and authentication: %s",
                   cluster_self(cluster), open);
     }
