@@ -189,6 +189,22 @@ static bool sample(struct group_peer *peer)
     return c->vain_ms / COPY_YIELD_MS > vain_ms / COPY_YIELD_MS;
 }
 
+#define RANK_REFUSED GROUP_COPY_PAUSED
+#define RANK_NO_TURN (RANK_REFUSED + 1)
+
+/* Lower ranks get their turns first. A full voter that refuses its entries must not keep other copies waiting, such as
+ * the moves that would give it room. */
+static unsigned rank_of(const struct group_peer *peer)
+{
+    enum group_copy_kind kind = kind_of(peer);
+    bool wants_files = peer->term == 0 || peer->extract_next != 0 || peer->wish.serial != 0;
+
+    if (kind == GROUP_COPY_PAUSED || (peer->full && !votes(peer))) {
+        return RANK_NO_TURN;
+    }
+    return peer->full && peer->again && !wants_files ? RANK_REFUSED : kind;
+}
+
 static void give_turns(struct group_host *host)
 {
     struct group_copies *copies = &host->copies;
@@ -196,10 +212,10 @@ static void give_turns(struct group_host *host)
     struct group_peer *turns[COPIES_AT_ONCE] = {NULL};
     uint32_t n = 0;
 
-    for (enum group_copy_kind kind = GROUP_COPY_REPAIR; kind < GROUP_COPY_PAUSED; kind++) {
+    for (unsigned rank = GROUP_COPY_REPAIR; rank < RANK_NO_TURN; rank++) {
         list_for_each (pos, &copies->all) {
             struct group_peer *peer = list_entry(pos, struct group_peer, copy.link);
-            if (n < COPIES_AT_ONCE && kind_of(peer) == kind && !is_rebuild(peer) && (!peer->full || votes(peer)) &&
+            if (n < COPIES_AT_ONCE && rank_of(peer) == rank && !is_rebuild(peer) &&
                 host->now_ms - peer->answered_ms < GROUP_BEHIND_MS) {
                 turns[n++] = !in_debt || is_spared(peer) || copy_has_turn(peer) ? peer : NULL;
             }

@@ -87,6 +87,39 @@ static void a_voter_that_the_majority_needs_is_not_throttled(void **state)
     scene_free(s);
 }
 
+/* From now on this node refuses batches, but takes commands. */
+static void fill_log(struct env *env, void *data)
+{
+    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30);
+}
+
+/* Node 3 refuses the copies of groups 0 and 1. After them, node 2 needs one of group 2. */
+static void copies_that_are_refused_let_others_pass(void **state)
+{
+    struct scene *s = scene_new(30, 3);
+    struct member *leader = scene_leader(s, 0)->member;
+
+    assert_int_equal(leader->node, 1);
+    group_throttle_set(&leader->throttle, RATE, TAIL_ENTRIES * ENTRY_BYTES);
+    assert_true(sim_node_call(s->machines[3], fill_log, &s->members[3]));
+    for (unsigned i = 0; i < 2 * MISSED; i++) {
+        struct scene_act a = {.mg = &leader->groups[i % 2], .value = i + 1, .size = ENTRY_BYTES, .is_batch = true};
+        assert_true(sim_node_call(s->machines[1], scene_propose, &a));
+        assert_true(sim_world_run_until_true(s->world, scene_act_ended, &a, SCENE_LIMIT));
+    }
+    sim_world_run_for(s->world, SIM_S);
+    sim_node_kill(s->machines[2], SIM_END_KILL);
+    for (unsigned i = 0; i < MISSED; i++) {
+        scene_put(s, &leader->groups[2], i + 1, ENTRY_BYTES);
+    }
+    sim_world_run_for(s->world, SIM_S);
+    scene_start(s, 2);
+    sim_world_run_for(s->world, 5 * SIM_S);
+    assert_true(lacks(s, 0) >= MISSED && lacks(s, 1) >= MISSED);
+    assert_in_range(leader->groups[2].n - s->members[2].groups[2].n, 1, MISSED - 20);
+    scene_free(s);
+}
+
 static void hand_over(struct env *env, void *data)
 {
     struct scene_act *a = data;
@@ -299,6 +332,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_copy_keeps_to_the_rate_but_its_tail_does_not),
         cmocka_unit_test(copies_share_the_rate_and_few_run_at_a_time),
+        cmocka_unit_test(copies_that_are_refused_let_others_pass),
         cmocka_unit_test(a_voter_catches_up_although_more_arrives_than_the_rate),
         cmocka_unit_test(a_voter_that_the_majority_needs_is_not_throttled),
         cmocka_unit_test(a_voter_that_is_far_behind_gets_no_leadership),
