@@ -329,7 +329,9 @@ int group_change(struct group *g, enum core_change_kind kind, uint64_t replica, 
     }
     snprintf(address, sizeof(address), "%" PRIu32 ".%" PRIu64, node, replica);
     host_now(g->host);
-    return moved(g, core_change(g->core, kind, replica, kind == CORE_ADD_LEARNER ? address : NULL, NULL));
+    rv = core_change(g->core, kind, replica, kind == CORE_ADD_LEARNER ? address : NULL, NULL);
+    feed_check(g);
+    return moved(g, rv);
 }
 
 int group_catch_up(struct group *g, uint64_t replica)

@@ -25,7 +25,8 @@ struct group_window {
     struct group_window *next;
     struct group_host *host;
     uint32_t node;
-    uint64_t limit_bytes;
+    const struct group_window *main; /* of the same node, if this one is for its full replicas; else NULL */
+    uint64_t limit_bytes;            /* with @main, that one's limit applies */
     uint64_t bytes;         /* sent and not acknowledged */
     uint64_t reading_bytes; /* being read from disk, to be sent next */
     uint64_t mark_left;     /* of @mark_bytes, which were on the way at @mark_ms: not acknowledged yet */

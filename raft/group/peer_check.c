@@ -18,6 +18,11 @@ static const char *check_progress(const struct group *g, const struct group_peer
     if (peer->term > core_term(g->core)) {
         return "entries are sent to a peer in a future term";
     }
+    /* It may never answer again. */
+    if (peer->way_bytes > 0 && peer->term == core_term(g->core) && core_role(g->core) == CORE_LEADER &&
+        core_config_find(core_config(g->core), peer->replica) == NULL) {
+        return "a replica that was removed still uses the send window";
+    }
     /* A leader only appends to its log, so it still has everything that it was asked to send. */
     if (peer->term == core_term(g->core) && core_role(g->core) == CORE_LEADER && peer->wanted > core_last(g->core)) {
         return "entries beyond the leader's log are due to a peer";

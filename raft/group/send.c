@@ -20,14 +20,15 @@
 #define CAPACITY_SHORT 2 /* these two: enum group_space. To older programs they mean "not full" */
 #define CAPACITY_NEARLY_FULL 3
 
-/* Whether this replica still leads in the term in which its core asked for these entries. */
+/* Whether @peer is a member, and this replica still leads in the term in which its core asked for the entries. */
 static bool is_fed(const struct group_peer *peer)
 {
     const struct group *g = peer->group;
 
     return peer->term != 0 && g->state == GROUP_OPEN && g->fail_err == 0 && !core_failed(g->core) &&
            ((core_role(g->core) == CORE_LEADER && core_term(g->core) == peer->term) ||
-            MUTANT(LATER_TERM_UNDER_EARLIER));
+            MUTANT(LATER_TERM_UNDER_EARLIER)) &&
+           core_config_find(core_config(g->core), peer->replica) != NULL;
 }
 
 static bool is_silent(const struct group_peer *peer)
@@ -82,10 +83,18 @@ void feed_stop(struct group_peer *peer)
     peer->term = 0;
 }
 
+/* A follower can answer a heartbeat, or drop entries and answer, and then go away without acknowledging them. */
+static bool stopped_answering(const struct group_peer *peer)
+{
+    uint64_t since_ms = peer->asked_ms != 0 ? peer->asked_ms : peer->answered_ms;
+
+    return peer->group->host->now_ms - since_ms >= SILENT_MS;
+}
+
 void feed_check(struct group *g)
 {
     for (struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
-        if (peer->way_bytes > 0 && (!is_fed(peer) || is_silent(peer))) {
+        if (peer->way_bytes > 0 && (!is_fed(peer) || stopped_answering(peer))) {
             window_clear(peer);
         }
     }

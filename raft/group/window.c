@@ -3,7 +3,10 @@
  * the follower rejects everything after it.
  *
  * Acknowledgements open the window, and set its size. While they come soon, it grows to twice what was on the way; when
- * they are late, it shrinks. Replicas whose entries do not fit take turns. */
+ * they are late, it shrinks. Replicas whose entries do not fit take turns.
+ *
+ * A replica whose log is full drops entries without a word, so they stay in the window until the leader asks. Such
+ * replicas share a second window of the same size, and so do not hold up those on the node's other disks. */
 #include "raft/group/internal.h"
 
 #include <assert.h>
@@ -16,12 +19,12 @@
 #define WINDOW_LATE_MS 500 /* acknowledgements on a slow connection take about this long */
 
 /* NULL: out of memory. */
-static struct group_window *window_get(struct group_host *host, uint32_t node)
+static struct group_window *window_get(struct group_host *host, uint32_t node, const struct group_window *main_window)
 {
     struct group_window *w;
 
     for (w = host->windows; w != NULL; w = w->next) {
-        if (w->node == node) {
+        if (w->node == node && w->main == main_window) {
             return w;
         }
     }
@@ -29,6 +32,7 @@ static struct group_window *window_get(struct group_host *host, uint32_t node)
     if (w != NULL) {
         w->host = host;
         w->node = node;
+        w->main = main_window;
         w->limit_bytes = WINDOW_MIN_BYTES;
         list_init(&w->waiting);
         list_init(&w->rebuilds_waiting);
@@ -52,7 +56,8 @@ void windows_free(struct group_host *host)
 static uint64_t room_of(const struct group_window *w)
 {
     uint64_t used = w->bytes + w->reading_bytes;
-    uint64_t room = used < w->limit_bytes ? w->limit_bytes - used : 0;
+    uint64_t limit = w->main != NULL ? w->main->limit_bytes : w->limit_bytes;
+    uint64_t room = used < limit ? limit - used : 0;
 
     return room < GROUP_SEND_MAX_BYTES ? room : GROUP_SEND_MAX_BYTES;
 }
@@ -73,13 +78,16 @@ static void window_wait(struct group_peer *peer)
 struct group_window *window_of(struct group_peer *peer)
 {
     struct group_window *w = peer->window;
+    bool refuses = peer->full && peer->again && peer->group->reserve_percent < 100;
 
-    if (w == NULL || w->node != peer->node) {
-        if (w != NULL) {
-            window_clear(peer);
-        }
-        peer->window = window_get(peer->group->host, peer->node);
+    if (w != NULL && (peer->reading || (w->node == peer->node && refuses == (w->main != NULL)))) {
+        return w;
     }
+    if (w != NULL) {
+        window_clear(peer);
+    }
+    w = window_get(peer->group->host, peer->node, NULL);
+    peer->window = w != NULL && refuses ? window_get(peer->group->host, peer->node, w) : w;
     return peer->window;
 }
 

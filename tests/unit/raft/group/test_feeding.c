@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "raft/group/internal.h"
+
 #define SLOW_BYTES_PER_S 660000
 
 /* A slow connection from @mg's node to the others. */
@@ -214,6 +216,85 @@ static void a_follower_whose_disk_is_full_waits_and_catches_up(void **state)
     scene_free(s);
 }
 
+#define REFUSING_GROUPS 4
+
+/* From now on this node refuses batches, but takes commands. */
+static void act_fill_log(struct env *env, void *data)
+{
+    wal_keep_room(((struct member *)data)->wal, UINT64_C(4) << 30);
+}
+
+static void act_free_log(struct env *env, void *data)
+{
+    wal_keep_room(((struct member *)data)->wal, 0);
+}
+
+static void act_remove_node_3(struct env *env, void *data)
+{
+    struct mgroup *mg = data;
+
+    assert_int_equal(group_change(mg->g, CORE_REMOVE, member_replica(mg->number, 3), 3), 0);
+}
+
+/* Node 1 leads all groups. In each but group 0, node 3 has refused a batch that is larger than the window. */
+static struct scene *scene_with_refused_batches(uint64_t seed)
+{
+    struct scene *s = scene_new(seed, REFUSING_GROUPS + 1);
+
+    (void)scene_leader(s, 0);
+    assert_true(sim_node_call(s->machines[3], act_fill_log, &s->members[3]));
+    for (unsigned i = 1; i <= REFUSING_GROUPS; i++) {
+        struct scene_act a = {.mg = &s->members[1].groups[i], .value = 1, .size = 200000, .is_batch = true};
+        assert_true(sim_node_call(s->machines[1], scene_propose, &a));
+        assert_int_equal(a.rv, 0);
+        wait_committed(s, &a, SCENE_LIMIT);
+    }
+    sim_world_run_for(s->world, 5 * SIM_S);
+    assert_true(s->members[3].groups[1].n < s->members[1].groups[1].n);
+    return s;
+}
+
+static void expect_node_3_to_keep_up(struct scene *s)
+{
+    struct mgroup *mg = &s->members[1].groups[0];
+
+    for (uint64_t i = 1; i <= 10; i++) {
+        scene_put(s, mg, i, 50000);
+    }
+    struct scene_act a = {.mg = &s->members[3].groups[0], .value = mg->n};
+    assert_true(sim_world_run_until_true(s->world, scene_has_everything, &a, 400 * SIM_MS));
+}
+
+static void full_replicas_do_not_hold_up_others(void **state)
+{
+    struct scene *s = scene_with_refused_batches(28);
+
+    expect_node_3_to_keep_up(s);
+    scene_free(s);
+}
+
+/* They have answered since the batches were sent, and never acknowledge them. */
+static void full_replicas_that_go_away_leave_nothing_in_the_window(void **state)
+{
+    for (int removed = 0; removed < 2; removed++) {
+        struct scene *s = scene_with_refused_batches(29);
+
+        for (unsigned i = 1; i <= REFUSING_GROUPS; i++) {
+            if (removed) {
+                assert_true(sim_node_call(s->machines[1], act_remove_node_3, &s->members[1].groups[i]));
+            }
+            assert_true(sim_node_call(s->machines[3], act_close, &(struct scene_act){.mg = &s->members[3].groups[i]}));
+        }
+        assert_true(sim_node_call(s->machines[3], act_free_log, &s->members[3]));
+        sim_world_run_for(s->world, 10 * SIM_S);
+        for (const struct group_window *w = s->members[1].host->windows; w != NULL; w = w->next) {
+            assert_int_equal(w->bytes, 0);
+        }
+        expect_node_3_to_keep_up(s);
+        scene_free(s);
+    }
+}
+
 static bool has_failed(void *data)
 {
     return ((struct mgroup *)data)->failed != 0;
@@ -414,6 +495,8 @@ int main(void)
         cmocka_unit_test(a_replica_that_is_gone_is_asked_and_not_fed),
         cmocka_unit_test(a_replica_that_is_gone_does_not_hold_up_others),
         cmocka_unit_test(a_follower_whose_disk_is_full_waits_and_catches_up),
+        cmocka_unit_test(full_replicas_do_not_hold_up_others),
+        cmocka_unit_test(full_replicas_that_go_away_leave_nothing_in_the_window),
         cmocka_unit_test(a_follower_that_has_lost_acknowledged_entries_stops),
         cmocka_unit_test(late_refusals_stop_nobody),
         cmocka_unit_test(nothing_follows_a_first_message_until_it_is_acknowledged),
