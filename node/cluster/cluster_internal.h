@@ -364,6 +364,7 @@ struct leaders {
     uint64_t next_all_ms;
     uint32_t own;         /* how many groups this node leads */
     uint32_t full_shards; /* one bit for each local shard whose log is full */
+    uint64_t map_revision; /* of the shard map, when the peers were last told which groups are in full logs */
 };
 
 void leaders_init(struct cluster *c);

@@ -376,6 +376,10 @@ void leaders_turn(struct cluster *c)
 {
     struct hints *h;
     struct list *pos;
+    if (c->leaders.full_shards != 0 && c->leaders.map_revision != shard_map_revision(c->shards)) {
+        c->leaders.map_revision = shard_map_revision(c->shards);
+        leaders_tell_fitness(c); /* a replica may have left a full log for another one */
+    }
     if (list_empty(&c->leaders.announce)) {
         return;
     }

@@ -175,13 +175,15 @@ const struct schedule_status *survey_schedule(const struct service_survey *v, co
 static enum survey_move judge_targets(const struct service *s, struct survey_partition *out)
 {
     uint32_t wanted = metadata_partition_wanted(out->p);
+    bool has_learner = out->size != NULL && out->size->health.members > out->size->health.voters;
     uint32_t alive = 0;
 
     for (const struct metadata_replica *r = out->p->replicas; r < out->p->replicas + wanted; r++) {
         bool lives = service_node_presumed_alive(s, r->node);
         bool is_filled = r->adding || (r->wanted_shard != 0 && !r->renew);
+        bool is_placed = r->adding || has_learner; /* before that, a successor on another disk is in no log yet */
         if (((is_filled || r->renew) && !lives) ||
-            (is_filled && cluster_log_full(service_cluster(s), r->node, out->p->group))) {
+            (is_filled && is_placed && cluster_log_full(service_cluster(s), r->node, out->p->group))) {
             out->target = r->node;
             return lives ? SURVEY_MOVE_NO_ROOM : SURVEY_MOVE_TARGET_DEAD;
         }
