@@ -51,6 +51,7 @@ def refusals(cairn, node):
     move = f"partition move t/0 --node {node.id}"
     cairn.run(f"{move} --dir /absent", status=2, says=disk(node, "b"))
     cairn.run(f"{move} --shard 2", status=2, says="no shard 2")
+    cairn.run(f"{move} --shard=-1", status=2, says=' --shard: "-1"')
     cairn.run("partition move t/0 --node 9 --shard 0", status=1, says="not part of the cluster")
     cairn.run(f"partition move t/99 --node {node.id} --shard 0", status=1, says="no partition 99")
     for words in (move, f"{move} --dir /a --shard 0", f"{move} --from-dir /a", "partition move t/0 --dir /a"):

@@ -51,7 +51,7 @@ static int parse_nodes(const struct command *command, const char *text, uint32_t
         int64_t number;
         int rv;
         snprintf(one, sizeof one, "%.*s", comma == NULL ? 15 : (int)(comma - text), text);
-        rv = cli_number(command, "--to", one, 1, UINT32_MAX, &number);
+        rv = cli_number(command, "to", one, 1, UINT32_MAX, &number);
         if (rv != EXIT_OK) {
             return rv;
         }
@@ -98,7 +98,7 @@ static int move_to_disk(struct cli *cli, const struct command *command, const st
     if (a->from_dir != NULL && (count > 0 || a->to != NULL)) {
         return cli_usage(command, "--from-dir moves all replicas of a directory, and takes no partition and no --to");
     }
-    int rv = a->shard != NULL ? cli_number(command, "--shard", a->shard, 0, UINT32_MAX, &shard) : EXIT_OK;
+    int rv = a->shard != NULL ? cli_number(command, "shard", a->shard, 0, UINT32_MAX, &shard) : EXIT_OK;
     if (rv == EXIT_OK) {
         rv = parse_nodes(command, a->to, nodes, &m.n_nodes);
     }

@@ -7,6 +7,7 @@
 #include "client/cli/output/json.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/native/merge.h"
+#include "proto/native/recover.pb-c.h"
 
 #define METADATA "__cluster_metadata"
 #define COORDINATORS "__consumer_offsets"
@@ -45,9 +46,31 @@ struct run {
     size_t left_out;
 };
 
-/* A new replica that has got nothing yet is not damaged, but it is of no use either. */
-static const char *state_text(const struct cairn_copy *c)
+/* Whether the copy at @index is still being filled: it has never become a voter, and another copy has more. */
+static bool is_partial(const struct cairn_recovery *r, size_t index)
 {
+    const Cairn__Native__RecoverPartitionResponse *response = admin_answer_of(r);
+    const Cairn__Native__PartitionCopy *copy = response->copies[index];
+    bool votes = false;
+    bool is_behind = false;
+
+    for (size_t i = 0; i < copy->n_voters; i++) {
+        votes |= copy->voters[i] == copy->replica;
+    }
+    for (size_t i = 0; i < r->copy_count; i++) {
+        is_behind |= r->copies[i].entries > copy->last;
+    }
+    return !votes && is_behind;
+}
+
+/* A new replica that has got nothing yet is not damaged, but it is of no use either. */
+static const char *state_text(const struct cairn_recovery *r, size_t index)
+{
+    const struct cairn_copy *c = &r->copies[index];
+
+    if (c->state == CAIRN_COPY_WHOLE && c->entries > 0 && is_partial(r, index)) {
+        return "partial";
+    }
     return states[c->state == CAIRN_COPY_WHOLE && c->entries == 0 ? CAIRN_COPY_EMPTY : c->state];
 }
 
@@ -101,7 +124,8 @@ static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
         snprintf(cells[0], HUMAN_SIZE, "%u", c->node);
         snprintf(cells[1], HUMAN_SIZE, c->entries > 0 ? "%llu" : "-", (unsigned long long)c->entries);
         snprintf(cells[2], HUMAN_SIZE, c->end_offset >= 0 ? "%lld" : "-", (long long)c->end_offset);
-        table_add(t, cells[0], state_text(c), cells[1], cells[2], c->time_ms > 0 ? human_utc(c->time_ms, cells[3]) : "-");
+        table_add(t, cells[0], state_text(r, i), cells[1], cells[2],
+                  c->time_ms > 0 ? human_utc(c->time_ms, cells[3]) : "-");
     }
     table_print(t, cli);
     table_free(t);
@@ -119,7 +143,7 @@ static void add_plan(struct run *run, const char *topic, uint32_t partition, con
     for (size_t i = 0; i < r->copy_count; i++) {
         const struct cairn_copy *c = &r->copies[i];
         json_array_append_new(copies, json_pack("{s:I, s:s, s:I, s:I, s:I}", "node", (json_int_t)c->node, "state",
-                                                state_text(c), "entries", (json_int_t)c->entries, "end_offset",
+                                                state_text(r, i), "entries", (json_int_t)c->entries, "end_offset",
                                                 (json_int_t)c->end_offset, "time_ms", (json_int_t)c->time_ms));
     }
     json_array_append_new(run->plans, json_pack("{s:s, s:I, s:I, s:b, s:s, s:o, s:b}", "topic", topic, "partition",
