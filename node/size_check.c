@@ -112,11 +112,42 @@ static bool is_first_in_directory(const struct identity *id, uint32_t shard)
     return shard == 0 || log_dirs_disk(id, shard) == shard + 1;
 }
 
+/* A disk that is mounted inside another one does not count. */
+static bool shares_disk_inside(const char *inner, const char *outer)
+{
+    char inner_path[PATH_MAX];
+    char outer_path[PATH_MAX];
+    struct stat a;
+    struct stat b;
+
+    if (realpath(inner, inner_path) == NULL || realpath(outer, outer_path) == NULL || stat(inner, &a) != 0 ||
+        stat(outer, &b) != 0) {
+        return false;
+    }
+    size_t length = strlen(outer_path);
+    return a.st_dev == b.st_dev && strncmp(inner_path, outer_path, length) == 0 && inner_path[length] == '/';
+}
+
+static void check_nesting(const struct config *c, FILE *out)
+{
+    for (uint32_t i = 0; i < c->n_log_dirs; i++) {
+        for (uint32_t k = 0; k < c->n_log_dirs; k++) {
+            if (shares_disk_inside(c->log_dirs.items[i].path, c->log_dirs.items[k].path)) {
+                (void)fprintf(out,
+                              "cairnd: warning: log.dirs: %s is inside %s, on the same file system; mount its disk, or "
+                              "list a directory of another disk\n",
+                              c->log_dirs.items[i].path, c->log_dirs.items[k].path);
+            }
+        }
+    }
+}
+
 void size_check_warn(const struct config *c, FILE *out)
 {
     struct identity_params params = safety_identity_params(c);
     struct identity *id = load_node(c, &params);
 
+    check_nesting(c, out);
     if (id == NULL) {
         return;
     }

@@ -9,7 +9,7 @@
 
 /* For --check-config: prints a warning to @out for each directory that holds more than its limit, or whose limit
  * shrinks because shards are added. It prints nothing for a new node, or if the logs cannot be found or read. The node
- * may be running. */
+ * may be running. It also warns of a directory inside another one, for any node. */
 void size_check_warn(const struct config *c, FILE *out);
 /* With "log.max.bytes = auto", refuses a new directory that would take space from another one on its file system.
  * Errors: ERR_CONFIG with @errmsg. */

@@ -47,10 +47,23 @@ def warns_of_the_directory_that_holds_too_much(cairnd, names, enough, too_little
         check(not warnings(node, enough), "a warning although the logs fit")
 
 
+def warns_of_a_nested_directory(cairnd):
+    with Cluster(cairnd, nodes=1, shards=3, config=CONFIG) as cluster:
+        node = cluster.nodes[1]
+        dirs = [Path(cluster.dir, name) for name in ("a", "ab", "a/b")]
+        for path in dirs:
+            path.mkdir()
+        node.config["log.dirs"] = ",".join(map(str, dirs))
+        done = subprocess.run(node.command(["--check-config"]), capture_output=True, text=True, check=False)
+        check(done.returncode == 0 and done.stderr.count("is inside") == 1, done.stderr)
+        check(f"{dirs[2]} is inside {dirs[0]}," in done.stderr, done.stderr)
+
+
 def main():
     cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
     warns_of_the_directory_that_holds_too_much(cairnd, [], enough="256M", too_little="128M")
     warns_of_the_directory_that_holds_too_much(cairnd, ["a", "b"], enough="448M", too_little="192M")
+    warns_of_a_nested_directory(cairnd)
 
 
 if __name__ == "__main__":
