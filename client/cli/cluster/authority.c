@@ -284,6 +284,11 @@ bool authority_issue(struct authorities *a, enum holder holder, const char *name
         ok = ok && make_dir(dir) && store(a, stem, "key", made.key) && store(a, stem, "crt", made.certificate);
         if (ok && old != NULL && holder == HOLDER_NODE) {
             warn_of_lost_hosts(stem, old, made.certificate);
+        } else if (ok && renew && keep_hosts) {
+            (void)fail("warning: there was no earlier %s.crt, so the new one has only the advertised names. If clients "
+                       "connect by others, such as a load balancer's, renew with --node %s=HOST,HOST before you copy "
+                       "the files",
+                       stem, name);
         }
     }
     tls_pair_close(&made);

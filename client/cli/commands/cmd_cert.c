@@ -152,6 +152,11 @@ static int run_cert(struct cli *cli, const struct command *command, int argc, ch
         rv = cli_open(cli);
         if (rv == EXIT_OK && cairn_admin_list_clients(cli->client, 0, cli_left_ms(cli), &cluster, &error) != 0) {
             rv = cli_fail(&error);
+            if (a.renew && (error.code == ERR_TIMEOUT || error.code == ERR_TLS)) {
+                (void)fputs("If the certificates have expired, run this on a node's machine with --bootstrap "
+                            "unix:DATA_DIR/admin.sock, or name the nodes with --node ID=HOST,HOST.\n",
+                            stderr);
+            }
         }
     }
     if (rv != EXIT_OK) {
