@@ -37,6 +37,7 @@ static const struct rule rules[] = {
     {"cluster_mismatch", "node_down", SAME_NODE, NULL},
     {"certificate_invalid", "node_not_asked certificate_expires certificate_refused", SAME_NODE, NULL},
     {"certificate_invalid", "certificate_distrusted", ANYWHERE, "has expired"},
+    {"certificate_wrong_host", "node_not_asked", SAME_NODE, "certificate"},
     {"listener_unreachable", "node_not_asked", SAME_NODE, NULL},
     {"certificate_invalid", OF_MISSING_LINKS, SAME_FIX, NULL},
     {"certificate_distrusted", OF_MISSING_LINKS, SAME_FIX, NULL},

@@ -79,6 +79,8 @@ const char *probe_failure_text(const Cairn__Native__ProbedListener *listener, ch
         return "another cluster answers there";
     case PROBE_OTHER_LISTENER:
         return "another listener of that node answers there";
+    case PROBE_WRONG_CERTIFICATE:
+        return "the certificate does not name this host";
     case PROBE_OTHER_NODE:
         (void)snprintf(text, PROBE_TEXT_SIZE, "node %u answers there", listener->answered_node);
         return text;

@@ -19,6 +19,10 @@
 #define PROBE_REQUEST_SIZE 8
 #define PROBE_RESPONSE_SIZE 12
 #define PROBE_TEXT_SIZE 64
+/* The advice for PROBE_OTHER_NODE. */
+#define PROBE_FIX_OTHER_NODE                                                                                           \
+    "set advertised.listeners in its cairnd.conf to an address that leads only to this node, not to another or to a "  \
+    "load balancer for several, and restart it"
 
 /* Wire values. */
 enum probe_outcome {
@@ -31,7 +35,10 @@ enum probe_outcome {
     PROBE_OTHER_PROGRAM,
     PROBE_OTHER_CLUSTER,
     PROBE_OTHER_NODE,
-    PROBE_OTHER_LISTENER
+    PROBE_OTHER_LISTENER,
+    /* A node says these two of its own listener. Its certificate lacks the advertised host, and ... */
+    PROBE_WRONG_CERTIFICATE, /* ... clients probably verify it */
+    PROBE_HOST_NOT_NAMED     /* ... nothing suggests that they do, so this is no failure */
 };
 
 struct probe_result {
@@ -41,7 +48,7 @@ struct probe_result {
 
 static inline bool probe_has_failed(uint32_t outcome)
 {
-    return outcome > PROBE_REACHED;
+    return outcome > PROBE_REACHED && outcome != PROBE_HOST_NOT_NAMED;
 }
 
 void probe_encode_request(const struct uuid *cluster, uint8_t request[PROBE_REQUEST_SIZE]);

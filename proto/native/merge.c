@@ -404,10 +404,14 @@ static bool add_not_asked(Cairn__Native__SurveyResponse *whole, uint32_t node, c
     const char *fix = "check its network, its CPU limit, its log, and its address and version: cairn node list";
     char subject[32];
 
+    if (strstr(why, "its certificate is not accepted") != NULL) {
+        fix = "check the names, dates and CA of its certificate: server.crt in its tls.dir, or without one node.crt";
+    }
     (void)snprintf(subject, sizeof subject, "Node %u ", node);
     for (size_t i = 0; i < whole->n_findings; i++) {
         const Cairn__Native__Finding *f = whole->findings[i];
-        if ((strcmp(f->code, "certificate_invalid") == 0 || strcmp(f->code, "listener_unreachable") == 0) &&
+        if ((strcmp(f->code, "certificate_invalid") == 0 || strcmp(f->code, "listener_unreachable") == 0 ||
+             strcmp(f->code, "certificate_wrong_host") == 0) &&
             strncmp(f->text, subject, strlen(subject)) == 0) {
             fix = f->fix;
         }

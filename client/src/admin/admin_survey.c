@@ -124,6 +124,28 @@ static bool has_answered(const Cairn__Native__SurveyResponse *whole, uint32_t no
     return false;
 }
 
+static bool is_loopback(const char *address)
+{
+    static const char *const starts[] = {"127.", "localhost:", "[::1]:"};
+    bool found = false;
+
+    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+        found |= strncmp(address, starts[i], strlen(starts[i])) == 0;
+    }
+    return found;
+}
+
+/* The loopback address of a node on another machine says nothing here: it may be for that machine's clients. */
+static bool leads_to_other_node(const Cairn__Native__SurveyResponse *whole, const Cairn__Native__ProbedListener *l)
+{
+    for (size_t i = 0; l->outcome == PROBE_OTHER_NODE && i < whole->n_nodes; i++) {
+        if (whole->nodes[i]->node == l->node) {
+            return !is_loopback(l->address) || is_loopback(whole->nodes[i]->address);
+        }
+    }
+    return false;
+}
+
 /* Whether a listener has this name, and this node or this outcome. */
 static bool has_listener(Cairn__Native__ProbedListener **listeners, size_t n, const char *name, uint32_t node,
                          uint32_t outcome)
@@ -148,12 +170,23 @@ static bool add_probe_findings(Cairn__Native__SurveyResponse *whole, Cairn__Nati
         bool is_required = required != NULL && strcmp(l->name, required) == 0;
         enum cairn_severity severity = is_required ? CAIRN_SEVERITY_WARNING : CAIRN_SEVERITY_NOTE;
 
-        if (probe_has_failed(l->outcome) && (is_required || has_listener(probed, n, l->name, 0, PROBE_REACHED))) {
+        if (leads_to_other_node(whole, l)) {
+            ok = add_finding(whole, CAIRN_SEVERITY_ERROR, "listener_unreachable_here", PROBE_FIX_OTHER_NODE,
+                             "Node %u is unreachable from this machine on its listener \"%s\" at %.100s: %s", l->node,
+                             l->name, l->address, probe_failure_text(l, why));
+        } else if (probe_has_failed(l->outcome) &&
+                   (is_required || has_listener(probed, n, l->name, 0, PROBE_REACHED))) {
             ok = add_finding(whole, severity, "listener_unreachable_here",
                              is_required ? FIX_UNREACHABLE : "if clients run here, " FIX_UNREACHABLE,
                              "Node %u is unreachable from this machine on its listener \"%s\" at %.100s: %s", l->node,
                              l->name, l->address, probe_failure_text(l, why));
         }
+    }
+    if (ok && required != NULL && whole->n_listeners == 0) {
+        return add_finding(whole, CAIRN_SEVERITY_WARNING, "listener_unreachable_here",
+                           "ask another node with --bootstrap, or check this one's release and listener.probes",
+                           "No listener was probed: the node that was asked lists none. It may run an older release, "
+                           "or have listener.probes = false");
     }
     for (size_t i = 0; ok && required != NULL && i < whole->n_nodes; i++) {
         uint32_t node = whole->nodes[i]->node;
@@ -178,7 +211,8 @@ static bool probe_listeners(Cairn__Native__SurveyResponse *whole, const char *re
     for (size_t i = 0; probed != NULL && i < whole->n_listeners; i++) {
         Cairn__Native__ProbedListener *l = whole->listeners[i];
         bool is_required = required != NULL && strcmp(l->name, required) == 0;
-        if (l->outcome == PROBE_NONE && has_answered(whole, l->node) && (whole->n_nodes > 1 || is_required)) {
+        if (!probe_has_failed(l->outcome) && has_answered(whole, l->node) && (whole->n_nodes > 1 || is_required)) {
+            l->outcome = PROBE_NONE;
             probed[n++] = l;
         }
     }

@@ -14,6 +14,17 @@
 #include "raft/transport/secure.h"
 
 #define RENEW "cairn cluster cert --dir DIR --renew, and copy the files to tls.dir"
+#define REPLACE_SERVER_FILE                                                                                            \
+    "replace server.crt and server.key in tls.dir; cairn cluster cert --renew does not write them"
+
+/* Whether clients get server.crt, which "cairn cluster cert" does not write. */
+static bool uses_server_file(const struct cluster *cluster)
+{
+    const struct tls_context *shown = cluster_certificate(cluster, TLS_SERVER)->context;
+    const struct tls_context *node = cluster_certificate(cluster, TLS_PEER)->context;
+
+    return shown != NULL && (node == NULL || shown->until_ms != node->until_ms || strcmp(shown->name, node->name) != 0);
+}
 
 static void check_certificate(struct check *c, enum tls_role role)
 {
@@ -33,7 +44,9 @@ static void check_certificate(struct check *c, enum tls_role role)
                   "TLS is switched on, but node %u has no certificate", cluster_self(cluster));
     }
     if (cluster_certificate_expires(cluster, role, text)) {
-        check_add(c, severity, "certificate_expires", RENEW, "%s", text);
+        bool is_server_file =
+            role == TLS_SERVER && uses_server_file(cluster) && own->context->until_ms <= own->context->trusted_until_ms;
+        check_add(c, severity, "certificate_expires", is_server_file ? REPLACE_SERVER_FILE : RENEW, "%s", text);
     }
     if (own->lost_hosts[0] != '\0' && env_now_ms(c->service->env) < own->lost_until_ms) {
         check_add(c, CHECK_NOTE, "certificate_lacks_names",
@@ -146,8 +159,10 @@ void check_ports(struct check *c)
         const struct cluster_port *port = cluster_port(cluster, i);
         if (cluster_certificate_lacks_host(cluster, i, text)) {
             check_add(c, CHECK_WARNING, "certificate_wrong_host",
-                      "cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, and copy the files to tls.dir", "%s",
-                      text);
+                      uses_server_file(cluster)
+                          ? REPLACE_SERVER_FILE
+                          : "cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, and copy the files to tls.dir",
+                      "%s", text);
         }
         if (port->exposed && (port->mode != TLS_REQUIRED ||
                               (i != PORT_PEERS && guard_authentication(c->service, port->name) != AUTHENTICATION_REQUIRED))) {

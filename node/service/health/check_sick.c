@@ -23,7 +23,18 @@ static void check_listeners(struct check *c, uint32_t node)
 
     for (size_t i = 0; report != NULL && i < report->n_listeners; i++) {
         const Cairn__Native__ProbedListener *l = report->listeners[i];
-        if (probe_has_failed(l->outcome)) {
+        if (l->outcome == PROBE_WRONG_CERTIFICATE) {
+            check_add(c, CHECK_ERROR, "certificate_wrong_host",
+                      "cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, and copy the files to its tls.dir; "
+                      "but if that has a server.crt, replace this file",
+                      "Node %u has a certificate that does not name the host of its listener \"%s\" at %s, so clients "
+                      "that verify host names cannot connect",
+                      node, l->name, l->address);
+        } else if (l->outcome == PROBE_OTHER_NODE) {
+            check_add(c, CHECK_ERROR, "listener_unreachable", PROBE_FIX_OTHER_NODE,
+                      "Node %u is unreachable on its listener \"%s\" at %s: %s", node, l->name, l->address,
+                      probe_failure_text(l, why));
+        } else if (probe_has_failed(l->outcome)) {
             check_add(c, CHECK_ERROR, "listener_unreachable",
                       "check advertised.listeners in its cairnd.conf, and the firewalls, DNS records and load "
                       "balancers for that address",
@@ -78,11 +89,13 @@ static void check_condition(struct check *c, uint32_t node)
                                                  : "");
     }
     if ((condition & NODE_CERTIFICATE_INVALID) != 0) {
-        check_add(c, CHECK_ERROR, "certificate_invalid",
-                  "cairn cluster cert --dir DIR --renew, and copy the files to its tls.dir; it needs no restart",
-                  "Node %u has no valid certificate, so clients cannot connect: it has expired or is missing, or that "
-                  "node's clock is wrong",
-                  node);
+        check_add(
+            c, CHECK_ERROR, "certificate_invalid",
+            "if its tls.dir has a server.crt, replace that and server.key; otherwise cairn cluster cert --dir DIR "
+            "--renew, and copy the files there. It needs no restart",
+            "Node %u has no valid certificate, so clients cannot connect: its server.crt, or without one its "
+            "node.crt, has expired or is missing, or that node's clock is wrong",
+            node);
     }
     check_listeners(c, node);
     if (condition == NODE_RECOVERING) {

@@ -11,6 +11,9 @@
 struct comparison {
     uint32_t probed;  /* neighbors that have the listener */
     uint32_t working; /* those of them on which it was reached */
+    uint32_t steady;  /* those of the working ones that have shown no sign of a fault for a while */
+    uint32_t failing; /* those on which it has not worked for long enough to be sure */
+    uint32_t remote;  /* those at whose address any node but this one has answered */
 };
 
 /* Returns @n if no listener has this name. */
@@ -36,8 +39,16 @@ static struct comparison compare(const struct probe_peers *peers, const struct p
         }
         size_t i = find_listener(p->report->listeners, p->report->n_listeners, name);
         if (i < p->report->n_listeners) {
+            const struct probe_history *h = &p->history[i];
+            bool is_misrouted = h->misrouted.rounds >= PROBE_FAULT_ROUNDS;
+            bool works = h->was_reached && h->rounds <= rounds && !is_misrouted;
+
             c.probed++;
-            c.working += p->history[i].was_reached && p->history[i].rounds <= rounds;
+            c.working += works;
+            c.steady += works && h->misrouted.rounds == 0 && h->misrouted.calm_rounds >= PROBE_FAULT_ROUNDS &&
+                        !probe_has_failed(p->report->listeners[i]->outcome);
+            c.failing += is_misrouted || h->rounds > PROBE_FAULT_ROUNDS;
+            c.remote += h->was_reached || (h->misrouted.rounds > 0 && h->misrouted.node != peers->self);
         }
     }
     return c;
@@ -67,16 +78,47 @@ static void choose_neighbors(struct probe_peers *peers)
     }
 }
 
-/* Without another node to compare with, as while that one restarts, the count stays as it is. */
+/* Whether a peer that takes part says nothing about its listeners at present. */
+static bool lacks_reports(const struct probe_peers *peers)
+{
+    bool lacks = false;
+
+    for (const struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
+        lacks |= p->report != NULL ? p->report->n_listeners == 0 : p->is_away;
+    }
+    return lacks;
+}
+
+/* Without another node to compare with, as while that one restarts, only the refusal of a listener that has worked
+ * counts. A timeout could as well be a fault of this node's network. */
 static void count_miss(const struct probe_peers *peers, struct probe_peer *p, size_t i)
 {
     struct probe_history *h = &p->history[i];
     struct comparison others = compare(peers, p, p->report->listeners[i]->name, 1);
+    bool has_closed = others.probed == 0 && (p->was_reached >> i & 1) != 0 && h->failure.outcome == PROBE_REFUSED;
 
-    if (others.working > 0 || MUTANT(PROBE_WITHOUT_COMPARISON)) {
+    if (others.working > 0 || has_closed || MUTANT(PROBE_WITHOUT_COMPARISON)) {
         h->misses = MIN(h->misses + 1, MISSES_MAX);
-    } else if (others.probed > 0 && h->misses > 0) {
-        h->misses--;
+    } else if (others.probed > 0) {
+        h->misses -= h->misses > 0;
+        p->was_reached &= ~(1U << i);
+    }
+}
+
+static void count_round(struct probe_peer *p, size_t i)
+{
+    struct probe_history *h = &p->history[i];
+
+    if (h->was_reached && h->rounds == 0) {
+        p->was_reached |= 1U << i;
+    }
+    h->rounds++;
+    if (h->misrouted.is_new) {
+        h->misrouted.is_new = false;
+        h->misrouted.rounds++;
+        h->misrouted.calm_rounds = 0;
+    } else if (++h->misrouted.calm_rounds >= PROBE_CALM_ROUNDS) {
+        h->misrouted.rounds = 0;
     }
 }
 
@@ -85,7 +127,7 @@ void probe_rules_next_round(struct probe_peers *peers)
     choose_neighbors(peers);
     for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
         for (size_t i = 0; p->is_neighbor && i < p->report->n_listeners; i++) {
-            p->history[i].rounds++;
+            count_round(p, i);
         }
     }
     for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
@@ -100,9 +142,13 @@ void probe_rules_next_round(struct probe_peers *peers)
 void probe_rules_record(struct probe_history *history, struct probe_result result)
 {
     if (result.outcome == PROBE_REACHED || (result.outcome == PROBE_OTHER_NODE && MUTANT(PROBE_ACCEPTS_ANY_NODE))) {
-        *history = (struct probe_history){.was_reached = true};
-    } else {
-        history->failure = result;
+        *history = (struct probe_history){.was_reached = true, .misrouted = history->misrouted};
+        return;
+    }
+    history->failure = result;
+    if (result.outcome == PROBE_OTHER_NODE) {
+        history->misrouted.node = result.answered_node;
+        history->misrouted.is_new = true;
     }
 }
 
@@ -112,6 +158,7 @@ bool probe_rules_is_due(const struct probe_peers *peers, const struct probe_peer
 
     return peer->is_neighbor &&
            (rounds < PROBE_RETRY_ROUNDS || rounds % PROBE_RETRY_ROUNDS == 0 ||
+            (peer->history[i].misrouted.rounds > 0 && peer->history[i].misrouted.node != peers->self) ||
             compare(peers, peer, peer->report->listeners[i]->name, PROBE_FAULT_ROUNDS).working > 0);
 }
 
@@ -119,6 +166,9 @@ struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i)
 {
     const struct probe_history *h = &peer->history[i];
 
+    if (h->misrouted.rounds >= PROBE_FAULT_ROUNDS) {
+        return (struct probe_result){PROBE_OTHER_NODE, h->misrouted.node};
+    }
     if (h->misses >= PROBE_FAULT_ROUNDS) {
         return h->failure.outcome != PROBE_NONE ? h->failure : (struct probe_result){.outcome = PROBE_TIMEOUT};
     }
@@ -126,28 +176,90 @@ struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i)
                                      h->was_reached && h->rounds <= PROBE_FAULT_ROUNDS ? PROBE_REACHED : PROBE_NONE};
 }
 
-/* One peer that reaches the listener clears it. A peer that has never reached it may be in another network, so its word
- * counts only if this node reaches the same listener on most of its neighbors. */
-struct probe_result probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name)
+/* What the peers say about one listener of this node. */
+struct testimony {
+    bool is_reached;
+    struct probe_result misrouted;
+    struct probe_result failure;
+};
+
+/* A peer that has never reached the listener may be in another network, so its word counts only if this node reaches
+ * the same listener on most of its neighbors. An answer of another node needs no comparison, unless the peer has
+ * answered itself and no probe of this node leaves its machine either, as with "localhost" in containers. */
+static struct testimony hear_peers(struct probe_peers *peers, uint32_t i, const char *name)
 {
     struct comparison own = compare(peers, NULL, name, PROBE_FAULT_ROUNDS);
-    struct probe_result fault = {0};
-    bool is_reached = false;
+    bool works_on_only_peer = compare(peers, NULL, name, 1).working > 0;
+    struct testimony t = {0};
 
     for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
         size_t at = p->report != NULL ? find_listener(p->report->results, p->report->n_results, name) : 0;
         if (p->report == NULL || at == p->report->n_results) {
             continue;
         }
-        const Cairn__Native__ProbedListener *result = p->report->results[at];
-        bool counts = (p->has_reached >> i & 1) != 0 || 2 * own.working > own.probed;
+        struct probe_result result = {(enum probe_outcome)p->report->results[at]->outcome,
+                                      p->report->results[at]->answered_node};
+        bool has_reached = (p->has_reached >> i & 1) != 0;
+        bool counts = own.probed == 1 ? works_on_only_peer : has_reached || 2 * own.working > own.probed;
 
-        if (result->outcome == PROBE_REACHED) {
+        if (result.outcome == PROBE_REACHED) {
             p->has_reached |= 1U << i;
-            is_reached = true;
-        } else if (probe_has_failed(result->outcome) && counts && fault.outcome == PROBE_NONE) {
-            fault = (struct probe_result){(enum probe_outcome)result->outcome, result->answered_node};
+            t.is_reached = true;
+        } else if (result.outcome == PROBE_OTHER_NODE) {
+            if (result.answered_node != p->node || has_reached || own.remote > 0) {
+                t.misrouted = result;
+            }
+        } else if (probe_has_failed(result.outcome) && counts && t.failure.outcome == PROBE_NONE) {
+            t.failure = result;
         }
     }
-    return is_reached ? (struct probe_result){0} : fault;
+    return t;
+}
+
+/* A fault ends only if a peer reaches the listener, or if it fails on all nodes. */
+struct probe_verdict probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name,
+                                       struct probe_verdict last)
+{
+    struct testimony t = hear_peers(peers, i, name);
+    struct comparison own = compare(peers, NULL, name, PROBE_FAULT_ROUNDS);
+    bool fails_everywhere = own.failing == own.probed && !lacks_reports(peers);
+
+    if (t.misrouted.outcome != PROBE_NONE) {
+        return (struct probe_verdict){t.misrouted, own.steady > 0 || (last.resigns && !fails_everywhere)};
+    }
+    if (t.is_reached) {
+        return (struct probe_verdict){0};
+    }
+    if (t.failure.outcome != PROBE_NONE) {
+        return (struct probe_verdict){t.failure, true};
+    }
+    return fails_everywhere ? (struct probe_verdict){0} : last;
+}
+
+/* Clients can switch the check of host names off. They are taken to verify them if the certificates of most other nodes
+ * name their hosts, or if that of this node did so until it was replaced and one other still does. */
+bool probe_rules_judge_naming(const struct probe_peers *peers, uint32_t nodes, const char *name, bool lacks_host,
+                              struct probe_naming *naming)
+{
+    uint32_t named = 0;
+
+    if (!lacks_host) {
+        *naming = (struct probe_naming){.had_name = true};
+        return false;
+    }
+    for (const struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
+        size_t i = p->report != NULL ? find_listener(p->report->listeners, p->report->n_listeners, name) : 0;
+        if (p->report != NULL && i < p->report->n_listeners) {
+            uint32_t outcome = p->report->listeners[i]->outcome;
+            named += outcome != PROBE_WRONG_CERTIFICATE && outcome != PROBE_HOST_NOT_NAMED;
+        }
+    }
+    if (named > 0 && (naming->had_name || 2 * named >= nodes)) {
+        naming->rounds = MIN(naming->rounds + 1, PROBE_FAULT_ROUNDS);
+    } else if (named == 0 && !lacks_reports(peers)) {
+        *naming = (struct probe_naming){0};
+    } else if (naming->rounds < PROBE_FAULT_ROUNDS) {
+        naming->rounds = 0;
+    }
+    return naming->rounds == PROBE_FAULT_ROUNDS;
 }

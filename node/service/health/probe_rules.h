@@ -10,6 +10,7 @@
 #define PROBE_ROUND_MS 2000
 #define PROBE_FAULT_ROUNDS 4  /* a listener must fail in so many rounds, while it works on another node */
 #define PROBE_NEIGHBORS 3     /* a node probes so many nodes before it and after it, in the order of their ids */
+#define PROBE_CALM_ROUNDS 15  /* answers of other nodes are forgotten after so many rounds without one */
 #define PROBE_RETRY_ROUNDS 15 /* a listener that works on no node is probed only once in so many rounds */
 
 /* This node's probes of one listener of a peer. */
@@ -18,6 +19,13 @@ struct probe_history {
     bool was_reached;
     uint32_t rounds; /* since it was last reached, or since the probes began */
     uint32_t misses; /* rounds in which it failed and worked elsewhere, less those in which it failed everywhere */
+    /* Behind a load balancer the right node answers now and then, so reaching it does not reset these. */
+    struct {
+        uint32_t node;        /* the latest other node that has answered in its place */
+        bool is_new;          /* that was in this round */
+        uint32_t rounds;      /* with such an answer */
+        uint32_t calm_rounds; /* since the last of them, or since the probes began */
+    } misrouted;
 };
 
 struct probe_peer {
@@ -26,6 +34,8 @@ struct probe_peer {
     uint64_t report_ms;
     uint32_t report_rounds; /* its age */
     bool is_neighbor;
+    bool is_away;         /* it is down or has just started, so its report may still come */
+    uint32_t was_reached; /* a bit for each of its listeners that this node has reached, also before a restart */
     uint32_t has_reached; /* a bit for each listener of this node that the peer has ever reached */
     struct probe_history history[METADATA_LISTENERS_MAX]; /* in the order of the report's listeners */
 };
@@ -36,13 +46,29 @@ struct probe_peers {
     struct probe_peer items[METADATA_NODES_MAX]; /* by ascending id */
 };
 
+/* About one listener of this node. */
+struct probe_verdict {
+    struct probe_result fault; /* PROBE_NONE: it has none */
+    bool resigns;              /* clients would be better off on another node */
+};
+
+/* Whether the certificate of this node names the host of one listener. */
+struct probe_naming {
+    bool had_name;
+    uint32_t rounds; /* for which its lack has looked like a fault */
+};
+
 /* Chooses the neighbors among the peers with a report, and counts the round that has just ended. */
 void probe_rules_next_round(struct probe_peers *peers);
 void probe_rules_record(struct probe_history *history, struct probe_result result);
 /* These two are about the listener with the index @i in the report of @peer. */
 bool probe_rules_is_due(const struct probe_peers *peers, const struct probe_peer *peer, size_t i);
 struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i); /* to report; PROBE_NONE: unclear */
-/* From the peers' reports: the fault of this node's listener with the index @i. PROBE_NONE: it has none. */
-struct probe_result probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name);
+/* From the peers' reports: the verdict that follows @last for this node's listener with the index @i. */
+struct probe_verdict probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name,
+                                       struct probe_verdict last);
+/* For each round of a listener that requires TLS, in a cluster of @nodes: whether its certificate is a fault. */
+bool probe_rules_judge_naming(const struct probe_peers *peers, uint32_t nodes, const char *name, bool lacks_host,
+                              struct probe_naming *naming);
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cluster/condition.h"
+#include "node/cluster/ports.h"
 #include "node/service/health/health_internal.h"
 #include "node/service/health/probe_conn.h"
 #include "node/service/health/probe_rules.h"
@@ -13,6 +14,7 @@
 #include "proto/native/merge.h"
 
 #define REPORT_ROUNDS_MAX 3      /* an older report is dropped */
+#define FIRST_REPORT_MS 30000    /* a peer that has run for so long without a report does not take part */
 #define PAUSE_ROUNDS 5           /* of service_probes_pause() */
 #define FIRST_PROGRAM_VERSION 11 /* programs that know only older cluster versions ignore reports */
 
@@ -28,6 +30,8 @@ struct probes {
     struct probe_conns conns;
     struct probe_peers peers;
     struct listener_list listeners; /* of this node */
+    struct probe_verdict verdicts[METADATA_LISTENERS_MAX];
+    struct probe_naming namings[METADATA_LISTENERS_MAX];
     uint32_t n_listeners;
     Report own;            /* has them, except during a pause, and no results */
     uint32_t pause_rounds; /* that are left */
@@ -64,7 +68,7 @@ static void drop_outdated_report(const struct service *s, struct probe_peer *p)
     if (p->report_rounds > REPORT_ROUNDS_MAX ||
         !cluster_node_up_for(service_cluster(s), p->node, (uint32_t)(env_now_ms(s->env) - p->report_ms))) {
         message_free(p->report);
-        *p = (struct probe_peer){.node = p->node, .has_reached = p->has_reached};
+        *p = (struct probe_peer){.node = p->node, .was_reached = p->was_reached, .has_reached = p->has_reached};
     }
 }
 
@@ -93,13 +97,32 @@ void health_handle_listeners(struct task *t, void *request)
     peer_respond_bytes(t, (const uint8_t *)"", 0);
 }
 
+/* The answer of @node at @address is also one for each other node that advertises this address. Otherwise a load
+ * balancer that takes the nodes in turn could give every probe the right one. */
+static void record_for_others(struct probe_peers *peers, const char *address, uint32_t node)
+{
+    for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
+        for (size_t i = 0; p->node != node && p->report != NULL && i < p->report->n_listeners; i++) {
+            if (strcmp(p->report->listeners[i]->address, address) == 0) {
+                probe_rules_record(&p->history[i], (struct probe_result){PROBE_OTHER_NODE, node});
+            }
+        }
+    }
+}
+
 static void probe_done(struct probe_conns *conns, uint32_t node, const char *listener, struct probe_result result)
 {
-    struct probe_peer *p = find_peer(&container_of(conns, struct probes, conns)->peers, node);
+    struct probe_peers *peers = &container_of(conns, struct probes, conns)->peers;
+    struct probe_peer *p = find_peer(peers, node);
 
     for (size_t i = 0; p != NULL && p->report != NULL && i < p->report->n_listeners; i++) {
-        if (strcmp(p->report->listeners[i]->name, listener) == 0) {
-            probe_rules_record(&p->history[i], result);
+        if (strcmp(p->report->listeners[i]->name, listener) != 0) {
+            continue;
+        }
+        probe_rules_record(&p->history[i], result);
+        if (result.outcome == PROBE_REACHED || result.outcome == PROBE_OTHER_NODE) {
+            record_for_others(peers, p->report->listeners[i]->address,
+                              result.outcome == PROBE_REACHED ? node : result.answered_node);
         }
     }
 }
@@ -111,6 +134,7 @@ static void age_reports(const struct service *s, struct probe_peers *peers)
     for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
         p->report_rounds++;
         drop_outdated_report(s, p);
+        p->is_away = !cluster_node_up_for(service_cluster(s), p->node, FIRST_REPORT_MS);
         if (p->report != NULL || metadata_fsm_node(service_metadata(s), p->node) != NULL) {
             peers->items[kept++] = *p;
         }
@@ -119,32 +143,57 @@ static void age_reports(const struct service *s, struct probe_peers *peers)
 }
 
 /* Bad links also fail probes, and have their own finding. */
+static struct probe_verdict judge_listener(struct service *s, struct probes *all, uint32_t i)
+{
+    struct cluster *cluster = service_cluster(s);
+    const char *name = all->listeners.items[i].name;
+    struct probe_verdict *verdict = &all->verdicts[i];
+    char text[ERRMSG_SIZE];
+    bool lacks_host = cluster_certificate_lacks_host(cluster, i, text);
+    struct probe_verdict next = probe_rules_judge(&all->peers, i, name, *verdict);
+
+    if (verdict->fault.outcome != PROBE_NONE ||
+        (cluster_node_condition(cluster, all->peers.self) & NODE_LINKS_BAD) == 0) {
+        *verdict = next;
+    }
+    if (cluster_port(cluster, i)->mode != TLS_REQUIRED) {
+        all->namings[i] = (struct probe_naming){0};
+    } else if (probe_rules_judge_naming(&all->peers, metadata_fsm_nodes(service_metadata(s)), name, lacks_host,
+                                        &all->namings[i]) &&
+               verdict->fault.outcome == PROBE_NONE) {
+        return (struct probe_verdict){{.outcome = PROBE_WRONG_CERTIFICATE}, true};
+    }
+    if (lacks_host && verdict->fault.outcome == PROBE_NONE) {
+        return (struct probe_verdict){{.outcome = PROBE_HOST_NOT_NAMED}, false};
+    }
+    return *verdict;
+}
+
 static void judge_listeners(struct service *s, struct probes *all)
 {
-    bool has_bad_links = (cluster_node_condition(service_cluster(s), all->peers.self) & NODE_LINKS_BAD) != 0;
     bool is_paused = all->pause_rounds > 0;
-    bool any_fault = false;
+    bool resigns = false;
 
     all->pause_rounds -= is_paused;
     all->own.n_listeners = is_paused ? 0 : all->n_listeners;
+    if (is_paused) {
+        memset(all->verdicts, 0, sizeof all->verdicts);
+    }
     for (uint32_t i = 0; i < all->n_listeners; i++) {
         Listener *l = &all->listeners.items[i];
-        struct probe_result fault = is_paused ? (struct probe_result){0} : probe_rules_judge(&all->peers, i, l->name);
-        bool is_new = fault.outcome != PROBE_NONE && l->outcome == PROBE_NONE;
+        struct probe_verdict verdict = is_paused ? (struct probe_verdict){0} : judge_listener(s, all, i);
+        bool is_new = probe_has_failed(verdict.fault.outcome) && !probe_has_failed(l->outcome);
         char text[PROBE_TEXT_SIZE];
 
-        if (is_new && has_bad_links) {
-            continue;
-        }
-        l->outcome = fault.outcome;
-        l->answered_node = fault.answered_node;
-        any_fault |= fault.outcome != PROBE_NONE;
+        l->outcome = verdict.fault.outcome;
+        l->answered_node = verdict.fault.answered_node;
+        resigns |= verdict.resigns;
         if (is_new) {
             log_event(s->env->logger, LOG_ERROR, "listener_unreachable", "listener=%s address=%s text=\"%s\"", l->name,
                       l->address, probe_failure_text(l, text));
         }
     }
-    cluster_set_listener_unreachable(service_cluster(s), any_fault && !MUTANT(UNREACHABLE_NODE_LEADS));
+    cluster_set_listener_unreachable(service_cluster(s), resigns && !MUTANT(UNREACHABLE_NODE_LEADS));
 }
 
 /* The call belongs to the instance, so that a peer that does not respond delays no round. */

@@ -21,10 +21,13 @@
 /* Each node has one listener. The index is the node's id less 1. */
 static struct model_node {
     struct probe_peers peers;
+    struct probe_verdict verdict;
     Cairn__Native__ListenerReport reports[NODES_MAX]; /* from the others */
     Cairn__Native__ProbedListener results[NODES_MAX];
     Cairn__Native__ProbedListener *pointers[NODES_MAX];
 } nodes[NODES_MAX];
+static unsigned resigning; /* a bit for each node, in the last round */
+static size_t turn;        /* of the load balancer */
 static char name[] = "kafka";
 static Cairn__Native__ProbedListener listener = {.name = name};
 static Cairn__Native__ProbedListener *listeners[] = {&listener};
@@ -52,14 +55,30 @@ static void open_model(size_t n)
     }
 }
 
-/* One letter for each node. Its listener is open (.) or blocked (x), or it is down (-), or it can only be reached
- * itself (o). Other letters are networks that reach nothing outside. */
-static bool reaches(const char *layout, size_t from, size_t to)
+/* One letter for each node. Its listener is open (.), refuses (x) or times out (t), or it is down (-), or it can only
+ * be reached itself (o). Its address leads to the node with this digit, to each node in turn (*), or to the prober's
+ * own machine (l). Other letters are networks that reach nothing outside. */
+static struct probe_result probe(const char *layout, size_t from, size_t to)
 {
-    if (layout[to] == 'x' || layout[from] == 'o') {
-        return false;
+    size_t at = to;
+
+    if (layout[to] == '*') {
+        turn = (turn * 5) + 3;
+        at = (turn >> 8) % strlen(layout);
+    } else if (layout[to] == 'l') {
+        at = from;
+    } else if (layout[to] >= '1' && layout[to] <= '9') {
+        at = (size_t)(layout[to] - '1');
+    } else if (layout[to] == 't') {
+        return (struct probe_result){.outcome = PROBE_TIMEOUT};
+    } else if (layout[to] == 'x' || layout[from] == 'o' ||
+               (layout[to] != '.' && layout[to] != 'o' && layout[from] != layout[to])) {
+        return (struct probe_result){.outcome = PROBE_REFUSED};
     }
-    return layout[to] == '.' || layout[to] == 'o' || layout[from] == layout[to];
+    if (layout[at] == '-') {
+        return (struct probe_result){.outcome = PROBE_REFUSED};
+    }
+    return (struct probe_result){at == to ? PROBE_REACHED : PROBE_OTHER_NODE, (uint32_t)at + 1};
 }
 
 /* Returns a bit for each node that is faulty in this round. */
@@ -68,21 +87,26 @@ static unsigned run_round(const char *layout)
     size_t n = strlen(layout);
     unsigned faulty = 0;
 
+    resigning = 0;
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < n; k++) {
             if (k != i) {
                 peer_of(i, k)->report = layout[i] != '-' && layout[k] != '-' ? &nodes[i].reports[k] : NULL;
+                peer_of(i, k)->is_away = layout[k] == '-';
             }
         }
         probe_rules_next_round(&nodes[i].peers);
-        faulty |= (unsigned)(probe_rules_judge(&nodes[i].peers, 0, name).outcome != PROBE_NONE) << i;
+        nodes[i].verdict = layout[i] != '-' ? probe_rules_judge(&nodes[i].peers, 0, name, nodes[i].verdict)
+                                            : (struct probe_verdict){0};
+        faulty |= (unsigned)(nodes[i].verdict.fault.outcome != PROBE_NONE) << i;
+        resigning |= (unsigned)nodes[i].verdict.resigns << i;
         for (size_t k = 0; k < n; k++) {
             struct probe_peer *p = k != i ? peer_of(i, k) : NULL;
-            nodes[k].results[i].outcome = p != NULL ? probe_rules_result(p, 0).outcome : PROBE_NONE;
+            struct probe_result result = p != NULL ? probe_rules_result(p, 0) : (struct probe_result){0};
+            nodes[k].results[i].outcome = result.outcome;
+            nodes[k].results[i].answered_node = result.answered_node;
             if (p != NULL && probe_rules_is_due(&nodes[i].peers, p, 0)) {
-                probe_rules_record(
-                    &p->history[0],
-                    (struct probe_result){.outcome = reaches(layout, i, k) ? PROBE_REACHED : PROBE_REFUSED});
+                probe_rules_record(&p->history[0], probe(layout, i, k));
             }
         }
     }
@@ -114,7 +138,19 @@ static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
         {{"aaaabbbbb"}, 0, 0},
         {{"abcabcabc"}, 0, 0},
         {{"x.......x"}, 257, 0},
-        {{"..", ".x"}, 0, 0},
+        {{"..", ".t"}, 0, 0},
+        {{"..", ".x"}, 2, 0},
+        {{"..", "xx"}, 0, 0},
+        {{"...", "-..", "-.x"}, 4, 0},
+        {{".xx", ".x-"}, 0, 0},
+        {{"...", "..o", "-.o"}, 0, 0},
+        {{".11"}, 6, 0}, /* a copied config */
+        {{".1"}, 2, 0},
+        {{"xxx", "xxx", "x3x"}, 2, 0},
+        {{"..2", "..."}, 0, 4},
+        {{"***", "..."}, 0, 7},
+        {{"lll"}, 0, 0},
+        {{"lxx"}, 0, 0}, /* containers whose ports are mapped to those of their host */
     };
 
     for (size_t i = 0; i < ROWS(rows); i++) {
@@ -131,6 +167,71 @@ static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
         if (faulty != rows[i].faulty || ever != (rows[i].faulty | rows[i].earlier)) {
             fail_msg("row %zu: the faulty nodes are %#x, and were %#x", i, faulty, ever);
         }
+    }
+}
+
+static void a_verdict_holds_while_other_nodes_change(void **state)
+{
+    static const struct {
+        const char *layouts[5]; /* the verdict is reached in the first, and holds in every round of the others */
+        unsigned faulty;
+        unsigned resigning;
+        unsigned later; /* nodes that get a fault of their own meanwhile */
+    } rows[] = {
+        {{"..2", "-.2", "--2", "-.2"}, 4, 4, 0},
+        {{"..x", "-.x", "--x", "..x"}, 4, 4, 0},
+        {{"..t", ".-t", "..t"}, 4, 4, 0},
+        {{"..x", ".xx"}, 4, 4, 2},
+        {{".11", "-11", ".11"}, 6, 6, 0},
+        {{"***", "***", "***", "***"}, 7, 0, 0},
+        {{"231", "231"}, 7, 0, 0},
+    };
+
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        open_model(3);
+        for (size_t k = 0; rows[i].layouts[k] != NULL; k++) {
+            for (int round = 0; round < 2 * PROBE_CALM_ROUNDS; round++) {
+                unsigned faulty = run_round(rows[i].layouts[k]) & ~rows[i].later;
+                resigning &= ~rows[i].later;
+                if (k > 0 && (faulty != rows[i].faulty || resigning != rows[i].resigning)) {
+                    fail_msg("row %zu, layout %zu: %#x are faulty, and %#x resign", i, k, faulty, resigning);
+                }
+                assert_int_equal(resigning & ~rows[i].resigning, 0);
+            }
+        }
+    }
+}
+
+static void a_missing_host_name_is_a_fault_only_beside_certificates_with_theirs(void **state)
+{
+    static const struct {
+        const char *peers[3]; /* one after the other: each names its host (.), lacks it (x), or is down (-) */
+        bool had_name;
+        bool is_fault;
+    } rows[] = {{{".."}, false, true},       {{"xx"}, false, false},     {{".x"}, false, false},
+                {{".-"}, false, false},      {{".x"}, true, true},       {{".-"}, true, true},
+                {{"..", "--"}, false, true}, {{"..", "xx"}, true, false}};
+    static Cairn__Native__ProbedListener unnamed = {.name = name, .outcome = PROBE_HOST_NOT_NAMED};
+    static Cairn__Native__ProbedListener *unnamed_list[] = {&unnamed};
+
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        struct probe_naming naming = {.had_name = rows[i].had_name};
+        bool is_fault = false;
+
+        open_model(3);
+        for (const char *const *peers = rows[i].peers; *peers != NULL; peers++) {
+            for (size_t k = 1; k < 3; k++) {
+                char kind = (*peers)[k - 1];
+                nodes[0].reports[k].listeners = kind == 'x' ? unnamed_list : listeners;
+                peer_of(0, k)->report = kind != '-' ? &nodes[0].reports[k] : NULL;
+                peer_of(0, k)->is_away = kind == '-';
+            }
+            for (int round = 0; round < PROBE_FAULT_ROUNDS; round++) {
+                is_fault = probe_rules_judge_naming(&nodes[0].peers, 3, name, true, &naming);
+            }
+        }
+        assert_int_equal(is_fault, rows[i].is_fault);
+        assert_false(probe_rules_judge_naming(&nodes[0].peers, 3, name, false, &naming));
     }
 }
 
@@ -240,6 +341,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_listener_is_faulty_only_if_it_works_elsewhere),
+        cmocka_unit_test(a_verdict_holds_while_other_nodes_change),
+        cmocka_unit_test(a_missing_host_name_is_a_fault_only_beside_certificates_with_theirs),
         cmocka_unit_test(a_short_outage_is_no_fault),
         cmocka_unit_test(a_response_names_the_node_only_to_its_own_cluster),
         cmocka_unit_test(only_malformed_probes_are_logged),
