@@ -291,11 +291,12 @@ void api_release(struct api_call *c)
     }
 }
 
-void api_run(struct api_call *c, struct service *s, const struct service_context *ctx, void (*done)(void *data),
-             void *data)
+void api_run(struct api_call *c, struct service *s, const struct service_context *ctx,
+             const struct service_session *session, void (*done)(void *data), void *data)
 {
     c->service = s;
     c->ctx = ctx;
+    c->session = session;
     c->done = done;
     c->data = data;
     c->pending = 1; /* answers may come inside the calls */

@@ -12,6 +12,7 @@
 #define API_BODY_MAX_BYTES (1u << 20)
 
 struct api_call;
+struct service_session;
 
 struct api_answer {
     unsigned status;
@@ -28,9 +29,10 @@ bool api_needs_no_login(const char *method, const char *target, size_t body_size
 /* @target begins with API_PREFIX. A wrong request shows in the answer. NULL: out of memory. */
 struct api_call *api_new(const char *method, const char *target, const char *body, size_t size) MUST_USE;
 void api_free(struct api_call *c); /* NULL is allowed */
-/* Borrows @ctx until @done, which runs once, perhaps inside the call. */
-void api_run(struct api_call *c, struct service *s, const struct service_context *ctx, void (*done)(void *data),
-             void *data);
+/* Borrows @ctx and @session until @done, which runs once, perhaps inside the call. @session is the one that the client
+ * has presented, or has no token. */
+void api_run(struct api_call *c, struct service *s, const struct service_context *ctx,
+             const struct service_session *session, void (*done)(void *data), void *data);
 struct api_answer api_answer(struct api_call *c);
 /* {"error": NAME, "text": @text} */
 struct api_answer api_refusal(int error, const char *text);

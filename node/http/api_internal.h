@@ -47,6 +47,7 @@ struct api_call {
     unsigned stalls; /* steps of a search in a row */
     struct service *service;
     const struct service_context *ctx;
+    const struct service_session *session; /* see api_run() */
     void (*done)(void *data);
     void *data;
     void (*then)(struct api_call *c); /* not NULL: runs on the hub when the calls so far have ended, to make more */

@@ -68,13 +68,17 @@ static struct service_session *session_call_new(struct api_call *c)
     return &r->session;
 }
 
+/* A client that presents a session gets the same one, because another one would outlast its logout. */
 void api_ask_open_session(struct api_call *c)
 {
-    const char *method = c->ctx->who->hash != 0 ? "password" : "token";
+    if (c->session->token[0] != '\0') {
+        answer_session(c, c->session, c->ctx->who->principal);
+        return;
+    }
     struct service_session *session = session_call_new(c);
 
     if (session != NULL) {
-        service_session_open(c->service, c->ctx, c->ctx->who->has_session ? "session" : method, session);
+        service_session_open(c->service, c->ctx, c->ctx->who->hash != 0 ? "password" : "token", session);
     }
 }
 

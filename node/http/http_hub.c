@@ -6,8 +6,8 @@
 #include "node/http/http_internal.h"
 #include "node/http/metrics.h"
 #include "node/http/upload.h"
-#include "node/service/console/service_console.h"
 #include "node/service/admin/service_drain.h"
+#include "node/service/console/service_console.h"
 #include "node/service/service_listeners.h"
 #include "node/service/service_view.h"
 
@@ -202,7 +202,7 @@ static void run_api(struct http_request *r)
         return;
     }
     r->ctx.listener = service_has_users(h->service) ? SERVICE_CONSOLE_LISTENER : r->ctx.listener;
-    api_run(r->api, h->service, &r->ctx, on_api_done, r);
+    api_run(r->api, h->service, &r->ctx, &r->gate.session, on_api_done, r);
 }
 
 static void serve(struct http_request *r)
@@ -245,27 +245,37 @@ static void serve(struct http_request *r)
     metrics_collect(&c->metrics);
 }
 
+/* The body for a request that the gate has refused. NULL: out of memory. */
+static char *refusal_body(const struct http_request *r, unsigned status, const char *text)
+{
+    char line[2 * ERRMSG_SIZE];
+
+    if (r->gate.console) {
+        int error = status == MHD_HTTP_UNAUTHORIZED ? ERR_AUTHENTICATION
+                    : status == MHD_HTTP_FORBIDDEN  ? ERR_FORBIDDEN
+                                                    : ERR_LEADER_NOT_READY;
+        struct api_answer refusal = api_refusal(error, text);
+        char *body = refusal.text != NULL ? strndup(refusal.text, refusal.size) : NULL;
+
+        free(refusal.text);
+        return body;
+    }
+    if (r->about == HTTP_REGISTRY || r->about == HTTP_PROXY) {
+        return proxy_error(http_gate_error_code(status), text);
+    }
+    (void)snprintf(line, sizeof line, "%s\n", text);
+    return strdup(line);
+}
+
 static void on_gate(struct http_gate *gate, unsigned status, const char *text)
 {
     struct http_request *r = container_of(gate, struct http_request, gate);
-    char line[2 * ERRMSG_SIZE];
 
     if (status == 0) {
         serve(r);
-        return;
-    }
-    if (gate->console) { /* none of the texts that it gets here needs an escape */
-        snprintf(line, sizeof line, "{\"error\":\"%s\",\"text\":\"%s\"}\n",
-                 err_name(status == MHD_HTTP_UNAUTHORIZED ? ERR_AUTHENTICATION
-                          : status == MHD_HTTP_FORBIDDEN  ? ERR_FORBIDDEN
-                                                          : ERR_LEADER_NOT_READY),
-                 text);
-    } else if (r->about == HTTP_REGISTRY || r->about == HTTP_PROXY) {
-        snprintf(line, sizeof line, "{\"error_code\":%u,\"message\":\"%s\"}", http_gate_error_code(status), text);
     } else {
-        snprintf(line, sizeof line, "%s\n", text);
+        answer_text(r, status, refusal_body(r, status, text));
     }
-    answer_text(r, status, strdup(line));
 }
 
 void http_pass_gate(struct http_request *r, void (*done)(struct http_gate *gate, unsigned status, const char *text))

@@ -242,6 +242,7 @@ def sessions(s):
     s.api("topics", headers={**first, "Origin": "http://127.0.0.1:1"}, status=403)
     renewed = s.api("session", "POST", {}, headers=first)
     check(renewed["lifetime_ms"] <= 12 * 3600 * 1000 and renewed["user"] == "eve", renewed)
+    same("the session that a session gets", "Session " + renewed["token"], first["Authorization"])
 
     s.api("session/close", "POST", {"token": second["Authorization"].split()[1]}, headers=second, node=2)
     for node in s.nodes:
@@ -254,7 +255,7 @@ def sessions(s):
     s.api("topics", headers=newest[0])
     s.api("users/eve", "POST", {"password": "second"}, headers=other)
     s.api("topics", headers=newest[0], status=401)
-    same("her audited sign-ins", len(re.findall(r'audit user="eve".* call=sign_in outcome=done', s.nodes[1].log())), 35)
+    same("her audited sign-ins", len(re.findall(r'audit user="eve".* call=sign_in outcome=done', s.nodes[1].log())), 34)
 
     with s.open("topics/orders/records?follow&from_offset=-1&progress", headers=(ending := log_in({}))) as stream:
         s.api("session/close", "POST", {"token": ending["Authorization"].split()[1]}, node=3)

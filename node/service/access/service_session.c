@@ -401,6 +401,10 @@ static void end_resuming(struct service *s, struct operation *o, bool is_current
     int rv = session != NULL ? identify(s, o, session) : ERR_AUTHENTICATION;
 
     o->request = NULL;
+    if (rv == 0) {
+        (void)snprintf(r->token, sizeof r->token, "%s", o->token);
+        r->lifetime_ms = (uint64_t)MAX(session->expires_ms - service_wall_ms(s), 0);
+    }
     if (rv != ERR_AUTHENTICATION) {
         respond(r, rv, NULL);
         return;

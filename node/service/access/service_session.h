@@ -18,7 +18,7 @@ struct service_session {
     void (*done)(struct service_session *r); /* once, perhaps inside the call */
     int error;                               /* besides those named below: ERR_NOMEM, ERR_SHUTDOWN */
     const char *text;                        /* static. It explains the error, or else is a warning. NULL: none */
-    /* of a new session */
+    /* of a session that was opened or resumed */
     char token[SERVICE_SESSION_TOKEN_SIZE];
     uint64_t lifetime_ms;
 };

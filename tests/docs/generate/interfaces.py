@@ -101,8 +101,8 @@ def http_api():
         "These paths are below `/api/v1/`. A POST takes its parameters as a JSON object in the body, and other\n"
         "methods take them in the query string. `/api/v1/openapi.json` has the types of all parameters and responses.\n"
         "To log in, send the header `Authorization: Basic ...` with a password, or `Authorization: Bearer TOKEN` with\n"
-        "an OAuth token. `POST session` and `POST session/code` return a session token, which only the same node\n"
-        "accepts: send it as `Authorization: Session TOKEN`."
+        "an OAuth token. `POST session` and `POST session/code` return a session token, which\n"
+        "[every node accepts](formats.md#console-sessions): send it as `Authorization: Session TOKEN`."
     )
     yield table(["route", "meaning", "parameters"], map(api_row, routes("node/http/api_routes.c")))
     yield (
