@@ -80,6 +80,7 @@ void api_ask_revoke_role(struct api_call *c)
 struct review {
     struct access access;
     Acl asked;
+    const char *first_admin;
     Cairn__Native__TopicAccess *out;
     bool ok; /* false: out of memory */
 };
@@ -129,10 +130,48 @@ static void add_role(struct review *r, const char *role, const Acl *rule)
     }
 }
 
+/* Whether a deny rule on the cluster, or a membership that counts only for deny rules, may limit somebody with @role.
+ */
+static bool may_limit_admin_role(const struct review *r, const char *role)
+{
+    const struct access_list *rules = &r->access.tables[ACCESS_ACLS];
+    const struct access_list *members = &r->access.tables[ACCESS_MEMBERS];
+    bool found = false;
+
+    for (size_t i = 0; i < rules->n && !found; i++) {
+        const Acl *rule = (const Acl *)rules->items[i];
+
+        found = rule->deny && rule->resource == ACL_CLUSTER && acl_covers_operation(rule, ACL_ALTER);
+    }
+    for (size_t i = 0; i < members->n && !found; i++) {
+        const RoleMember *member = (const RoleMember *)members->items[i];
+
+        found = member->deny_only && strcmp(member->role, role) == 0;
+    }
+    return found;
+}
+
+/* Such a deny rule has no effect. */
+static bool names_only_admins(struct review *r, const Acl *rule)
+{
+    const char *role = rule->role;
+    struct access_names names = no_names;
+
+    if (role[0] == '\0' && strcmp(rule->user, r->first_admin) == 0) {
+        return true;
+    }
+    r->ok = r->ok && (role[0] == '\0' || role_list_new(&role, 1, &names.roles) == 0);
+    const Admin *admin = access_find_admin(&r->access, role[0] == '\0' ? rule->user : ACL_EVERY, ACL_EVERY, names);
+    role_list_release(names.roles);
+    return admin != NULL && (admin->role[0] == '\0' || !may_limit_admin_role(r, role));
+}
+
 static void add_rule(struct review *r, const Acl *rule)
 {
     if (rule->deny) {
-        r->ok = r->ok && api_describe_acl(message_add(r->out, "denials"), rule);
+        if (!names_only_admins(r, rule)) {
+            r->ok = r->ok && api_describe_acl(message_add(r->out, "denials"), rule);
+        }
     } else if (rule->role[0] != '\0') {
         add_role(r, rule->role, rule);
     } else if (keeps_right(r, rule->user, no_names, rule)) {
@@ -147,6 +186,7 @@ json_t *api_topic_access(struct api_call *c)
     enum acl_operation operation = access_number_of(acl_operation_name, m->operation);
     struct review r = {.access = api_access_of(all),
                        .asked = acl_make("", operation, ACL_TOPIC, m->name, ACL_EVERY),
+                       .first_admin = m->first_admin,
                        .out = message_new(c->route->shown)};
 
     r.ok = api_set_text(r.out, "not_enforced", m->not_enforced);

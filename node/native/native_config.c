@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/access/rule_warnings.h"
 #include "node/service/admin/service_review.h"
 #include "proto/base/units.h"
 #include "proto/native/merge.h"
@@ -175,6 +176,23 @@ static void answer_list(struct config_request *r, Cairn__Native__ClusterConfigRe
     free(listed);
 }
 
+/* The change may have been made, so a lack of memory only loses the warning. */
+static void warn_without_logins(const struct service_config *c, Cairn__Native__ClusterConfigResponse *response)
+{
+    struct not_enforced found;
+
+    if (!rules_lack_logins(c->service, c->changes, c->n_changes, &found)) {
+        return;
+    }
+    if (response->review == NULL) {
+        response->review = message_new(&cairn__native__change_review__descriptor);
+    }
+    if (response->review != NULL && !review_warn(response->review, found.warning)) {
+        message_free(response->review);
+        response->review = NULL;
+    }
+}
+
 static void configured(struct service_config *c)
 {
     struct config_request *r = container_of(c, struct config_request, config);
@@ -184,6 +202,10 @@ static void configured(struct service_config *c)
     if (c->error == 0 && c->validate_only && r->request.long_answer) { /* the review may name every topic */
         response.review = service_review_configs(c);
         c->error = response.review != NULL ? 0 : ERR_NOMEM;
+    }
+    /* The HTTP API asks for long answers, and would show a review instead of the result of a change. */
+    if (c->error == 0 && c->n_changes > 0 && (c->validate_only || !r->request.long_answer)) {
+        warn_without_logins(c, &response);
     }
     if (c->error != 0) {
         native_fail(&r->request, c->error, c->text);

@@ -10,6 +10,7 @@ from cluster import Cluster, check, wait_until
 from wire import Kafka
 
 OPEN = "ACLs and roles are not enforced"
+NO_LOGINS = "ACLs are enforced, but authentication is off"
 NO_WILDCARD = "is no wildcard"
 TOPIC, GROUP, LITERAL, PREFIXED, READ, DENY = 2, 3, 3, 4, 3, 2
 DECLARATION = "acls: [{user: shop, resource: topic, name: %s, operations: [read]}]\n"
@@ -58,9 +59,11 @@ def enforcement(cairn, node):
     check(warnings(cairn, "quota alter --user vera --produce 1M") == "", "quotas are always in force")
     check(warnings(cairn, "user alter otto --admin") == "", "an administrator has all rights in any case")
     wait_until("the log warns", lambda: "rules_not_enforced" in node.log(), 60)
+    both, own = 's "client", "kafka"', "listener.kafka.authentication=required listener.kafka.authorization=enforce"
     for change, listeners, fix in (
-        ("authorization=report", 's "client", "kafka"', "authorization=enforce"),
-        ("authorization=enforce listener.kafka.authorization=off", ' "kafka"', "listener.kafka.authorization=enforce"),
+        ("authorization=report authentication=optional", both, "authorization=enforce"),
+        ("authentication=off", both, "authentication=required authorization=enforce"),
+        ("authorization=enforce listener.kafka.authorization=off", ' "kafka"', own),
     ):
         cairn.run(f"config alter {change} --force")
         note = notes(cairn)["rules_off"]
@@ -71,6 +74,43 @@ def enforcement(cairn, node):
         check(OPEN not in warnings(cairn, line), f"cairn {line} warns although the rules are enforced")
     check("rules_off" not in notes(cairn), "the note stays")
     cairn.run("config alter authorization=off listener.kafka.authorization=")
+
+
+def enforcement_without_logins(cairn):
+    check(NO_LOGINS in warnings(cairn, "config alter authorization=enforce --dry-run"), "a trial does not warn")
+    check("rules_without_logins" not in notes(cairn), "a note without enforcement")
+    check(NO_LOGINS in warnings(cairn, "config alter authorization=enforce --force"), "the change does not warn")
+    note = notes(cairn)["rules_without_logins"]
+    check(note["fix"] == "cairn config alter authentication=required --dry-run", note)
+    check(warnings(cairn, "config alter moves.concurrency=") == "", "another change warns")
+    check(warnings(cairn, "config alter authentication=optional") == "", "a warning although users can log in")
+    check("rules_without_logins" not in notes(cairn), "the note stays")
+    check(warnings(cairn, "config alter authentication=off authorization=off") == "", "a warning without enforcement")
+
+
+def special_names(cairn):
+    for add, remove in (
+        ("acl allow service:dev --read t", "acl revoke service:dev --read t"),
+        ("role add service:dev ann", "role revoke service:dev ann"),
+        ("role add service:dev --admin", "role revoke service:dev --admin"),
+    ):
+        cairn.run(add)
+        check('"service:dev"' in notes(cairn)["service_names_unreserved"]["text"], add)
+        cairn.run(remove)
+        check("service_names_unreserved" not in notes(cairn), remove)
+    cairn.run("role add chiefs cleo --admin")
+    for rule, is_futile in (
+        ("root --read t", True),
+        ("cleo --read t", True),
+        ("--role chiefs --read t", True),
+        ("cleo --alter cluster --host 127.0.0.2", False),
+        ("vera --read t", False),
+        ("'*' --read t", False),
+    ):
+        check(("no effect on administrators" in warnings(cairn, "acl deny " + rule)) == is_futile, rule)
+        cairn.run("acl revoke --deny " + rule)
+    cairn.run(warnings(cairn, "user delete cleo").split("To block it: cairn ")[1].splitlines()[0])
+    check("To block it" not in warnings(cairn, "user delete otto"), "a user with a password")
 
 
 def false_wildcards(cairn, node):
@@ -168,6 +208,8 @@ def rules_in_force(env):
         cairn = Cairn(cluster, bootstrap=f"unix:{Path(node.data_dir, 'admin.sock')}")
         cairn.until("config alter authorization=off")
         enforcement(cairn, node)
+        enforcement_without_logins(cairn)
+        special_names(cairn)
         false_wildcards(cairn, node)
         group_configs(cairn, cluster)
         assignment_of_another_member(cairn, node)

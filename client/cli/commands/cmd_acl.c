@@ -152,6 +152,42 @@ static void warn_of_false_wildcard(const struct cairn_acl *rule, const char *rol
     }
 }
 
+/* @rules have just been added. Prints nothing if the cluster does not answer. */
+static void warn_of_denied_admin(struct cli *cli, const struct acl_args *a, const struct cairn_access *rules)
+{
+    const struct cairn_acl asked = {.user = a->role != NULL ? ACL_EVERY : a->user,
+                                    .operation = "alter",
+                                    .resource = "cluster",
+                                    .name = ACL_CLUSTER_NAME};
+    const char *role = a->role;
+    struct cairn_access *verdict;
+    struct cairn_error error;
+    bool ends_admin_role = false; /* perhaps only at some hosts */
+
+    cli_answered(cli);
+    if (cairn_admin_check_access_with_roles(cli->client, &asked, &role, role != NULL ? 1 : 0, cli_left_ms(cli) / 2,
+                                            &verdict, &error) != 0) {
+        return;
+    }
+    for (const struct cairn_acl *r = rules->acls; r < rules->acls + rules->acl_count; r++) {
+        ends_admin_role |= strcmp(r->resource, "cluster") == 0 &&
+                           (strcmp(r->operation, "alter") == 0 || strcmp(r->operation, "all") == 0);
+    }
+    const char *admin_role = cairn_access_admin_role(verdict, 0);
+    if (admin_role != NULL && !ends_admin_role) {
+        (void)fprintf(stderr,
+                      "cairn: warning: deny rules have no effect on administrators, and role \"%s\" makes "
+                      "administrators. To end that, also deny --alter cluster\n",
+                      escaped(admin_role));
+    } else if (admin_role == NULL && verdict->user_count > 0) {
+        (void)fprintf(stderr,
+                      "cairn: warning: deny rules have no effect on administrators, and %s is one. See: cairn user "
+                      "alter --no-admin\n",
+                      escaped(a->user));
+    }
+    cairn_access_free(verdict);
+}
+
 static json_t *rule_json(const struct cairn_acl *rule, const char *role)
 {
     json_t *out = json_object();
@@ -300,6 +336,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     }
     for (size_t i = 0; i < change.acl_count; i++) {
         warn_of_false_wildcard(&rules[i], role.name);
+    }
+    if (a.deny) {
+        warn_of_denied_admin(cli, &a, &change);
     }
     if (!cli->json) {
         puts("Added:");
@@ -493,7 +532,7 @@ const struct command command_acl_allow = {
                 "  cairn acl allow shop --write orders --write subject:orders-value --host 10.0.0.0/8\n"
                 "  cairn acl allow prometheus --describe cluster\n"
                 "  cairn acl allow --role developers --all 'dev-*'\n",
-    .notes = RESOURCES " To enforce the rules: cairn config alter authorization=enforce",
+    .notes = RESOURCES " To enforce the rules: cairn config alter authentication=required authorization=enforce",
     .args = rule_table + 2,
     .run = run_change,
 };

@@ -7,7 +7,9 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/cli/topics/topic_configs.h"
 #include "client/src/admin/admin_config.h"
+#include "proto/native/merge.h"
 #include "proto/native/operate.pb-c.h"
 
 static const char *source_of(const struct cairn_config *c)
@@ -185,6 +187,7 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
 {
     struct set_args a = {0};
     struct cairn_setting changes[ARG_LIST_MAX];
+    Cairn__Native__ClusterConfigResponse *response = NULL;
     struct cairn_error error;
     size_t n = 0;
     int operands;
@@ -223,12 +226,14 @@ static int run_set(struct cli *cli, const struct command *command, int argc, cha
     unsigned flags = (a.dry_run ? CAIRN_CONFIG_DRY_RUN : 0u) | (a.force ? CAIRN_CONFIG_FORCE : 0u);
 
     rv = config_loss_confirm(cli, a.yes || a.dry_run, losses);
-    if (rv == EXIT_OK && cairn_admin_set_configs(cli->client, changes, n, flags, cli_left_ms(cli), &error) != 0) {
+    if (rv == EXIT_OK && admin_set_configs(cli->client, changes, n, flags, cli_left_ms(cli), &response, &error) != 0) {
         rv = cli_fail(&error);
     }
     if (rv == EXIT_OK) {
+        cli_warn_review(response->review, changes, 0);
         tell_changes(cli, changes, n, a.dry_run, losses);
     }
+    message_free(response);
     json_decref(losses);
     return rv;
 }

@@ -225,6 +225,28 @@ static bool is_member(const struct cairn_access *all, const char *user)
     return found;
 }
 
+static bool has_password(const struct cairn_access *all, const char *name)
+{
+    for (const struct cairn_user *u = all->users; u < all->users + all->user_count; u++) {
+        if (strcmp(u->name, name) == 0) {
+            return u->scram_sha_256 || u->scram_sha_512;
+        }
+    }
+    return false;
+}
+
+static void explain_other_logins(const char *name)
+{
+    (void)fputs(
+        "cairn: a token or a certificate with this name still logs in, with the roles of the token and the rules "
+        "for all users. To block it: cairn acl deny '",
+        stderr);
+    for (const char *c = escaped(name); *c != '\0'; c++) {
+        (void)(*c == '\'' ? fputs("'\\''", stderr) : fputc(*c, stderr));
+    }
+    (void)fputs("' --all cluster --all '*' --all 'group:*' --all 'transactional-id:*' --all 'subject:*'\n", stderr);
+}
+
 /* Rules that deny stay: the name can still come in with a certificate or a token, and rules for everybody count then. */
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
@@ -263,15 +285,20 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     /* A user who comes with a certificate or a token has nothing but its rules and roles. If a token gives it the roles,
      * it has only sessions, which cannot be listed. */
     bool is_listed = remove.acl_count > 0 || has_role || has_user(all, user.name);
-    if (is_listed || all->acl_count > 0 || cairn_access_admin_role(all, 0) != NULL) {
+    bool may_have_rights = is_listed || all->acl_count > 0 || cairn_access_admin_role(all, 0) != NULL;
+    if (may_have_rights) {
         rv = revocation_run(cli, (struct access_side){.access = &remove}, user.name, a.require_all, &done);
     } else {
         rv = EXIT_OK;
     }
+    bool logs_in_otherwise = rv == EXIT_OK && may_have_rights && !has_password(all, user.name);
     if (rv == EXIT_OK && !is_listed && done.removed == 0) {
         json_decref(done.unconfirmed_nodes);
         fprintf(stderr, "cairn: there is no user %s\n", escaped(user.name));
         rv = EXIT_FAILED;
+    }
+    if (logs_in_otherwise) {
+        explain_other_logins(user.name);
     }
     free(allows);
     cairn_access_free(all);

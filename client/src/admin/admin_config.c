@@ -49,8 +49,8 @@ void cairn_config_list_free(struct cairn_config_list *list)
     admin_result_free(list);
 }
 
-int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count,
-                            unsigned flags, uint32_t timeout_ms, struct cairn_error *error)
+int admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count, unsigned flags,
+                      uint32_t timeout_ms, Cairn__Native__ClusterConfigResponse **response, struct cairn_error *error)
 {
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__KeyValue items[CHANGES_MAX];
@@ -74,5 +74,11 @@ int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_sett
     m.timeout_ms = timeout_ms / 10 * 9; /* so that the node can still say why it fails */
     m.validate_only = (flags & CAIRN_CONFIG_DRY_RUN) != 0;
     m.force = (flags & CAIRN_CONFIG_FORCE) != 0;
-    return admin_ask(client, &m, timeout_ms, "set configs", NULL, error);
+    return admin_ask(client, &m, timeout_ms, "set configs", (void *)response, error);
+}
+
+int cairn_admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count,
+                            unsigned flags, uint32_t timeout_ms, struct cairn_error *error)
+{
+    return admin_set_configs(client, changes, count, flags, timeout_ms, NULL, error);
 }

@@ -4,9 +4,14 @@
 
 #include <cairn/operate.h>
 
+#include "proto/native/operate.pb-c.h"
+
 /* cairn_admin_get_configs() for a caller who needs only the keys that begin with @wanted. If those are configs of
  * groups, rights on groups are enough, and the list then has only the configs of these groups. */
 int admin_get_configs(struct cairn_client *client, const char *wanted, uint32_t timeout_ms,
                       struct cairn_config_list **list, struct cairn_error *error);
+/* cairn_admin_set_configs() with the response, which the caller frees with message_free(). */
+int admin_set_configs(struct cairn_client *client, const struct cairn_setting *changes, size_t count, unsigned flags,
+                      uint32_t timeout_ms, Cairn__Native__ClusterConfigResponse **response, struct cairn_error *error);
 
 #endif

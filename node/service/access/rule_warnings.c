@@ -6,11 +6,17 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/access/service_login.h"
 #include "node/service/service_guard.h"
+#include "node/service/service_internal.h"
 #include "proto/auth/acl_text.h"
 
 #define NAMED_MAX 8 /* listeners in a warning */
 
-struct open_listeners {
+/* The listeners that a warning is about. */
+struct listeners {
+    const struct service *service;
+    bool (*is_affected)(const struct listeners *l, const char *name);
+    const struct metadata_setting *changes; /* of the cluster's configs, which count as made */
+    size_t n_changes;
     const char *names[NAMED_MAX];
     size_t n;
     bool has_more;
@@ -26,21 +32,78 @@ bool rules_exist(const struct service *s)
            service_accepts_tokens(&s->guard->params) || s->guard->params.oidc != NULL;
 }
 
-static void add_if_open(const struct service *s, const char *name, struct open_listeners *open)
+/* ---- listeners ---- */
+
+static void add_if_affected(struct listeners *l, const char *name)
 {
-    for (size_t i = 0; name != NULL && i < open->n; i++) {
-        if (strcmp(open->names[i], name) == 0) {
+    for (size_t i = 0; name != NULL && i < l->n; i++) {
+        if (strcmp(l->names[i], name) == 0) {
             return;
         }
     }
-    if (name == NULL || guard_authorization(s, name) == AUTHORIZATION_ENFORCE) {
+    if (name == NULL || !l->is_affected(l, name)) {
         return;
     }
-    if (open->n < NAMED_MAX) {
-        open->names[open->n++] = name;
+    if (l->n < NAMED_MAX) {
+        l->names[l->n++] = name;
     } else {
-        open->has_more = true;
+        l->has_more = true;
     }
+}
+
+static bool find_listeners(struct listeners *l)
+{
+    const struct metadata_fsm *m = service_metadata(l->service);
+
+    for (unsigned i = 0; i < PORT_PEERS; i++) {
+        add_if_affected(l, cluster_port(service_cluster(l->service), i)->name);
+    }
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *node = metadata_fsm_node_at(m, i);
+        for (uint32_t k = 0; k < node->n_listeners; k++) {
+            add_if_affected(l, node->listeners[k].key);
+        }
+    }
+    return l->n > 0;
+}
+
+/* @name is that of a listener, or "" for a general config. NULL: it has no value, or was reset. */
+static const char *value_of(const struct listeners *l, enum cluster_config id, const char *name)
+{
+    const struct metadata_fsm *m = service_metadata(l->service);
+    char found[CLUSTER_CONFIG_KEY_SIZE];
+
+    for (size_t i = l->n_changes; i-- > 0;) {
+        if (cluster_config_find(l->changes[i].key, found) == id && strcmp(found, name) == 0) {
+            return l->changes[i].value[0] != '\0' ? l->changes[i].value : NULL;
+        }
+    }
+    return name[0] != '\0' ? cluster_config_named(m, id, name) : cluster_config_text(m, id);
+}
+
+static bool has_value(const struct listeners *l, enum cluster_config own, const char *name, enum cluster_config general,
+                      const char *wanted)
+{
+    const char *value = value_of(l, own, name);
+
+    value = value != NULL ? value : value_of(l, general, "");
+    return strcmp(value != NULL ? value : cluster_config_rows[general].rule.value_default, wanted) == 0;
+}
+
+static bool is_open(const struct listeners *l, const char *name)
+{
+    return !has_value(l, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, name, CLUSTER_CONFIG_AUTHORIZATION, "enforce");
+}
+
+static bool has_no_logins(const struct listeners *l, const char *name)
+{
+    return !service_listener_guarded(l->service, name) &&
+           has_value(l, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, name, CLUSTER_CONFIG_AUTHENTICATION, "off");
+}
+
+static bool enforces_without_logins(const struct listeners *l, const char *name)
+{
+    return !is_open(l, name) && has_no_logins(l, name);
 }
 
 static void append(char *text, size_t size, const char *before, const char *name, const char *after)
@@ -50,40 +113,119 @@ static void append(char *text, size_t size, const char *before, const char *name
     (void)snprintf(text + at, size - at, "%s%s%s", before, name, after);
 }
 
+static void describe(const struct listeners *l, const char *before, const char *after, const char *purpose,
+                     struct not_enforced *out)
+{
+    bool sets_authentication = false; /* the general configs */
+    bool sets_authorization = false;
+
+    (void)snprintf(out->problem, sizeof out->problem, "%s: every client of the listener%s", before,
+                   l->n > 1 ? "s" : "");
+    (void)snprintf(out->fix, sizeof out->fix, "cairn config alter");
+    for (size_t i = 0; i < l->n; i++) {
+        const char *name = l->names[i];
+        bool has_own = value_of(l, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, name) != NULL;
+
+        append(out->problem, sizeof out->problem, i > 0 ? ", \"" : " \"", name, "\"");
+        if (has_no_logins(l, name) && (has_own || value_of(l, CLUSTER_CONFIG_LISTENER_AUTHENTICATION, name) != NULL)) {
+            append(out->fix, sizeof out->fix, " listener.", name, ".authentication=required");
+        } else if (has_no_logins(l, name)) {
+            sets_authentication = true;
+        }
+        if (is_open(l, name) && has_own) {
+            append(out->fix, sizeof out->fix, " listener.", name, ".authorization=enforce");
+        } else if (is_open(l, name)) {
+            sets_authorization = true;
+        }
+    }
+    append(out->problem, sizeof out->problem, l->has_more ? " and others" : "", " ", after);
+    append(out->fix, sizeof out->fix, sets_authentication ? " authentication=required" : "",
+           sets_authorization ? " authorization=enforce" : "", "");
+    (void)snprintf(out->warning, sizeof out->warning, "%s. %.24s: %s", out->problem, purpose, out->fix);
+}
+
 bool rules_not_enforced(const struct service *s, struct not_enforced *out)
 {
-    const struct metadata_fsm *m = service_metadata(s);
-    struct open_listeners open = {0};
-    bool has_default = false; /* some of them have no setting of their own */
+    struct listeners l = {.service = s, .is_affected = is_open};
 
-    for (unsigned i = 0; i < PORT_PEERS; i++) {
-        add_if_open(s, cluster_port(service_cluster(s), i)->name, &open);
+    *out = (struct not_enforced){0};
+    if (find_listeners(&l)) {
+        describe(&l, "ACLs and roles are not enforced", "may do everything", "To enforce them", out);
     }
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        const struct metadata_node *node = metadata_fsm_node_at(m, i);
-        for (uint32_t k = 0; k < node->n_listeners; k++) {
-            add_if_open(s, node->listeners[k].key, &open);
-        }
+    return l.n > 0;
+}
+
+bool rules_lack_logins(const struct service *s, const struct metadata_setting *changes, size_t n_changes,
+                       struct not_enforced *out)
+{
+    struct listeners l = {
+        .service = s, .is_affected = enforces_without_logins, .changes = changes, .n_changes = n_changes};
+    bool matters = n_changes == 0;
+
+    for (size_t i = 0; i < n_changes && !matters; i++) {
+        enum cluster_config id = cluster_config_find(changes[i].key, NULL);
+
+        matters = id == CLUSTER_CONFIG_AUTHENTICATION || id == CLUSTER_CONFIG_LISTENER_AUTHENTICATION ||
+                  id == CLUSTER_CONFIG_AUTHORIZATION || id == CLUSTER_CONFIG_LISTENER_AUTHORIZATION;
     }
     *out = (struct not_enforced){0};
-    if (open.n == 0) {
+    if (matters && find_listeners(&l)) {
+        describe(&l, "ACLs are enforced, but authentication is off",
+                 "is ANONYMOUS and has only that user's rights, even an administrator", "To let users log in", out);
+    }
+    return l.n > 0;
+}
+
+/* ---- names ---- */
+
+static const char *name_with_prefix(enum access_table table, const ProtobufCMessage *item, const char *prefix)
+{
+    const char *user = table == ACCESS_ACLS      ? ((const Acl *)item)->user
+                       : table == ACCESS_MEMBERS ? ((const RoleMember *)item)->user
+                                                 : ((const Admin *)item)->user;
+    const char *role = table == ACCESS_ACLS      ? ((const Acl *)item)->role
+                       : table == ACCESS_MEMBERS ? ((const RoleMember *)item)->role
+                                                 : ((const Admin *)item)->role;
+
+    if (strncmp(user, prefix, strlen(prefix)) == 0) {
+        return user;
+    }
+    return strncmp(role, prefix, strlen(prefix)) == 0 ? role : NULL;
+}
+
+bool rules_name_services(const struct service *s, enum access_table table, ProtobufCMessage *const *items, size_t n,
+                         char *text)
+{
+    const struct service_oauth *services = &s->guard->params.services;
+
+    if (service_oauth_enabled(services) || services->prefix == NULL || services->prefix[0] == '\0') {
         return false;
     }
-    (void)snprintf(out->problem, sizeof out->problem, "ACLs and roles are not enforced: every client of the listener%s",
-                   open.n > 1 ? "s" : "");
-    (void)snprintf(out->fix, sizeof out->fix, "cairn config alter");
-    for (size_t i = 0; i < open.n; i++) {
-        append(out->problem, sizeof out->problem, i > 0 ? ", \"" : " \"", open.names[i], "\"");
-        if (cluster_config_named(m, CLUSTER_CONFIG_LISTENER_AUTHORIZATION, open.names[i]) != NULL) {
-            append(out->fix, sizeof out->fix, " listener.", open.names[i], ".authorization=enforce");
-        } else {
-            has_default = true;
+    for (size_t i = 0; i < n; i++) {
+        const char *name = name_with_prefix(table, items[i], services->prefix);
+
+        if (name != NULL) {
+            (void)snprintf(text, ERRMSG_SIZE,
+                           "ACLs or roles name \"%.80s\", but oauth.services.issuer is not set here, so a token of "
+                           "oauth.issuer with that name would get its rights. Set oauth.services.* on all nodes",
+                           name);
+            return true;
         }
     }
-    append(out->problem, sizeof out->problem, open.has_more ? " and others" : "", " may do everything", "");
-    append(out->fix, sizeof out->fix, has_default ? " authorization=enforce" : "", "", "");
-    (void)snprintf(out->warning, sizeof out->warning, "%s. To enforce them: %s", out->problem, out->fix);
-    return true;
+    return false;
+}
+
+bool rules_of_access_name_services(const struct service *s, const struct access *access, char *text)
+{
+    static const enum access_table tables[] = {ACCESS_ADMINS, ACCESS_MEMBERS, ACCESS_ACLS};
+    bool found = false;
+
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0] && !found; i++) {
+        const struct access_list *list = &access->tables[tables[i]];
+
+        found = rules_name_services(s, tables[i], list->items, list->n, text);
+    }
+    return found;
 }
 
 size_t rules_with_false_wildcards(const struct service *s, char *text)

@@ -37,6 +37,13 @@ void check_rules(struct check *c)
         check_add(c, CHECK_NOTE, "acl_false_wildcard", "cairn acl list", "%zu ACL%s probably no effect: %s", n,
                   n == 1 ? " has" : "s have", text);
     }
+    if (rules_lack_logins(c->service, NULL, 0, &open)) {
+        (void)snprintf(fix, sizeof fix, "%s --dry-run", open.fix);
+        check_add(c, CHECK_NOTE, "rules_without_logins", fix, "%s", open.problem);
+    }
+    if (rules_of_access_name_services(c->service, service_access_state(c->service), text)) {
+        check_add(c, CHECK_NOTE, "service_names_unreserved", "cairn acl list", "%s", text);
+    }
 }
 
 void log_rule_warnings(struct service *s)

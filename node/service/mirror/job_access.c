@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/local_changes.h"
@@ -204,6 +205,18 @@ static void finish_count(struct mirror_round *round)
     job_schedule(round->job, c->count_pause_ms);
 }
 
+static void note_service_names(struct mirror_round *round)
+{
+    const struct access_copy *c = round->state;
+    char text[ERRMSG_SIZE];
+
+    if (!round->job->ended &&
+        (rules_name_services(round->service, ACCESS_ACLS, c->source.items, c->source.n, text) ||
+         rules_name_services(round->service, ACCESS_MEMBERS, c->members.items, c->members.n, text))) {
+        round_note(round, MIRROR_SYNC_LOCAL, NULL, -1, "%s", text);
+    }
+}
+
 static void rules_received(struct task *task, struct mirror_request *request)
 {
     struct mirror_round *round = task->state;
@@ -239,6 +252,7 @@ static void rules_received(struct task *task, struct mirror_request *request)
     }
     if (!c->counts) {
         source_roles_compare(round, m, c->source.items, c->source.n);
+        note_service_names(round);
     }
 }
 

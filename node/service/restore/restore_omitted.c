@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/schedule_routes.h"
+#include "node/service/access/rule_warnings.h"
 #include "node/service/access/token_roles.h"
 #include "node/service/restore/restore_internal.h"
 #include "raft/bucket/read/point_search.h"
@@ -288,7 +289,11 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
                            Cairn__Native__RestoreResponse *response)
 {
     const struct access_list *rules = &metadata_fsm_access(saved->metadata)->tables[ACCESS_ACLS];
+    char text[ERRMSG_SIZE];
 
+    if (restore_is_whole(spec) && rules_of_access_name_services(s, metadata_fsm_access(saved->metadata), text)) {
+        restore_warn(notes, response, "%s", text);
+    }
     if (restore_is_whole(spec) && token_roles_ignored(s) && first_denied_role(rules->items, rules->n) != NULL) {
         restore_warn(notes, response,
                      "the backup has deny rules for roles, but tokens give no roles here. If the source had "
