@@ -16,6 +16,8 @@
 
 #define TIME_MAX_S 1e12
 #define KEYS_TRIED_MAX 8 /* several keys may have the same kid, or none */
+#define BAD_USER_CLAIM(key) "the token's claim for the user (" key ") is missing, not a string, or too long"
+#define BAD_ROLES_CLAIM(key) "the token's claim for the roles (" key ") is not a string or a list of strings"
 
 /* ---- signatures -------------------------------------------------------------------------------------------------- */
 
@@ -231,8 +233,11 @@ static const char *collect_roles(const json_t *claim, const struct jwt *jwt, jso
     for (size_t i = 0; i < count && wrong == NULL; i++) {
         const char *name = json_string_value(json_is_array(claim) ? json_array_get(claim, i) : claim);
 
-        wrong = name != NULL ? add_role(roles, jwt, name, strlen(name))
-                             : "the token's claim for the roles (oauth.roles.claim) is not a string or a list of strings";
+        if (name == NULL) {
+            return jwt->prefix != NULL ? BAD_ROLES_CLAIM("oauth.services.roles.claim")
+                                       : BAD_ROLES_CLAIM("oauth.roles.claim");
+        }
+        wrong = add_role(roles, jwt, name, strlen(name));
     }
     return wrong;
 }
@@ -313,7 +318,8 @@ static const char *check_claims(const json_t *claims, struct jwt *jwt)
         return wrong;
     }
     if (subject[0] == '\0' || strlen(or_empty(jwt->prefix)) + strlen(subject) >= sizeof jwt->subject) {
-        return "the token's claim for the user (sasl.oauthbearer.sub.claim.name) is missing, not a string, or too long";
+        return jwt->prefix != NULL ? BAD_USER_CLAIM("oauth.services.user.claim")
+                                   : BAD_USER_CLAIM("sasl.oauthbearer.sub.claim.name");
     }
     if (is_reserved(jwt, subject)) {
         return "the user's name begins with oauth.services.prefix, which is reserved for the other issuer";
@@ -336,11 +342,17 @@ static json_t *read_part(const char *begin, const char *end)
     return part;
 }
 
-bool jwt_names_issuer(const char *token, size_t length, const char *issuer)
+json_t *jwt_unverified_claims(const char *token, size_t length)
 {
     const char *first = memchr(token, '.', length);
     const char *last = memrchr(token, '.', length);
-    json_t *claims = first == last ? NULL : read_part(first + 1, last);
+
+    return first == last ? NULL : read_part(first + 1, last);
+}
+
+bool jwt_names_issuer(const char *token, size_t length, const char *issuer)
+{
+    json_t *claims = jwt_unverified_claims(token, length);
     bool is_named = jwks_says(claims, "iss", issuer);
 
     json_decref(claims);

@@ -42,6 +42,7 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
         self.device_form = None
         self.refresh_token = None  # the only valid one
         self.refreshes = 0
+        self.revoked = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def serve(self, path, form):
@@ -61,6 +62,7 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
         return {**codes, "interval": 1, "expires_in": 600, **self.device}
 
     def revoke(self, form):
+        self.revoked.append(form["token"])
         if form["token"] == self.refresh_token:
             self.refresh_token = None
         return {}

@@ -38,6 +38,8 @@ SERVICES = (
     ({"groups": "Domain Admins, b"}, ["service:ann", "service:Domain Admins, b"]),
     ({"groups": ["admins"], "scope": "other"}, ["service:ann", "service:admins"]),
     ({"sub": "x" * 250}, "too long"),
+    ({"sub": 7}, "(oauth.services.user.claim)"),
+    ({"groups": [7]}, "(oauth.services.roles.claim)"),
     ({"aud": "cairn"}, "another audience"),
     ({"iss": ISSUER, "aud": "cairn"}, "no key"),
 )

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """cairn login, logout and whoami, token_command, and logins that are refused later: login.py BUILD_DIR"""
 
+import fcntl
 import json
 import os
 import re
@@ -12,7 +13,7 @@ from pathlib import Path
 
 from cluster import check, wait_until
 from device_provider import CLIENT, USER_CODE, DeviceProvider
-from locked import Locked
+from locked import Http, Locked
 from locksmith import Locksmith
 from oauth import Key
 
@@ -99,6 +100,36 @@ def manual(user, provider):
     user.run("produce events", stdin="first\n")
 
 
+def http_sessions(user, provider):
+    web = Http(user.cluster.nodes[1])
+
+    def ask(target, authorization=None, body=None):
+        web.headers = {
+            "Content-Type": "application/json",
+            **({"Authorization": authorization} if authorization else {}),
+        }
+        answer = web.ask("", method="POST" if body else "GET", target=target, body=body)
+        return json.loads(answer.all("body")[0])
+
+    bearer = "Bearer " + provider.key.token(iss=provider.issuer, **ADA)
+    with_nul = "Bearer " + provider.key.token(iss=provider.issuer, sub="a\0b")
+    for target, member in ("/api/v1/topics", "text"), ("/subjects", "message"):
+        check('run "cairn login"' in ask(target)[member], f"the refusal of {target}")
+        check("\\u0000" in ask(target, with_nul)[member], f"the refusal of a NUL at {target}")
+    token = ask("/api/v1/session", bearer, "{}")["token"]
+    again = ask("/api/v1/session", "Session " + token, "{}")
+    check(again["token"] == token and again["user"] == "ada" and again["lifetime_ms"] > 0, "a session gets another one")
+
+    user.cluster.cairn("user create boss --admin --no-password")
+    for who in "boss", "vera", "--role admins", "nobody":
+        user.cluster.cairn(f"acl deny {who} --read events")
+    denials = ask("/api/v1/topics/events/access", bearer)["denials"]
+    check([rule["user"] for rule in denials] == ["nobody"], denials)
+    for who in "boss", "vera", "--role admins", "nobody":
+        user.cluster.cairn(f"acl revoke {who} --deny --read events")
+    web.close()
+
+
 def failed_logins(user, provider):
     before = user.files()[0].read_text()
     for attribute, value, says in (
@@ -137,6 +168,16 @@ def only_its_cluster(user, provider):
 def refreshing(user, provider):
     user.edit_login(refresh_ms=0)
     provider.refreshes = 0
+    with open(f"{user.files()[0]}.lock") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        user.run("whoami", says="User: ada")
+    provider.is_down = True
+    user.run("whoami", says="User: ada")
+    provider.is_down = False
+    check(json.loads(user.files()[0].read_text())["refresh_ms"] > 0, "the failed refresh is not remembered")
+    check(provider.refreshes == 0, "a refresh without the lock")
+
+    user.edit_login(refresh_ms=0, expires_ms=0)
     with provider.lock:  # the first command waits for the provider, and the others for that command
         commands = [user.start("whoami") for _ in range(6)]
     for process in commands:
@@ -169,7 +210,15 @@ def refreshing(user, provider):
 
 
 def logout(user, provider):
-    log_in(user, provider, ADA)
+    log_in(user, provider, {**ADA, "sid": "first"})
+    provider.revoked.clear()
+    log_in(user, provider, {**ADA, "sid": "first"})
+    check(not provider.revoked, "a login has revoked its own session")
+    replaced = provider.refresh_token
+    log_in(user, provider, {**ADA, "sid": "second"})
+    check(provider.revoked == [replaced], f"revoked: {provider.revoked}")
+    alias = user.addresses[0].replace("127.0.0.1", "localhost")
+    user.run("logout -b " + alias, says="cairn logout --bootstrap " + user.addresses[0])
     check(json.loads(user.run("logout --json")) == {"logged_out": True, "revoked": True}, "the result")
     check(provider.refresh_token is None and not user.files(), "the login is left")
     user.run("logout", says="no saved login")
@@ -260,8 +309,8 @@ def main():
         cluster.config["sasl.oauthbearer.jwks.endpoint.url"] = provider.issuer + "/keys"
         cluster.begin()
         user = User(cluster)
-        steps = manual, failed_logins, only_its_cluster, refreshing, logout, token_command, library, with_tls
-        for step in (*steps, one_node_refuses):
+        steps = manual, http_sessions, failed_logins, only_its_cluster, refreshing, logout, token_command, library
+        for step in (*steps, with_tls, one_node_refuses):
             print(step.__name__, flush=True)
             step(user, provider)
 

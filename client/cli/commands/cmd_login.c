@@ -17,6 +17,7 @@
 #include "client/src/client_tokens.h"
 #include "proto/auth/host.h"
 #include "proto/auth/jwks.h"
+#include "proto/auth/jwt.h"
 #include "proto/native/access.pb-c.h"
 
 #define FIRST_PROBE_MS 1000
@@ -204,7 +205,7 @@ static int run_device_flow(struct cli *cli, const Whoami *who, json_t *login)
 static int take_saved(const char *path, json_t **login, char *errmsg)
 {
     int lock;
-    int rv = saved_login_lock(path, &lock, errmsg);
+    int rv = saved_login_lock(path, true, &lock, errmsg);
 
     *login = NULL;
     if (rv == 0) {
@@ -215,9 +216,37 @@ static int take_saved(const char *path, json_t **login, char *errmsg)
     return rv;
 }
 
-/* A cluster has one login. An older one that was made through another address would otherwise stay in use there. It is
- * not revoked, because it may share its session at the provider with the new one. */
-static int remove_older(const char *cluster_id, char *errmsg)
+/* Returns whether no refresh token of @login is left at the provider. @which begins the warning. */
+static bool revoke_tokens(const json_t *login, const char *which)
+{
+    char errmsg[ERRMSG_SIZE] = "the saved login was damaged";
+
+    if (login != NULL && (jwks_says(login, "refresh_token", "") || provider_revoke(login, errmsg) == 0)) {
+        return true;
+    }
+    (void)fprintf(stderr,
+                  "cairn: warning: %s are deleted here, but not revoked: %s. To revoke them, end the session at the "
+                  "provider\n",
+                  which, escaped(errmsg));
+    return false;
+}
+
+/* Keycloak revokes all tokens that a client has from one session in the browser, which the claim sid names. */
+static bool shares_session(const json_t *older, const json_t *login)
+{
+    const char *tokens[] = {jwks_text(older, "access_token"), jwks_text(login, "access_token")};
+    json_t *claims[] = {jwt_unverified_claims(tokens[0], strlen(tokens[0])),
+                        jwt_unverified_claims(tokens[1], strlen(tokens[1]))};
+    bool is_shared = !jwks_says(claims[0], "sid", "") && jwks_says(claims[0], "sid", jwks_text(claims[1], "sid"));
+
+    json_decref(claims[0]);
+    json_decref(claims[1]);
+    return (is_shared && jwks_says(older, "client_id", jwks_text(login, "client_id"))) ||
+           jwks_says(older, "refresh_token", jwks_text(login, "refresh_token"));
+}
+
+/* A cluster has one login. An older one that was made through another address would otherwise stay in use there. */
+static int remove_older(const char *cluster_id, json_t *replaced, char *errmsg)
 {
     char path[PATH_MAX];
     int rv = 0;
@@ -226,7 +255,7 @@ static int remove_older(const char *cluster_id, char *errmsg)
         json_t *older;
 
         rv = take_saved(path, &older, errmsg);
-        json_decref(older);
+        json_array_append_new(replaced, older);
     }
     return rv;
 }
@@ -234,16 +263,24 @@ static int remove_older(const char *cluster_id, char *errmsg)
 static int save(const char *path, const json_t *login)
 {
     char errmsg[ERRMSG_SIZE];
+    json_t *replaced = json_array();
     int lock;
-    int rv = remove_older(jwks_text(login, "cluster_id"), errmsg);
+    int rv = remove_older(jwks_text(login, "cluster_id"), replaced, errmsg);
 
     if (rv == 0) {
-        rv = saved_login_lock(path, &lock, errmsg);
+        rv = saved_login_lock(path, true, &lock, errmsg);
     }
     if (rv == 0) {
+        json_array_append_new(replaced, json_load_file(path, 0, NULL)); /* of a cluster that had this address */
         rv = saved_login_write(path, login, errmsg);
         (void)close(lock);
     }
+    for (size_t i = 0; rv == 0 && i < json_array_size(replaced); i++) {
+        if (!shares_session(json_array_get(replaced, i), login)) {
+            (void)revoke_tokens(json_array_get(replaced, i), "the tokens of the previous login");
+        }
+    }
+    json_decref(replaced);
     return rv == 0 ? EXIT_OK : fail(rv, "save the login", errmsg);
 }
 
@@ -355,19 +392,16 @@ static int run_login(struct cli *cli, const struct command *command, int argc, c
 
 /* ---- logout ---- */
 
-/* Returns whether no refresh token of @login is left at the provider. */
-static bool revoke_tokens(const json_t *login)
+/* The user may have logged in with another name of the same node. */
+static void name_saved_logins(void)
 {
-    char errmsg[ERRMSG_SIZE] = "the saved login was damaged";
+    json_t *addresses = saved_login_list();
 
-    if (login != NULL && (jwks_says(login, "refresh_token", "") || provider_revoke(login, errmsg) == 0)) {
-        return true;
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        (void)fprintf(stderr, "cairn: another login is saved. To end it: cairn logout --bootstrap %s\n",
+                      escaped(json_string_value(json_array_get(addresses, i))));
     }
-    (void)fprintf(stderr,
-                  "cairn: warning: the tokens are deleted here, but not revoked: %s. To revoke them, end the "
-                  "session at the provider\n",
-                  escaped(errmsg));
-    return false;
+    json_decref(addresses);
 }
 
 static int run_logout(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -393,12 +427,15 @@ static int run_logout(struct cli *cli, const struct command *command, int argc, 
         json_t *login;
 
         rv = take_saved(path, &login, errmsg);
-        is_revoked = rv == 0 && revoke_tokens(login) && is_revoked;
+        is_revoked = rv == 0 && revoke_tokens(login, "the tokens") && is_revoked;
         json_decref(login);
         if (rv != 0) {
             return fail(rv, "log out", errmsg);
         }
         was_logged_in = true;
+    }
+    if (!was_logged_in) {
+        name_saved_logins();
     }
     if (cli->json) {
         json_print(json_pack("{s:b, s:b}", "logged_out", was_logged_in, "revoked", was_logged_in && is_revoked));

@@ -55,14 +55,15 @@ static char *form_encode(const char *const *fields)
     return form;
 }
 
-static void perform(CURL *curl, const json_t *login, const char *url, const char *form, struct exchange *x)
+static void perform(CURL *curl, const json_t *login, const char *url, const char *form, uint32_t timeout_ms,
+                    struct exchange *x)
 {
     const char *ca_file = jwks_text(login, "provider_ca_file");
 
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)OAUTH_TIMEOUT_MS);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     curl_easy_setopt(curl, CURLOPT_USERAGENT, "cairn");
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, x->failure);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
@@ -87,7 +88,8 @@ static void perform(CURL *curl, const json_t *login, const char *url, const char
 }
 
 /* A POST of @fields, or with NULL a GET. It follows no redirect. NULL, with @errmsg: out of memory. */
-static struct exchange *request(const json_t *login, const char *url, const char *const *fields, char *errmsg)
+static struct exchange *request(const json_t *login, const char *url, const char *const *fields, uint32_t timeout_ms,
+                                char *errmsg)
 {
     char *form = fields != NULL ? form_encode(fields) : NULL;
     CURL *curl = fields == NULL || form != NULL ? curl_easy_init() : NULL;
@@ -97,7 +99,7 @@ static struct exchange *request(const json_t *login, const char *url, const char
     if (x != NULL) {
         x->response = (struct oauth_response){.failure = x->failure, .body = x->body, .wall_ms = wall_clock_ms()};
         if (oidc_url_valid(url)) {
-            perform(curl, login, url, form, x);
+            perform(curl, login, url, form, timeout_ms, x);
         } else {
             (void)snprintf(x->failure, sizeof x->failure, "its URL does not begin with https://");
         }
@@ -171,7 +173,7 @@ int provider_discover(json_t *login, char *errmsg)
     char url[OIDC_URL_SIZE];
 
     oidc_discovery_url(jwks_text(login, "issuer"), url);
-    struct exchange *x = request(login, url, NULL, errmsg);
+    struct exchange *x = request(login, url, NULL, OAUTH_TIMEOUT_MS, errmsg);
     if (x == NULL) {
         return ERR_NOMEM;
     }
@@ -246,7 +248,8 @@ int provider_begin_device(const json_t *login, const char *scope, const char *au
     *out = (struct device_grant){0};
     (void)snprintf(audience, sizeof audience, "%.*s", (int)strcspn(audiences, ", "), audiences);
     const char *fields[] = {"client_id", jwks_text(login, "client_id"), "scope", scope, "audience", audience, NULL};
-    struct exchange *x = request(login, jwks_text(login, "device_authorization_endpoint"), fields, errmsg);
+    struct exchange *x =
+        request(login, jwks_text(login, "device_authorization_endpoint"), fields, OAUTH_TIMEOUT_MS, errmsg);
     if (x == NULL) {
         return ERR_NOMEM;
     }
@@ -264,7 +267,7 @@ int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg
                             "client_id",   jwks_text(login, "client_id"),
                             "device_code", grant->device_code,
                             NULL};
-    struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, errmsg);
+    struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, OAUTH_TIMEOUT_MS, errmsg);
 
     if (x == NULL) {
         return ERR_NOMEM;
@@ -283,7 +286,7 @@ int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg
     return rv;
 }
 
-int provider_refresh(json_t *login, char *errmsg)
+int provider_refresh(json_t *login, uint32_t timeout_ms, char *errmsg)
 {
     const char *fields[] = {"grant_type",
                             "refresh_token",
@@ -297,7 +300,7 @@ int provider_refresh(json_t *login, char *errmsg)
         (void)snprintf(errmsg, ERRMSG_SIZE, "the provider has issued no refresh token");
         return ERR_AUTHENTICATION;
     }
-    struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, errmsg);
+    struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, timeout_ms, errmsg);
     if (x == NULL) {
         return ERR_NOMEM;
     }
@@ -320,7 +323,7 @@ int provider_revoke(const json_t *login, char *errmsg)
         (void)snprintf(errmsg, ERRMSG_SIZE, "the provider has no revocation endpoint");
         return ERR_AUTHENTICATION;
     }
-    struct exchange *x = request(login, jwks_text(login, "revocation_endpoint"), fields, errmsg);
+    struct exchange *x = request(login, jwks_text(login, "revocation_endpoint"), fields, OAUTH_TIMEOUT_MS, errmsg);
     if (x == NULL) {
         return ERR_NOMEM;
     }

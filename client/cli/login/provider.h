@@ -29,8 +29,8 @@ int provider_begin_device(const json_t *login, const char *scope, const char *au
 /* Adds the tokens to @login. After ERR_BUSY, wait for grant->interval_ms and repeat; an empty @errmsg then means that
  * the user has not decided yet. */
 int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg) MUST_USE;
-/* Replaces the tokens of @login. */
-int provider_refresh(json_t *login, char *errmsg) MUST_USE;
+/* Replaces the tokens of @login. It blocks for at most @timeout_ms. */
+int provider_refresh(json_t *login, uint32_t timeout_ms, char *errmsg) MUST_USE;
 /* Revokes its refresh token. */
 int provider_revoke(const json_t *login, char *errmsg) MUST_USE;
 

@@ -95,6 +95,27 @@ bool saved_login_find_cluster(const char *cluster_id, char path[PATH_MAX])
     return find("cluster_id", json_pack("[s]", cluster_id), path);
 }
 
+json_t *saved_login_list(void)
+{
+    struct dirent **names = NULL;
+    char path[PATH_MAX];
+    int count = scandir(profiles_path(FOLDER, "", path), &names, is_login, alphasort);
+    json_t *list = json_array();
+
+    for (int i = 0; i < count; i++) {
+        json_t *login = json_load_file(profiles_path(FOLDER, names[i]->d_name, path), 0, NULL);
+        json_t *address = json_array_get(json_object_get(login, "addresses"), 0);
+
+        if (json_is_string(address)) {
+            json_array_append(list, address);
+        }
+        json_decref(login);
+        free(names[i]);
+    }
+    free((void *)names);
+    return list;
+}
+
 /* ---- the file ---- */
 
 static int file_failed(const char *path, char *errmsg)
@@ -134,7 +155,7 @@ int saved_login_read(const char *path, json_t **out, char *errmsg)
     return 0;
 }
 
-int saved_login_lock(const char *path, int *fd, char *errmsg)
+int saved_login_lock(const char *path, bool waits, int *fd, char *errmsg)
 {
     char lock[PATH_MAX];
 
@@ -147,7 +168,7 @@ int saved_login_lock(const char *path, int *fd, char *errmsg)
     for (unsigned waited_ms = 0; flock(*fd, LOCK_EX | LOCK_NB) != 0; waited_ms += LOCK_POLL_MS) {
         int rv = errno != EWOULDBLOCK ? file_failed(lock, errmsg) : 0;
 
-        if (rv == 0 && waited_ms >= LOCK_WAIT_MS) {
+        if (rv == 0 && (!waits || waited_ms >= LOCK_WAIT_MS)) {
             (void)snprintf(errmsg, ERRMSG_SIZE, "another cairn command holds %.180s; is it suspended?", lock);
             rv = ERR_BUSY;
         }

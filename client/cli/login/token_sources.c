@@ -16,6 +16,9 @@
 
 #define RETRY_MS 4000         /* after a renewal has failed */
 #define COMMAND_PAUSE_MS 1000 /* between two runs of token_command */
+/* While a saved token is valid, a provider that hangs may delay one command by this much, and then none for a while. */
+#define EARLY_TIMEOUT_MS 2000
+#define EARLY_PAUSE_MS 30000
 
 struct source {
     struct token_source base;
@@ -27,6 +30,7 @@ struct source {
     bool has_warned; /* of this outage of the provider */
     /* of a saved login */
     char path[PATH_MAX];
+    bool is_hurried; /* --timeout has no room for an early refresh */
     /* of a command */
     char *command;
     uint32_t timeout_ms;
@@ -93,21 +97,30 @@ static bool has_passed(const json_t *login, const char *member)
     return wall_clock_ms() >= json_integer_value(json_object_get(login, member));
 }
 
-/* Another command may have refreshed the login, or removed it, while this one waited for the lock. */
-static int refresh(const char *path, char *errmsg)
+static bool is_due(const json_t *login)
+{
+    return has_passed(login, "refresh_ms") || has_passed(login, "expires_ms");
+}
+
+/* Another command may have refreshed the login, or removed it, before this one got the lock. @is_early: the command can
+ * go on with the token that it has. */
+static int refresh(const char *path, bool is_early, char *errmsg)
 {
     json_t *login;
     int lock;
-    int rv = saved_login_lock(path, &lock, errmsg);
+    int rv = saved_login_lock(path, !is_early, &lock, errmsg);
 
     if (rv != 0) {
-        return rv;
+        return is_early && rv == ERR_BUSY ? 0 : rv;
     }
     rv = saved_login_read(path, &login, errmsg);
-    if (rv == 0 && has_passed(login, "refresh_ms")) {
+    if (rv == 0 && is_due(login)) {
+        if (is_early) { /* this stays unless the refresh succeeds */
+            json_object_set_new(login, "refresh_ms", json_integer(wall_clock_ms() + EARLY_PAUSE_MS));
+        }
         rv = saved_login_write(path, login, errmsg); /* do not spend the refresh token if its successor has no room */
         if (rv == 0) {
-            rv = provider_refresh(login, errmsg);
+            rv = provider_refresh(login, is_early ? EARLY_TIMEOUT_MS : OAUTH_TIMEOUT_MS, errmsg);
         }
         if (rv == 0) {
             rv = saved_login_write(path, login, errmsg);
@@ -160,10 +173,11 @@ static int get_from_login(struct token_source *base, const uint8_t *cluster_id, 
     struct source *s = source_of(base);
     json_t *login;
     int rv = saved_login_read(s->path, &login, errmsg);
+    bool is_early = wall_clock_ms() + EARLY_TIMEOUT_MS < json_integer_value(json_object_get(login, "expires_ms"));
 
-    if (rv == 0 && has_passed(login, "refresh_ms") && clock_ns() >= s->retry_ns) {
+    if (rv == 0 && is_due(login) && clock_ns() >= s->retry_ns && !(is_early && s->is_hurried)) {
         json_decref(login);
-        note_renewal(s, refresh(s->path, s->errmsg));
+        note_renewal(s, refresh(s->path, is_early, s->errmsg));
         rv = saved_login_read(s->path, &login, errmsg);
     }
     if (rv == ERR_NOT_FOUND) {
@@ -244,6 +258,7 @@ int token_sources_open_client(struct cli *cli, struct cairn_options *options, st
         s->base = (struct token_source){get_from_command, source_close, TOKEN_COMMAND_OPTION};
     } else if (own == NULL && saved_login_find(cli->bootstrap, s->path)) {
         s->base = (struct token_source){get_from_login, source_close, "cairn login"};
+        s->is_hurried = cli->timeout_ms <= EARLY_TIMEOUT_MS;
         use_saved_tls(s->path, options);
     } else {
         source_close(&s->base);
