@@ -136,6 +136,8 @@ static void restarts_do_not_establish_a_node(void **state)
     struct fleet cl;
 
     bootstrap_unnoticed_and_restart(&cl, 22, 1000);
+    fleet_start(&cl, 1);
+    fleet_kill(&cl, 1, SIM_END_KILL); /* a machine without power drops SYNs, and TCP repeats them only after seconds */
     sim_net_heal(cl.world);
     fleet_run(&cl, LIMIT_MS);
     assert_stops_without_serving(&cl);
