@@ -8,6 +8,8 @@
 
 /* A new replica is empty, but will grow. So one replica weighs as much as this percentage of a disk's space. */
 #define REPLICA_WEIGHT_PERCENT 5
+/* A topic's leaders are spread over the disks that weigh at most so many replicas more than the emptiest. */
+#define LEADER_TOLERANCE 3
 /* So many partitions before and after a new one stand for its topic. Counting all would take quadratic time. */
 #define NEIGHBOURS 128
 
@@ -15,6 +17,7 @@
 struct candidate {
     bool nearly_full;
     bool is_hub; /* it also serves the connections */
+    bool is_heavy; /* its disk is beyond LEADER_TOLERANCE */
     uint32_t disk_weight;
     uint32_t live_percent; /* of its disk */
     uint32_t partitions;
@@ -24,15 +27,15 @@ struct candidate {
 };
 
 /* The keys are compared in order; smaller is better. */
-#define RANK_KEYS 8
+#define RANK_KEYS 9
 struct rank {
     int64_t keys[RANK_KEYS];
 };
 
 static struct rank rank_for_leader(const struct candidate *s)
 {
-    return (struct rank){{s->nearly_full, s->disk_weight, s->topic_leaders, s->leaders, s->is_hub, s->topic_partitions,
-                          s->partitions, s->live_percent}};
+    return (struct rank){{s->nearly_full, s->is_heavy ? s->disk_weight : 0, s->topic_leaders, s->disk_weight,
+                          s->leaders, s->is_hub, s->topic_partitions, s->partitions, s->live_percent}};
 }
 
 /* Among equal shards, a follower leaves those with few leaders to the next leader. Otherwise, on three disks, every
@@ -106,10 +109,16 @@ static uint32_t best_shard(const struct control *c, const struct metadata_partit
     struct rank (*rank_of)(const struct candidate *) =
         p->preferred_node == c->node ? rank_for_leader : rank_for_follower;
     struct candidate shards[SHARDS_MAX] = {0};
+    uint32_t least_weight = UINT32_MAX;
     uint32_t best = 0;
 
     for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {
         shards[shard] = describe_shard(c, shard);
+        least_weight = shards[shard].nearly_full ? least_weight : MIN(least_weight, shards[shard].disk_weight);
+    }
+    for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {
+        shards[shard].is_heavy =
+            shards[shard].nearly_full || shards[shard].disk_weight > least_weight + LEADER_TOLERANCE;
     }
     count_topic(c, p, shards);
     for (uint32_t shard = 1; shard < shards_count(c->shards); shard++) {

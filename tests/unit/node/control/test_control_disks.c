@@ -292,6 +292,14 @@ static void leaders_are_spread_over_the_disks(void **state)
     for (uint32_t id = 1; id <= 3; id++) {
         assert_leaders_spread(id, "t");
     }
+    for (char name[] = "a", single[] = "k"; name[0] < 'd'; name[0]++, single[0]++) {
+        assert_int_equal(fleet_create_topic(&cl, 1, single, 1, 3), 0); /* so the disks differ a little */
+        assert_int_equal(fleet_create_topic(&cl, 1, name, 9, 3), 0);
+        settle();
+        for (uint32_t id = 1; id <= 3; id++) {
+            assert_leaders_spread(id, name);
+        }
+    }
     fleet_close(&cl);
 }
 
