@@ -111,6 +111,19 @@ static void leader_resigned(struct cluster *c, uint64_t group, uint64_t term, ui
     }
 }
 
+bool cluster_leaders_restarted(struct cluster *c, uint32_t node)
+{
+    bool any = false;
+
+    for (struct leader *l = c->leaders.table; l != NULL && node != c->node; l = l->hh.next) {
+        if (l->node == node) {
+            ROUTING_WRITE(c->shards, l->node) = 0;
+            any = true;
+        }
+    }
+    return any;
+}
+
 uint32_t cluster_leader_of(const struct cluster *c, uint64_t group, uint64_t *term)
 {
     const struct leader *l = find(c, group);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/leaders.h"
 #include "proto/base/mutant.h"
 #include "raft/transport/quality.h"
 
@@ -272,6 +273,10 @@ int cluster_peers_admit(void *data, const struct transport_identity *peer, char 
         }
     }
     if (peer->dialled) { /* what a caller says of itself must be confirmed where it is dialled */
+        bool is_same_start = p->boot == peer->boot && uuid_equal(&p->disk_id, &peer->disk_id);
+        if (!is_same_start && !uuid_is_nil(&p->disk_id) && cluster_leaders_restarted(c, p->node)) {
+            p->ignored = true; /* ask it again: it may have announced a new leadership already */
+        }
         p->formed = p->formed && uuid_equal(&p->disk_id, &peer->disk_id);
         p->disk_id = peer->disk_id;
         p->boot = peer->boot;

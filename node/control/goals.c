@@ -5,6 +5,7 @@
 
 #include "node/control/control_internal.h"
 #include "node/control/placement.h"
+#include "node/fsm/metadata/metadata_disk_moves.h"
 
 static int refuse(struct control_move *m, int error, const char *text)
 {
@@ -98,6 +99,17 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
     return check_nodes(c, p, m);
 }
 
+/* Whether all that remains of the move is the copy of a replica that has left its disk. */
+static bool only_refills(const struct metadata_partition *p)
+{
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        if (r->adding || r->removing || r->renew) {
+            return false;
+        }
+    }
+    return metadata_refilled_replica(p) != NULL;
+}
+
 static int check_move(const struct control *c, struct nodes *nodes, struct control_move *m)
 {
     const struct metadata_partition *p = partition_of(c, m);
@@ -128,6 +140,12 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     }
     if (!p->moves) {
         return refuse(m, ERR_NOT_FOUND, "the partition does not move");
+    }
+    if (only_refills(p)) {
+        (void)snprintf(m->text, sizeof m->text,
+                       "its replica on node %u has already left its disk, so the copy cannot be cancelled",
+                       metadata_refilled_replica(p)->node);
+        return ERR_NOT_FOUND;
     }
     m->n_nodes = metadata_partition_origin(p, m->nodes);
     return 0;

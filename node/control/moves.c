@@ -7,8 +7,11 @@
 
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
+#include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/mutant.h"
+
+#define RENEWAL_DELAY_MAX_MS 1000 /* no voter is removed if its copy would wait longer for the throttle */
 
 struct members_op {
     struct shard_op op;
@@ -19,6 +22,7 @@ struct members_op {
     uint64_t revision;
     bool moves; /* else only replicas were replaced */
     bool may_add; /* it is this group's turn to get new members, or to renew one */
+    bool is_throttled; /* a new copy would get nothing for now */
     enum group_copy_kind copy_kind;
     uint64_t newest;
     struct living_node {
@@ -174,7 +178,7 @@ static void pace(struct members_op *op, struct group *g)
     op->looked = true;
     if (op->step.renews) {
         op->blocked = op->step.kind == MOVE_WAIT;
-        op->held = op->blocked || (!op->may_add && !MUTANT(RENEW_UNPACED));
+        op->held = op->blocked || op->is_throttled || (!op->may_add && !MUTANT(RENEW_UNPACED));
         return;
     }
     op->held = op->step.kind == MOVE_ADD && !op->may_add && !repair;
@@ -324,6 +328,7 @@ static bool aim(struct control *c, struct members_op *op)
     }
     op->revision = p->revision;
     op->moves = p->moves;
+    op->is_throttled = control_throttle_delay_ms(c) > RENEWAL_DELAY_MAX_MS;
     op->newest = newest_replica(p);
     op->view.n_listed = p->n_replicas;
     memcpy(op->view.listed, p->replicas, p->n_replicas * sizeof p->replicas[0]);

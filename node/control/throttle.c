@@ -1,9 +1,13 @@
 /* Gives this node's throttle of bulk copies the rate that the configs ask for. */
+#include "node/control/throttle.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
+
+#define NS_PER_MS UINT64_C(1000000)
 
 /* What Kafka's tools have set for @node. UINT64_MAX: nothing. */
 static uint64_t rate_of(const struct control *c, enum cluster_config id, uint32_t node)
@@ -25,6 +29,15 @@ uint64_t throttle_of_targets(const struct control *c, const struct metadata_part
         rate = asked < rate ? asked : rate;
     }
     return rate;
+}
+
+uint64_t control_throttle_delay_ms(const struct control *c)
+{
+    const struct group_throttle *t = shards_throttle(c->shards);
+    uint64_t paid_ns = t->paid_ns;
+    uint64_t now_ns = env_now_ns(c->env);
+
+    return t->spares_repairs || paid_ns < now_ns ? 0 : (paid_ns - now_ns) / NS_PER_MS;
 }
 
 void throttle_set(struct control *c, uint64_t targets_rate)

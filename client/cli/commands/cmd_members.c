@@ -488,7 +488,8 @@ static void show_lost(const struct change *c)
         return;
     }
     fprintf(out,
-            "%u partitions had their only copy on node %u, or one of only two. Those on the lost disk stay offline:\n",
+            "%u partitions had their only copy on node %u, or one of only two, as during a move between disks. Those "
+            "on the lost disk stay offline:\n",
             c->list->lost, c->node);
     for (size_t i = 0; i < c->list->lost_name_count; i++) {
         fprintf(out, "  %s\n", c->list->lost_names[i]);

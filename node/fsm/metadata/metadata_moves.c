@@ -3,6 +3,7 @@
  * until the leader has reported that, because its node deletes the data of a replica that is not listed. */
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
 
@@ -20,6 +21,37 @@ uint32_t metadata_partition_origin(const struct metadata_partition *p, uint32_t 
         }
     }
     return n;
+}
+
+static bool has_left_disk(const struct metadata_replica *r)
+{
+    return r->wanted_shard != 0 && !r->renew && !r->adding && !r->founder;
+}
+
+/* The replicas of a partition move one after another, so only the newest can still lack records. */
+const struct metadata_replica *metadata_refilled_replica(const struct metadata_partition *p)
+{
+    const struct metadata_replica *newest = NULL;
+
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        if (has_left_disk(r) && (newest == NULL || r->replica > newest->replica)) {
+            newest = r;
+        }
+    }
+    return newest;
+}
+
+bool metadata_disk_move_needs(const struct metadata_partition *p, uint32_t node, bool count_marked)
+{
+    const struct metadata_replica *own = metadata_replica_on(p, node);
+    const struct metadata_replica *refilled = metadata_refilled_replica(p);
+    uint32_t origin[METADATA_REPLICAS_MAX];
+    bool lacks_voter = refilled != NULL && refilled != own;
+
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        lacks_voter |= count_marked && r->renew && r != own;
+    }
+    return lacks_voter && own != NULL && !own->adding && metadata_partition_origin(p, origin) == 3;
 }
 
 uint64_t metadata_fsm_issued(const struct metadata_fsm *m)
@@ -138,8 +170,8 @@ static void aim(struct metadata_fsm *m, const Cairn__Command__PartitionMove *mov
     p->revision = index;
     for (struct metadata_replica *r = p->replicas; r < p->replicas + n; r++) {
         p->moves |= r->adding || r->removing;
-        if (r->removing || move->cancel) { /* it stays returning, because its group may have removed it already */
-            r->renew = false;
+        if (r->removing || (move->cancel && !has_left_disk(r))) {
+            r->renew = false; /* it stays returning, because its group may have removed it already */
             r->wanted_shard = 0;
         }
     }

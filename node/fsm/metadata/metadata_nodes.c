@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
 
@@ -120,7 +121,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
         if (old == NULL) {
             continue;
         }
-        p->lost |= metadata_partition_needs(p, n->node);
+        p->lost |= metadata_partition_needs(p, n->node) || metadata_disk_move_needs(p, n->node, true);
         p->revision = index;
         r = &p->replicas[old - p->replicas];
         r->founded_as = r->founder ? r->replica : r->founded_as;

@@ -6,6 +6,7 @@
 
 #include "node/cluster/cluster_limits.h"
 #include "node/control/recover.h"
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_view.h"
@@ -51,6 +52,14 @@ static void change(struct service_nodes *n)
 
 /* ---- decommission ----------------------------------------------------------------------------------------------- */
 
+/* Whether the other voters of @p are no majority. A partition that has a leader without the node has kept its marked
+ * replicas. */
+static bool needs_node(const struct service_nodes *n, const struct metadata_partition *p)
+{
+    return metadata_partition_needs(p, n->node) ||
+           metadata_disk_move_needs(p, n->node, service_leader_of(n->service, p->group, NULL) == 0);
+}
+
 static bool stays(const struct service_nodes *n, const struct metadata_node *other)
 {
     return other->node != n->node && !other->leaving && service_node_alive(n->service, other->node);
@@ -90,7 +99,7 @@ static void check_nodes_left(struct service_nodes *n, const struct metadata_fsm 
                      name, metadata_partition_wanted(p), left, name, left,
                      left < 3 ? " (then one node that fails stops it)" : "");
             named = p->topic;
-        } else if (metadata_partition_needs(p, n->node) && !service_node_alive(n->service, n->node)) {
+        } else if (needs_node(n, p) && !service_node_alive(n->service, n->node)) {
             obstacle(n,
                      "Topic %s cannot be copied while node %u is down. Start the node, or accept a loss: cairn "
                      "partition recover TOPIC/PARTITION --dry-run",
@@ -142,7 +151,7 @@ static void replace(struct service_nodes *n, const struct metadata_fsm *m)
         obstacle(n, "Node %u is running. Stop it first, after: cairn node drain %u --wait", n->node, n->node);
     }
     metadata_for_each_partition (p, m) {
-        if (metadata_partition_needs(p, n->node) && n->n_lost++ < SERVICE_NODES_LOST_MAX) {
+        if (needs_node(n, p) && n->n_lost++ < SERVICE_NODES_LOST_MAX) {
             snprintf(n->lost[n->n_lost - 1], sizeof n->lost[0], "%s/%u", p->topic->name, p->partition);
         }
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/control/recover.h"
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/health/advice.h"
 #include "node/service/health/health_internal.h"
@@ -84,11 +85,22 @@ static uint32_t lagging_node(const struct survey_partition *part)
 
 static void check_replication(struct check *c, const struct survey_partition *part)
 {
+    const struct metadata_replica *refilled = metadata_refilled_replica(part->p);
     uint32_t node = lagging_node(part);
     char start[ERRMSG_SIZE];
     char other[ERRMSG_SIZE];
     char fix[2 * ERRMSG_SIZE];
 
+    if (part->at_risk && refilled != NULL && refilled->node == node && service_node_presumed_alive(c->service, node)) {
+        check_concerns(check_add(c, CHECK_WARNING, "at_risk",
+                                 "stop no node until the copy has ended, and raise the throttle if it is slow: cairn "
+                                 "rebalance describe",
+                                 "One more failure takes partitions offline, because their replicas on node %u are "
+                                 "moving to another disk",
+                                 node),
+                       part->p);
+        return;
+    }
     snprintf(start, sizeof start, "start node %u, and wait", node);
     snprintf(fix, sizeof fix, "%s; to list the partitions: cairn partition list --under-replicated",
              advice_for_node(c->service, node, start, other));
@@ -206,6 +218,17 @@ static uint32_t usable_nodes(const struct check *c, const struct metadata_node *
     return n;
 }
 
+/* A move may have made enough new copies before the disk was replaced. Then the partition has a leader. */
+static bool has_lost_majority(const struct service *s, const struct metadata_partition *p)
+{
+    bool changes_disk = false;
+
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        changes_disk |= p->replicas[i].wanted_shard != 0;
+    }
+    return p->lost && (!p->moves || (changes_disk && service_leader_of(s, p->group, NULL) == 0));
+}
+
 void check_partitions(struct check *c)
 {
     const struct metadata_node *nodes[METADATA_NODES_MAX];
@@ -217,7 +240,7 @@ void check_partitions(struct check *c)
             service_leader_of(c->service, p->group, NULL) == 0) {
             continue; /* it gets a leader when its records are there */
         }
-        if (p->lost && !p->moves) { /* a move may have made enough new copies before */
+        if (has_lost_majority(c->service, p)) {
             check_concerns(check_add(c, CHECK_ERROR, "majority_lost",
                                      "cairn partition recover TOPIC/PARTITION --dry-run",
                                      "Partitions have lost their majority with a disk that was replaced"),

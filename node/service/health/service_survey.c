@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
-#include "node/service/health/service_check.h"
-#include "node/service/health/advice.h"
-#include "node/service/service_internal.h"
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/service/admin/service_lockout.h"
+#include "node/service/health/advice.h"
+#include "node/service/health/service_check.h"
+#include "node/service/service_internal.h"
 #include "node/shard/queue/queue_op.h"
 #include "raft/env/env_progress.h"
 
@@ -225,12 +227,9 @@ static uint32_t node_delaying_disk_move(struct service *s, const struct survey_p
 /* Whether a replica has left for another disk. No pause holds its copy. */
 static bool refills_replica(const struct survey_partition *part)
 {
-    for (const struct metadata_replica *r = part->p->replicas; r < part->p->replicas + part->p->n_replicas; r++) {
-        if (r->wanted_shard != 0 && !r->renew && !r->adding && !is_level(part, r->node)) {
-            return true;
-        }
-    }
-    return false;
+    const struct metadata_replica *r = metadata_refilled_replica(part->p);
+
+    return r != NULL && !is_level(part, r->node);
 }
 
 static bool majority_lives(const struct service *s, const struct metadata_partition *p)
@@ -240,6 +239,9 @@ static bool majority_lives(const struct service *s, const struct metadata_partit
     uint32_t alive = 0;
 
     for (uint32_t i = 0; i < n; i++) {
+        if (!service_node_presumed_alive(s, nodes[i]) && metadata_disk_move_needs(p, nodes[i], false)) {
+            return false;
+        }
         alive += service_node_presumed_alive(s, nodes[i]);
     }
     return alive > n / 2;
@@ -273,6 +275,11 @@ static enum survey_move judge_move(const struct service_survey *v, struct survey
     }
     if (h->vain_ms >= SLOW_MS) {
         return SURVEY_MOVE_SLOW;
+    }
+    if (refills_replica(out)) { /* it has begun, so it is never queued */
+        bool is_held = h->waits && control_throttle_delay_ms(service_control(v->service)) >= THROTTLED_MS;
+        out->target = is_held ? metadata_refilled_replica(out->p)->node : 0;
+        return is_held ? SURVEY_MOVE_THROTTLED : SURVEY_MOVE_COPYING;
     }
     return h->waits || out->left_bytes > h->left_bytes ? SURVEY_MOVE_QUEUED : SURVEY_MOVE_COPYING;
 }
@@ -329,9 +336,16 @@ static void explain_rate(const struct service_survey *v, const struct survey_par
     const struct group_health *h = &part->size->health;
     bool throttled = part->move == SURVEY_MOVE_THROTTLED;
 
-    snprintf(why, ERRMSG_SIZE, "%s: %.2f MB/s are copied, and %.2f MB/s come in",
-             throttled ? "the throttle is below the incoming rate" : "the copy has come no closer for 10 minutes",
-             (double)h->bytes_per_s / 1e6, (double)h->incoming_bytes_per_s / 1e6);
+    if (part->target != 0) {
+        (void)snprintf(why, ERRMSG_SIZE,
+                       "the replica on node %u has left its disk, and its copy waits until the throttle has covered "
+                       "earlier copies",
+                       part->target);
+    } else {
+        snprintf(why, ERRMSG_SIZE, "%s: %.2f MB/s are copied, and %.2f MB/s come in",
+                 throttled ? "the throttle is below the incoming rate" : "the copy has come no closer for 10 minutes",
+                 (double)h->bytes_per_s / 1e6, (double)h->incoming_bytes_per_s / 1e6);
+    }
     snprintf(fix, ERRMSG_SIZE, "%scairn rebalance resume --throttle %" PRIu64 "M",
              throttled ? "" : "check the network and the target's disk, or: ",
              ((v->throttle_bytes_per_s + 3 * h->incoming_bytes_per_s) >> 20) + 1);

@@ -37,7 +37,7 @@ struct survey_partition {
     bool under_replicated;
     bool at_risk; /* it is under-replicated, and the next failure stops it */
     enum survey_move move;
-    uint32_t target; /* the node that is dead or has no room */
+    uint32_t target; /* the node that is dead, has no room, or waits for the throttle */
     uint64_t move_bytes;
     uint64_t left_bytes;
 };

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/shard/shard_map.h"
 #include "tests/unit/node/fixture/node_fleet.h"
 
@@ -204,6 +205,67 @@ static void moves_that_waited_for_a_node_still_keep_to_the_concurrency(void **st
     assert_int_equal(shard_map_load(control_of(2)->shards, 1).partitions, PARTITIONS);
 }
 
+static bool is_refilling(struct fleet *fleet, void *data)
+{
+    return metadata_refilled_replica(partition_at(*(uint32_t *)data)) != NULL;
+}
+
+static void allowed(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    assert_int_equal(error, 0);
+}
+
+static void a_disk_lost_during_the_copy_leaves_no_leader_and_no_majority(void **state)
+{
+    static struct cluster_proposal proposal = {.done = allowed};
+    struct control_move cancellation = {.topic = "t"};
+    uint32_t number = 0;
+
+    while (partition_at(number)->preferred_node != 2) {
+        number++;
+    }
+    uint64_t group = partition_at(number)->group;
+    assert_int_equal(cluster_leader_of(control_of(1)->cluster, group, NULL), 2);
+    move_to_shard(number, 3, 1 - shard_of(number, 3));
+    assert_false(metadata_disk_move_needs(partition_at(number), 2, false));
+    assert_true(fleet_run_until(&cl, is_refilling, &number, LIMIT_MS));
+    fleet_kill(&cl, 2, SIM_END_POWER);
+    fleet_run(&cl, IDLE_MS);
+    cancellation.partition = number;
+    assert_int_equal(fleet_move(&cl, 1, &cancellation), ERR_NOT_FOUND);
+    assert_true(metadata_disk_move_needs(partition_at(number), 2, false));
+    assert_false(metadata_disk_move_needs(partition_at(number), 3, true));
+
+    fleet_wipe(&cl, 2);
+    for (uint32_t i = 0; i < DISKS; i++) {
+        sim_node_make_dirs(fleet_node(&cl, 2)->machine, fleet_node(&cl, 2)->log_dirs[i].path);
+    }
+    control_change_node(control_of(1), 2, METADATA_NODE_NEW_DISK, 0, &proposal);
+    fleet_run(&cl, IDLE_MS);
+    fleet_start(&cl, 2);
+    fleet_run(&cl, IDLE_MS);
+    assert_true(fleet_run_until(&cl, fleet_settled, NULL, LIMIT_MS));
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        assert_int_equal(partition_at(i)->lost, i == number);
+    }
+    for (uint32_t id = 1; id <= NODES; id++) {
+        assert_int_equal(cluster_leader_of(control_of(id)->cluster, group, NULL), 0);
+    }
+}
+
+static void no_voter_leaves_while_its_copy_would_wait_for_the_throttle(void **state)
+{
+    set_config("copy.max.bytes.per.second", "100000");
+    fleet_run(&cl, IDLE_MS);
+    for (uint32_t id = 1; id <= NODES; id++) { /* as after the end of a large copy */
+        shards_throttle(control_of(id)->shards)->paid_ns = UINT64_MAX / 2;
+    }
+    move_to_shard(0, 2, 1 - shard_of(0, 2));
+    assert_false(fleet_run_until(&cl, has_two_voters, NULL, IDLE_MS));
+    set_config("copy.max.bytes.per.second", "200000");
+    assert_true(fleet_run_until(&cl, all_ended, NULL, LIMIT_MS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +273,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_pause_holds_the_removal_and_a_cancel_keeps_the_replica, setup, teardown),
         cmocka_unit_test_setup_teardown(after_the_removal_neither_a_cancel_nor_a_pause_costs_a_voter, setup, teardown),
         cmocka_unit_test_setup_teardown(moves_that_waited_for_a_node_still_keep_to_the_concurrency, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_disk_lost_during_the_copy_leaves_no_leader_and_no_majority, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_voter_leaves_while_its_copy_would_wait_for_the_throttle, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
