@@ -202,8 +202,22 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
     return 0;
 }
 
-bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, size_t size)
+static bool write_command(const struct disk_plan *plan, const struct metadata_partition *p,
+                          const struct control_move *m, char *command, size_t size)
 {
+    const char *dir = service_log_dir(plan->service, m->disk.shard);
+    char shard[16];
+    bool is_plain = dir[strspn(dir, PLAIN_PATH_CHARACTERS)] == '\0'; /* a shell takes it as one word */
+
+    snprintf(shard, sizeof shard, "%u", m->disk.shard);
+    return (size_t)snprintf(command, size, "cairn partition move %s/%u --node %u %s %s", p->topic->name, p->partition,
+                            m->disk.node, is_plain ? "--dir" : "--shard", is_plain ? dir : shard) < size;
+}
+
+bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, int64_t least_bytes, char *command, size_t size)
+{
+    int64_t bytes = 0;
+
     for (const struct disk_plan_replica *r = plan->largest; r < plan->largest + plan->n_replicas && r->bytes > 0; r++) {
         const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(plan->service), r->group);
         struct control_move m = {0};
@@ -211,14 +225,13 @@ bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, si
         if (!has_shard(shards, r->shard) || p == NULL || p->moves || disk_plan_place(plan, p, ~shards, &m) != 0) {
             continue;
         }
-        const char *dir = service_log_dir(plan->service, m.disk.shard);
-        char shard[16];
-        bool is_plain = dir[strspn(dir, PLAIN_PATH_CHARACTERS)] == '\0'; /* a shell takes it as one word */
-
-        snprintf(shard, sizeof shard, "%u", m.disk.shard);
-        return (size_t)snprintf(command, size, "cairn partition move %s/%u --node %u %s %s", p->topic->name,
-                                p->partition, m.disk.node, is_plain ? "--dir" : "--shard",
-                                is_plain ? dir : shard) < size;
+        if (bytes == 0 && !write_command(plan, p, &m, command, size)) {
+            return false;
+        }
+        bytes += r->bytes;
+        if (bytes >= least_bytes) {
+            return true;
+        }
     }
     return false;
 }

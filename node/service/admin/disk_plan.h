@@ -41,7 +41,8 @@ void disk_plan_close(struct disk_plan *plan);
 int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, uint32_t targets,
                     struct control_move *m) MUST_USE;
 
-/* Writes the command that moves the largest possible replica from @shards to another disk. False: there is none. */
-bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, char *command, size_t size);
+/* Writes the command that moves the largest possible replica from @shards to another disk. False: all that can move
+ * have less than @least_bytes together. */
+bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, int64_t least_bytes, char *command, size_t size);
 
 #endif

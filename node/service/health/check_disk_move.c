@@ -5,6 +5,24 @@
 
 #include "node/service/admin/disk_plan.h"
 #include "node/service/service_view.h"
+#include "node/shard/log_space.h"
+
+/* Moves help if they free what is beyond the limit, and the margin that a full log needs to have room again. */
+static int64_t helpful_bytes(const struct check *c, uint32_t shards)
+{
+    uint64_t live = 0;
+    uint64_t limit = 0;
+
+    for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        const struct shard_stats *s = &c->survey->shards[i].stats.stats;
+
+        if ((shards >> i & 1) != 0) {
+            live += s->log_bytes - s->log_dead_bytes;
+            limit += s->log_bytes_max;
+        }
+    }
+    return (int64_t)((live > limit ? live - limit : 0) + (limit / 100 * (100 - LOG_SPACE_AGAIN_PERCENT)));
+}
 
 void check_advise_disk_move(const struct check *c, uint32_t shards, struct check_finding *f)
 {
@@ -21,7 +39,7 @@ void check_advise_disk_move(const struct check *c, uint32_t shards, struct check
     if (c->survey->n_shards != service_shards(c->service) || disk_plan_open(&plan, c->service, measured) != 0) {
         return;
     }
-    if (disk_plan_advise(&plan, shards, command, sizeof command) &&
+    if (disk_plan_advise(&plan, shards, helpful_bytes(c, shards), command, sizeof command) &&
         (size_t)snprintf(fix, sizeof fix, "another disk has room: %s; or: %s", command, f->fix) < sizeof fix) {
         memcpy(f->fix, fix, sizeof fix);
     }
