@@ -481,6 +481,7 @@ void readers_message(struct group *g, const struct core_message *m); /* the core
 /* space.c */
 bool space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n); /* from a leader */
 void space_ask_leader(struct group *g); /* a leader was heard. If the shard log is full, ask what may be freed */
+bool space_runs_out(const struct group *g); /* this leader needs a follower that is nearly full, but not full yet */
 void space_word(struct group *g, const struct word *word);
 
 /* nodes.c */

@@ -69,6 +69,8 @@
 #define FREEING_RESERVE_PERCENT 70  /* commands, extracts and sealed files, which need space before they free any */
 #define NO_ROOM_ASK_MS 1000         /* a follower whose log is full asks its leader so often what it may free */
 #define NO_ROOM_PAUSE_MS 10000      /* before an extract that did not fit is copied again; above INSTALL_HOLD_MS */
+/* Of a group that needs a nearly full follower. Its reserve must take them, or no deletion could be committed. */
+#define NEARLY_FULL_UNCOMMITTED_BYTES (1u << 20)
 
 #define SEALED_PATIENCE_MS 500    /* if no piece of a file comes for this long, the next member is asked */
 #define SEALED_PIECE_PACES 8      /* a piece takes a round trip, so it has the bytes of several messages of a copy */

@@ -69,21 +69,6 @@ struct group_peer *group_peer(struct group *g, uint64_t replica)
     return peer;
 }
 
-uint32_t group_full_voter(const struct group *g)
-{
-    size_t full = 0;
-    uint32_t node = 0;
-
-    for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
-        const struct core_member *member = peer->full ? core_config_find(core_config(g->core), peer->replica) : NULL;
-        if (member != NULL && member->role == CORE_VOTER) {
-            full++;
-            node = peer->node;
-        }
-    }
-    return full > 0 && 2 * full >= core_config_voters(core_config(g->core)) ? node : 0;
-}
-
 void peers_clear(struct group *g)
 {
     for (struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {

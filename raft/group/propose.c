@@ -87,9 +87,15 @@ static int may_propose(struct group *g)
     return g->ready ? 0 : ERR_LEADER_NOT_READY;
 }
 
+static bool stays_within(const struct group *g, uint32_t bytes, uint64_t limit_bytes)
+{
+    return g->uncommitted_bytes == 0 || g->uncommitted_bytes + bytes <= limit_bytes;
+}
+
 bool group_has_room(const struct group *g, uint32_t bytes)
 {
-    return g->uncommitted_bytes == 0 || g->uncommitted_bytes + bytes <= GROUP_UNCOMMITTED_MAX_BYTES;
+    return stays_within(g, bytes, NEARLY_FULL_UNCOMMITTED_BYTES) ||
+           (stays_within(g, bytes, GROUP_UNCOMMITTED_MAX_BYTES) && !space_runs_out(g));
 }
 
 int group_propose(struct group *g, struct group_proposal *p)
@@ -100,7 +106,7 @@ int group_propose(struct group *g, struct group_proposal *p)
         return rv;
     }
     assert(p->entry->kind == ENTRY_BATCH || p->entry->kind == ENTRY_COMMAND);
-    if (!group_has_room(g, p->entry->length)) {
+    if (!stays_within(g, p->entry->length, GROUP_UNCOMMITTED_MAX_BYTES)) {
         return ERR_BUSY;
     }
     g->uncommitted_bytes += p->entry->length;

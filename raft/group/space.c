@@ -49,6 +49,53 @@ void group_tell_space(struct group *g)
     }
 }
 
+/* ---- which records a leader takes -------------------------------------------------------------------------------- */
+
+/* A replica may be gone while its node lives. */
+static bool answers(const struct group *g, const struct group_peer *peer)
+{
+    return peer->asked_ms == 0 || g->host->now_ms < peer->asked_ms + GROUP_BEHIND_MS;
+}
+
+static bool is_full(const struct group_peer *peer)
+{
+    return peer->full;
+}
+
+static bool is_nearly_full(const struct group_peer *peer)
+{
+    return peer->space == GROUP_SPACE_NEARLY_FULL;
+}
+
+/* If the voters that work are no majority without those that @lack room, the node of one of these; else 0. */
+static uint32_t needed_voter(const struct group *g, bool (*lacks)(const struct group_peer *peer))
+{
+    size_t able = 1; /* the leader */
+    uint32_t node = 0;
+
+    for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        node = lacks(peer) && counts(g, peer, false) ? peer->node : node;
+    }
+    if (node == 0) {
+        return 0;
+    }
+    for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        able += peer->replica != g->replica && !lacks(peer) && counts(g, peer, false) && answers(g, peer);
+    }
+    return able > core_config_voters(core_config(g->core)) / 2 ? 0 : node;
+}
+
+uint32_t group_full_voter(const struct group *g)
+{
+    return needed_voter(g, is_full);
+}
+
+/* Once it is full, batches are refused, and need not wait for that. */
+bool space_runs_out(const struct group *g)
+{
+    return needed_voter(g, is_nearly_full) != 0 && group_full_voter(g) == 0;
+}
+
 /* ---- which entries a follower takes ------------------------------------------------------------------------------ */
 
 /* Batches that the extract stands for do not count: they can be freed as soon as they are applied. */

@@ -82,7 +82,7 @@ scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shri
           mirror_switchover_obstacles standby_permissions standby_pause standby_outage
           every_right_by_role roles_in_copies)
 scenarios("" unreachable_listener check_probes_listeners expired_certificate)
-scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit)
+scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit full_with_node_down)
 scenarios(full full_follower_rebalanced)
 scenarios(slow move_between_disks full_disk_advice)
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads

@@ -112,6 +112,30 @@ def all_logs_beyond_limit(env):
         check(end in read_offsets(cairn), "the new record is missing")
 
 
+def full_with_node_down(env):
+    """The leader needs the full node. It refuses records while that node can still store a deletion."""
+    with Cluster(env.cairnd, config=CONFIG) as cluster:
+        one, _, three = cluster.nodes.values()
+        cairn = fill_node_1(env, cluster, 35 * MEGABYTE)
+        wait_until("node 1 has all records", lambda: has_stored(one, 35 * MEGABYTE - 1), LIMIT_S, 0.2)
+        three.kill()
+
+        def is_refused():
+            words = cairn.words(f"--timeout {SCALE}s produce -t t")
+            done = subprocess.run(words, input="x\n", capture_output=True, text=True, check=False)
+            return "too few other replicas" in done.stderr
+
+        def names_node_3():
+            findings = cairn.json("cluster check", None)["findings"]
+            return any(f["code"] == "log_full" and "start node 3" in f["fix"] for f in findings)
+
+        wait_until("the leader refuses records", is_refused, LIMIT_S, 0.1)
+        wait_until("the remedy names the node that is down", names_node_3, LIMIT_S, 0.2)
+        cairn.run("topic alter t --config retention.bytes=2000000 --yes")
+        wait_until("node 1 has room", lambda: not is_full(cluster, one), LIMIT_S, 0.2)
+        cairn.write("t", "taken")
+
+
 def full_follower_rebalanced(env):
     """The full node's partition is under-replicated, and must be moved all the same."""
     with Cluster(env.cairnd, config=CONFIG) as cluster:
@@ -127,5 +151,11 @@ def full_follower_rebalanced(env):
 
 TESTS = {
     f.__name__: f
-    for f in (full_follower_frees, full_follower_recovered, all_logs_beyond_limit, full_follower_rebalanced)
+    for f in (
+        full_follower_frees,
+        full_follower_recovered,
+        all_logs_beyond_limit,
+        full_with_node_down,
+        full_follower_rebalanced,
+    )
 }

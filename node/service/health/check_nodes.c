@@ -94,6 +94,27 @@ static void name_largest_topics(const struct check *c, uint32_t shards, struct c
     free(all);
 }
 
+/* A full replica that is far behind cannot store the command that deletes records, so the others must commit it. */
+static void advise_start(const struct check *c, struct check_finding *f)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    size_t at = strlen(f->fix);
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+
+        if (!service_node_presumed_alive(c->service, node)) {
+            int size =
+                snprintf(f->fix + at, sizeof f->fix - at,
+                         ". If retention frees nothing, this node is too far behind: start node %u, or give up a "
+                         "topic with cairn topic delete TOPIC --purge",
+                         node);
+            f->fix[(size_t)size < sizeof f->fix - at ? at + (size_t)size : at] = '\0';
+            return;
+        }
+    }
+}
+
 /* @shards: one bit for each of those in @dir. */
 static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
@@ -141,6 +162,9 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     }
     if (f != NULL) {
         name_largest_topics(c, shards, f);
+        if (n_full > 0) {
+            advise_start(c, f);
+        }
         check_advise_disk_move(c, shards, f);
     }
 }

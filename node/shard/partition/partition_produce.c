@@ -193,8 +193,8 @@ static int propose(struct partition *p, struct partition_produce *produce, const
     if (full != 0) {
         snprintf(produce->text, ERRMSG_SIZE,
                  "the log of node %" PRIu32
-                 " is full (and those of other replicas are, so most of them take no records until "
-                 "old ones are deleted)",
+                 " is full (and too few other replicas are up and have room): the partition takes no records until "
+                 "old ones are deleted; see cairn cluster check",
                  full);
         rv = ERR_NO_SPACE;
     }

@@ -136,7 +136,8 @@ static void follow_change(struct group *g, const struct change *change)
             feed_relinked(g, change->node);
         }
         if (is_quiet && has_member_on(g, change->node) &&
-            ((nodes_lives(g->host, change->node) && !MUTANT(RETURN_WAKES_NOBODY)) || !nodes_majority_lives(g))) {
+            ((nodes_lives(g->host, change->node) && !MUTANT(RETURN_WAKES_NOBODY)) || !nodes_majority_lives(g) ||
+             group_full_voter(g) != 0)) {
             stand_soon(g);
         }
         return;

@@ -295,6 +295,30 @@ static void full_replicas_that_go_away_leave_nothing_in_the_window(void **state)
     }
 }
 
+static void little_is_uncommitted_while_a_nearly_full_follower_is_needed(void **state)
+{
+    struct scene *s = scene_new(11, 1);
+    struct mgroup *mg = scene_leader(s, 0);
+    uint32_t small = (mg->member->node % SCENE_NODES) + 1;
+    struct scene_act a;
+
+    group_host_space(s->members[small].host, GROUP_SPACE_NEARLY_FULL);
+    scene_put(s, mg, 1, 100);
+    sim_world_run_for(s->world, SIM_S);
+    begin(s, &a, mg, 100000);
+    assert_true(group_has_room(mg->g, 1U << 20));
+    wait_committed(s, &a, SIM_S);
+
+    sim_node_kill(s->machines[(small % SCENE_NODES) + 1], SIM_END_KILL);
+    sim_world_run_for(s->world, 3 * SIM_S);
+    begin(s, &a, mg, 100000);
+    assert_true(group_has_room(mg->g, 100000));
+    assert_false(group_has_room(mg->g, 1U << 20));
+    wait_committed(s, &a, SIM_S);
+    assert_true(group_has_room(mg->g, 2U << 20));
+    scene_free(s);
+}
+
 static bool has_failed(void *data)
 {
     return ((struct mgroup *)data)->failed != 0;
@@ -497,6 +521,7 @@ int main(void)
         cmocka_unit_test(a_follower_whose_disk_is_full_waits_and_catches_up),
         cmocka_unit_test(full_replicas_do_not_hold_up_others),
         cmocka_unit_test(full_replicas_that_go_away_leave_nothing_in_the_window),
+        cmocka_unit_test(little_is_uncommitted_while_a_nearly_full_follower_is_needed),
         cmocka_unit_test(a_follower_that_has_lost_acknowledged_entries_stops),
         cmocka_unit_test(late_refusals_stop_nobody),
         cmocka_unit_test(nothing_follows_a_first_message_until_it_is_acknowledged),

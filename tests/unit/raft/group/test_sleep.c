@@ -577,6 +577,25 @@ static void an_idle_leader_learns_that_its_followers_have_room_again(void **stat
     scene_free(s);
 }
 
+/* One follower is full, which matters only when the other one dies. By then the leader sleeps. */
+static void a_dead_follower_does_not_count_as_one_with_room(void **state)
+{
+    struct scene *s = scene_new(2, 1);
+    struct mgroup *mg = asleep(s);
+    uint32_t full = (mg->member->node % SCENE_NODES) + 1;
+
+    wal_keep_room(s->members[full].wal, UINT64_C(1) << 40);
+    scene_put(s, mg, 2, 100);
+    wait_asleep(s);
+    assert_int_equal(group_full_voter(mg->g), 0);
+    sim_node_kill(s->machines[(full % SCENE_NODES) + 1], SIM_END_KILL);
+    sim_world_run_for(s->world, SETTLE);
+    assert_int_equal(group_full_voter(mg->g), full);
+    wal_keep_room(s->members[full].wal, 0);
+    assert_true(sim_world_run_until_true(s->world, followers_have_room, mg, SCENE_LIMIT));
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -601,6 +620,7 @@ int main(void)
         cmocka_unit_test(answers_after_a_gap_do_not_confirm_a_leader),
         cmocka_unit_test(links_that_end_start_no_elections),
         cmocka_unit_test(an_idle_leader_learns_that_its_followers_have_room_again),
+        cmocka_unit_test(a_dead_follower_does_not_count_as_one_with_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
