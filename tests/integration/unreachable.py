@@ -100,7 +100,7 @@ def unreachable_listener(env):
 
 
 def check_probes_listeners(env):
-    """Two nodes have nothing to compare with, so only the command finds the fault."""
+    """Two nodes have little to compare with, so only the command finds the first fault."""
     with Locksmith.of_new_cluster(env.build_dir, 2) as smith:
         two = smith.cluster.nodes[2]
         smith.until("cluster check --require-listener kafka", "The cluster is healthy")
@@ -117,10 +117,16 @@ def check_probes_listeners(env):
         smith.run("cluster check --require-listener client")
         check(not findings(smith, "listener_unreachable_here", options="--no-probes"), "--no-probes has probed")
 
+        advertise(two, smith.cluster.nodes[1].kafka_address)
+        smith.until("cluster check --errors-only", "advertised.listeners")
+        await_finding(smith, "listener_unreachable", "node 1 answers there")
+
         two.config["listener.probes"] = "false"
         advertise(two, two.address)
         smith.until("cluster check --require-listener kafka", "Node 2 was not probed")
         check(not findings(smith, "listener_unreachable_here"), "a node without probes was probed")
+        through_two = "--bootstrap unix:node2/admin.sock cluster check --require-listener kafka"
+        smith.run(through_two, status=1, says="the node that was asked lists none")
 
 
 def install_expiring_certificate(smith, node):
@@ -174,6 +180,15 @@ def expired_certificate(env):
         smith.copy_certificates([three])
         await_finding(smith, "node_recovering", "Node 3", "tls")
         check(not findings(smith, "certificate_invalid", "tls"), "the renewal has not ended the fault")
+
+        smith.run("cluster cert --dir certs --node 3=other.test --renew")
+        smith.copy_certificates([three])
+        finding = await_finding(smith, "certificate_wrong_host", "Node 3 has a certificate that does not name", "tls")
+        check(finding["severity"] == "error", str(finding))
+        await_no_leaders(smith, three)
+        check("CPU limit" not in smith.run("cluster check --errors-only", "tls", status=1), "the advice does not fit")
+
+        smith.run("cluster cert --dir new --renew", says="has only the advertised names")
 
         install_expiring_certificate(smith, three)
         two = smith.cluster.nodes[2]
