@@ -16,7 +16,7 @@
 /* What is known of a shard when a replica is placed. */
 struct candidate {
     bool nearly_full;
-    bool is_hub; /* it also serves the connections */
+    bool is_hub;   /* it also serves the connections */
     bool is_heavy; /* its disk is beyond LEADER_TOLERANCE */
     uint32_t disk_weight;
     uint32_t live_percent; /* of its disk */

@@ -74,7 +74,7 @@ def secure(side, grant):
 
 def each_permission_is_missed(east, west, grant):
     words = shlex.split(grant)[3:]
-    same("the manual's permissions", [" ".join(pair) for pair in zip(words[::2], words[1::2])], list(WITHOUT))
+    same("the manual's permissions", " ".join(words), " ".join(WITHOUT))
     for permission, warning in WITHOUT.items():
         east.run(f"acl revoke mirror {permission} --yes")
         west.until("mirror check east", None, warning)

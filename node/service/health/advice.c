@@ -26,8 +26,8 @@ enum node_state advice_node_state(const struct service *s, uint32_t node)
 const char *advice_for_node(const struct service *s, uint32_t node, const char *if_stopped, char *fix)
 {
     static const char *const advice[] = {
-        [NODE_STATE_SILENT] = "does not answer: check that its machine and process run and do not hang, its network "
-                              "(firewall, MTU), and its log and certificate",
+        [NODE_STATE_SILENT] = ("does not answer: check that its machine and process run and do not hang, its network "
+                               "(firewall, MTU), and its log and certificate"),
         [NODE_STATE_UNREACHABLE] = "is running: repair the network between the nodes (firewall, routes, MTU)",
         [NODE_STATE_ALIVE] = "is running: check its network and disk, and wait"};
     enum node_state state = advice_node_state(s, node);
