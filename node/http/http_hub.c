@@ -255,8 +255,11 @@ static char *refusal_body(const struct http_request *r, unsigned status, const c
                     : status == MHD_HTTP_FORBIDDEN  ? ERR_FORBIDDEN
                                                     : ERR_LEADER_NOT_READY;
         struct api_answer refusal = api_refusal(error, text);
-        char *body = refusal.text != NULL ? strndup(refusal.text, refusal.size) : NULL;
+        char *body = refusal.text != NULL ? calloc(refusal.size + 1, 1) : NULL;
 
+        if (body != NULL) {
+            memcpy(body, refusal.text, refusal.size); /* which has no NUL */
+        }
         free(refusal.text);
         return body;
     }
