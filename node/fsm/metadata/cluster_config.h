@@ -48,6 +48,16 @@ const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_conf
 /* The value of @own for @name if it is set, else that of @all. */
 const char *cluster_config_of(const struct metadata_fsm *m, enum cluster_config own, const char *name,
                               enum cluster_config all);
+/* The config without a '*' that applies where @id is not set. CLUSTER_CONFIGS: there is none. */
+enum cluster_config cluster_config_general(enum cluster_config id);
+/* The value of @id for a name that does not set it: that of its general config, or else its default. */
+const char *cluster_config_default(const struct metadata_fsm *m, enum cluster_config id);
+/* The value that counts for @name: its own, or else cluster_config_default(). */
+const char *cluster_config_for(const struct metadata_fsm *m, enum cluster_config id, const char *name);
+static inline bool cluster_config_has_no_effect(enum cluster_config id)
+{
+    return id >= CLUSTER_CONFIG_GROUP_ASSIGN_MS && id <= CLUSTER_CONFIG_STREAMS_RECOVERY_LAG;
+}
 /* All that were set, oldest first. NULL: there are no more. */
 const struct metadata_setting *cluster_config_first(const struct metadata_fsm *m);
 const struct metadata_setting *cluster_config_next(const struct metadata_setting *setting);

@@ -56,6 +56,7 @@ struct partition_producer {
     int32_t last_sequence;
     int64_t time_ms;
     int64_t transaction_offset; /* where its open transaction begins; -1: it has none */
+    int32_t coordinator_epoch;  /* of its last marker; -1: none is known */
 };
 uint32_t partition_fsm_list_producers(const struct partition_fsm *p, struct partition_producer *out, uint32_t n_max);
 /* A checksum over the whole applied state, without the in-flight part. */

@@ -24,6 +24,9 @@ struct producer {
      * nothing is known about earlier batches. */
     int32_t began;
     uint32_t inflight; /* how many of its batches are proposed and not applied (in-flight table only) */
+    /* 1 + the coordinator epoch of its last marker; 0: none is known. It is only reported, and is in no digest, because
+     * the snapshots of older nodes lack it. */
+    uint32_t marker_epoch;
     int64_t time_ms;   /* of its newest batch */
     int64_t heard_ms;  /* when that was, by the table's age */
     struct producer_batch batches[PARTITION_PRODUCER_BATCHES];
