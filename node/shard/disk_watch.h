@@ -15,6 +15,7 @@ struct shards;
 #define LOG_READ_STILL_MS 5000 /* the same for a read */
 #define DISK_HANGS_MS 10000    /* a log that stands still, or a loop that does not run, for so long is reported */
 #define DISK_WINDOW_MS 10000   /* flushes are averaged over this time */
+#define DISK_BUSY_BYTES_PER_S (32u << 20) /* a disk that takes so much is not slow, however long its flushes are */
 
 /* The shard's thread writes the atomic members, and the hub reads them. */
 struct disk_watch {
@@ -26,8 +27,10 @@ struct disk_watch {
     uint32_t window_ticks;
     uint64_t window_flushes;
     uint64_t window_ns;
+    uint64_t disk_bytes;                 /* what all logs of the disk had flushed when the window began */
     _Atomic uint32_t average_ms[2];      /* of the last two windows, the newest first */
     _Atomic uint32_t recent_still_ticks; /* until the averages are free of the last standstill */
+    _Atomic bool is_busy;                /* the disk took DISK_BUSY_BYTES_PER_S in the last window */
     _Atomic bool is_still;
     _Atomic bool hangs;
     _Atomic bool commits_late;

@@ -15,6 +15,12 @@
 #define MUTANT_TABLE(X)                                                                                                \
     /* raft/wal: what is durable */                                                                                    \
     X(ACK_BEFORE_FSYNC, "a flush counts as durable when it is written, without a sync")                                \
+    X(FLUSH_TRUSTS_OTHER_SYNC, "a log that flushes in the same round as another one does not sync its own file")       \
+    X(FLUSH_IGNORES_OTHER_LOGS, "each log of a disk flushes as often as it can")                                       \
+    X(FLUSH_DELAYED_WITHOUT_TIMER, "a flush that waits for the next round begins only if something else happens")      \
+    X(FLUSH_BLOCKS_BUSY_LOOP, "the loop does slow flushes itself although other writes arrive meanwhile")              \
+    X(ZEROS_IGNORE_BANDWIDTH, "zeros are written ahead of flushes however much the disk has to write")                 \
+    X(THROTTLED_DISK_IS_SLOW, "a disk whose flushes are long because they are large counts as slow")                   \
     X(RETRY_FSYNC, "a failed sync is tried again, and trusted if it then succeeds")                                    \
     X(TRUST_PAGE_CACHE, "recovery reads through the page cache, and does not copy the last flush")                     \
     X(TORN_AS_CORRUPT, "a torn last flush is treated as corruption")                                                   \

@@ -16,6 +16,9 @@ struct wal_budget {
     _Atomic uint64_t total_bytes;
     _Atomic uint64_t kept_bytes;
     _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
+    _Atomic uint64_t flushed_bytes;     /* by all logs, since the start */
+    _Atomic uint64_t round_begin_ns;    /* each log flushes once in a round (wal_pace.c) */
+    _Atomic uint64_t round_end_ns;
 };
 
 /* The rest is private to raft/wal. */
