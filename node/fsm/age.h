@@ -18,13 +18,18 @@ struct age {
     int64_t ms;       /* counted so far; only differences mean something */
 };
 
-static inline void age_advance(struct age *a, int64_t entry_ms)
+static inline void age_advance_at_most(struct age *a, int64_t entry_ms, int64_t step_max_ms)
 {
     if (entry_ms > a->entry_ms) {
         int64_t step = entry_ms - a->entry_ms;
-        a->ms += step <= AGE_STEP_MAX_MS || MUTANT(EXPIRE_BY_A_JUMP) ? step : AGE_STEP_MAX_MS;
+        a->ms += step <= step_max_ms || MUTANT(EXPIRE_BY_A_JUMP) ? step : step_max_ms;
         a->entry_ms = entry_ms;
     }
+}
+
+static inline void age_advance(struct age *a, int64_t entry_ms)
+{
+    age_advance_at_most(a, entry_ms, AGE_STEP_MAX_MS);
 }
 
 #endif

@@ -124,7 +124,7 @@ struct service_produce {
     uint32_t n;
     uint32_t pending;
     uint32_t waiting; /* parts that wait for room in their partition */
-    bool answered;
+    _Atomic bool answered; /* workers read it, to stop validating */
     uint64_t deadline_ms;
     /* in the service's list of unanswered requests, or of answered ones whose shards have not finished */
     struct list link;

@@ -142,6 +142,12 @@
     X(COMMIT_UNFINISHED, "a client commits past a record that its program has not finished")                           \
     X(OFFSETS_EXPIRE_EARLY, "committed offsets expire after an hour")                                                  \
     X(EXPIRE_BY_A_JUMP, "offsets and producers are as old as a leader's clock says that jumped ahead")                 \
+    X(QUIET_KEEPS_PRODUCERS, "a partition without traffic never forgets its producers")                                \
+    X(QUIET_TIME_AGES_NEW_BATCH, "the quiet time before a batch counts towards the expiry of its producer")            \
+    X(SHORT_EXPIRY_BY_A_JUMP, "one jump of the clock outlasts a short producer.id.expiration.ms")                      \
+    X(QUIET_KEEPS_TXN_IDS, "a coordinator without traffic never forgets transactional ids")                            \
+    X(TXN_ID_FORGOTTEN_EARLY, "a transactional id is forgotten although it was used recently")                         \
+    X(EVICTION_UNFENCES, "a fenced producer gets a new producer id after its transactional id was evicted")            \
     /* repair */                                                                                                       \
     X(REPAIR_NOT_VERIFIED, "whatever a peer has at the index of a rotten entry is stored in its place")                \
     /* schemas */                                                                                                      \

@@ -12,6 +12,7 @@
 #define RECORD_OUTPUT_LARGE_BYTES (32U << 20)
 #define RECORD_BATCH_STEPS 1000000U /* see schema_steps() */
 #define RECORD_BATCH_STEPS_PER_BYTE 64U
+#define RECORD_BUDGET_STEPS 30000000U /* plus RECORD_BATCH_STEPS_PER_BYTE for each byte as it was sent */
 #define RECORD_TOO_LARGE "it would take too much memory or time"
 
 /* The largest result for an input of @size bytes. */
@@ -24,6 +25,22 @@ static inline size_t record_output_max(size_t size)
 static inline size_t record_batch_steps_max(size_t size)
 {
     return RECORD_BATCH_STEPS + RECORD_BATCH_STEPS_PER_BYTE * size;
+}
+
+/* The work that is left for validating a batch. It is also spent inside a record, which can be as large as the batch. */
+struct record_budget {
+    size_t steps_left;
+    bool (*is_cancelled)(const struct record_budget *budget); /* nobody waits for the result any more */
+};
+
+/* False, now and from now on: the work must stop. @budget may be NULL. */
+static inline bool record_budget_spend(struct record_budget *budget, size_t steps)
+{
+    if (budget == NULL) {
+        return true;
+    }
+    budget->steps_left = steps < budget->steps_left && !budget->is_cancelled(budget) ? budget->steps_left - steps : 0;
+    return budget->steps_left > 0;
 }
 
 #ifdef __cplusplus

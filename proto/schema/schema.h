@@ -114,6 +114,7 @@ struct schema_record {
     size_t size;
     const uint8_t *path; /* NULL: not apart */
     size_t path_size;
+    struct record_budget *budget; /* record_limits.h; NULL: only the limits of one record apply */
 };
 struct schema_fault {
     const char *what;  /* static, or @text */

@@ -5,7 +5,7 @@
 
 #include "node/fsm/cluster_features.h"
 
-#define CONSUMER_COMMAND_VERSION 9 /* newest command version that this program knows */
+#define CONSUMER_COMMAND_VERSION 10 /* newest command version that this program knows */
 /* bytes: group ids, protocol types and names, instance, rack and client ids. The longest string of Kafka's protocol */
 #define CONSUMER_NAME_MAX 32767
 #define CONSUMER_SHORT_NAME_MAX 249          /* bytes: topic names, and the beginning of a member id */

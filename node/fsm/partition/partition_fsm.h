@@ -22,8 +22,8 @@ struct transactions;
 struct aborted_transaction;
 
 #define PARTITION_PRODUCER_BATCHES 5 /* remembered per producer (KIP-98; clients keep at most 5 in flight) */
-#define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* by entry time; longer than any delivery timeout */
-#define PARTITION_COMMAND_VERSION 6                       /* newest command version that this program knows */
+#define PARTITION_PRODUCER_EXPIRY_MS (24LL * 3600 * 1000) /* the default of producer.id.expiration.ms */
+#define PARTITION_COMMAND_VERSION 7                       /* newest command version that this program knows */
 /* per partition; beyond it, the producer that was silent longest is forgotten */
 #define PARTITION_PRODUCERS_MAX 100000u
 
@@ -89,7 +89,7 @@ enum partition_verdict {
  *   oldest first, so the producer has no older batch to send.
  *
  * The second rule also accepts producers that are not known here, because they were forgotten after
- * PARTITION_PRODUCER_EXPIRY_MS or beyond PARTITION_PRODUCERS_MAX. They may continue at any sequence number, as with
+ * producer.id.expiration.ms or beyond PARTITION_PRODUCERS_MAX. They may continue at any sequence number, as with
  * Kafka, but only once they have begun again with that batch. If the second batch of a new producer arrives first, the
  * producer gets EARLIER_MISSING and sends its first batch. This needs no clock and no state that outlives a leader:
  * after a change of leaders, a producer has to resend once more.

@@ -55,9 +55,14 @@ int producers_copy(struct producers *t, const struct producer *from) MUST_USE;
 /* Remember a batch as the newest one of its producer. Errors: ERR_NOMEM. */
 int producers_note(struct producers *t, const struct record_batch_header *batch, int64_t base_offset, int64_t time_ms) MUST_USE;
 void producers_remove(struct producers *t, struct producer *p);
-struct age *producers_age(struct producers *t); /* for snapshots */
+struct age *producers_age(struct producers *t);
+int64_t producers_expiry_ms(const struct producers *t); /* producer.id.expiration.ms */
+int64_t producers_step_max_ms(const struct producers *t); /* the most that one entry adds to the age */
+void producers_set_expiry(struct producers *t, int64_t expiry_ms);
 /* Call it for each applied entry, before its batch is noted. @entry_ms is the entry's time (node/fsm/age.h). */
 void producers_advance(struct producers *t, int64_t entry_ms);
+/* Make the command PartitionProducerAge. NULL: out of memory. */
+struct entry *producers_age_entry(int64_t expiry_ms, int64_t age_ms, int64_t end);
 /* Forget producers that were silent for longer than @silent_max_ms. If more than @count_max are left, forget those that were
  * silent longest.
  * Those with an @open transaction stay, or a retry would write its batch twice. */

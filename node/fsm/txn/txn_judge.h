@@ -17,7 +17,7 @@ enum txn_verb {
     TXN_MARKED,    /* all markers of transaction @number are written. The leader only remembers it */
     TXN_COMPLETED, /* store this, because no other change has followed */
     TXN_EXPIRED,   /* transaction @number has been open for too long, or an operator aborts it */
-    TXN_FORGET,    /* the id was not used for a week */
+    TXN_FORGET,    /* the id has expired, or is evicted */
     TXN_DESCRIBE
 };
 
@@ -32,6 +32,9 @@ struct txn_request {
     /* INIT */
     int32_t timeout_ms;
     bool asks_again; /* see struct txn */
+    bool maybe_evicted; /* see txns_evicted_until(); the coordinator sets it */
+    /* FORGET, of the id in the state that @producer_id, @epoch and @number describe */
+    int64_t early_ms; /* see TransactionForget */
     /* ADD; VERIFY with one partition or the group */
     const uint64_t *partitions;
     uint32_t n_partitions;

@@ -19,6 +19,8 @@
 #define TXNS_MAX 100000u                       /* ids per coordinator */
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
 #define TXN_EXPIRY_MS (7LL * 24 * 3600 * 1000) /* transactional.id.expiration.ms */
+#define TXNS_EVICT_FROM 99000u                 /* with so many ids, finished ones are evicted ... */
+#define TXN_EVICT_AFTER_MS 900000              /* ... if they were unused for this long */
 
 /* Stored: do not change the numbers. */
 enum txn_state {
@@ -47,6 +49,7 @@ struct txn {
     /* Decided: the next transaction is already open, with the same partitions. Ongoing: it began in this way. */
     bool chained;
     bool marked;        /* never stored; in a copy: it is decided, and all its markers are written */
+    int64_t early_ms;   /* never stored; in a copy: it is to be evicted this long before it would expire */
     int64_t start_ms;   /* entry time of the beginning */
     int64_t changed_ms; /* by the age of the state machine */
     uint32_t n_partitions;
@@ -75,6 +78,11 @@ struct txns *txns_new(void);
 void txns_free(struct txns *t);
 const struct txn *txns_find(const struct txns *t, const char *id); /* NULL: not known. Valid until the next change */
 const struct txn *txns_next(const struct txns *t, const struct txn *before); /* NULL begins and ends */
+const struct txn *txns_next_open(const struct txns *t, const struct txn *before); /* the same, without idle ids */
+/* The id that has @producer_id, or had it before its epochs were used up. NULL: none. */
+const struct txn *txns_find_producer(const struct txns *t, int64_t producer_id);
+/* Until this age, an id that is not known may have been evicted instead of having expired. 0: none was ever evicted. */
+int64_t txns_evicted_until(const struct txns *t);
 uint32_t txns_count(const struct txns *t);
 uint32_t txns_open(const struct txns *t);   /* how many are ongoing or decided */
 uint32_t txns_digest(const struct txns *t); /* does not depend on the order */
@@ -82,6 +90,7 @@ uint32_t txns_digest(const struct txns *t); /* does not depend on the order */
 /* Apply. Errors: ERR_NOMEM; ERR_MALFORMED. */
 int txns_save(struct txns *t, const Cairn__Command__TransactionSave *c, int64_t time_ms, int64_t age_ms) MUST_USE;
 void txns_forget(struct txns *t, const char *id);
+void txns_note_eviction(struct txns *t, int64_t until_ms);
 /* For snapshots: set the two times as they were. */
 int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64_t start_ms,
                  int64_t changed_ms) MUST_USE;

@@ -4,6 +4,7 @@
 #define CAIRN_SERVICE_SURVEY_H
 
 #include "node/service/service.h"
+#include "node/shard/limit_report.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/schedule/schedule_report.h"
 #include "node/shard/tier/tier_report.h"
@@ -54,6 +55,7 @@ struct survey_shard {
     uint32_t n_expiring;
     struct tier_report tier;
     struct schedule_report schedules;
+    struct limit_report limits;
     struct service_survey *survey;
 };
 

@@ -41,12 +41,14 @@ struct txn_op {
 void txn_op_run(struct shard *shard, struct shard_op *op);
 
 /* Finds what is due in one internal group, none if this replica does not lead: decided transactions whose markers
- * nobody writes or that are marked, transactions that are open for too long, ids that were not used for a week. With
- * @all it lists every id. The caller frees the array and its items. */
+ * nobody writes or that are marked, transactions that are open for too long, ids that have expired or are to be
+ * evicted. With @all it lists every id. The caller frees the array and its items. */
 struct txn_sweep {
     struct shard_op op;
     uint64_t group;
     bool all;
+    int64_t expiry_ms;      /* transactional.id.expiration.ms */
+    int64_t evict_after_ms; /* for how long an id must be unused before it may be evicted; 0: none may */
     int error; /* ERR_NOT_COORDINATOR, ERR_LEADER_NOT_READY, ERR_NOMEM: some may be missing */
     struct txn **txns;
     uint32_t n;

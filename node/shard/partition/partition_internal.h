@@ -47,6 +47,12 @@ struct partition {
     uint64_t produced_records; /* the same two counts in records */
     uint64_t sampled_records;
     struct partition_settings settings; /* zeroed: not known yet */
+    struct partition_quiet {
+        uint64_t term;     /* of this leadership */
+        int64_t end;       /* the high watermark, ... */
+        uint64_t since_ms; /* ... which has not moved since then, by the monotonic clock */
+        int64_t age_ms;    /* of the producers' table at that time */
+    } quiet;
     struct traffic traffic;
     struct group_proposal retention_proposal;
     struct list compaction_link; /* in compactor.waiting */
