@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import abi
-from cluster import check
+from cluster import TestFailure, check
 from session import Session, Step
 
 RECORDINGS = 3  # A line is recorded only if each run has it, which leaves out fields that come and go.
@@ -160,13 +160,33 @@ class Recorded:
         return "\n      ".join([f"release {self.release.commit} had, and this build lacks:", *lines]) if lines else ""
 
 
-def verify(release, build, cairn=None):
-    """Runs the release's session with the build's nodes, and with its command unless another is given."""
-    wanted = Recorded(release)
-    problem = wanted.missing("programs", static_lines(build, wanted.lines["programs"]))
-    check(not problem, problem)
+def lacking_in_one_run(release, build, cairn, wanted):
+    """The recorded lines that the steps which cannot be repeated did not give. Other steps repeat until they do."""
+    lacking = {}
     with Session(release, build, cairn) as session:
         session.config.update(release.settings("config after upgrading"))
         session.begin()
         for step in steps_of(release):
-            session.run(step, lambda output, step=step: wanted.missing(step.line, lines_of(step, output)))
+            if step.repeats:
+                session.run(step, lambda output, step=step: wanted.missing(step.line, lines_of(step, output)))
+            elif step.line in wanted.lines:
+                found = {line.strip() for line in lines_of(step, session.run(step))}
+                lacking.setdefault(step.line, set()).update(wanted.lines[step.line] - found)
+            else:
+                session.run(step)
+    return lacking
+
+
+def verify(release, build, cairn=None):
+    """Runs the release's session with the build's nodes, and with its command unless another is given.
+
+    Some fields appear only after a background job has run. A line is gone if none of several sessions has it."""
+    wanted = Recorded(release)
+    problem = wanted.missing("programs", static_lines(build, wanted.lines["programs"]))
+    check(not problem, problem)
+    for _ in range(RECORDINGS):
+        wanted.lines = lacking_in_one_run(release, build, cairn, wanted)
+        if not any(wanted.lines.values()):
+            return
+    steps = [step for step, gone in wanted.lines.items() if gone]
+    raise TestFailure("\n".join(f"{step[:200]}\n    {wanted.missing(step, ())}" for step in steps))

@@ -130,6 +130,7 @@ class Native(Door):
             b[22], b[43:57] = 0x10, struct.pack(">qhi", p.get("producer_id", 0), p.get("producer_epoch", 0), sequence)
             b[17:21] = struct.pack(">I", native.crc32c(b[21:]))
             return bytes(b)
+        self.ask("find_coordinator", groups=name, transactional=1)  # The first request creates the coordinators.
         p = passed("init_transactions", producer_id=-1, producer_epoch=-1)
         passed("produce", size=len(numbered(0)), records=numbered(0), adds=1)
         return numbered(1)
