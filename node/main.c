@@ -252,6 +252,7 @@ static void fill_params(struct program *p)
         .offset_retention_ms = (int64_t)c->offsets_retention_minutes * 60000,
         .expire_every_ms = CONSUMER_EXPIRE_EVERY_MS,
         .members_max = c->group_members_max,
+        .topology_bytes_max = c->memory_max_bytes / STREAMS_MEMORY_DIVISOR,
     };
     n->control = (struct control_params){
         .cluster.data_dir = c->data_dir,

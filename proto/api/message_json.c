@@ -106,6 +106,7 @@ static const struct shape shapes[] = {
     {OF(described_member), "assignment", "partitions", ASSIGNMENT},
     {OF(described_member), "metadata", NULL, HIDDEN},
     {OF(described_member), "managed", NULL, HIDDEN},
+    {OF(described_member), "tasks", NULL, EXTRA},
     {OF(group_lag), "group", "name", PLAIN},
     {OF(group_lag), "partitions", "offsets", PLAIN},
     {OF(group_lag), "status", NULL, INLINE},

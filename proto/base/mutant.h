@@ -127,6 +127,7 @@
     X(GIVEN_BEFORE_RELEASED, "a member of a managed group gets a partition that another one still holds")              \
     X(STREAMS_TASK_NOT_AWAITED, "a member of a streams group gets an active task that another one still runs")         \
     X(STREAMS_PROCESS_IGNORED, "a member gets a task that another member of its process still holds")                  \
+    X(STREAMS_UNEVEN_PROCESSES, "tasks are balanced over the threads of a streams group, but not over its processes")  \
     X(STREAMS_STANDBY_NOT_AWAITED, "a standby task counts as closed before its member says so")                        \
     X(STREAMS_STANDBYS_FORGOTTEN, "a new coordinator does not know which standby tasks members hold")                  \
     X(TARGET_WITHOUT_EPOCH, "a managed group gets new targets, and keeps its epoch")                                   \

@@ -15,6 +15,7 @@ void coordinator_config_default(struct coordinator_config *config)
         .offset_retention_ms = CONSUMER_OFFSET_RETENTION_MS,
         .expire_every_ms = CONSUMER_EXPIRE_EVERY_MS,
         .members_max = CONSUMER_MEMBERS_MAX,
+        .topology_bytes_max = UINT64_MAX,
     };
 }
 

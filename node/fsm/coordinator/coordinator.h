@@ -377,6 +377,7 @@ struct coordinator_config {
     int64_t offset_retention_ms;
     uint32_t expire_every_ms; /* how often a coordinator looks for expired offsets */
     uint32_t members_max; /* group.max.size */
+    uint64_t topology_bytes_max; /* no new streams group begins once coordinator_topology_bytes() has reached it */
 };
 void coordinator_config_default(struct coordinator_config *config);
 
@@ -454,5 +455,7 @@ struct coordinator_stats {
     uint64_t commits;
 };
 void coordinator_stats(const struct coordinator *c, struct coordinator_stats *stats);
+/* The memory that the topologies of streams groups take, saved and decoded. It visits every group. */
+uint64_t coordinator_topology_bytes(const struct coordinator *c);
 
 #endif

@@ -38,6 +38,21 @@ void streams_group_close(struct live_group *g)
     g->streams = (struct live_streams){0};
 }
 
+uint64_t coordinator_topology_bytes(const struct coordinator *c)
+{
+    uint64_t bytes = 0;
+
+    list_for_each (pos, consumer_groups_groups(c->fsm)) {
+        const struct blob *saved = list_entry(pos, struct saved_group, link)->topology;
+        bytes += saved == NULL ? 0 : saved->size;
+    }
+    for (const struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
+        const struct streams_topology *t = g->streams.topology;
+        bytes += t == NULL ? 0 : t->encoded->size + t->names->size + t->inputs->size + t->arena.size;
+    }
+    return bytes;
+}
+
 static uint32_t partitions_in_table(const void *table, const char *name)
 {
     const struct topic_row *row = topic_table_named(table, name, strlen(name));
