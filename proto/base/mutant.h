@@ -112,6 +112,11 @@
     X(OFFSETS_OUTLIVE_ABORT, "offsets that were sent before an abort count in the next transaction")                   \
     X(VERIFICATION_OUTLIVES_MARKER, "a marker does not cancel the verification of a batch that is under way")          \
     X(MARKER_WITHOUT_NUMBER, "a marker ends whatever transaction its producer has open")                               \
+    X(RESERVED_FORGOTTEN, "a new coordinator ignores the parts that a transaction has reserved")                       \
+    X(RESERVED_NOT_PROBED, "a new coordinator does not look for a transaction in its reserved parts")                  \
+    X(UNRESERVED_NOT_STORED, "a part that is not reserved is added only in the coordinator's memory")                  \
+    X(ADD_BEFORE_MARKERS, "old clients may begin a transaction before the markers of the last one")                    \
+    X(PEND_DROPS_PREVIOUS, "offsets that overtake a marker drop the committed ones before them")                       \
     X(EPOCH_KEPT_AFTER_ABORT, "old clients go on with the same epoch and sequence numbers after an abort")             \
     X(PEND_AFTER_END, "offsets of a transaction that come after its end are taken")                                    \
     X(OLD_CONNECTION_HEARD, "a late request from an abandoned connection changes the next transaction")                \

@@ -97,6 +97,8 @@ const struct consumer_offset *consumer_groups_listed_next(const struct saved_gro
 /* Whether an open transaction commits an offset of this partition, or, with @topic NULL, any offset of the group. */
 bool consumer_groups_is_pending(const struct consumer_groups *f, const char *group, const struct uuid *topic,
                                 int32_t partition);
+/* The number of the transaction in which a producer has sent offsets for this group. 0: it has none open. */
+int64_t consumer_groups_pending_number(const struct consumer_groups *f, const char *group, int64_t producer_id);
 /* Commits the offsets that a transaction has sent. Only for a state that is not replicated. Errors: ERR_NOMEM. */
 int consumer_groups_commit_pending(struct consumer_groups *f, int64_t producer_id, int64_t number) MUST_USE;
 const struct txns *consumer_groups_txns(const struct consumer_groups *f);

@@ -250,6 +250,7 @@ struct coordinator_commit {
     bool ordered; /* the cluster has CONSUMER_ORDERED_METADATA_VERSION */
     int64_t producer_id;
     int64_t number;
+    bool commits_previous; /* see ConsumerGroupPend */
     bool unknown_group; /* answer: this is the reason for ERR_ILLEGAL_GENERATION */
 };
 

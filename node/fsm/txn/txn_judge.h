@@ -42,6 +42,7 @@ struct txn_request {
     /* END */
     bool commit;
     bool is_old; /* ABORT_NEEDS_NEW_EPOCH in node/kafka/kafka_workarounds.def */
+    bool reserves; /* the cluster has TXN_RESERVED_VERSION */
     uint32_t chain; /* a commit of version 2: if the transaction has so many partitions, the next begins with them */
 };
 static inline bool txn_may_need_id(const struct txn_request *r)
@@ -56,7 +57,7 @@ struct txn_verdict {
     int64_t number;  /* VERIFY: of the open transaction */
     bool save;       /* @next is to be stored */
     bool forget;     /* the id is to be forgotten */
-    struct txn next; /* borrows from the present state and the request, except for the two arrays */
+    struct txn next; /* borrows from the present state and the request, except for the arrays */
 };
 
 /* @now NULL: the id is not known. Errors of the answer: ERR_PRODUCER_MAPPING, ERR_PRODUCER_FENCED,
@@ -65,6 +66,10 @@ struct txn_verdict {
 void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_verdict *v);
 /* If @v saves an open transaction, and @r waits to add its partition to the same one, @v saves that partition too. */
 void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r);
+/* Give the state that @v saves its reserved parts: those of @now and its own, or none. Call it last, and once. */
+void txn_verdict_reserve(struct txn_verdict *v, const struct txn *now, const struct txn_request *r);
+/* Whether @r adds or verifies only parts that @t has reserved. */
+bool txn_reserves(const struct txn *t, const struct txn_request *r);
 void txn_verdict_close(struct txn_verdict *v);
 /* Whether the request comes from the present producer. If not, the connection that it came on proves nothing. */
 static inline bool txn_is_strange(int error)

@@ -16,6 +16,7 @@
 #define TXN_ID_MAX 32767                       /* bytes; see also CONSUMER_LONG_IDS_METADATA_VERSION */
 #define TXN_PARTITIONS_MAX 20000u              /* per transaction */
 #define TXN_GROUPS_MAX 1000u                   /* consumer groups per transaction */
+#define TXN_RESERVED_MAX 256u                  /* partitions and groups that an id reserves */
 #define TXNS_MAX 100000u                       /* ids per coordinator */
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
 #define TXN_EXPIRY_MS (7LL * 24 * 3600 * 1000) /* transactional.id.expiration.ms */
@@ -34,6 +35,13 @@ enum txn_state {
 };
 const char *txn_state_name(enum txn_state state); /* as Kafka spells it */
 
+struct txn_parts {
+    uint32_t n_partitions;
+    uint32_t n_groups;
+    uint64_t *partitions;
+    char **groups;
+};
+
 struct txn {
     char *id;
     int64_t producer_id;
@@ -50,13 +58,21 @@ struct txn {
     bool chained;
     bool marked;        /* never stored; in a copy: it is decided, and all its markers are written */
     int64_t early_ms;   /* never stored; in a copy: it is to be evicted this long before it would expire */
+    bool presumed;      /* never stored; in a copy: it is from txn_with_reserved(), and may never have begun */
     int64_t start_ms;   /* entry time of the beginning */
     int64_t changed_ms; /* by the age of the state machine */
     uint32_t n_partitions;
     uint64_t *partitions; /* group ids */
     uint32_t n_groups;
     char **groups; /* consumer groups that commit offsets */
+    /* The leader may have added these parts to the open transaction, or begun the next one with them, without storing
+     * that (README.md). Either none, or they include the parts above. Only while it is ongoing or prepares a commit. */
+    struct txn_parts reserved;
 };
+static inline bool txn_has_reserved(const struct txn *t)
+{
+    return t->reserved.n_partitions + t->reserved.n_groups > 0;
+}
 static inline bool txn_is_decided(const struct txn *t)
 {
     return t->state == TXN_PREPARE_COMMIT || t->state == TXN_PREPARE_ABORT;
@@ -68,6 +84,9 @@ static inline bool txn_has_rolled(const struct txn *t)
 }
 /* The state that follows a decided transaction when its markers are written. Borrows from @t. */
 struct txn txn_after_markers(const struct txn *t);
+/* The most that an earlier leader can have made of @t, which is not decided: an open transaction with all reserved
+ * parts. Borrows from @t. */
+struct txn txn_with_reserved(const struct txn *t);
 bool txn_has_partition(const struct txn *t, uint64_t group);
 bool txn_has_group(const struct txn *t, const char *group);
 struct txn *txn_copy(const struct txn *t) MUST_USE; /* NULL: out of memory */

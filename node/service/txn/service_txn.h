@@ -86,6 +86,7 @@ struct txn_question {
     int32_t coordinator_epoch;
     bool renew;
     bool chained; /* see struct partition_marker */
+    bool probes;  /* a marker that writes nothing: the result has the number of the open transaction there, or 0 */
     uint64_t coordinator; /* not 0: only ask this internal group for the fate of @producer_id and @number */
     bool aborts;          /* ... and have it abort the transaction; the answer then waits for the markers */
 };
@@ -93,6 +94,7 @@ struct txn_result {
     /* ERR_TRANSACTION_STATE, ERR_PRODUCER_FENCED, ERR_PRODUCER_MAPPING; ERR_TRANSACTION_UNVERIFIED: time ran out */
     int error;
     int64_t number; /* of the verified transaction, or an enum txn_fate */
+    bool commits_previous; /* see struct txn_op */
 };
 /* Sends @request until there is a definite result, or for @timeout_ms (0: for ever). Its texts must be in the memory of
  * @parent. @done (may be NULL) gets a struct txn_result. */
@@ -105,6 +107,7 @@ struct txn_call {
     void *data;
     int error;
     int64_t number;
+    bool commits_previous;
 };
 void service_txn_ask(struct service *s, struct txn_call *call, uint32_t timeout_ms);
 

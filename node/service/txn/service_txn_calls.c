@@ -59,7 +59,7 @@ static void verify_done(struct task *t, void *op)
         service_txn_mark(t->service, e->verify.group, e->verify.txn, e->verify.term, false);
         e->verify.txn = NULL;
     }
-    e->done(t, (struct txn_result){e->verify.error, e->verify.number});
+    e->done(t, (struct txn_result){e->verify.error, e->verify.number, e->verify.commits_previous});
 }
 
 static void marker_done(struct task *t, void *op)
@@ -88,7 +88,7 @@ static void inquiry_done(struct task *t, void *op)
         service_txn_end_due(t->service, q->undecided);
         q->undecided = NULL;
     }
-    e->done(t, (struct txn_result){aborting ? ERR_TRANSACTION_BUSY : q->error, q->fate});
+    e->done(t, (struct txn_result){.error = aborting ? ERR_TRANSACTION_BUSY : q->error, .number = q->fate});
 }
 
 static void execute(struct task *t, struct execution *e, uint64_t group)
@@ -179,6 +179,7 @@ static void respond(struct task *t, struct txn_result result)
 
     response.error = (uint32_t)result.error;
     response.number = result.number;
+    response.commits_previous = result.commits_previous;
     peer_respond(t, &response);
 }
 
@@ -222,7 +223,8 @@ static void attempt_done(struct task *t, struct txn_result result)
         task_sleep(t, RETRY_MS, attempt, NULL);
         return;
     }
-    call->result = (struct txn_result){is_final ? result.error : ERR_TRANSACTION_UNVERIFIED, result.number};
+    call->result = result;
+    call->result.error = is_final ? result.error : ERR_TRANSACTION_UNVERIFIED;
     task_finish(t);
 }
 
@@ -230,7 +232,7 @@ static void response_received(struct task *t, struct peer_response *response)
 {
     const Cairn__Cluster__TransactionAnswer *m = response->message;
 
-    attempt_done(t, (struct txn_result){response->error, m != NULL ? m->number : 0});
+    attempt_done(t, (struct txn_result){response->error, m != NULL ? m->number : 0, m != NULL && m->commits_previous});
 }
 
 static char *borrow(const char *text)
@@ -333,6 +335,7 @@ static void complete(struct txn_call *call, struct txn_result result)
 {
     call->error = result.error;
     call->number = result.number;
+    call->commits_previous = result.commits_previous;
     call->done(call);
 }
 

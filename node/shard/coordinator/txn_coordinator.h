@@ -28,7 +28,8 @@ struct txn_op {
     int error;
     int64_t producer_id;
     int16_t epoch;
-    int64_t number; /* VERIFY: of the open transaction */
+    int64_t number;        /* VERIFY: of the open transaction */
+    bool commits_previous; /* ... and the one before it is committed, but may still lack markers */
     /* A copy of the id's state; the caller frees it. DESCRIBE: the present one. Else: the transaction is decided,
      * and the caller writes its markers, then submits MARKED. */
     struct txn *txn;
@@ -68,6 +69,9 @@ void txn_coordinator_lead(struct txn_coordinator *c);
 void txn_coordinator_step_down(struct txn_coordinator *c); /* answers what waits */
 void txn_coordinator_wake(struct txn_coordinator *c);      /* commits go on after the pause of a restore point */
 void txn_coordinator_abandon(struct txn_coordinator *c);
+/* The state of an id as this leader knows it. If it cannot know whether the next transaction has begun, @presumes
+ * decides. The result borrows from @stored, and is valid until the next request. */
+struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes);
 /* Whether offsets for a transaction may be committed through a connection of this @age. */
 bool txn_coordinator_admits(struct txn_coordinator *c, const char *group, int64_t producer_id, uint64_t age);
 /* From now on, only newer connections may commit offsets for this producer's transactions. */

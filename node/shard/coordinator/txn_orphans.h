@@ -22,11 +22,12 @@ struct txn_suspects {
 };
 void txn_suspects_run(struct shard *shard, struct shard_op *op);
 
-/* Finds the transaction that a producer has open in a partition. Errors: ERR_NOT_FOUND it has none; ERR_NOT_LEADER,
- * ERR_LEADER_NOT_READY, ERR_READ_ONLY. */
+/* Finds the transaction that a producer has open in a partition or a consumer group. Errors: ERR_NOT_FOUND it has none;
+ * ERR_NOT_LEADER, ERR_NOT_COORDINATOR, ERR_LEADER_NOT_READY, ERR_READ_ONLY. */
 struct txn_lookup {
     struct shard_op op;
     uint64_t group;
+    const char *consumer_group; /* NULL: @group is a partition. Otherwise only the number of @open is set */
     int64_t producer_id;
     int error;
     struct transaction open;
