@@ -19,6 +19,7 @@ enum replica_kind_id {
     REPLICA_COORDINATOR,
     REPLICA_BACKUP, /* from here on, they have no replicas */
     REPLICA_TIER,
+    REPLICA_ERASE,
     REPLICA_KINDS
 };
 

@@ -46,6 +46,7 @@ struct shard {
     enum log_space_state log_space; /* as the last log line said */
     struct disk_watch disk;
     size_t tiered_replicas;
+    uint64_t replica_changes; /* how often one was opened or closed */
     uint64_t segments_held_until_ms; /* space that is freed in a full bucket goes to restore points first */
     bool told_full;                 /* the hub knows that this log is full or stands still */
     bool paused; /* for a restore point: no commit of a transaction is proposed, and no queue is served */

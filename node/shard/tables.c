@@ -1,6 +1,7 @@
 /* The kinds of replicas, and the features of a partition. The rest of the shard reaches them only through these. */
 #include "node/shard/backup/backup.h"
 #include "node/shard/coordinator/coordinator_replica.h"
+#include "node/shard/erase/erase.h"
 #include "node/shard/hold/retention_hold.h"
 #include "node/shard/keys/key_sketch.h"
 #include "node/shard/mirror/promotion.h"
@@ -14,6 +15,7 @@ const struct replica_kind *const replica_kinds[REPLICA_KINDS] = {
     [REPLICA_COORDINATOR] = &coordinator_kind,
     [REPLICA_BACKUP] = &backup_kind,
     [REPLICA_TIER] = &tier_kind,
+    [REPLICA_ERASE] = &erase_kind,
 };
 
 const struct partition_feature *const partition_features[PARTITION_FEATURES] = {

@@ -402,6 +402,26 @@
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \
     X(FULL_LACKS_SNAPSHOTS, "a follower that catches up takes no snapshots at which its log could be cut")             \
     X(RECOVERY_IGNORES_EXTRACT, "a recovered replica goes on with a log that ends before its extract")                 \
+    X(ERASE_KEEPS_LOG, "a replica counts as clean before its log is cut")                                              \
+    X(ERASE_KEEPS_EXTRACT, "a replica counts as clean although its extract has deleted records")                       \
+    X(ERASE_TRUSTS_COPIED_EXTRACT, "an extract counts as free of erased keys, whichever pass has made it")             \
+    X(ERASE_KEEPS_TOMBSTONES, "a round does not wait for tombstones to expire")                                        \
+    X(ERASE_IGNORES_MIN_LAG, "a round compacts records that are younger than min.compaction.lag.ms")                   \
+    X(ERASE_PASSES_STABLE, "a plain pass copies the records of open transactions")                                     \
+    X(ERASE_SKIPS_STOPPED, "a round passes over damaged replicas and those of purged topics")                          \
+    X(ERASE_SKIPS_COORDINATORS, "a round does not cut the logs of coordinators")                                       \
+    X(ERASE_SKIPS_ABORTED, "the aborted records of an erased key stay")                                                \
+    X(ERASE_IGNORES_END, "records are erased that were written after the request")                                     \
+    X(ERASE_FORGETS_KEYS_EARLY, "a partition forgets its erased keys before all replicas are clean")                   \
+    X(ERASE_UPLOADS_KEYS, "a partition uploads records whose keys are being erased")                                   \
+    X(ERASE_KEEPS_ONCE_SNAPSHOT, "the hashes of once.by stay in the snapshot at which a log begins")                   \
+    X(ERASE_COUNTS_AS_LOST, "a queue counts erased records as lost")                                                   \
+    X(ERASE_KEEPS_NO_ROOM, "producers may take the room that a plain pass needs")                                      \
+    X(PLAIN_PASS_COMPACTS, "a plain pass drops aborted records and null values")                                       \
+    X(PLAIN_EXTRACT_NOT_LEARNT, "compaction assumes that an extract has each key once")                                \
+    X(PURGE_REUSES_FILES, "files with deleted records are used again during a round")                                  \
+    X(PURGE_SKIPS_UNREADABLE, "a round ends although an old file has entries that cannot be read")                     \
+    X(PURGE_KEEPS_MARK, "a start on a full disk reuses an old file, and the round does not begin again")               \
     X(RESIGNS_UNCOVERED, "a degraded leader resigns although too few other voters can lead")                           \
     X(FENCE_WITHOUT_BARRIER, "a node trusts its peers' metadata indexes although the leader says it is current")       \
     X(UNREACHABLE_NODE_LEADS, "a node keeps leading although nobody can reach one of its listeners")                   \

@@ -149,6 +149,8 @@ struct group_snapshots {
     bool hurry;                    /* the shard log is nearly full: take a snapshot soon, ... */
     bool tight;                    /* ... and begin the log after the newest one */
     bool failed;                   /* the last attempt to take one has failed */
+    uint64_t cut_index;            /* the log shall begin after this entry (cut.h), ... */
+    uint64_t take_index;           /* ... and a snapshot is wanted directly after this one */
     uint64_t held_ms;              /* until then a follower needs the base and the log after it */
 };
 

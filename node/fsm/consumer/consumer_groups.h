@@ -110,4 +110,7 @@ void consumer_groups_pack_managed(const struct managed_member *m, Cairn__Command
  * be. */
 struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *command);
 
+/* The newest round of erasure that a leader has noted in the log. What was deleted before it began has been applied. */
+uint64_t consumer_groups_erase_round(const struct consumer_groups *f);
+
 #endif

@@ -52,6 +52,7 @@ struct consumer_groups {
     struct saved_item *table;
     struct list groups;
     uint64_t index;
+    uint64_t erase_round;
     struct age age; /* offsets expire by it */
     struct pending_commit *pending_table;
     struct list pending;      /* ended ones in the order of their end */

@@ -41,6 +41,9 @@ struct batch_extract {
     int64_t bytes;         /* of its own batches */
     int64_t passing_begin; /* its tombstones and markers have offsets from here ... */
     int64_t passing_end;   /* ... to before here; 0: it has none */
+    int64_t compacted;     /* before this offset it has each key once; the rest was copied by plain passes */
+    int64_t start;         /* it has no record before this offset, ... */
+    uint64_t erasure;      /* ... and none with the keys of the partition_erasure that has this id */
 };
 
 struct batch_index {

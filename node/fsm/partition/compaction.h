@@ -36,6 +36,7 @@ struct compaction_facts {
     int64_t now_ms;
     int64_t cleaned_here;   /* before this offset, this replica has only compacted records */
     int64_t cleaned_by_all; /* ... and all others too */
+    int64_t overdue_end;    /* a round of erasure waits for the records before this offset */
     bool hurry;             /* the disk is nearly full */
 };
 

@@ -1,0 +1,28 @@
+/* The keys of one request to erase records. Only their keyed hashes leave the node that received the request. */
+#ifndef CAIRN_FSM_ERASE_KEYS_H
+#define CAIRN_FSM_ERASE_KEYS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define ERASE_KEYS_MAX 10000u          /* in one request */
+#define ERASE_PENDING_KEYS_MAX 200000u /* in a partition, until a round has erased them, ... */
+#define ERASE_PENDING_REQUESTS_MAX 1000u /* ... and their requests */
+
+struct erase_hash {
+    uint64_t words[2];
+};
+
+struct erase_keys {
+    uint64_t secret[2]; /* random, and new for each request */
+    struct erase_hash *hashes;
+    uint32_t n;
+};
+
+struct erase_hash erase_keys_hash(const uint64_t secret[2], const void *key, size_t size);
+void erase_keys_sort(struct erase_keys *keys);
+/* @keys must be sorted. A @size below 0 is a record without a key, which never matches. */
+bool erase_keys_match(const struct erase_keys *keys, const void *key, int32_t size);
+
+#endif

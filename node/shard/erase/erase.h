@@ -1,0 +1,89 @@
+/* What the hub asks of its shards in order to erase deleted data. README.md explains the steps of a round. */
+#ifndef CAIRN_SHARD_ERASE_H
+#define CAIRN_SHARD_ERASE_H
+
+#include "node/fsm/partition/erase_keys.h"
+#include "node/shard/replica.h"
+
+#define ERASE_HOLDS_MAX 8
+
+/* Why a replica is not clean yet, or why a log still has old files. The most serious reasons come first. */
+enum erase_reason {
+    ERASE_NOT_HELD,
+    ERASE_STOPPED,     /* it is damaged or unfinished, and must be replaced */
+    ERASE_UNREADABLE,  /* entries are corrupt, and not repaired yet */
+    ERASE_FULL,        /* the log has no room for a copy */
+    ERASE_FILE_FAILED, /* a file cannot be written or deleted */
+    ERASE_COPY_FAILED, /* it will be tried again */
+    ERASE_FROZEN,      /* a restore has not finished */
+    ERASE_TRANSACTION, /* one is open */
+    ERASE_MIN_LAG,     /* min.compaction.lag.ms */
+    ERASE_TOMBSTONES,  /* delete.retention.ms */
+    ERASE_UPLOADS,     /* the records of a tiered partition are not in the bucket yet */
+    ERASE_UNWANTED,    /* its topic was purged or it has moved away, but it is not deleted yet */
+    ERASE_BEHIND,      /* it has not applied the round's command: it catches up, or its group has no leader */
+    ERASE_RETENTION,   /* retention may still make a copy unnecessary */
+    ERASE_COPYING,     /* the surviving records are being copied */
+    ERASE_CUTTING,     /* it waits for a snapshot, a follower, a backup or a flush */
+    ERASE_REPLACING,   /* old files are being replaced */
+    ERASE_REASONS
+};
+
+/* A sentence for operators, without the group's name and the full stop. */
+const char *erase_reason_text(enum erase_reason reason);
+
+struct erase_hold {
+    uint64_t group; /* 0: the shard's log as a whole */
+    enum erase_reason reason;
+};
+
+/* Rounds are numbered; 0 is none. Both numbers never fall. */
+struct erase_rounds {
+    uint64_t newest;
+    uint64_t group_end;  /* partitions with this group id or a higher one were created after @newest began */
+    uint64_t copy_in_ms; /* so long, retention may still save the copying of records; 0 in a hurry */
+    /* The newest round for which all shards of the cluster were clean twice, with the same epochs. No replica can get
+     * deleted records from another one any more, so the shards replace their files. */
+    uint64_t clean;
+    uint64_t replace_in_ms; /* the time that is left for that; 0 in a hurry */
+};
+
+/* Tells a shard of the rounds, and returns its progress. The shard then goes on by itself, but forgets the rounds at a
+ * restart. Submit it to each shard, and only with metadata that is current. */
+struct erase_poll {
+    struct shard_op op;
+    struct erase_rounds rounds;
+    /* The partitions of which the metadata has a replica on this node, also those of restorable topics, in ascending
+     * order. Borrowed. Needed only while rounds.clean < rounds.newest. */
+    const uint64_t *groups;
+    size_t n_groups;
+    /* results */
+    uint64_t clean; /* rounds.newest if no live entry of this shard has anything that it covers; else rounds.clean */
+    uint64_t epoch; /* changes whenever the shard may have got or passed on such entries, and at a restart */
+    /* With @clean: once.by has no hashes of records that were deleted before this time. INT64_MAX: it has none at all. */
+    int64_t once_ms;
+    uint64_t done;       /* the newest round whose files are all replaced; it survives restarts */
+    uint64_t left_bytes; /* live in the files that are still to be replaced */
+    uint32_t n_held;     /* all; the first ERASE_HOLDS_MAX are listed, the most serious ones first */
+    struct erase_hold holds[ERASE_HOLDS_MAX];
+};
+void erase_poll_run(struct shard *shard, struct shard_op *op);
+
+/* Commits that the records with these keys are to be erased, up to the present end of the partition. The next round
+ * that begins does so. Repeating it with the same secret changes nothing. Needs ERASURE_VERSION.
+ * Errors: ERR_UNKNOWN_TOPIC, ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_BUSY, ERR_UNKNOWN_OUTCOME, ERR_NOMEM; with
+ * @text ERR_INVALID the partition is tiered or being restored, ERR_TOO_BIG too large or too many keys are pending. */
+struct erase_submit {
+    struct shard_op op;
+    uint64_t group;
+    const struct erase_keys *keys; /* sorted; borrowed */
+    int error;
+    const char *text;               /* static */
+    int64_t end;                    /* records from this offset on stay */
+    struct group_proposal proposal; /* the shard's */
+};
+void erase_submit_run(struct shard *shard, struct shard_op *op);
+
+extern const struct replica_kind erase_kind;
+
+#endif
