@@ -15,6 +15,7 @@
 #include "node/shard/coordinator/coordinator_replica.h"
 
 #define TXN_HOLD_MS 1000 /* a request that comes too early waits so long for the change before it */
+#define TXN_LINGER_MS 5  /* markers wait so long for a producer that begins its transactions without a pause */
 
 /* One request. The hub submits it to the internal group @group. The caller keeps what @request points at until op.done.
  * Errors, besides those of txn_judge(): ERR_NOT_COORDINATOR (a change may have been made nevertheless),
@@ -33,6 +34,7 @@ struct txn_op {
     /* A copy of the id's state; the caller frees it. DESCRIBE: the present one. Else: the transaction is decided,
      * and the caller writes its markers, then submits MARKED. */
     struct txn *txn;
+    bool lingers;  /* the next transaction is likely to begin within TXN_LINGER_MS, and need not wait for the markers */
     uint64_t term; /* of the coordinator's leadership */
     /* the coordinator's */
     uint64_t until_ms;
