@@ -41,6 +41,8 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
                         Cairn__Command__MetadataCommand **out, char *text) MUST_USE;
 /* Whether the cluster can hold so many more partitions and replicas. Errors with @text: ERR_REFUSED. */
 int control_check_capacity(const struct control *c, uint64_t partitions, uint64_t replicas, char *text) MUST_USE;
+/* The memory that it counts for the present partitions on each node. *@max_bytes is its limit, or 0. */
+uint64_t control_partition_memory(const struct control *c, uint64_t *max_bytes);
 /* Make a command that creates the coordinators' @count internal groups, spread over the known nodes like partitions,
  * with up to CONTROL_COORDINATOR_REPLICAS replicas each. Errors: ERR_NOMEM, ERR_LEADER_NOT_READY (too few nodes are
  * alive). */

@@ -13,6 +13,8 @@
 #define RECORD_BATCH_STEPS 1000000U /* see schema_steps() */
 #define RECORD_BATCH_STEPS_PER_BYTE 64U
 #define RECORD_BUDGET_STEPS 30000000U /* plus RECORD_BATCH_STEPS_PER_BYTE for each byte as it was sent */
+#define JSON_STEP_COST 2U      /* a step of the JSON Schema validator takes about twice as long */
+#define AVRO_VALUES_PER_STEP 16U
 #define RECORD_TOO_LARGE "it would take too much memory or time"
 
 /* The largest result for an input of @size bytes. */

@@ -85,6 +85,7 @@ uint32_t consumer_groups_digest(const struct consumer_groups *f); /* does not de
 const struct saved_group *consumer_groups_find(const struct consumer_groups *f, const char *id);
 const struct list *consumer_groups_groups(const struct consumer_groups *f); /* list of saved_group.link */
 uint32_t consumer_groups_count(const struct consumer_groups *f);
+bool consumer_groups_can_expire(const struct consumer_groups *f); /* it has something that goes at a certain age */
 const struct consumer_offset *consumer_groups_offset(const struct saved_group *g, const struct uuid *topic,
                                                      int32_t partition);
 /* Iterate over the offsets of @g: pass NULL first, then the previous result. Returns NULL at the end. */

@@ -65,6 +65,8 @@ const struct metadata_setting *cluster_config_next(const struct metadata_setting
     for (const struct metadata_setting *setting = cluster_config_first(m); (setting) != NULL;                          \
          (setting) = cluster_config_next(setting))
 uint32_t cluster_config_count(const struct metadata_fsm *m);
+uint64_t cluster_config_bytes(const struct metadata_fsm *m);
+uint32_t cluster_config_group_max(const struct metadata_fsm *m); /* with so many configs, groups can set no more */
 /* Whether a group may set one more config. */
 bool cluster_config_has_room(const struct metadata_fsm *m);
 /* The keys that were set or reset after the metadata's @revision. False: that is too long ago to tell. */

@@ -226,6 +226,7 @@ const struct metadata_partition *metadata_topic_partition(const struct metadata_
  * their metrics. NULL: there is none. */
 const struct metadata_topic *metadata_fsm_topic_like(const struct metadata_fsm *m, const char *name);
 const struct list *metadata_fsm_topics(const struct metadata_fsm *m); /* list of struct metadata_topic.link */
+uint32_t metadata_fsm_tombstones(const struct metadata_fsm *m);
 uint32_t metadata_fsm_topic_count(const struct metadata_fsm *m);
 uint32_t metadata_fsm_partition_count(const struct metadata_fsm *m); /* over all topics */
 const struct metadata_partition *metadata_fsm_partition_of_group(const struct metadata_fsm *m, uint64_t group);

@@ -24,6 +24,7 @@ const char *service_queue_error_text(int error);
 const struct queue_rules *service_queue_rules(const struct service *s, const char *group);
 /* The rules of all groups, as of the last tick or request. NULL: no group has any. */
 const struct queue_book *service_queue_book(const struct service *s);
+uint32_t service_share_sessions(const struct service *s);
 bool service_has_retries(const struct service *s, const char *group);
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */
