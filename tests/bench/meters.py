@@ -33,12 +33,17 @@ def disk_read_bytes(pids):
     return total
 
 
-def disk_written_bytes(directory):
-    """What the disk of @directory has written, for all processes. A process's own counter would include the dirty
-    pages in the page cache. Raises OSError if the file system is not on a block device."""
-    device = os.stat(directory).st_dev
-    with open("/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))) as f:
-        return int(f.read().split()[6]) * 512
+def disk_writes(directories):
+    """The requests and the bytes that the disks of @directories have written, for all processes. A process's own counter
+    would include the dirty pages in the page cache. Linux counts a flush of the disk's cache as a request too.
+    Raises OSError if a file system is not on a block device."""
+    requests = sectors = 0
+    for device in {os.stat(directory).st_dev for directory in directories}:
+        with open("/sys/dev/block/%d:%d/stat" % (os.major(device), os.minor(device))) as f:
+            fields = f.read().split()
+        requests += int(fields[4])
+        sectors += int(fields[6])
+    return requests, sectors * 512
 
 
 def idle_percent(pids, seconds):

@@ -16,7 +16,7 @@ import statistics
 import sys
 
 RATES = ("MB/s", "requests/s")  # in the other units, less is better
-UNRATED = ("read", "written")  # they show what was measured, and are neither better nor worse
+UNRATED = ("read", "written", "iops")  # they show what was measured, and are neither better nor worse
 TAILS = ("p99", "p99.9")  # a median would hide the slow rounds
 PUBLISHED_ROUNDS = 5
 

@@ -1,11 +1,14 @@
-/* For LD_PRELOAD: every sync of a file takes at least 1 ms, as on a cloud disk. cloud_latency.py uses it. */
+/* For LD_PRELOAD: every sync of a file takes at least 1 ms, as on a cloud disk. cloud_latency.py and
+ * cloud_volume.py use it. */
 #include <errno.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
+#ifndef SYNC_NS
 #define SYNC_NS 1000000L
+#endif
 #define SECOND_NS 1000000000L
 
 static struct timespec sync_end(void)
@@ -24,14 +27,25 @@ static void sleep_until(const struct timespec *end)
     }
 }
 
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc uses reserved names */
-__attribute__((visibility("default"))) int fdatasync(int fd)
+static int sync_slowly(long call, int fd)
 {
     struct timespec end = sync_end();
-    int rv = (int)syscall(SYS_fdatasync, fd);
+    int rv = (int)syscall(call, fd);
 
     sleep_until(&end);
     return rv;
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc uses reserved names */
+__attribute__((visibility("default"))) int fdatasync(int fd)
+{
+    return sync_slowly(SYS_fdatasync, fd);
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc uses reserved names */
+__attribute__((visibility("default"))) int fsync(int fd)
+{
+    return sync_slowly(SYS_fsync, fd);
 }
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc uses reserved names */

@@ -8,7 +8,9 @@ The disk's counters show whether a workload did what its title says. If not, its
 exit status is 1. The results are saved after each measurement; report.py prints and draws them.
 
     run.py --versus                                            the published comparison, in 22 to 24 minutes
+    run.py --versus --cloud ext4                               each node has a volume like those of a cloud
     run.py --versus --system cairn --other-build DIR           two builds of Cairn
+    run.py --versus --system cairn --shards 4 --other-shards 1 four shards against one
     run.py --versus --work consume --update                    one workload again; the file keeps the others
     tail -f LINES | run.py --versus --stay                     Kafka stays warm for further runs, one for each line
 """
@@ -21,22 +23,25 @@ import os
 import pathlib
 import shlex
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path += [os.path.join(HERE, "..", "integration"), os.path.join(HERE, "..", "interop")]
 
+import cloud_volume  # noqa: E402
 import report  # noqa: E402
 import small_load  # noqa: E402
 from clients import CACHE  # noqa: E402
 from cluster import PAGE, Cluster, TestFailure, check, free_ports  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
 from memory_cgroup import memory_cgroup  # noqa: E402
-from meters import FROM_DISK_MIN, cpu_seconds, disk_read_bytes, disk_written_bytes, idle_percent  # noqa: E402
+from meters import FROM_DISK_MIN, cpu_seconds, disk_read_bytes, disk_writes, idle_percent  # noqa: E402
 
 VERSION = "4.4.0"
 # Those of kafka-server-start.sh.
@@ -56,20 +61,28 @@ FREED_LIMIT_S = 15
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
 # one. The topic "history" is filled once; the others are created for each measurement. @disk is what the disk must do.
-Work = collections.namedtuple("Work", "title command units seconds topic tls disk", defaults=(5, "fresh", False, None))
+Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions",
+                              defaults=(5, "fresh", False, None, 6))
 RATE = {"mb_per_second": "MB/s", "cpu": "CPU, s/GB"}
 WRITES = {**RATE, "written": "bytes written to disk per byte"}
 READS = {**RATE, "read": "bytes read from disk per byte"}
 SMALL = {"requests/s": "requests/s", small_load.ALL_THREADS: "CPU, µs per request"}
+REPLAYS = {**RATE, "read": "bytes read from disk per byte stored"}
+IOPS = {"iops": "disk writes/s per node"}
 WORKS = {
     "produce-1m": Work("Produce, 1 MB batches", ("produce", 1024, 1000000), WRITES, 30, disk="writes"),
     "produce-16k": Work("Produce, 16 KiB batches", ("produce", 1024, 16384), WRITES, 10),
-    "small": Work("Produce, one record per request", ("small", 100, 1), SMALL),
+    "small": Work("Produce, one record per request", ("small", 100, 1), SMALL, partitions=24),
     "consume": Work("Consume from disk", ("consume",), READS, 30, "history", disk="reads"),
     "consume-again": Work("Consume the same again", ("consume",), READS, 30, "history"),
     "one": Work("Produce one record at a time", ("latency", 100), {"p50": "p50, µs", "p99": "p99, µs"}, 3),
     "paced": Work("End to end at 5,000 records/s", ("paced", 5000),
-                  {"p99.9": "p99.9, µs", "p99": "p99, µs", "p50": "p50, µs", "cpu_percent": "CPU, % of a core"}, 10),
+                  {"p99.9": "p99.9, µs", "p99": "p99, µs", "p50": "p50, µs", "cpu_percent": "CPU, % of a core", **IOPS}, 10),
+    "transactions": Work("A transaction with offsets", ("transactions",), {"p50": "p50, µs", "p99": "p99, µs"}, 3),
+    "commits": Work("Four groups commit offsets", ("commits", 4),
+                    {"per_second": "requests/s", "p50": "p50, µs", "cpu_percent": "CPU, % of a core"}, 3),
+    "replay": Work("Five groups replay a topic together", ("replay", 5, 5), REPLAYS, 60, "history", disk="reads"),
+    "replay-turns": Work("Five groups replay a topic in turn", ("replay", 5, 1), REPLAYS, 60, "history", disk="reads"),
     "keyed": Work("50 producers, keyed records", ("keyed", 50), WRITES),
     "produce-tls": Work("Produce with TLS, 128 KiB batches", ("produce", 1024, 131072), WRITES, tls=True),
     "retention": Work("Produce with retention at its limit", ("produce", 1024, 131072), WRITES, topic="limited"),
@@ -78,10 +91,11 @@ WORKS = {
     "drain": Work("Drain a backlog from disk beside 5,000 records/s", ("drain", 5000),
                   {"mb_per_second": "MB/s", "p99": "produce p99, µs"}, topic="history", disk="reads"),
 }
-PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
+PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced", "transactions", "replay")
 MEMORY = Work("Memory after startup", None, {"mb": "MB per node"})
 
-Side = collections.namedtuple("Side", "name servers tls_servers pids directory topic configs")
+# Below @directory are the nodes' files, each node's in one of @data_dirs.
+Side = collections.namedtuple("Side", "name servers tls_servers pids directory data_dirs topic configs")
 
 
 def note(text):
@@ -128,9 +142,22 @@ def memory_limits(stack, count=3):
         sys.exit("--versus gives all nodes the same memory, so it needs the right to create cgroups: %s" % e)
 
 
-def start_kafka(stack, java, smith, count=3, more_config=None):
+def storage(stack, cloud, count=3):
+    """A directory, a data directory below it for each node, and the nodes' environment. @cloud is None, or the file
+    system and the sync time of a volume for each node. Enter it before the nodes start."""
+    if cloud:
+        directory, environment = stack.enter_context(cloud_volume.volumes(*cloud, count))
+    else:
+        directory, environment = stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-bench-")), {}
+    data_dirs = [os.path.join(directory, str(i), "data") for i in range(count)]
+    for path in data_dirs:
+        os.makedirs(path, 0o700)
+    return directory, data_dirs, environment
+
+
+def start_kafka(stack, java, smith, count=3, more_config=None, cloud=None):
     """Brokers that are also the controllers. They use the certificate of Cairn's first node; without @smith, no TLS."""
-    directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-bench-"))
+    directory, data_dirs, environment = storage(stack, cloud, count)
     limits = memory_limits(stack, count)
     plain, voters, tls = (["127.0.0.1:%d" % port for port in free_ports(count)] for _ in range(3))
     paths = [os.path.join(directory, "%d.properties" % i) for i in range(count)]
@@ -138,7 +165,7 @@ def start_kafka(stack, java, smith, count=3, more_config=None):
     if smith:
         keystore.write_text("".join((smith.certs / "node-1" / name).read_text() for name in ("node.key", "node.crt")))
     for i, path in enumerate(paths):
-        config = {"process.roles": "broker,controller", "node.id": i, "log.dirs": os.path.join(directory, str(i)),
+        config = {"process.roles": "broker,controller", "node.id": i, "log.dirs": data_dirs[i],
                   "listeners": "PLAINTEXT://%s,CONTROLLER://%s" % (plain[i], voters[i]) + (",SSL://" + tls[i] if smith else ""),
                   "controller.listener.names": "CONTROLLER", "min.insync.replicas": min(2, count),
                   "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
@@ -153,10 +180,10 @@ def start_kafka(stack, java, smith, count=3, more_config=None):
                        check=True, stdout=subprocess.DEVNULL)
     pids = []
     for path, limit in zip(paths, limits):
-        pids.append(start(stack, java + JVM + ["kafka.Kafka", path], stdout=sys.stderr).pid)
+        pids.append(start(stack, java + JVM + ["kafka.Kafka", path], stdout=sys.stderr, env={**os.environ, **environment}).pid)
         limit.write_text(str(pids[-1]))
     tls_servers = "%s@%s" % (",".join(tls), shutil.copy(smith.authority, directory)) if smith else None
-    side = Side("Kafka", ",".join(plain), tls_servers, pids, directory, "", [])
+    side = Side("Kafka", ",".join(plain), tls_servers, pids, directory, data_dirs, "", [])
     return [side, side._replace(name="Kafka with fsync", configs=[SYNCED])]
 
 
@@ -165,12 +192,16 @@ def start_client(stack):
                          os.path.join(HERE, "kafka", "Load.java")], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
-def start_cairn(stack, name, build, config):
+def start_cairn(stack, name, build, config, shards=1, cloud=None):
     build = os.path.abspath(build)
+    directory, data_dirs, environment = storage(stack, cloud)
     limits = memory_limits(stack)
     config = {**config, "memory.max.bytes": NODE_MEMORY_BYTES // 2, "retention.check.interval.ms": 1000}
-    cluster = stack.enter_context(Cluster(os.path.join(build, "node", "cairnd"), config=config))
-    cluster.start()
+    cluster = stack.enter_context(Cluster(os.path.join(build, "node", "cairnd"), shards=shards, config=config))
+    for node, path in zip(cluster.nodes.values(), data_dirs):
+        os.symlink(path, node.data_dir)
+    with mock.patch.dict(os.environ, environment):
+        cluster.start()
     pids = [node.process.pid for node in cluster.running()]
     for pid, limit in zip(pids, limits):
         limit.write_text(str(pid))
@@ -181,7 +212,7 @@ def start_cairn(stack, name, build, config):
     smith.set("tls=accepted")
     smith.attempt("config set deleted.topic.retention.ms=0")  # as in Kafka, and in builds that do not know it
     servers = cluster.kafka_bootstrap()
-    return Side(name, servers, "%s@%s" % (servers, smith.authority), pids, cluster.dir, "", []), smith
+    return Side(name, servers, "%s@%s" % (servers, smith.authority), pids, directory, data_dirs, "", []), smith
 
 
 def files_in(directory):
@@ -225,6 +256,7 @@ class Match:
         self.client = None
         self.kafka = None  # its two sides
         self.kafka_warmth = None
+        self.cloud = None  # as in storage()
         self.topics = 0
         self.last_read = {}  # the time, for each directory that has the topic "history"
         self.args = self.works = self.results = None  # of the current run
@@ -246,13 +278,15 @@ class Match:
             return small_load.measure(pathlib.Path(self.args.build_dir), server, small_load.Load(*words), seconds)
 
         def counters():
-            return time.monotonic(), cpu_seconds(side.pids), disk_read_bytes(side.pids), disk_written_bytes(side.directory)
+            return time.monotonic(), cpu_seconds(side.pids), disk_read_bytes(side.pids), *disk_writes(side.data_dirs)
         before = counters()
         found = self.ask(side._replace(servers=side.tls_servers) if work.tls else side, verb, seconds, *words)
-        elapsed, cpu, read, written = (now - then for now, then in zip(counters(), before))
-        found.update(seconds=elapsed, cpu_percent=100 * cpu / elapsed, read_bytes=read, written_bytes=written)
+        elapsed, cpu, read, writes, written = (now - then for now, then in zip(counters(), before))
+        found.update(seconds=elapsed, cpu_percent=100 * cpu / elapsed, read_bytes=read, written_bytes=written,
+                     iops=writes / elapsed / len(side.pids))
         if "bytes" in found:
-            found.update(cpu=cpu / found["bytes"] * 1e9, read=read / found["bytes"], written=written / found["bytes"])
+            found.update(cpu=cpu / found["bytes"] * 1e9, read=read / found.get("stored", found["bytes"]),
+                         written=written / found["bytes"])
         return found
 
     @contextlib.contextmanager
@@ -277,8 +311,7 @@ class Match:
             found = self.perform(side._replace(topic="history"), work, seconds)
             self.last_read[side.directory] = time.monotonic()
             return found
-        partitions = 24 if work.command[0] == "small" else 6
-        with self.fresh_topic(side, partitions, RETENTION if work.topic == "limited" else ()) as fresh:
+        with self.fresh_topic(side, work.partitions, RETENTION if work.topic == "limited" else ()) as fresh:
             if work.topic == "limited":
                 self.ask(fresh, "fill", 100, 131072)
             return self.perform(fresh, work, seconds)
@@ -297,14 +330,21 @@ class Match:
 
     def start_sides(self, stack):
         """Returns the sides to measure, and those that have just started."""
-        systems = self.args.system or SYSTEMS
-        cairn, smith = start_cairn(stack, "Cairn", self.args.build_dir, self.config)
+        args = self.args
+        systems = args.system or SYSTEMS
+        cloud = args.cloud and (args.cloud, args.sync_us)
+        check(self.kafka is None or cloud == self.cloud, "Kafka keeps its volumes, so repeat --cloud and --sync-us")
+        self.cloud = cloud
+        if cloud:
+            self.results.remark(cloud_volume.describe(*cloud))
+        cairn, smith = start_cairn(stack, "Cairn", args.build_dir, self.config, args.shards, cloud)
         sides = [cairn] if "cairn" in systems else []
-        if self.args.other_build:
-            sides.append(start_cairn(stack, "Other build", self.args.other_build, self.config)[0])
+        if args.other_build or args.other_shards:
+            sides.append(start_cairn(stack, "Other build", args.other_build or args.build_dir, self.config,
+                                     args.other_shards or args.shards, cloud)[0])
         started = list(sides)
         if self.kafka is None and set(systems) != {"cairn"}:
-            self.kafka = start_kafka(self.stack, ["java", "-cp", class_path()], smith)
+            self.kafka = start_kafka(self.stack, ["java", "-cp", class_path()], smith, cloud=cloud)
             started.append(self.kafka[0])
         return sides + [side for name, side in zip(SYSTEMS[1:], self.kafka or ()) if name in systems], started
 
@@ -387,6 +427,10 @@ def parse_arguments(words):
     parser = argparse.ArgumentParser("run.py --versus", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build-dir", default=os.path.join(build, "release"))
     parser.add_argument("--other-build", metavar="DIR", help="also this build of Cairn")
+    parser.add_argument("--shards", type=int, default=1, help="of each node of Cairn")
+    parser.add_argument("--other-shards", type=int, metavar="SHARDS", help="of the other build, which defaults to this one")
+    parser.add_argument("--cloud", choices=list(cloud_volume.MKFS), help="give each node a cloud volume with this file system")
+    parser.add_argument("--sync-us", type=int, default=1000, help="the shortest sync of such a volume")
     parser.add_argument("--system", action="append", choices=SYSTEMS, help="only these systems")
     parser.add_argument("--work", action="append", choices=list(WORKS), help="default: " + ", ".join(PUBLISHED))
     parser.add_argument("--rounds", type=int, default=5)
@@ -408,8 +452,9 @@ def parse_arguments(words):
 def main(words, config):
     """Returns the exit status."""
     stays = parse_arguments(words).stay
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that volumes and cgroups are removed
     try:
-        disk_written_bytes(tempfile.gettempdir())
+        disk_writes([tempfile.gettempdir()])
     except OSError as e:
         sys.exit("--versus reads the disk's counters, so set TMPDIR to a directory on a block device: %s" % e)
     with contextlib.ExitStack() as stack:

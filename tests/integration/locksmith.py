@@ -105,8 +105,9 @@ class Locksmith:
         for node, count in before.items():
             # All files change at once, as with a secret of Kubernetes.
             copy = shutil.copytree(self.certs / ("node-%d" % node.id), "%s-tls-%d" % (node.data_dir, count))
-            os.symlink(copy, copy + ".link")
-            os.rename(copy + ".link", os.path.join(node.data_dir, "tls"))
+            link = os.path.join(node.data_dir, "tls.new")
+            os.symlink(copy, link)
+            os.rename(link, os.path.join(node.data_dir, "tls"))
         wait_until("the certificates are loaded", lambda: all(loads(node) > count for node, count in before.items()), 60)
 
     def wait_links(self, encrypted):

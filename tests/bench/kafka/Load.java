@@ -33,6 +33,9 @@ import org.apache.kafka.common.serialization.*;
  * drain   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   consume, beside a producer at a fixed rate
  * paced   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   from the time at which a record is due to its arrival at a consumer
  * feed    SERVERS TOPIC SECONDS RECORDS_PER_SECOND   records of 1 KiB at a fixed rate, without a consumer
+ * replay  SERVERS TOPIC SECONDS READERS AT_ONCE      each of them consumes from the beginning
+ * commits SERVERS TOPIC SECONDS GROUPS               each group commits an offset, and waits before the next
+ * transactions SERVERS TOPIC SECONDS                 one at a time, each with three records and a group's offset
  * delete  SERVERS TOPIC
  * </pre>
  *
@@ -213,7 +216,33 @@ public class Load
         return offsets.values().stream().mapToLong(offset -> offset).sum();
     }
 
+    record Consumed(long bytes, double begin)
+    {
+    }
+
     static String consume(Properties settings, String topic, double seconds)
+    {
+        Consumed consumed = read(settings, topic, seconds);
+        return rate(consumed.bytes, consumed.begin);
+    }
+
+    static String replay(Properties settings, String topic, double seconds, int readers, int atOnce) throws Exception
+    {
+        ExecutorService pool = Executors.newFixedThreadPool(atOnce);
+        Callable<Consumed> reader = () -> read(settings, topic, seconds);
+        LongSummaryStatistics bytes = new LongSummaryStatistics();
+        double begin = now();
+        try {
+            for (var consumed : pool.invokeAll(Collections.nCopies(readers, reader))) {
+                bytes.accept(consumed.get().bytes);
+            }
+        } finally {
+            pool.shutdown();
+        }
+        return rate(bytes.getSum(), begin).replace("}", ", \"stored\": " + bytes.getMax() + "}");
+    }
+
+    static Consumed read(Properties settings, String topic, double seconds)
     {
         try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             var all =
@@ -229,7 +258,7 @@ public class Load
                     left--;
                 }
             }
-            return rate(bytes, begin);
+            return new Consumed(bytes, begin);
         }
     }
 
@@ -337,6 +366,72 @@ public class Load
         return "\"p50\": " + us.apply(500) + ", \"p99\": " + us.apply(990) + ", \"p99.9\": " + us.apply(999) + "}";
     }
 
+    /** The time of each run of @step, which gets its number. The first runs find the coordinators, and do not count. */
+    static List<Long> repeat(double seconds, LongConsumer step)
+    {
+        List<Long> times = new ArrayList<>();
+        long number = 0;
+        while (number < 10) {
+            step.accept(number++);
+        }
+        for (double end = now() + seconds; now() < end;) {
+            long beginNs = System.nanoTime();
+            step.accept(number++);
+            times.add(System.nanoTime() - beginNs);
+        }
+        return times;
+    }
+
+    static Map<TopicPartition, OffsetAndMetadata> position(String topic, long offset)
+    {
+        return Map.of(new TopicPartition(topic, 0), new OffsetAndMetadata(offset));
+    }
+
+    static KafkaConsumer<byte[], byte[]> committer(Properties settings, String group)
+    {
+        Properties own = (Properties)settings.clone();
+        own.put("group.id", group);
+        own.put("enable.auto.commit", "false");
+        return new KafkaConsumer<>(own, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    static String commits(Properties settings, String topic, double seconds, int groups) throws Exception
+    {
+        List<Callable<List<Long>>> committers = new ArrayList<>();
+        List<Long> times = new ArrayList<>();
+        while (committers.size() < groups) {
+            String group = "commits-" + committers.size();
+            committers.add(() -> {
+                try (var consumer = committer(settings, group)) {
+                    return repeat(seconds, offset -> consumer.commitSync(position(topic, offset)));
+                }
+            });
+        }
+        for (var committed : threads.invokeAll(committers)) {
+            times.addAll(committed.get());
+        }
+        return "{\"per_second\": " + times.size() / seconds + ", " + percentiles(times);
+    }
+
+    static String transactions(Properties settings, String topic, double seconds)
+    {
+        try (var consumer = committer(settings, "transactions")) {
+            settings.put("transactional.id", "transactions");
+            settings.put("linger.ms", "0");
+            try (Writer writer = new Writer(settings, topic, 1024)) {
+                writer.producer.initTransactions();
+                return "{" + percentiles(repeat(seconds, offset -> {
+                           writer.producer.beginTransaction();
+                           for (int i = 0; i < 3; i++) {
+                               writer.send();
+                           }
+                           writer.producer.sendOffsetsToTransaction(position(topic, offset), consumer.groupMetadata());
+                           writer.producer.commitTransaction();
+                       }));
+            }
+        }
+    }
+
     static String drain(Properties settings, String topic, double seconds, int perSecond) throws Exception
     {
         List<Long> times = new ArrayList<>();
@@ -434,6 +529,10 @@ public class Load
                 case "drain" -> drain(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "paced" -> paced(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "feed" -> feed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "replay" ->
+                    replay(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]), Integer.parseInt(w[5]));
+                case "commits" -> commits(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "transactions" -> transactions(settings, w[2], Double.parseDouble(w[3]));
                 case "delete" -> delete(settings, w[2]);
                 default -> throw new IllegalArgumentException("no such command: " + w[0]);
             });

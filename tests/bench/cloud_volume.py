@@ -1,0 +1,74 @@
+"""Volumes like those of a cloud, for `run.py --versus --cloud`: a journalled file system on a loop device, with slow
+syncs and a limit on requests and bytes. It needs root, and version 1 of the blkio cgroup controller.
+
+The limit is a rule for the loop device in the root cgroup. So it also holds for what the kernel writes on a node's
+behalf: the page cache and the journal. Reads and writes are limited separately.
+"""
+
+import contextlib
+import os
+import pathlib
+import subprocess
+import tempfile
+
+from cluster import check
+
+IOPS = 3000
+BYTES_PER_SECOND = 125_000_000
+SIZE_BYTES = 8 << 30
+MKFS = {
+    "ext4": ["mkfs.ext4", "-q", "-b4096", "-Elazy_itable_init=0,lazy_journal_init=0"],
+    "xfs": ["mkfs.xfs", "-q"],
+}
+BLKIO = pathlib.Path("/sys/fs/cgroup/blkio")
+
+
+def describe(file_system, sync_us):
+    return (
+        f"Each node has {file_system} on a loop device: {IOPS:,} IOPS, {BYTES_PER_SECOND // 10**6} MB/s, "
+        f"and at least {sync_us:,} µs for a sync."
+    )
+
+
+def set_limits(device, iops, bytes_per_second):
+    """0 removes a limit."""
+    for direction in ("read", "write"):
+        for unit, limit in (("iops", iops), ("bps", bytes_per_second)):
+            rule = f"{os.major(device)}:{os.minor(device)} {limit}"
+            (BLKIO / f"blkio.throttle.{direction}_{unit}_device").write_text(rule)
+
+
+def mount(stack, path, file_system):
+    image = path.with_suffix(".img")
+    with image.open("wb") as f:
+        f.truncate(SIZE_BYTES)
+    subprocess.run([*MKFS[file_system], image], check=True)
+    # With direct I/O, the image is not cached a second time.
+    loop = subprocess.check_output(["losetup", "--find", "--show", "--direct-io=on", image], text=True).strip()
+    stack.callback(subprocess.run, ["losetup", "--detach", loop], check=True)
+    image.unlink()
+    path.mkdir()
+    subprocess.run(["mount", loop, path], check=True)
+    stack.callback(subprocess.run, ["umount", path], check=True)
+    device = path.stat().st_dev
+    stack.callback(set_limits, device, 0, 0)
+    set_limits(device, IOPS, BYTES_PER_SECOND)
+
+
+@contextlib.contextmanager
+def volumes(file_system, sync_us, count=3):
+    """Yields a directory in which they are mounted as 0, 1 and so on, and the environment that slows a node's syncs.
+    End the nodes before leaving."""
+    check(
+        os.access(BLKIO / "blkio.throttle.write_iops_device", os.W_OK),
+        f"--cloud limits its volumes through {BLKIO}: run it as root, on a machine with cgroups of version 1",
+    )
+    with contextlib.ExitStack() as stack:
+        directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-volumes-")))
+        library = directory / "slow_sync.so"
+        source = pathlib.Path(__file__).with_name("slow_sync.c")
+        options = ["-D_GNU_SOURCE", f"-DSYNC_NS={sync_us * 1000}L", "-shared", "-fPIC"]
+        subprocess.run(["cc", *options, "-o", library, source], check=True)
+        for number in range(count):
+            mount(stack, directory / str(number), file_system)
+        yield str(directory), {"LD_PRELOAD": str(library)}
