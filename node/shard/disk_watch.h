@@ -30,7 +30,7 @@ struct disk_watch {
     uint64_t disk_bytes;                 /* what all logs of the disk had flushed when the window began */
     _Atomic uint32_t average_ms[2];      /* of the last two windows, the newest first */
     _Atomic uint32_t recent_still_ticks; /* until the averages are free of the last standstill */
-    _Atomic bool is_busy;                /* the disk took DISK_BUSY_BYTES_PER_S in the last window */
+    _Atomic uint32_t busy_windows;       /* until the averages are free of a window with DISK_BUSY_BYTES_PER_S */
     _Atomic bool is_still;
     _Atomic bool hangs;
     _Atomic bool commits_late;
