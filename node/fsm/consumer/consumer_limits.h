@@ -42,8 +42,8 @@
 #define STREAMS_TASKS_MAX 10000u  /* active tasks of a group */
 #define STREAMS_CREATE_MS 3000u   /* for one attempt to create internal topics, and between two attempts */
 #define STREAMS_MEMORY_DIVISOR 32u /* the topologies of one coordinator may take memory.max.bytes divided by this */
-#define STREAMS_RECOVERY_LAG 10000 /* records that an instance restores rather than lose its own task in a restart */
 #define STREAMS_RETURN_MS 3600000u /* how long a coordinator remembers the tasks of an instance that has left */
+#define STREAMS_DEPARTURES_MAX 100u /* and of how many instances of a group */
 
 #define CONSUMER_SESSION_TIMEOUT_MIN_MS 6000       /* group.min.session.timeout.ms */
 #define CONSUMER_SESSION_TIMEOUT_MAX_MS 1800000    /* group.max.session.timeout.ms */
