@@ -389,6 +389,7 @@ struct group_host {
     struct group_copies copies;
     const struct group *encoding; /* the one that encodes its state; NULL: none */
     uint64_t applied_bytes;       /* since snapshots_sweep() looked at all groups */
+    uint64_t extract_pieces;      /* taken from other replicas */
     uint64_t keep_ms;             /* these two: group_host_keep() */
     bool keeps_for_exports;
     struct list keeping; /* groups that would free entries without them */

@@ -247,6 +247,22 @@ struct wal_walk {
     uint64_t group;
     uint64_t index; /* the next one to look at */
     bool done;
+    uint32_t step_bytes; /* at most; 0: WAL_CARRY_BYTES */
+};
+
+/* Replacing all files up to a mark (wal_purge.h). */
+struct wal_purging {
+    uint64_t round;   /* of @mark */
+    uint64_t mark;    /* files up to this sequence must go, and are never used again; 0: none */
+    uint64_t done;    /* the newest round whose files are gone */
+    uint64_t end_ms;  /* when they should be gone; 0: the owner has not said it since the start */
+    uint64_t file_ms; /* when the cleaner last took one */
+    uint64_t step_ms; /* when its last step began; 0: the pause after it has begun too */
+    uint64_t append_ms; /* the last tick that followed an append */
+    struct timer pause;
+    bool working; /* a worker stores the mark, or searches the directory */
+    bool failed;  /* that has failed the last time */
+    bool waits;   /* a newer round cannot begin, because the log is full */
 };
 
 struct wal {
@@ -309,12 +325,14 @@ struct wal {
     struct {
         bool active;
         bool sorting;
+        bool purging;
         bool nearly_full;  /* the log, when files were last chosen */
         uint32_t steps;    /* that wait for their reads or writes */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
         struct wal_walk walk;
     } carry;
+    struct wal_purging purge;
     uint32_t n_copies;       /* queued or being written */
     uint64_t appended_bytes; /* since the last tick */
     bool quiet;              /* little was appended between the last two ticks */
@@ -424,6 +442,16 @@ void wal_tick_fire(struct timer *timer);
 /* wal_carry.c */
 void wal_carry_step(struct wal *wal);
 
+/* wal_purge.c */
+static inline bool wal_is_purged(const struct wal *wal, uint64_t sequence)
+{
+    return sequence <= wal->purge.mark;
+}
+void wal_purge_load(struct wal *wal);   /* before recovery */
+int wal_purge_forget(struct wal *wal) MUST_USE; /* recovery needs a file up to the mark. Errors: those of the directory */
+void wal_purge_tick(struct wal *wal);
+struct wal_file *wal_purge_next(struct wal *wal); /* the file that the cleaner should empty now, or NULL */
+
 /* wal_copy.c */
 /* Queue copies of @entries, which are of one page and were read at the places @from. @done may be NULL.
  * Errors: ERR_NOMEM. */
@@ -509,6 +537,7 @@ void wal_prefetch_expire(struct wal *wal, uint64_t age_ms);           /* drop wh
 void wal_prefetch_free_all(struct wal *wal);                          /* when no job runs any more */
 
 /* wal_recover.c */
+bool wal_parse_name(const char *name, const char *kind, uint64_t *sequence); /* the reverse of wal_path() */
 /* Errors: those of wal_open(); ERR_BUSY nothing was written, try again without @use_index. */
 int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, char *errmsg) MUST_USE;
 

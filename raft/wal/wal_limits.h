@@ -45,6 +45,7 @@
 #define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
 #define WAL_CARRY_GAP_MS 1000u                /* from some files to the next: for so long the cleaner still counts as busy */
 #define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
+#define WAL_PURGE_STEP_BYTES (64u << 10)      /* of a step that replaces old files while the log has appends */
 #define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
 #define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */

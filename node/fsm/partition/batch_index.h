@@ -55,6 +55,10 @@ struct batch_index {
     int64_t bytes_checked; /* @bytes when retention_has_grown() was true last */
     /* After a start, the outlines also list parts whose entries are gone. Those begin before this entry, and never grow. */
     uint64_t cut_index;
+    /* For batch_index_describe(): those among the plainly copied records, in the order of their markers. Borrowed. */
+    const struct aborted_transaction *aborted;
+    uint32_t n_aborted;
+    uint64_t border_index; /* no part has entries on both sides of this one, so a round of erasure can cut the log there */
 };
 
 /* A part, as lookups return it. */
@@ -86,6 +90,8 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
 
 /* The note of an extract whose entries, numbered from 0, were added to @b. The caller frees it. NULL: out of memory. */
 uint8_t *batch_index_describe(const struct batch_index *b, size_t *size);
+/* The aborted transaction number @i among the plainly copied records of the extract with this @note. False: no more. */
+bool batch_index_note_aborted(const uint8_t *note, size_t size, uint64_t i, struct aborted_transaction *out);
 /* The extract with this @note replaces the parts that it stands for. Its entries begin at @first, and the log goes on
  * with entry @next. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, const uint8_t *note, size_t size,

@@ -46,7 +46,12 @@ bool compaction_plan(const struct batch_index *b, const struct partition_fsm *p,
 /* Whether tombstones or markers wait for the word that every replica has cleaned past them. */
 bool compaction_awaits_replicas(const struct batch_index *b, const struct partition_fsm *p);
 
-/* Whether the log has records that the marks allow to be compacted. */
+/* Whether the log goes on where the extract ends. A replica that catches up may lack records whose deletion it has not
+ * applied yet. */
+bool compaction_log_follows(const struct batch_index *b, const struct partition_fsm *p);
+/* How far this replica can compact now. */
+int64_t compaction_reach(const struct batch_index *b, const struct partition_fsm *p);
+/* Whether it has records that the marks allow to be compacted. */
 bool compaction_has_dirty(const struct batch_index *b, const struct partition_fsm *p);
 /* Whether a pass would remove something on this replica. */
 bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p);

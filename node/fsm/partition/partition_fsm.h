@@ -43,6 +43,9 @@ int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry) MUST
 
 /* The entries up to the end of a compacted copy are lost. Continue at its @end offset, with @bytes counted as applied. */
 void partition_fsm_skip(struct partition_fsm *p, int64_t end, int64_t bytes);
+/* Then call this for each aborted transaction whose records that copy still has, in the order of their markers. Errors:
+ * ERR_NOMEM. */
+int partition_fsm_skip_aborted(struct partition_fsm *p, const struct aborted_transaction *aborted) MUST_USE;
 
 int64_t partition_fsm_log_start(const struct partition_fsm *p);
 int64_t partition_fsm_high_watermark(const struct partition_fsm *p); /* one past the last committed record */

@@ -34,8 +34,9 @@ struct compactor {
     struct compactor_range extract; /* what is left to filter: first these, ... */
     struct compactor_range log;     /* ... then these */
     uint64_t singly_end;            /* entries of the extract before it are read one by one: one of them has rotted */
-    bool paced;                     /* only erasure needs @pass, so it yields to producers */
-    uint64_t step_ms;               /* when the last step began */
+    bool paced;                     /* a round of erasure has caused @pass, so it yields to producers */
+    uint64_t step_ms;               /* when the last step of such a pass began; 0: the pause after it has begun too */
+    uint64_t applied_ms;            /* when a partition of the shard last applied a batch */
     struct timer pause;
     bool busy;                      /* with @read or @work */
     int status;

@@ -60,7 +60,7 @@ struct partition {
     int64_t overdue_bytes;       /* that producers have added since its pass is due */
     bool recovered;              /* since this start, an operator has let it go on without the other replicas */
     bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
-    int64_t overdue_end;         /* a round of erasure waits for compaction up to this offset */
+    int64_t overdue_end;         /* a round of erasure waits for compaction or uploads up to this offset */
     int compaction_error;        /* of the last pass */
     int64_t plain_end;           /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
     uint8_t compaction_pause;    /* checks until it gets another pass */
