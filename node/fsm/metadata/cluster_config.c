@@ -136,8 +136,8 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
     return value[0] == '\0' ? 0 : topic_config_check_value(&cluster_config_rows[id].rule, "config", key, value, text);
 }
 
-static int64_t number_after(const struct metadata_fsm *m, enum cluster_config id, const struct metadata_setting *changes,
-                            uint32_t n)
+const char *cluster_config_after(const struct metadata_fsm *m, enum cluster_config id,
+                                 const struct metadata_setting *changes, uint32_t n)
 {
     const struct topic_config_key *rule = &cluster_config_rows[id].rule;
     const char *value = cluster_config_text(m, id);
@@ -147,20 +147,20 @@ static int64_t number_after(const struct metadata_fsm *m, enum cluster_config id
             value = changes[i].value[0] != '\0' ? changes[i].value : rule->value_default;
         }
     }
-    return strtoll(value, NULL, 10);
+    return value;
 }
 
 int cluster_config_check_together(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
                                   char *text)
 {
-    long long min_ms = number_after(m, CLUSTER_CONFIG_LAG_MIN_MS, changes, n);
-    long long max_ms = number_after(m, CLUSTER_CONFIG_LAG_MAX_MS, changes, n);
+    long long min_ms = strtoll(cluster_config_after(m, CLUSTER_CONFIG_LAG_MIN_MS, changes, n), NULL, 10);
+    long long max_ms = strtoll(cluster_config_after(m, CLUSTER_CONFIG_LAG_MAX_MS, changes, n), NULL, 10);
     /* Two concurrent changes may have left such values. That must not block changes of other configs. */
     bool unchanged = min_ms == cluster_config_number(m, CLUSTER_CONFIG_LAG_MIN_MS) &&
                      max_ms == cluster_config_number(m, CLUSTER_CONFIG_LAG_MAX_MS);
 
     if (min_ms <= max_ms || unchanged) {
-        return 0;
+        return metadata_erasure_check_deadline(m, changes, n, text);
     }
     snprintf(text, ERRMSG_SIZE,
              "log.cleaner.max.compaction.lag.ms=%lld must not be less than log.cleaner.min.compaction.lag.ms=%lld",
@@ -416,6 +416,9 @@ int metadata_apply_set_configs(struct metadata_fsm *m, const Cairn__Command__Met
         metadata_refuse(reply, ERR_INVALID_CONFIG, "at most %u configs of the cluster can be set: reset some first",
                         count_max(m));
         return 0;
+    }
+    if (cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+        m->erasure.deadline_since_ms = 0;
     }
     if (changes_topic_default(m, c) && !MUTANT(DEFAULT_SKIPS_OLD_TOPICS)) {
         list_for_each (pos, &m->topics) {

@@ -77,6 +77,9 @@ bool cluster_config_changed(const struct metadata_fsm *m, uint64_t revision, con
 enum cluster_config cluster_config_find(const char *key, char name[CLUSTER_CONFIG_KEY_SIZE]);
 /* Whether @key may get @value now. An empty value resets it. Errors, with @text: ERR_INVALID_CONFIG, ERR_VERSION. */
 int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text) MUST_USE;
+/* The value that @id has after @changes. */
+const char *cluster_config_after(const struct metadata_fsm *m, enum cluster_config id,
+                                 const struct metadata_setting *changes, uint32_t n);
 bool cluster_config_is_azure(const char *bucket_url);
 /* Whether all nodes can open a bucket with this URL and endpoint. Errors: those of metadata_fsm_require(). */
 int cluster_config_check_location(const struct metadata_fsm *m, const char *url, const char *endpoint,

@@ -59,6 +59,7 @@ void metadata_changes_after(struct metadata_fsm *m, const Cairn__Command__Metada
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_SCHEMA_RULES:
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_KEY:
     case CAIRN__COMMAND__METADATA_COMMAND__KIND_POINT_TAKEN:
+    case CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ERASURE:
         break;
     default: /* any group may have changed */
         m->changes.next++;

@@ -564,6 +564,7 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     crc = metadata_mirrors_digest(m, crc);
     crc = restore_job_digest(m, crc);
     crc = metadata_backup_digest(&m->backup, crc);
+    crc = metadata_erasure_digest(&m->erasure, crc);
     crc = session_table_digest(&m->sessions, crc);
     return registry_digest(&m->registry, access_digest(&m->access, crc));
 }

@@ -13,6 +13,7 @@
 
 #define MIRRORS_MAX 16
 #define MIRROR_NAME_MAX 64
+#define MIRROR_CLIENT_ID "cairn-mirror" /* at the source */
 #define MIRROR_BOOTSTRAP_MAX 32
 #define MIRROR_PATTERNS_MAX 1000 /* topics and excluded topics together */
 #define MIRROR_LIST_MAX 100      /* patterns for groups, excluded ones, and local configs: of each */

@@ -38,6 +38,7 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s, const stru
     Item item = CAIRN__STATE__METADATA_ITEM__INIT;
     Cairn__State__MetadataHead head = CAIRN__STATE__METADATA_HEAD__INIT;
     struct metadata_backup_message backup;
+    struct metadata_erasure_message erasure;
     Cairn__Command__Setting configs[CLUSTER_CONFIG_OLD_SET_MAX];
     Cairn__Command__Setting *pointers[CLUSTER_CONFIG_OLD_SET_MAX];
     Cairn__State__MetadataTombstone *tombstones = calloc(m->n_tombstones + 1, sizeof *tombstones);
@@ -70,6 +71,7 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s, const stru
     head.cluster_version = m->cluster_version;
     head.founding = m->founding;
     head.backup = metadata_backup_encode(&m->backup, &backup);
+    head.erasure = metadata_erasure_encode(&m->erasure, &erasure);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_HEAD;
     item.head = &head;
     rv = snapshot_put(s, &item.base);
@@ -388,7 +390,7 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     m->producer_id_low_end = head->producer_id_low_end;
     m->cluster_version = head->cluster_version;
     m->founding = head->founding;
-    if (!metadata_backup_restore(&m->backup, head->backup)) {
+    if (!metadata_backup_restore(&m->backup, head->backup) || metadata_erasure_restore(&m->erasure, head->erasure) != 0) {
         return ERR_MALFORMED;
     }
     for (size_t i = 0; i < head->n_tombstones; i++) {

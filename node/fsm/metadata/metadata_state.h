@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_changes.h"
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/schema/registry.h"
@@ -101,6 +102,7 @@ struct metadata_fsm {
     struct session_table sessions;
     struct registry registry;
     struct metadata_backup backup;
+    struct metadata_erasure erasure;
     struct metadata_mirror *mirrors[MIRRORS_MAX]; /* in order of creation */
     uint32_t n_mirrors;
     struct restore_job *restore_job; /* NULL: none */
@@ -161,6 +163,7 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
     X(CHANGE_RESTORE, change_restore, RESTORE_VERSION)                                                                 \
     X(OPEN_SESSION, open_session, SHARED_SESSIONS_VERSION)                                                             \
     X(CLOSE_SESSION, close_session, SHARED_SESSIONS_VERSION)                                                           \
+    X(CHANGE_ERASURE, change_erasure, ERASURE_VERSION)                                                                 \
     X(DRAIN_NODE, drain_node, METADATA_MOVES_VERSION)
 
 /* @index is that of the command's entry. A refusal is written to @reply and changes nothing. Errors: ERR_NOMEM. */

@@ -1,0 +1,221 @@
+#include "node/fsm/metadata/metadata_erasure.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "proto/base/crc32c.h"
+
+#define STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
+#define DEADLINE_MIN_MS 10000
+
+const struct metadata_erasure *metadata_fsm_erasure(const struct metadata_fsm *m)
+{
+    return &m->erasure;
+}
+
+int64_t metadata_erasure_time_ms(const struct metadata_fsm *m, int64_t now_ms)
+{
+    list_for_each (pos, &m->restorable) {
+        now_ms = MIN(now_ms, list_entry(pos, struct metadata_topic, link)->deleted_ms);
+    }
+    return now_ms;
+}
+
+const ErasureRound *metadata_erasure_renewing(const struct metadata_fsm *m, bool newest)
+{
+    const struct metadata_erasure *e = &m->erasure;
+    const ErasureRound *found = NULL;
+
+    for (const ErasureRound *r = e->rounds; r < e->rounds + e->n_rounds && (found == NULL || newest); r++) {
+        found = r->id > e->bucket.id && r->first_point != 0 && r->renewed_point == 0 ? r : found;
+    }
+    return found;
+}
+
+/* ---- the deadline ---- */
+
+#define AFTER(id) strtoll(cluster_config_after(m, CLUSTER_CONFIG_##id, changes, n), NULL, 10)
+
+/* A point expires up to a hundredth of the retention late, and is deleted one or two delays later. */
+int64_t metadata_erasure_bucket_wait_ms(const struct metadata_fsm *m, const struct metadata_setting *changes,
+                                        uint32_t n)
+{
+    return (AFTER(BACKUP_RETENTION_MS) * 101 / 100) + (2 * AFTER(BACKUP_DELETE_DELAY_MS)) +
+           (3 * AFTER(BACKUP_INTERVAL_MS));
+}
+
+/* A deletion waits for up to half of the deadline until its round begins. The bucket may take a third, and the rest is
+ * for the replicas. @reason gets what limits it. */
+static int64_t shortest_deadline_ms(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
+                                    const char **reason)
+{
+    bool has_bucket = cluster_config_after(m, CLUSTER_CONFIG_BUCKET_URL, changes, n)[0] != '\0';
+    int64_t bucket_ms = has_bucket ? 3 * metadata_erasure_bucket_wait_ms(m, changes, n) : 0;
+    /* The default is left to the finding erasure_late, so that a short deadline can be tried out. */
+    int64_t undelete_ms = AFTER(DELETED_TOPIC_RETENTION_MS);
+    bool is_longer =
+        undelete_ms > strtoll(cluster_config_rows[CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS].rule.value_default, NULL, 10);
+
+    if (is_longer) {
+        *reason = has_bucket ? "deleted.topic.retention.ms or backup.retention.ms" : "deleted.topic.retention.ms";
+        return bucket_ms + (3 * undelete_ms);
+    }
+    *reason = "backup.retention.ms and backup.delete.delay.ms";
+    return bucket_ms;
+}
+
+int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
+                                    char *text)
+{
+    int64_t deadline_ms = AFTER(ERASE_DEADLINE_MS);
+    const char *reason;
+    int64_t shortest_before_ms = shortest_deadline_ms(m, NULL, 0, &reason);
+    int64_t shortest_ms = shortest_deadline_ms(m, changes, n, &reason);
+
+    /* Two concurrent changes may have left such values. That must not block changes of other configs. */
+    if (deadline_ms == 0 || deadline_ms >= MAX(shortest_ms, DEADLINE_MIN_MS) ||
+        (deadline_ms == m->configs.numbers[CLUSTER_CONFIG_ERASE_DEADLINE_MS] && shortest_ms <= shortest_before_ms)) {
+        return 0;
+    }
+    bool can_lower = shortest_ms > DEADLINE_MIN_MS;
+    (void)snprintf(text, ERRMSG_SIZE, "erase.deadline.ms=%" PRId64 " cannot be met: set at least %" PRId64 "%s%s",
+                   deadline_ms, MAX(shortest_ms, DEADLINE_MIN_MS), can_lower ? ", or lower " : "",
+                   can_lower ? reason : "");
+    return ERR_INVALID_CONFIG;
+}
+
+/* ---- commands ---- */
+
+static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
+{
+    struct metadata_erasure *e = &m->erasure;
+    ErasureRound round = CAIRN__NATIVE__ERASURE_ROUND__INIT;
+
+    round.id = index;
+    round.began_ms = c->time_ms;
+    round.time_ms = metadata_erasure_time_ms(m, c->time_ms);
+    round.group_end = m->group_next;
+    if (c->step == STEP(NOW)) {
+        e->wanted_ms = c->time_ms;
+    }
+    round.hurried = e->wanted_ms != 0;
+    if (round.time_ms >= e->wanted_ms) {
+        e->wanted_ms = 0;
+    }
+    if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
+        e->deadline_since_ms = c->time_ms;
+    }
+    e->n_rounds = MIN(e->n_rounds + 1, ERASURE_ROUNDS_MAX);
+    e->newest = e->rounds[e->n_rounds - 1] = round;
+}
+
+static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, ErasureRound *round)
+{
+    struct metadata_erasure *e = &m->erasure;
+
+    if (c->step == STEP(CLEAN) && round->first_point == 0) {
+        round->first_point = metadata_backup_newest(&m->backup).number + 1;
+        round->once_ms = MIN(round->time_ms, c->once_ms);
+        e->clean_round = round->id;
+    } else if (round->first_point == 0) {
+        return;
+    } else if (c->step == STEP(RENEWED) && round->renewed_point == 0) {
+        round->renewed_point = c->point;
+        round->renewed_ms = c->time_ms;
+    } else if (c->step == STEP(DISKS) && round->id > e->disks.id) {
+        e->disks = *round;
+    } else if (c->step == STEP(BUCKET) && round->id > e->bucket.id) {
+        e->bucket = *round;
+        e->location = c->location;
+    }
+}
+
+int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
+                                  uint64_t index, struct metadata_reply *reply)
+{
+    const Cairn__Native__ChangeErasure *c = command->change_erasure;
+    struct metadata_erasure *e = &m->erasure;
+    uint32_t n = 0;
+
+    if ((unsigned)c->step > STEP(BUCKET) || c->time_ms <= 0) {
+        metadata_refuse(reply, ERR_INVALID, "the step of the erasure is malformed");
+    } else if (c->step == STEP(BEGIN) || c->step == STEP(NOW)) {
+        begin_round(m, c, index);
+    } else if (c->step == STEP(KEYS)) {
+        e->keys_index = index;
+    } else {
+        for (uint32_t i = 0; i < e->n_rounds; i++) {
+            if (e->rounds[i].id <= c->round) {
+                advance_round(m, c, &e->rounds[i]);
+            }
+            if (e->rounds[i].id > MIN(e->disks.id, e->bucket.id)) {
+                e->rounds[n++] = e->rounds[i];
+            }
+        }
+        e->n_rounds = n;
+    }
+    return 0;
+}
+
+/* ---- snapshots ---- */
+
+Cairn__Native__ErasureState *metadata_erasure_encode(const struct metadata_erasure *e,
+                                                     struct metadata_erasure_message *out)
+{
+    Cairn__Native__ErasureState *message = &out->message;
+
+    cairn__native__erasure_state__init(message);
+    out->copy = *e;
+    message->rounds = out->rounds;
+    for (uint32_t i = 0; i < e->n_rounds; i++) {
+        message->rounds[message->n_rounds++] = &out->copy.rounds[i];
+    }
+    message->newest = e->newest.id != 0 ? &out->copy.newest : NULL;
+    message->disks = e->disks.id != 0 ? &out->copy.disks : NULL;
+    message->bucket = e->bucket.id != 0 ? &out->copy.bucket : NULL;
+    message->location = e->location;
+    message->deadline_since_ms = e->deadline_since_ms;
+    message->wanted_ms = e->wanted_ms;
+    message->keys_index = e->keys_index;
+    message->clean_round = e->clean_round;
+    return e->newest.id != 0 || e->keys_index != 0 ? message : NULL;
+}
+
+static ErasureRound restore_round(const ErasureRound *from)
+{
+    ErasureRound round = from != NULL ? *from : (ErasureRound){0};
+
+    round.base = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&cairn__native__erasure_round__descriptor);
+    return round;
+}
+
+int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__ErasureState *from)
+{
+    if (from == NULL || from->n_rounds > ERASURE_ROUNDS_MAX) {
+        return from == NULL ? 0 : ERR_MALFORMED;
+    }
+    for (e->n_rounds = 0; e->n_rounds < from->n_rounds; e->n_rounds++) {
+        e->rounds[e->n_rounds] = restore_round(from->rounds[e->n_rounds]);
+    }
+    e->newest = restore_round(from->newest);
+    e->disks = restore_round(from->disks);
+    e->bucket = restore_round(from->bucket);
+    e->location = from->location;
+    e->deadline_since_ms = from->deadline_since_ms;
+    e->wanted_ms = from->wanted_ms;
+    e->keys_index = from->keys_index;
+    e->clean_round = from->clean_round;
+    return 0;
+}
+
+uint32_t metadata_erasure_digest(const struct metadata_erasure *e, uint32_t crc)
+{
+    struct metadata_erasure_message storage;
+    const Cairn__Native__ErasureState *message = metadata_erasure_encode(e, &storage);
+    uint8_t packed[2 * sizeof *e]; /* a packed field is less than twice as large */
+
+    return message == NULL ? crc : crc32c(crc, packed, cairn__native__erasure_state__pack(message, packed));
+}
