@@ -7,13 +7,13 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/mirror/client_internal.h"
 #include "proto/base/address.h"
 #include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/request_header.h"
 #include "proto/kafka/messages/response_header.h"
 
-#define CLIENT_ID "cairn-mirror"
 #define LOGIN_STEP_TIMEOUT_MS 10000
 #define IDLE_MS 120000 /* below the idle limits of Kafka and of common load balancers */
 #define TLS_ALERT_BYTE 0x15
@@ -136,7 +136,7 @@ int client_conn_exchange(struct mirror_connection *k, int16_t api, int16_t versi
     struct kafka_request_header header = {.request_api_key = api,
                                           .request_api_version = version,
                                           .correlation_id = k->correlation_id % INT32_MAX + 1,
-                                          .client_id = kafka_string(CLIENT_ID)};
+                                          .client_id = kafka_string(MIRROR_CLIENT_ID)};
     size_t size = kafka_request_header_size(header_version, &header) + kafka_size(a->request, version, body);
     struct frame_write *w = calloc(1, sizeof *w + KAFKA_FRAME_PREFIX_SIZE + size);
     struct writer writer;

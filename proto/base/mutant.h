@@ -336,6 +336,9 @@
     X(FULL_BUCKET_EXPIRES_COMPLETE, "a full bucket deletes its newest complete restore point")                         \
     X(DELETE_NEEDED_PACKS, "packs before the oldest restore point are deleted although it needs them")                 \
     X(DELETE_USED_COPY, "full copies before the oldest restore point are deleted although it uses them")               \
+    X(ERASURE_SKIPS_SILENT_NODE, "an erasure is complete although a node has not responded")                           \
+    X(ERASURE_KEEPS_OLD_COPIES, "an erasure does not wait for new full copies")                                        \
+    X(ERASURE_BUCKET_BEFORE_SWEEP, "an erasure is complete before the old objects are deleted")                        \
     X(DELETE_COPIES_OF_NEW_GROUPS, "full copies of groups that the oldest restore point lacks are deleted")            \
     X(DELETE_SEGMENTS_OF_NEW_GROUPS, "segments of partitions that are newer than the oldest restore point are deleted")\
     X(DELETE_SEGMENTS_WITHOUT_BACKUP, "segments of topics with backup.enable=false are deleted")                       \

@@ -6,6 +6,7 @@
 #include "proto/native/backup.pb-c.h"
 #include "proto/native/census.pb-c.h"
 #include "proto/native/console.pb-c.h"
+#include "proto/native/erase.pb-c.h"
 #include "proto/native/forward.pb-c.h"
 #include "proto/native/mirror_calls.pb-c.h"
 #include "proto/native/mirror_enums.h"

@@ -162,6 +162,8 @@ NATIVE = [
     Case("survey:survey_cluster", "describe cluster", whole=1),
     *(Case("backup:describe_backup", "describe cluster", action=action) for action in (0, 4)),
     *(Case("backup", "alter cluster", action=action) for action in (1, 2)),
+    Case("erase:describe_erasure", "describe cluster", action=0),
+    Case("erase", "alter cluster", action=2, dry_run=1),
     Case("describe_mirrors", "describe cluster"),
     Case("change_mirror check_mirror", "alter cluster", action="pause"),
     Case("change_mirror:create_or_delete_mirror", "alter cluster", action="delete"),

@@ -143,6 +143,7 @@ struct backup_leader {
 
     struct point *floor;    /* the one that the last deletion went by */
     uint64_t swept;         /* the number of the floor for which nothing is left to delete */
+    uint64_t swept_whole;   /* the same, after a deletion that has listed everything and skipped nothing */
     int64_t checked_age_ms; /* when the last check began; 0: there was none */
     bool check_wanted;
     struct backup_unwritten unwritten;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
@@ -210,6 +211,7 @@ static void upload_responded(struct task *t, struct peer_response *r)
 static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const struct point_row *row,
                                           Cairn__Backup__OrderRow *out)
 {
+    const ErasureRound *erasure = metadata_erasure_renewing(service_metadata(l->service), true);
     const struct point *point = l->run->draft;
 
     cairn__backup__order_row__init(out);
@@ -225,6 +227,7 @@ static Cairn__Backup__OrderRow *order_row(const struct backup_leader *l, const s
     }
     out->wants_copy = out->wants_copy || (row->first_pack != 0 && row->first_pack < l->reserve.copies_before);
     out->wants_copy = out->wants_copy || backup_row_has_old_key(l->run, row);
+    out->wants_copy = out->wants_copy || (erasure != NULL && backup_row_first_copy(row) < erasure->first_point);
     out->is_new = row->since > point->rows[0].since;
     return out;
 }

@@ -104,6 +104,21 @@ uint64_t backup_row_copy_min(const struct point_row *row)
     return used >= row->since ? used + 1 : row->since;
 }
 
+uint64_t backup_row_first_copy(const struct point_row *row)
+{
+    return row == NULL ? 0 : MAX(row->copy.last_part.name.point, row->since);
+}
+
+uint64_t backup_first_copy(const struct point *point)
+{
+    uint64_t first = point->self.name.point;
+
+    for (size_t i = 0; i < point->n_rows; i++) {
+        first = MIN(first, backup_row_first_copy(&point->rows[i]));
+    }
+    return first;
+}
+
 bool backup_row_advance(const struct point *point, struct point_row *row, const Cairn__Backup__ResultRow *result)
 {
     struct point_row next = *row;

@@ -16,6 +16,9 @@ bool backup_row_wants_copy(const struct point *point, const struct point_row *ro
 /* Whether a restore would write much less if the group had a new full copy. */
 bool backup_row_shrinks_by_copy(const struct point_row *row);
 uint64_t backup_row_copy_min(const struct point_row *row); /* it never uses a new copy with a lower number */
+/* The row needs no object of a point before this one, and older full copies may be deleted. 0: @row is NULL. */
+uint64_t backup_row_first_copy(const struct point_row *row);
+uint64_t backup_first_copy(const struct point *point); /* the lowest of its rows */
 /* Add what a shard has uploaded for @row. False: that does not continue the row, which is then unchanged. */
 bool backup_row_advance(const struct point *point, struct point_row *row, const Cairn__Backup__ResultRow *result);
 

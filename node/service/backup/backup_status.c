@@ -181,6 +181,27 @@ Cairn__Native__BackupResponse *service_backup_status(struct service *s)
     return &st->response;
 }
 
+struct backup_progress service_backup_progress(struct service *s)
+{
+    const struct backup_leader *l = backup_leader_find(s);
+    const struct job *maintenance = job_find(s, &backup_maintenance_job, 0);
+
+    if (l == NULL || !backup_leader_is_settled(s)) {
+        return (struct backup_progress){0};
+    }
+    struct backup_progress progress = {.swept_point = l->swept_whole};
+    /* After a claim, the base has another cluster's rows. */
+    if (l->state == BACKUP_STATE(RUNNING) && (l->run == NULL || l->run->claimed == 0)) {
+        progress.newest = l->base;
+    }
+    if (backup_is_being_restored(l)) {
+        progress.problem = "nothing is deleted while the cluster restores from it";
+    } else if (l->job->status.failures > 0 || (maintenance != NULL && maintenance->status.failures > 0)) {
+        progress.problem = l->error;
+    }
+    return progress;
+}
+
 /* NULL: it may be reset. */
 static const char *reset_refusal(const struct backup_leader *l)
 {

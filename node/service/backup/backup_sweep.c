@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
@@ -37,6 +38,7 @@ struct sweep {
     uint64_t deleted_before;
     struct backup_read read; /* reads the floor, and lists */
     bool is_whole;
+    bool has_skipped; /* a segment with deleted records may be left */
     struct listing *listings;
     size_t n_listings;
     size_t next_listing;
@@ -125,6 +127,7 @@ static int add_group(struct sweep *w, uint64_t group, int64_t offset)
 /* Errors: ERR_NOMEM. */
 static int note_segment(struct sweep *w, const char *name, uint64_t group)
 {
+    w->has_skipped = w->has_skipped || newest_after_floor(w->leader) == NULL;
     if (newest_after_floor(w->leader) == NULL || (w->n_groups > 0 && w->groups[w->n_groups - 1].group == group)) {
         return 0;
     }
@@ -146,6 +149,7 @@ static void inventory_taken(struct task *t, struct segment_inventory *inventory,
         sweep_failed(t, inventory->listing.request.errmsg);
         return;
     }
+    w->has_skipped = w->has_skipped || status != 0;
     w->next_object = status == 0 ? 0 : inventory->n_objects;
     if (status == 0 && newest_after_floor(w->leader) != NULL) {
         w->groups[w->next_group - 1].offset = MAX(inventory->state.stored_end, 0); /* or the first object that stays */
@@ -159,6 +163,7 @@ static void sweep_ended(struct task *t)
     struct backup_leader *l = w->leader;
 
     l->swept = w->floor.name.point;
+    l->swept_whole = w->is_whole && !w->has_skipped ? l->swept : l->swept_whole;
     l->partial_sweeps = w->is_whole ? 0 : l->partial_sweeps + 1;
     l->whole_sweep_ms = w->is_whole ? env_now_ms(l->service->env) : l->whole_sweep_ms;
     free(l->starts);
@@ -178,12 +183,14 @@ static void sweep_segments(struct task *t)
     struct backup_leader *l = w->leader;
     const struct point *newest = newest_after_floor(l);
 
+    w->has_skipped = w->has_skipped || newest == NULL;
     w->n_unused = 0;
     while (newest != NULL && w->next_object < inventory->n_objects && w->n_unused < BUCKET_PAGE_MAX) {
         const struct segment_name *name = &inventory->objects[w->next_object++].name;
         if (segment_may_be_deleted(l->floor, newest, inventory, name)) {
             segment_name_format(backup_cluster(l), inventory->group, name, w->unused[w->n_unused++]);
         } else {
+            w->has_skipped = w->has_skipped || segment_has_deleted_records(l->floor, inventory, name);
             w->groups[w->next_group - 1].offset = MIN(w->groups[w->next_group - 1].offset, name->begin);
         }
     }
@@ -264,18 +271,12 @@ static void add_listing(struct sweep *w, enum object_kind kind, uint64_t group, 
     w->listings[w->n_listings++] = (struct listing){{.kind = kind, .group = group, .point = point}, with_segments};
 }
 
-/* The number before which the full copies of a row may be deleted. */
-static uint64_t copies_begin(const struct point_row *row)
-{
-    return row == NULL ? 0 : MAX(row->copy.last_part.name.point, row->since);
-}
-
 static void add_changed_groups(struct sweep *w, const struct point *old, const struct point *floor)
 {
     for (size_t i = 0; i < floor->n_rows; i++) {
         const struct point_row *row = &floor->rows[i];
-        uint64_t before = copies_begin(point_row(old, row->group));
-        if (copies_begin(row) != before && (before != 0 || row->copy.index != 0)) {
+        uint64_t before = backup_row_first_copy(point_row(old, row->group));
+        if (backup_row_first_copy(row) != before && (before != 0 || row->copy.index != 0)) {
             add_listing(w, OBJECT_FULL, row->group, before, false);
         }
     }
@@ -320,6 +321,13 @@ static int add_tiered_groups(struct sweep *w, const struct point *floor)
 
 static bool may_be_partial(const struct backup_leader *l, const struct point *old, const struct point *floor)
 {
+    const struct metadata_erasure *e = metadata_fsm_erasure(service_metadata(l->service));
+
+    for (const ErasureRound *r = e->rounds; r < e->rounds + e->n_rounds; r++) {
+        if (r->id > e->bucket.id && r->renewed_point != 0 && r->renewed_point <= floor->self.name.point) {
+            return false; /* an erasure waits for this deletion */
+        }
+    }
     return old != NULL && l->base != NULL && old->self.name.point == l->swept && floor->rows[0].since <= l->swept &&
            floor->next_group - old->next_group <= NEW_GROUPS_MAX && l->partial_sweeps < PARTIAL_SWEEPS_MAX &&
            env_now_ms(l->service->env) - l->whole_sweep_ms < WHOLE_SWEEP_MS;

@@ -77,3 +77,9 @@ bool segment_may_be_deleted(const struct point *floor, const struct point *newes
     }
     return is_unchanged;
 }
+
+bool segment_has_deleted_records(const struct point *floor, const struct segment_inventory *now,
+                                 const struct segment_name *name)
+{
+    return name->begin < tier_at(floor, now->group).log_start && !is_listed(now, name->end, name->id);
+}

@@ -22,6 +22,14 @@ bool service_backup_lacks_key(const struct service *s, char *errmsg);
 /* Whether this node has begun a restore point, and has not yet made its rows from the metadata. */
 bool service_backup_is_drafting(const struct service *s);
 
+/* What an erasure needs to know. Zeroed: this node does not lead the backup. Valid in this turn. */
+struct backup_progress {
+    const struct point *newest; /* NULL: none is known */
+    uint64_t swept_point;       /* a listing of the whole bucket has left no object that only earlier points need */
+    const char *problem;        /* why points or deletions do not go on; may be NULL */
+};
+struct backup_progress service_backup_progress(struct service *s);
+
 /* Check the bucket that the cluster would have after @changes of its configs: each node writes a test object, and reads
  * those of all others. @done runs once, perhaps inside the call, and at once if no change concerns the bucket.
  * Errors, with @text: ERR_INVALID_CONFIG, ERR_SHUTDOWN, ERR_NOMEM. */

@@ -7,6 +7,7 @@
 #include "proto/native/cluster.pb-c.h"
 #include "proto/native/console.pb-c.h"
 #include "proto/native/merge.h"
+#include "proto/native/erase.pb-c.h"
 #include "proto/native/mirror_peer.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 

@@ -27,3 +27,18 @@ const char *erase_reason_text(enum erase_reason reason)
 }
 
 const struct replica_kind erase_kind = {.id = REPLICA_ERASE};
+
+void erase_poll_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_poll *poll = container_of(op, struct erase_poll, op);
+
+    poll->n_held = 1;
+    poll->holds[0] = (struct erase_hold){.reason = ERASE_CUTTING};
+    shard_op_complete(op);
+}
+
+void erase_submit_run(struct shard *shard, struct shard_op *op)
+{
+    container_of(op, struct erase_submit, op)->error = ERR_VERSION;
+    shard_op_complete(op);
+}

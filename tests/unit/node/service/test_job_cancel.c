@@ -12,6 +12,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/console/service_console.h"
 #include "node/service/consumer/service_group.h"
@@ -289,6 +290,13 @@ static void probe_listeners(const struct job_kind *kind)
     AWAIT(was_cancelled() && has_succeeded(kind) && service_listener_report(service_of(0), 2) != NULL);
 }
 
+static void erase_by_deadline(const struct job_kind *kind)
+{
+    admin = door_connect(&d, 1);
+    set_config("erase.deadline.ms", "10000");
+    AWAIT(was_cancelled() && metadata_fsm_erasure(newest_metadata())->newest.id != 0);
+}
+
 /* The first row whose prefix fits the job's name applies. */
 static const struct scenario {
     const char *prefix;
@@ -303,6 +311,7 @@ static const struct scenario {
     {"mirror_", move_from_kafka},
     {"retention_hold", hold_retention},
     {"tier_location", change_bucket},
+    {"erasure", erase_by_deadline},
     {"audit_log", write_audit_record},
     {"listener_probes", probe_listeners},
     {"lag_monitor", sample_a_group},

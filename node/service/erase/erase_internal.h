@@ -1,0 +1,99 @@
+/* What the files of this folder share. Hub thread. */
+#ifndef CAIRN_SERVICE_ERASE_INTERNAL_H
+#define CAIRN_SERVICE_ERASE_INTERNAL_H
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_erasure.h"
+#include "node/service/backup/segment_inventory.h"
+#include "node/service/erase/service_erase.h"
+#include "node/service/service_internal.h"
+#include "node/service/task/job.h"
+#include "node/service/task/peer.h"
+#include "proto/native/census.pb-c.h"
+
+#define ERASURE_STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
+#define ERASE_ACTION(name) CAIRN__NATIVE__ERASE_ACTION__ERASE_##name
+#define ERASE_ITEMS_MAX 100
+#define ERASE_TIMEOUT_MS 10000
+
+typedef Cairn__Native__ErasurePeerRequest ErasurePeerRequest;
+typedef Cairn__Native__ErasurePeerResponse ErasurePeerResponse;
+
+/* A list for a response. It points into itself, so it cannot be copied. */
+struct erase_items {
+    struct erase_item {
+        Cairn__Native__ErasureItem message;
+        char kind[24];
+        char name[METADATA_NAME_MAX + 16];
+        char text[2 * ERRMSG_SIZE];
+    } items[ERASE_ITEMS_MAX];
+    Cairn__Native__ErasureItem *list[ERASE_ITEMS_MAX];
+    size_t n;
+    uint32_t omitted;
+    uint64_t left_bytes; /* with holds: see EraseResponse */
+};
+
+/* The log start that a tiered partition must reach so that none of its segments has a deleted record. */
+struct erase_boundary {
+    uint64_t group;
+    int64_t offset;
+    bool is_ahead; /* the log start was inside a segment */
+};
+
+/* The instance of the job. */
+struct erase_leader {
+    uint64_t seen_round;
+    struct erase_items *holds; /* of the last pass; NULL: none has ended */
+    struct erase_boundary *boundaries;
+    size_t n_boundaries;
+    uint64_t boundaries_round; /* they were read after this round began; 0: they are incomplete */
+};
+
+/* One pass through the job's steps. */
+struct erase_pass {
+    struct erase_items *holds;
+    struct erase_tally {
+        uint64_t clean_round; /* the lowest that a node has reported */
+        uint64_t done_round;
+        int64_t once_ms;
+        uint64_t epochs;
+    } first, second;
+    struct segment_inventory inventory;
+    size_t next_boundary;
+};
+
+static inline const struct metadata_erasure *erase_state(const struct service *s)
+{
+    return metadata_fsm_erasure(service_metadata(s));
+}
+
+static inline int64_t erase_deadline_ms(const struct service *s)
+{
+    return cluster_config_number(service_metadata(s), CLUSTER_CONFIG_ERASE_DEADLINE_MS);
+}
+
+/* erase_status.c */
+void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, const char *name, const char *format,
+                     ...) __attribute__((format(printf, 5, 6)));
+/* TOPIC/PARTITION. Returns @out. */
+const char *erase_group_name(const struct service *s, uint64_t group, char out[METADATA_NAME_MAX + 16]);
+
+/* erase_job.c. Sets the time of @change, and proposes it. */
+void erase_propose(struct task *t, Cairn__Native__ChangeErasure *change, const char *user, task_reply_cb *cb);
+/* The same for a step of the job. One that completes @round is audited. @point is for RENEWED. */
+void erase_record(struct task *t, Cairn__Native__ErasureStep step, uint64_t round, uint64_t point);
+
+/* erase_bucket.c: steps of the job. */
+task_hook erase_read_boundaries, erase_follow_backup;
+
+/* erase_node.c */
+task_cb erase_handle_round, erase_handle_keys;
+
+/* erase_topics.c. Errors, with @text: ERR_UNKNOWN_TOPIC, ERR_REFUSED. */
+int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text) MUST_USE;
+bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t);
+void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                       struct erase_items *copies);
+void erase_find_standbys(Cairn__Native__NodeCensus *const *nodes, uint32_t n, struct erase_items *copies);
+
+#endif

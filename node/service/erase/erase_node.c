@@ -1,0 +1,138 @@
+/* What a node does for the erasure: it passes the rounds to its shards and adds up their progress, and it commits keys
+ * to the partitions that it leads. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/service/erase/erase_internal.h"
+#include "node/shard/erase/erase.h"
+
+/* Parts of the deadline, counted from the beginning of a round. */
+#define RETENTION_PART 15 /* until then, retention may make a copy of a partition's records unnecessary */
+#define REPLACE_PART 4    /* by then, the files are replaced */
+
+struct node_poll {
+    struct erase_poll shard;
+    ErasurePeerResponse response;
+    struct erase_items holds;
+};
+
+static void shard_polled(struct task *t, void *data)
+{
+    struct node_poll *poll = data;
+    const struct erase_poll *shard = &poll->shard;
+    ErasurePeerResponse *r = &poll->response;
+    uint32_t n_listed = MIN(shard->n_held, ERASE_HOLDS_MAX);
+    char name[METADATA_NAME_MAX + 16];
+
+    r->clean_round = MIN(r->clean_round, shard->clean);
+    r->done_round = MIN(r->done_round, shard->done);
+    r->once_ms = MIN(r->once_ms, shard->once_ms);
+    r->epoch = (r->epoch * 31) + shard->epoch;
+    r->left_bytes += shard->left_bytes;
+    for (const struct erase_hold *hold = shard->holds; hold < shard->holds + n_listed; hold++) {
+        erase_items_add(&poll->holds, hold->group != 0 ? "replica" : "log", 0,
+                        hold->group != 0 ? erase_group_name(t->service, hold->group, name) : "", "%s",
+                        erase_reason_text(hold->reason));
+    }
+    poll->holds.omitted += shard->n_held - n_listed;
+}
+
+static void shards_polled(struct task *t, void *data)
+{
+    struct node_poll *poll = data;
+
+    poll->response.holds = poll->holds.list;
+    poll->response.n_holds = poll->holds.n;
+    poll->response.holds_omitted = poll->holds.omitted;
+    peer_respond(t, &poll->response);
+}
+
+static uint64_t time_left_ms(const struct service *s, int64_t part)
+{
+    const ErasureRound *newest = &erase_state(s)->newest;
+    int64_t allowed_ms = newest->hurried ? 0 : erase_deadline_ms(s) / part;
+
+    return (uint64_t)MAX(0, allowed_ms - llabs(service_wall_ms(s) - newest->began_ms));
+}
+
+static int by_number(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+void erase_handle_round(struct task *t, void *data)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    size_t room = METADATA_COORDINATORS_MAX + (size_t)metadata_fsm_partition_count(m) +
+                  metadata_fsm_restorable_partitions(m);
+
+    if (e->newest.id < ((const ErasurePeerRequest *)data)->round || !service_is_current(t->service)) {
+        peer_respond_error(t, ERR_BUSY);
+        return;
+    }
+    struct node_poll *poll = task_alloc(t, 1, sizeof *poll);
+    uint64_t *groups = task_alloc(t, room, sizeof *groups);
+    if (poll == NULL || groups == NULL) {
+        return;
+    }
+    metadata_for_each_stored_partition (p, m) {
+        if (metadata_replica_on(p, service_self(t->service)) != NULL) {
+            groups[poll->shard.n_groups++] = p->group;
+        }
+    }
+    qsort(groups, poll->shard.n_groups, sizeof *groups, by_number);
+    poll->shard.groups = groups;
+    poll->shard.op.run = erase_poll_run;
+    poll->shard.rounds = (struct erase_rounds){.newest = e->newest.id,
+                                               .group_end = e->newest.group_end,
+                                               .copy_in_ms = time_left_ms(t->service, RETENTION_PART),
+                                               .clean = e->clean_round,
+                                               .replace_in_ms = time_left_ms(t->service, REPLACE_PART)};
+    cairn__native__erasure_peer_response__init(&poll->response);
+    poll->response.clean_round = poll->response.done_round = e->newest.id;
+    poll->response.once_ms = INT64_MAX;
+    task_on_each_shard(t, &poll->shard.op, shard_polled, shards_polled);
+}
+
+/* ---- keys ---- */
+
+struct node_keys {
+    struct erase_submit submit;
+    struct erase_keys keys;
+    struct erase_hash hashes[];
+};
+
+static void keys_committed(struct task *t, void *data)
+{
+    ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
+    const struct erase_submit *submit = data;
+
+    response.error = (uint32_t)submit->error;
+    response.text = (char *)(uintptr_t)(submit->text != NULL ? submit->text : "");
+    peer_respond(t, &response);
+}
+
+void erase_handle_keys(struct task *t, void *data)
+{
+    const ErasurePeerRequest *request = data;
+    size_t n = request->hashes.len / sizeof(struct erase_hash);
+    struct node_keys *k;
+
+    if (request->secret.len != sizeof k->keys.secret || n == 0 || n > ERASE_KEYS_MAX) {
+        peer_respond_error(t, ERR_MALFORMED);
+        return;
+    }
+    k = task_alloc(t, 1, sizeof *k + request->hashes.len);
+    if (k == NULL) {
+        return;
+    }
+    memcpy(k->keys.secret, request->secret.data, sizeof k->keys.secret);
+    k->keys.hashes = memcpy(k->hashes, request->hashes.data, request->hashes.len);
+    k->keys.n = (uint32_t)n;
+    erase_keys_sort(&k->keys);
+    k->submit = (struct erase_submit){.op.run = erase_submit_run, .group = request->group, .keys = &k->keys};
+    task_on_shard(t, request->group, &k->submit.op, keys_committed);
+}

@@ -1,0 +1,137 @@
+/* How far the erasure has got, and whether it will meet its deadline. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "node/service/backup/backup_bucket.h"
+#include "node/service/erase/erase_internal.h"
+
+#define MARGIN_PART 20 /* an erasure is late if less than this part of the deadline would be left */
+
+void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, const char *name, const char *format,
+                     ...)
+{
+    va_list args;
+
+    if (list->n == ERASE_ITEMS_MAX) {
+        list->omitted++;
+        return;
+    }
+    struct erase_item *item = &list->items[list->n];
+    (void)snprintf(item->kind, sizeof item->kind, "%s", kind);
+    (void)snprintf(item->name, sizeof item->name, "%s", name);
+    va_start(args, format);
+    (void)vsnprintf(item->text, sizeof item->text, format, args);
+    va_end(args);
+    cairn__native__erasure_item__init(&item->message);
+    item->message.kind = item->kind;
+    item->message.node = node;
+    item->message.name = item->name;
+    item->message.text = item->text;
+    list->list[list->n++] = &item->message;
+}
+
+const char *erase_group_name(const struct service *s, uint64_t group, char out[METADATA_NAME_MAX + 16])
+{
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), group);
+
+    if (p != NULL) {
+        (void)snprintf(out, METADATA_NAME_MAX + 16, "%s/%" PRIu32, p->topic->name, p->partition);
+    } else {
+        (void)snprintf(out, METADATA_NAME_MAX + 16, "%s", "a purged topic");
+    }
+    return out;
+}
+
+/* When the bucket can next advance. */
+static int64_t bucket_expected_ms(const struct metadata_erasure *e, const Cairn__Native__EraseResponse *status)
+{
+    for (const ErasureRound *r = e->rounds; r < e->rounds + e->n_rounds; r++) {
+        if (r->id > e->bucket.id && r->renewed_point != 0) {
+            return MAX(status->now_ms, r->renewed_ms + status->bucket_wait_ms);
+        }
+    }
+    return status->now_ms + status->bucket_wait_ms;
+}
+
+Cairn__Native__EraseResponse service_erase_status(const struct service *s)
+{
+    Cairn__Native__EraseResponse r = CAIRN__NATIVE__ERASE_RESPONSE__INIT;
+    const struct metadata_erasure *e = erase_state(s);
+    Cairn__Backup__Location location = backup_location(s);
+
+    r.now_ms = service_wall_ms(s);
+    r.deadline_ms = erase_deadline_ms(s);
+    r.has_bucket = location.url[0] != '\0';
+    r.disks_round = e->disks.id;
+    r.disks_ms = e->disks.time_ms;
+    r.once_ms = e->disks.once_ms;
+    if (r.has_bucket) {
+        bool is_same = e->location == backup_location_checksum(&location);
+        r.bucket_round = is_same ? e->bucket.id : 0;
+        r.bucket_ms = is_same ? e->bucket.time_ms : 0;
+        r.once_ms = is_same ? MIN(r.once_ms, e->bucket.once_ms) : 0;
+        r.bucket_wait_ms = metadata_erasure_bucket_wait_ms(service_metadata(s), NULL, 0);
+    }
+    r.round = e->newest.id;
+    r.round_began_ms = e->newest.began_ms;
+    r.keys_pending = e->keys_index > e->disks.id;
+    if (e->deadline_since_ms != 0) {
+        int64_t disks_due_ms = MAX(e->disks.time_ms, e->deadline_since_ms) + r.deadline_ms;
+        int64_t bucket_due_ms = MAX(e->bucket.time_ms, e->deadline_since_ms) + r.deadline_ms;
+        int64_t margin_ms = r.deadline_ms / MARGIN_PART;
+        r.next_round_ms = e->newest.began_ms + r.deadline_ms / 2;
+        r.due_ms = r.has_bucket ? MIN(disks_due_ms, bucket_due_ms) : disks_due_ms;
+        r.late = r.now_ms + margin_ms > disks_due_ms ||
+                 (r.has_bucket && bucket_expected_ms(e, &r) + margin_ms > bucket_due_ms);
+    }
+    return r;
+}
+
+static const struct erase_items *holds_of_job(const struct service *s)
+{
+    const struct job *job = job_find(s, &erasure_job, 0);
+
+    return job != NULL ? ((const struct erase_leader *)job->instance->state)->holds : NULL;
+}
+
+const Cairn__Native__ErasureItem *service_erase_first_hold(const struct service *s)
+{
+    const struct erase_items *holds = holds_of_job(s);
+
+    return holds != NULL && holds->n > 0 ? holds->list[0] : NULL;
+}
+
+static void respond_with_status(struct task *t)
+{
+    ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
+    Cairn__Native__EraseResponse status = service_erase_status(t->service);
+    const struct erase_items *holds = holds_of_job(t->service);
+
+    if (!cluster_leads_metadata(service_cluster(t->service))) {
+        peer_respond_error(t, ERR_NOT_LEADER);
+        return;
+    }
+    if (holds != NULL) {
+        status.holds = (Cairn__Native__ErasureItem **)(uintptr_t)holds->list;
+        status.n_holds = holds->n;
+        status.holds_omitted = holds->omitted;
+        status.left_bytes = holds->left_bytes;
+    }
+    response.status = &status;
+    peer_respond(t, &response);
+}
+
+void erase_handle_request(struct task *t, void *data)
+{
+    const ErasurePeerRequest *request = data;
+
+    if (request->round != 0) {
+        erase_handle_round(t, data);
+    } else if (request->group != 0) {
+        erase_handle_keys(t, data);
+    } else {
+        respond_with_status(t);
+    }
+}

@@ -1,0 +1,89 @@
+/* From which topics keys can be erased, and where else their records may be. */
+#include <stdio.h>
+#include <string.h>
+
+#include "node/fsm/metadata/queue_rules.h"
+#include "node/fsm/metadata/schedule_routes.h"
+#include "node/service/erase/erase_internal.h"
+#include "node/service/service_audit.h"
+
+int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(m, name);
+
+    if (service_audit_owns(name) || strcmp(name, "__consumer_offsets") == 0) {
+        (void)snprintf(text, ERRMSG_SIZE, "topic \"%.64s\" is internal, and has no records of clients", name);
+        return ERR_REFUSED;
+    }
+    if (t == NULL) {
+        (void)snprintf(text, ERRMSG_SIZE, "topic \"%.150s\" does not exist: see \"cairn topic list\"", name);
+        return ERR_UNKNOWN_TOPIC;
+    }
+    if (t->rules.tier.enabled) {
+        (void)snprintf(text, ERRMSG_SIZE,
+                       "topic \"%.60s\" is tiered, and its segments cannot be rewritten. Use \"cairn topic "
+                       "delete-records\", or copy the other records to a new topic and purge this one",
+                       name);
+        return ERR_REFUSED;
+    }
+    return metadata_check_deletion(t, text);
+}
+
+bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t)
+{
+    for (size_t i = 0; i < request->n_topics; i++) {
+        if (strcmp(request->topics[i], t->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool ends_with(const char *name, const char *suffix)
+{
+    return strlen(name) > strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
+}
+
+/* A group may have left a topic long ago, so the topics of all groups count. */
+void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                       struct erase_items *copies)
+{
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const struct metadata_topic *target = t->rules.schedule.enabled ? schedule_target_of(m, t) : NULL;
+        if (erase_names_topic(request, t)) {
+            if (t->mirroring.mirror != NULL) {
+                erase_items_add(copies, "mirror", 0, t->mirroring.mirror->spec->name,
+                                "it has copied %s from another cluster, which has the records too", t->name);
+            }
+            if (target != NULL && !erase_names_topic(request, target)) {
+                erase_items_add(copies, "schedule_target", 0, target->name, "%s delivers its records there", t->name);
+            }
+        } else if (target != NULL && erase_names_topic(request, target)) {
+            erase_items_add(copies, "schedule", 0, t->name, "it schedules records for %s", target->name);
+        } else if (queue_usable_topic(m, t->name) == NULL) {
+            continue;
+        } else if (ends_with(t->name, QUEUE_RETRY_SUFFIX) || ends_with(t->name, QUEUE_FAILED_SUFFIX)) {
+            erase_items_add(copies, "retry", 0, t->name, "it has the records that a group retries");
+        } else {
+            erase_items_add(copies, "dead_letters", 0, t->name, "it has the dead letters of a group");
+        }
+    }
+}
+
+void erase_find_standbys(Cairn__Native__NodeCensus *const *nodes, uint32_t n, struct erase_items *copies)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        for (size_t k = 0; k < nodes[i]->n_clients; k++) {
+            const Cairn__Native__ConnectedClient *client = nodes[i]->clients[k];
+            bool is_new = strcmp(client->plain_client_id, MIRROR_CLIENT_ID) == 0;
+            for (size_t j = 0; is_new && j < copies->n; j++) {
+                is_new = strcmp(copies->items[j].name, client->host) != 0;
+            }
+            if (is_new) {
+                erase_items_add(copies, "standby", 0, client->host,
+                                "a mirror on this host copies topics from this cluster");
+            }
+        }
+    }
+}

@@ -1,0 +1,263 @@
+/* Serves the call Erase on the client's node. Keys are hashed here, and go no further. */
+#include "node/service/erase/service_erase.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/fsm/partition/erase_keys.h"
+#include "node/service/admin/service_census.h"
+#include "node/service/erase/erase_internal.h"
+
+#define PARTITIONS_AT_ONCE 16
+#define STATUS_TIMEOUT_MS 2000
+
+struct erase_call {
+    struct service_erase *call;
+    const char *user;
+    struct task_op op;
+    struct cluster_barrier barrier;
+    int error;
+    char text[ERRMSG_SIZE];
+    struct erase_items copies;
+    /* ERASE_KEYS */
+    struct erase_keys keys;
+    uint64_t *groups;
+    size_t n_groups;
+    size_t next_group;
+    size_t n_failed;
+    uint64_t deadline_ms;
+};
+
+static void end_call(struct task *t, int error, const char *text, const Cairn__Native__EraseResponse *response)
+{
+    const struct erase_call *c = t->state;
+
+    task_finish(t);
+    c->call->done(c->call, error, text, response);
+}
+
+static void call_cancelled(struct task *t)
+{
+    const struct erase_call *c = t->state;
+
+    c->call->done(c->call, ERR_UNKNOWN_OUTCOME, "the request was interrupted: repeat it", NULL);
+}
+
+/* ---- the status, with which every call ends ---- */
+
+static void leader_responded(struct task *t, struct peer_response *r)
+{
+    const ErasurePeerResponse *response = r->message;
+    struct erase_call *c = t->state;
+    bool is_current = r->error == 0 && response->status != NULL;
+    Cairn__Native__EraseResponse status = is_current ? *response->status : service_erase_status(t->service);
+    Cairn__Native__ErasureItem no_leader = CAIRN__NATIVE__ERASURE_ITEM__INIT;
+    Cairn__Native__ErasureItem *holds[] = {&no_leader};
+
+    if (!is_current && c->call->request->action == ERASE_ACTION(NOW)) { /* this node may not know the round yet */
+        end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase status\"", NULL);
+        return;
+    }
+    if (!is_current && metadata_fsm_version(service_metadata(t->service)) >= ERASURE_VERSION) {
+        no_leader.kind = (char *)(uintptr_t) "metadata";
+        no_leader.text = (char *)(uintptr_t) "the metadata leader does not respond: run \"cairn cluster check\"";
+        status.holds = holds;
+        status.n_holds = 1;
+    }
+    status.copies = c->copies.list;
+    status.n_copies = c->copies.n;
+    status.copies_omitted = c->copies.omitted;
+    end_call(t, 0, "", &status);
+}
+
+static void request_status(struct task *t)
+{
+    ErasurePeerRequest request = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
+
+    task_call(t,
+              &(struct peer_call){.name = PEER_ERASURE,
+                                  .request = &request,
+                                  .group = METADATA_GROUP,
+                                  .deadline_ms = env_now_ms(t->service->env) + STATUS_TIMEOUT_MS},
+              leader_responded);
+}
+
+static void change_committed(struct task *t, int error, const struct metadata_reply *reply)
+{
+    struct erase_call *c = t->state;
+
+    if (c->error != 0) {
+        char text[2 * ERRMSG_SIZE];
+        (void)snprintf(text, sizeof text, "%zu of %zu partitions may lack the keys, so repeat the command. %s",
+                       c->n_failed, c->n_groups, c->text);
+        end_call(t, c->error, text, NULL);
+    } else if (error != 0) {
+        end_call(t, error, reply->text, NULL);
+    } else {
+        request_status(t);
+    }
+}
+
+static void commit_change(struct task *t)
+{
+    Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
+    const struct erase_call *c = t->state;
+
+    change.step = c->call->request->action == ERASE_ACTION(NOW) ? ERASURE_STEP(NOW) : ERASURE_STEP(KEYS);
+    erase_propose(t, &change, c->user, change_committed);
+}
+
+/* ---- keys ---- */
+
+static peer_response_cb partition_responded;
+
+static void submit_next(struct task *t)
+{
+    ErasurePeerRequest request = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
+    struct erase_call *c = t->state;
+
+    if (c->next_group == c->n_groups) {
+        return;
+    }
+    uint64_t *group = &c->groups[c->next_group++];
+    request.group = *group;
+    request.secret = (ProtobufCBinaryData){sizeof c->keys.secret, (uint8_t *)c->keys.secret};
+    request.hashes = (ProtobufCBinaryData){c->keys.n * sizeof *c->keys.hashes, (uint8_t *)c->keys.hashes};
+    task_call(
+        t,
+        &(struct peer_call){
+            .name = PEER_ERASURE, .request = &request, .group = *group, .deadline_ms = c->deadline_ms, .data = group},
+        partition_responded);
+}
+
+static void partition_responded(struct task *t, struct peer_response *r)
+{
+    const ErasurePeerResponse *response = r->message;
+    struct erase_call *c = t->state;
+    char name[METADATA_NAME_MAX + 16];
+
+    c->n_failed += r->error != 0;
+    if (r->error != 0 && c->error == 0) {
+        c->error = ERR_UNKNOWN_OUTCOME; /* other partitions may have the keys */
+        (void)snprintf(c->text, sizeof c->text, "%.80s: %.160s",
+                       erase_group_name(t->service, *(const uint64_t *)r->data, name),
+                       response != NULL && response->text[0] != '\0' ? response->text : err_text(r->error));
+    }
+    submit_next(t);
+}
+
+/* No partition gets the keys unless all topics allow it. */
+static void submit_keys(struct task *t, void *data)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+
+    for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
+        c->error = erase_check_topic(m, request->topics[i], c->text);
+    }
+    if (c->error != 0) {
+        end_call(t, c->error, c->text, NULL);
+        return;
+    }
+    erase_find_copies(m, request, &c->copies);
+    if (request->dry_run) {
+        request_status(t);
+        return;
+    }
+    c->groups = task_alloc(t, metadata_fsm_partition_count(m), sizeof *c->groups);
+    c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
+    if (c->groups == NULL || c->keys.hashes == NULL) {
+        return;
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        for (uint32_t i = erase_names_topic(request, topic) ? topic->n_partitions : 0; i > 0; i--) {
+            c->groups[c->n_groups++] = topic->partitions[topic->n_partitions - i].group;
+        }
+    }
+    env_secure_random(t->service->env, c->keys.secret, sizeof c->keys.secret);
+    for (const ProtobufCBinaryData *key = request->keys; key < request->keys + request->n_keys; key++) {
+        c->keys.hashes[c->keys.n++] = erase_keys_hash(c->keys.secret, key->data, key->len);
+    }
+    c->deadline_ms = env_now_ms(t->service->env) + ERASE_TIMEOUT_MS;
+    for (size_t i = 0; i < PARTITIONS_AT_ONCE; i++) {
+        submit_next(t);
+    }
+    task_when_idle(t, commit_change);
+}
+
+static void clients_listed(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)
+{
+    struct erase_call *c = data;
+
+    c->error = error;
+    if (error == 0) {
+        erase_find_standbys(nodes, n, &c->copies);
+    }
+    task_op_complete(&c->op, submit_keys, NULL);
+}
+
+static void list_clients(struct task *t, void *data)
+{
+    struct erase_call *c = t->state;
+
+    if (c->error != 0) {
+        end_call(t, c->error, SERVICE_NO_QUORUM, NULL);
+        return;
+    }
+    task_op_begin(t, &c->op, NULL);
+    service_census(t->service, 0, NULL, 0, clients_listed, c);
+}
+
+static void metadata_confirmed(struct cluster_barrier *barrier, int error)
+{
+    struct erase_call *c = container_of(barrier, struct erase_call, barrier);
+
+    c->error = error;
+    task_op_complete(&c->op, list_clients, NULL);
+}
+
+/* ---- the call ---- */
+
+static int check_request(const struct service *s, const Cairn__Native__EraseRequest *request, char *text)
+{
+    if ((unsigned)request->action > ERASE_ACTION(KEYS)) {
+        (void)snprintf(text, ERRMSG_SIZE, "this node does not know the action");
+        return ERR_INVALID;
+    }
+    if (request->action == ERASE_ACTION(KEYS) &&
+        (request->n_topics == 0 || (request->n_keys == 0 && !request->dry_run) || request->n_keys > ERASE_KEYS_MAX)) {
+        (void)snprintf(text, ERRMSG_SIZE, "the request needs a topic, and 1 to %u keys", ERASE_KEYS_MAX);
+        return ERR_INVALID;
+    }
+    return request->action == ERASE_ACTION(STATUS)
+               ? 0
+               : metadata_fsm_require(service_metadata(s), ERASURE_VERSION, "erasure", text);
+}
+
+void service_erase(struct service *s, const struct service_context *ctx, struct service_erase *call)
+{
+    static const struct task_kind kind = {.size = sizeof(struct erase_call), .cancelled = call_cancelled};
+    char text[ERRMSG_SIZE] = "";
+
+    service_enter(ctx);
+    int rv = check_request(s, call->request, text);
+    struct task *t = rv == 0 ? task_new(s, &kind) : NULL;
+    if (t == NULL) {
+        call->done(call, rv != 0 ? rv : task_new_error(s), text, NULL);
+        return;
+    }
+    struct erase_call *c = t->state;
+    c->call = call;
+    c->user = ctx->who->principal;
+    if (call->request->action == ERASE_ACTION(STATUS)) {
+        request_status(t);
+    } else if (call->request->action == ERASE_ACTION(NOW)) {
+        commit_change(t);
+    } else { /* a partition that was just added must not be left out */
+        c->barrier = (struct cluster_barrier){.done = metadata_confirmed, .timeout_ms = ERASE_TIMEOUT_MS};
+        task_op_begin(t, &c->op, NULL);
+        cluster_barrier(service_cluster(s), &c->barrier);
+    }
+}
