@@ -401,7 +401,7 @@ uint32_t partition_fsm_list_producers(const struct partition_fsm *p, struct part
     uint32_t n = 0;
     for (const struct producer *at = producers_oldest(p->applied); at != NULL && n < n_max; at = at->newer) {
         out[n++] = (struct partition_producer){at->id, at->epoch, at->batches[at->n - 1].last, at->time_ms,
-                                               transactions_offset(p->transactions, at->id)};
+                                               transactions_offset(p->transactions, at->id), -1};
     }
     return n;
 }
