@@ -456,6 +456,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
         goto err_after_alloc;
     }
     wal->params.dir = wal->dir;
+    wal_purge_load(wal);
     rv = wal_recover(wal, use_index, recovery, errmsg);
     if (rv != 0) {
         wal_free(wal);
@@ -578,6 +579,7 @@ void wal_abandon(struct wal *wal)
     env_timer_stop(wal->env, &wal->closing_timer);
     env_timer_stop(wal->env, &wal->tick);
     env_timer_stop(wal->env, &wal->check.timer);
+    env_timer_stop(wal->env, &wal->purge.pause);
     wal_jobs_abandon(wal);
     wal_free(wal);
 }
@@ -611,6 +613,7 @@ void wal_maybe_closed(struct wal *wal)
     env_timer_stop(wal->env, &wal->closing_timer);
     env_timer_stop(wal->env, &wal->tick);
     env_timer_stop(wal->env, &wal->check.timer);
+    env_timer_stop(wal->env, &wal->purge.pause);
     wal_free(wal);
     closed(data);
 }

@@ -118,6 +118,16 @@ static void choose_rotten(struct wal *wal, const struct wal_space *space, uint64
     }
 }
 
+static void choose_purged(struct wal *wal)
+{
+    struct wal_file *file = wal_purge_next(wal);
+
+    if (file != NULL) {
+        take(wal, file);
+        wal->carry.purging = true;
+    }
+}
+
 /* Files are chosen when one was closed or freed, and at each tick. A log that has just become nearly full cannot wait
  * for that: the rest of the current file may be the room that the copies need. */
 static void choose(struct wal *wal)
@@ -134,9 +144,13 @@ static void choose(struct wal *wal)
     wal->carry.nearly_full = nearly_full(&space);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
+    wal->carry.purging = false;
     choose_rotten(wal, &space, now_ms);
     if (!wal->carry.active) {
         choose_emptiest(wal, &space, now_ms);
+    }
+    if (!wal->carry.active) {
+        choose_purged(wal);
     }
     if (!wal->carry.active && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
         choose_scattered(wal, &space, now_ms);
@@ -202,16 +216,38 @@ static uint64_t round_bytes(const struct wal *wal)
     return space.used_bytes > space.limit_bytes / 5 * 4 ? WAL_CARRY_HURRY_BYTES : WAL_CARRY_ROUND_BYTES;
 }
 
+/* Old files are replaced in single small steps with pauses, so that appends rarely share a flush with one, and then not
+ * a much larger flush. */
+static bool yields(const struct wal *wal)
+{
+    struct wal_space space;
+
+    if (!wal->carry.purging || (wal->appended_bytes == 0 && env_now_ms(wal->env) >= wal->purge.append_ms + WAL_TICK_MS)) {
+        return false;
+    }
+    wal_space(wal, &space);
+    return !nearly_full(&space);
+}
+
 /* Start the next few steps. They share flushes, which is what lets the cleaner keep up with producers. */
 static void start_steps(struct wal *wal)
 {
-    uint64_t bytes_max = round_bytes(wal);
+    bool is_slow = yields(wal);
+    uint64_t bytes_max = is_slow ? WAL_PURGE_STEP_BYTES / 2 : round_bytes(wal);
     uint64_t bytes = 0;
     struct wal_read_job *job;
     struct wal_group *g;
     uint64_t first;
     uint32_t n;
 
+    if (is_slow && wal->purge.step_ms != 0) {
+        env_timer_start(wal->env, &wal->purge.pause, env_now_ms(wal->env) - wal->purge.step_ms + 1);
+    }
+    wal->purge.step_ms = 0;
+    if (is_slow && timer_active(&wal->purge.pause)) {
+        return;
+    }
+    wal->carry.walk.step_bytes = is_slow ? WAL_PURGE_STEP_BYTES : 0;
     while (bytes < bytes_max && wal->carry.steps < WAL_CARRY_STEPS_MAX &&
            wal_walk_next(wal, &wal->carry.walk, &g, &first, &n) && wal_read_job_new(wal, g, first, n, &job) == 0) {
         for (uint32_t i = 0; i < n; i++) {
@@ -220,6 +256,7 @@ static void start_steps(struct wal *wal)
         wal_page_unplace(wal, *wal_index_page(&g->index, first));
         job->done = carry_read;
         wal->carry.steps++;
+        wal->purge.step_ms = is_slow ? env_now_ms(wal->env) : 0;
         wal_read_job_start(job);
     }
 }

@@ -202,7 +202,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
     bool fresh = file->end == file->fresh_end;
     struct wal_plan plan;
 
-    if ((!fresh && too_little_room(wal, room)) || (file->rotten && wal->next != NULL)) {
+    if ((!fresh && too_little_room(wal, room)) || ((file->rotten || wal_is_purged(wal, file->sequence)) && wal->next != NULL)) {
         switch_start(wal);
         return;
     }

@@ -138,6 +138,10 @@ static bool take_ready(struct recover *r, const char *path)
         if (!unused || f->taken) {
             continue;
         }
+        /* Its old bytes get a sequence above the mark, so the round must begin again. */
+        if (wal_is_purged(wal, f->sequence) && !MUTANT(PURGE_KEEPS_MARK) && wal_purge_forget(wal) != 0) {
+            continue;
+        }
         wal_path(wal, f->ready ? "ready" : "wal", f->sequence, from);
         f->taken = env_path_rename(wal->env, from, path) == 0;
         if (f->taken) {

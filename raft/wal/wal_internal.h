@@ -261,8 +261,7 @@ struct wal_purging {
     uint64_t append_ms; /* the last tick that followed an append */
     struct timer pause;
     bool working; /* a worker stores the mark, or searches the directory */
-    bool failed;  /* that has failed the last time */
-    bool waits;   /* a newer round cannot begin, because the log is full */
+    bool failed;  /* the search has failed the last time */
 };
 
 struct wal {

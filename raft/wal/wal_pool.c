@@ -155,6 +155,45 @@ static void failed(struct wal *wal, const struct pool_job *job)
     }
 }
 
+static void release_complete(struct wal_job *base)
+{
+    if (pool_job_of(base)->status != 0) {
+        failed(base->wal, pool_job_of(base)); /* the next recovery finds the file */
+    }
+}
+
+/* Delete the ready file at position @i. False: out of memory; the next turn tries again. */
+static bool release(struct wal *wal, uint32_t i)
+{
+    struct pool_job *job = calloc(1, sizeof(*job));
+
+    if (job == NULL) {
+        return false;
+    }
+    job->size = wal->params.file_size_bytes;
+    wal_path(wal, "ready", wal->ready[i], job->from);
+    wal->ready[i] = wal->ready[--wal->n_ready];
+    wal->stats.bytes_total -= job->size;
+    wal_job_start(wal, &job->job, release_run, release_complete, pool_job_destroy);
+    return true;
+}
+
+static bool may_reuse(const struct wal *wal, uint64_t sequence)
+{
+    return !wal_is_purged(wal, sequence) || MUTANT(PURGE_REUSES_FILES);
+}
+
+/* Returns whether all ready files may be used now. */
+static bool release_purged(struct wal *wal)
+{
+    for (uint32_t i = wal->n_ready; i > 0 && wal->purge.mark > 0; i--) {
+        if (!may_reuse(wal, wal->ready[i - 1]) && !release(wal, i - 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The spare file is taken only when the disk has no room for a new one. Then it may also be smaller than is due. */
 static bool may_take_ready(const struct wal *wal)
 {
@@ -211,7 +250,7 @@ void wal_prepare_next(struct wal *wal)
     if (wal->next != NULL || wal->preparing || (wal->closing && !wal->stalled)) {
         return;
     }
-    job = calloc(1, sizeof(*job));
+    job = release_purged(wal) ? calloc(1, sizeof(*job)) : NULL;
     if (job == NULL) {
         return; /* the tick tries again */
     }
@@ -285,24 +324,12 @@ static bool has_too_many_ready(const struct wal *wal)
             wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
 }
 
-static void release_complete(struct wal_job *base)
-{
-    if (pool_job_of(base)->status != 0) {
-        failed(base->wal, pool_job_of(base)); /* the next recovery finds the file */
-    }
-}
-
 void wal_release_ready(struct wal *wal)
 {
-    while (!wal->closing && has_too_many_ready(wal)) {
-        struct pool_job *job = calloc(1, sizeof(*job));
-        if (job == NULL) {
-            return; /* the next turn tries again */
-        }
-        job->size = wal->params.file_size_bytes;
-        wal_path(wal, "ready", wal->ready[--wal->n_ready], job->from);
-        wal->stats.bytes_total -= job->size;
-        wal_job_start(wal, &job->job, release_run, release_complete, pool_job_destroy);
+    bool goes_on = !wal->closing && release_purged(wal);
+
+    while (goes_on && has_too_many_ready(wal)) {
+        goes_on = release(wal, wal->n_ready - 1);
     }
 }
 
@@ -319,7 +346,8 @@ void wal_retire(struct wal *wal, struct wal_file *file)
     job->size = file->size;
     job->file = file;
     wal_path(wal, "wal", file->sequence, job->from);
-    if (file->size == wal->params.file_size_bytes && wal->n_ready + wal->ready_coming < wal_ready_max(wal)) {
+    if (file->size == wal->params.file_size_bytes && wal->n_ready + wal->ready_coming < wal_ready_max(wal) &&
+        may_reuse(wal, file->sequence)) {
         wal_path(wal, "ready", file->sequence, job->to);
         job->keeps = true;
         wal->ready_coming++;
@@ -397,12 +425,14 @@ void wal_tick_fire(struct timer *timer)
         return;
     }
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
+    wal->purge.append_ms = wal->appended_bytes > 0 ? env_now_ms(wal->env) : wal->purge.append_ms;
     wal->appended_bytes = 0;
     wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);
     wal_budget_publish(wal, true);
     sample_start(wal);
     (void)wal_witness_write(wal);
     wal_prepare_next(wal);
+    wal_purge_tick(wal);
     top_up(wal);
     wal->reclaim_due = true;
     env_wake(wal->env);

@@ -20,7 +20,7 @@ int wal_recover_fail(struct recover *r, int rv, const char *what, uint64_t seque
 
 /* ---- which files there are --------------------------------------------------------------------------------------- */
 
-static bool parse_name(const char *name, const char *kind, uint64_t *sequence)
+bool wal_parse_name(const char *name, const char *kind, uint64_t *sequence)
 {
     size_t n = strlen(kind);
     char *end;
@@ -36,16 +36,16 @@ static void list_name(void *data, const char *name)
 {
     struct recover *r = data;
     struct found f = {0};
-    bool is_toc = parse_name(name, "toc", &f.sequence);
+    bool is_toc = wal_parse_name(name, "toc", &f.sequence);
 
-    if (is_toc || parse_name(name, "pages", &f.sequence)) {
+    if (is_toc || wal_parse_name(name, "pages", &f.sequence)) {
         if (wal_grow((void **)&r->sides, r->n_sides, &r->sides_capacity, sizeof(r->sides[0]))) {
             r->sides[r->n_sides++] = (struct side_file){f.sequence, is_toc}; /* else the next start deletes it */
         }
         return;
     }
-    f.ready = parse_name(name, "ready", &f.sequence);
-    if (!f.ready && !parse_name(name, "wal", &f.sequence)) {
+    f.ready = wal_parse_name(name, "ready", &f.sequence);
+    if (!f.ready && !wal_parse_name(name, "wal", &f.sequence)) {
         return;
     }
     if (!wal_grow((void **)&r->found, r->n_found, &r->found_capacity, sizeof(r->found[0]))) {

@@ -15,13 +15,14 @@ static bool wants(const struct wal *wal, const struct wal_item *item)
 /* Go on in a page that is in memory, up to entry @last. Returns how many wanted entries stand before walk->index. */
 static uint32_t search_page(struct wal *wal, struct wal_walk *walk, const struct wal_group *g, uint64_t last)
 {
+    uint64_t bytes_max = walk->step_bytes != 0 ? walk->step_bytes : WAL_CARRY_BYTES;
     uint64_t bytes = 0;
     uint32_t n = 0;
 
     for (; walk->index <= last && walk->index <= g->index.last; walk->index++) {
         const struct wal_item *item = wal_index_at(&g->index, walk->index);
         bool wanted = wants(wal, item);
-        if (n > 0 && (!wanted || n == WAL_CARRY_ENTRIES || bytes + item->length > WAL_CARRY_BYTES)) {
+        if (n > 0 && (!wanted || n == WAL_CARRY_ENTRIES || bytes + item->length > bytes_max)) {
             break;
         }
         bytes += wanted ? item->length : 0;
