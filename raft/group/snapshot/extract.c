@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/crc32c.h"
 #include "proto/base/cursor.h"
@@ -47,13 +48,15 @@ uint64_t extract_added(const struct group *g)
 static void follow_cut(struct group_extracts *x)
 {
     if (x->uncut_index < x->cut_first) {
-        x->cleaned = x->uncut_mark;
+        x->cleaned = MAX(x->cleaned, x->uncut_mark);
         x->uncut_index = x->now.index;
         x->uncut_mark = x->now.mark;
     }
     if (x->now.index < x->cut_first) {
-        x->cleaned = x->uncut_mark = x->now.mark;
+        x->cleaned = MAX(x->cleaned, x->now.mark);
+        x->uncut_mark = x->now.mark;
     }
+    x->cleaned = MIN(x->cleaned, x->now.mark); /* a copied extract may be longer, but less compacted */
 }
 
 static void cut_written(struct wal_write *write)

@@ -152,6 +152,7 @@ bool install_take_extract(struct group *g, const struct state_message *m, struct
         made++;
     }
     taken = made == n && group_extract_add(g, x->ticket, own, made) == 0;
+    g->host->extract_pieces++;
     g->host->stats.extracts_copied += taken && x->ending;
     if (x->ending && g->host->extracting.group == g->id) {
         g->host->extracting.until_ms = 0;

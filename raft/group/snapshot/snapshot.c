@@ -19,6 +19,9 @@ static void ladder_thin(struct group_snapshots *s)
     for (uint32_t i = 1; i + 1 < s->n; i++) {
         const struct group_snapshot *at = &s->ladder[i];
         uint64_t gap = at[1].log_bytes - at[-1].log_bytes + at[1].index - at[-1].index;
+        if (at[-1].index < s->cut_index && at->index >= s->cut_index) {
+            continue; /* the log is about to be cut there */
+        }
         best = gap < least ? i : best;
         least = gap < least ? gap : least;
     }
@@ -229,6 +232,12 @@ static bool follows_extract(const struct group *g)
     return g->snapshots.asked && g->applied >= g->extracts.now.index && core_first(g->core) <= g->extracts.now.index;
 }
 
+/* The owner wants a snapshot of exactly this state (cut.h). */
+static bool is_asked_for(const struct group *g)
+{
+    return g->snapshots.take_index == g->applied && g->install == NULL && may_take(g);
+}
+
 static void head_written(struct wal_write *write)
 {
     struct group_write *w = container_of(write, struct group_write, write);
@@ -320,6 +329,7 @@ static void begin(struct group *g)
     struct core_snapshot_meta meta;
     struct state_head *head = NULL;
 
+    g->snapshots.take_index = 0;
     if (core_snapshot_meta(g->core, g->applied, &meta) == 0) {
         head = calloc(1, sizeof(*head) - core_config_unused_bytes(&meta.config));
     }
@@ -355,6 +365,9 @@ bool snapshots_are_overdue(const struct group *g)
     const struct group_snapshots *s = &g->snapshots;
     uint64_t since = s->taking != NULL ? s->log_bytes - s->taking->at.log_bytes : bytes_since(s);
 
+    if (is_asked_for(g)) {
+        return true;
+    }
     return since / SNAPSHOT_OVERDUE >= least_bytes(g) && since / SNAPSHOT_OVERDUE >= s->log_bytes / SNAPSHOT_LOG_SHARE &&
            !g->leading && !only_applies(g) && g->install == NULL && !s->failed && due(g) && may_take(g) &&
            !MUTANT(FULL_LACKS_SNAPSHOTS);
@@ -363,11 +376,12 @@ bool snapshots_are_overdue(const struct group *g)
 /* ---- cutting the log -------------------------------------------------------------------------------------------- */
 
 /* The newest snapshot that covers nothing which the owner needs. The last one of all is used only if the owner needs
- * nothing: otherwise followers that are a little late still find their entries. */
+ * nothing or asks for it: otherwise followers that are a little late still find their entries. */
 uint32_t snapshots_find_base(const struct group *g)
 {
     const struct group_snapshots *s = &g->snapshots;
-    uint32_t i = s->n == 0 || needs_nothing(g) || s->tight ? s->n : s->n - 1;
+    bool must_cut = s->cut_index > 0 && s->n > 0 && s->cut_index > (s->n > 1 ? s->ladder[s->n - 2].index : 0);
+    uint32_t i = s->n == 0 || needs_nothing(g) || s->tight || must_cut ? s->n : s->n - 1;
 
     while (i > 0 && s->ladder[i - 1].index >= g->needed) {
         i--;
@@ -415,8 +429,8 @@ static void cut(struct group *g)
 static bool is_wanted(const struct group *g)
 {
     return g->snapshots.taking == NULL && g->install == NULL &&
-           (due(g) || frees(g) || helps(g) || follows_extract(g) || repair_needs_snapshot(g)) && may_take(g) &&
-           g->applied <= core_stored(g->core);
+           (due(g) || frees(g) || helps(g) || follows_extract(g) || repair_needs_snapshot(g) || is_asked_for(g)) &&
+           may_take(g) && g->applied <= core_stored(g->core);
 }
 
 /* Groups encode their states one after the other: large ones would keep the loop from other work. */
