@@ -184,6 +184,7 @@ static struct replica *replica_new(struct shard *shard, uint64_t group, uint64_t
         kind->free(r);
         return NULL;
     }
+    shard->replica_changes++;
     return r;
 }
 
@@ -191,6 +192,7 @@ static void replica_free(struct replica *r)
 {
     assert(replica_find(r->shard, r->id, NULL) == r);
     HASH_DEL(r->shard->replicas, r);
+    r->shard->replica_changes++;
     list_remove(&r->dirty);
     state_copy_close(&r->copy, r->kind->fsm);
     r->kind->free(r);

@@ -431,6 +431,9 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART:
         apply_restart(f, c->restart);
         return 0;
+    case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ERASE_ROUND:
+        f->erase_round = c->erase_round > f->erase_round ? c->erase_round : f->erase_round;
+        return 0;
     default:
         return ERR_VERSION; /* the command's kind is newer than this program */
     }
@@ -489,6 +492,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     }
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_RESTART) {
         command->version = 9;
+    }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ERASE_ROUND) {
+        command->version = 10;
     }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
@@ -598,10 +604,15 @@ static uint32_t digest_group(const struct saved_group *g)
     return (g->managed ? digest_managed(crc, g) : crc) + groups_digest_offsets(saved_item_of(g));
 }
 
+uint64_t consumer_groups_erase_round(const struct consumer_groups *f)
+{
+    return f->erase_round;
+}
+
 uint32_t consumer_groups_digest(const struct consumer_groups *f)
 {
     uint64_t words[3] = {f->index, (uint64_t)f->age.entry_ms, (uint64_t)f->age.ms};
-    uint32_t sum = crc32c((uint32_t)HASH_COUNT(f->table), words, sizeof words);
+    uint32_t sum = crc32c((uint32_t)HASH_COUNT(f->table), words, sizeof words) + (uint32_t)f->erase_round;
     list_for_each (pos, &f->groups) {
         sum += digest_group(list_entry(pos, struct saved_group, link));
     }

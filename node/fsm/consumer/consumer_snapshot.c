@@ -31,6 +31,7 @@ static int put_head(const struct consumer_groups *f, struct snapshot *s)
     Cairn__State__ConsumerGroupsHead head = CAIRN__STATE__CONSUMER_GROUPS_HEAD__INIT;
     head.version = STATE_VERSION;
     head.index = f->index;
+    head.erase_round = f->erase_round;
     head.time_ms = f->age.entry_ms;
     head.age_ms = f->age.ms;
     head.offsets_log = f->log.enabled;
@@ -298,6 +299,7 @@ static int take_head(struct consumer_groups *f, const Cairn__State__ConsumerGrou
         return ERR_VERSION;
     }
     f->index = head->index;
+    f->erase_round = head->erase_round;
     f->age = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
     f->log.enabled = head->offsets_log;
     f->log.end = head->offsets_log_end;

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
+#include "node/fsm/partition/transactions.h"
 #include "proto/base/cursor.h"
 #include "proto/record/record_time.h"
 
@@ -56,6 +58,7 @@ static bool fit_together(const struct batch_index *b, const struct batch_part *f
 
     growth = growth < BATCH_PART_GROWTH_MAX ? growth : BATCH_PART_GROWTH_MAX;
     return first->index >= b->cut_index && first->index < ENTRY_EXTRACT_INDEX && bytes <= log_bytes / fraction &&
+           (first->index > b->border_index || index_end <= b->border_index || b->border_index == 0) &&
            bytes <= BATCH_PART_BYTES * growth &&
            index_end - first->index <= BATCH_PART_ENTRIES * (uint64_t)growth &&
            appended_ms - first->appended_ms <= (newest_ms - oldest->appended_ms) / fraction;
@@ -181,6 +184,7 @@ int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, cons
 {
     int rv = 0;
 
+    b->border_index = partition_fsm_erasure(p)->border_index;
     if (entry->kind == ENTRY_BATCH && entry->base_offset < b->extract.end) {
         b->bytes += entry->length; /* the extract may be ahead of the state: at a start, or if it is a copy */
     } else if (entry->kind == ENTRY_BATCH) {
@@ -235,6 +239,7 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
     struct cursor c;
 
     b->bytes = partition_fsm_bytes(p);
+    b->border_index = partition_fsm_erasure(p)->border_index;
     cursor_init(&c, bytes, size);
     while (cursor_left(&c) > 0) {
         struct batch_part part = read_part(&c);
@@ -256,15 +261,71 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
 
 /* ---- the extract ------------------------------------------------------------------------------------------------- */
 
+/* Since cluster version 11, the note of an extract that erasure has touched begins with this number instead of its end.
+ * Then come @compacted, @start, @erasure, and the number and the list of its aborted transactions. */
+#define NOTE_EXTENDED (-1)
+#define NOTE_ABORTED_SIZE 32
+
+static void write_extension(struct writer *w, const struct batch_index *b)
+{
+    writer_i64(w, NOTE_EXTENDED);
+    writer_i64(w, b->extract.compacted);
+    writer_i64(w, b->extract.start);
+    writer_u64(w, b->extract.erasure);
+    writer_u64(w, b->n_aborted);
+    for (const struct aborted_transaction *a = b->aborted; b->n_aborted > 0 && a < b->aborted + b->n_aborted; a++) {
+        writer_i64(w, a->producer_id);
+        writer_i64(w, a->first_offset);
+        writer_i64(w, a->marker_offset);
+        writer_i64(w, a->stable_offset);
+    }
+}
+
+/* Reads a note up to its aborted transactions, and returns their number. Sets x->end only if it is not extended. */
+static uint64_t read_extension(struct cursor *c, struct batch_extract *x)
+{
+    *x = (struct batch_extract){.end = cursor_i64(c)};
+    if (x->end != NOTE_EXTENDED) {
+        x->compacted = x->end;
+        return 0;
+    }
+    x->compacted = cursor_i64(c);
+    x->start = cursor_i64(c);
+    x->erasure = cursor_u64(c);
+    uint64_t n = cursor_u64(c);
+    return n <= cursor_left(c) / NOTE_ABORTED_SIZE ? n : (cursor_left(c) / NOTE_ABORTED_SIZE) + 1;
+}
+
+bool batch_index_note_aborted(const uint8_t *note, size_t size, uint64_t i, struct aborted_transaction *out)
+{
+    struct batch_extract x;
+    struct cursor c;
+
+    cursor_init(&c, note, size);
+    if (i >= read_extension(&c, &x)) {
+        return false;
+    }
+    (void)cursor_bytes(&c, i * NOTE_ABORTED_SIZE);
+    out->producer_id = cursor_i64(&c);
+    out->first_offset = cursor_i64(&c);
+    out->marker_offset = cursor_i64(&c);
+    out->stable_offset = cursor_i64(&c);
+    return !cursor_failed(&c);
+}
+
 uint8_t *batch_index_describe(const struct batch_index *b, size_t *size)
 {
-    size_t room = sizeof b->extract + b->n * BATCH_PART_SAVED_SIZE;
+    const struct batch_extract *x = &b->extract;
+    size_t room = 2 * sizeof *x + (size_t)b->n_aborted * NOTE_ABORTED_SIZE + b->n * BATCH_PART_SAVED_SIZE;
     uint8_t *note = malloc(room);
     struct writer w;
     size_t next = 0;
 
     if (note != NULL) {
         writer_init(&w, note, room);
+        if (x->compacted != x->end || x->start != 0 || x->erasure != 0) {
+            write_extension(&w, b);
+        }
         writer_i64(&w, b->extract.end);
         writer_i64(&w, b->extract.bytes_end);
         writer_i64(&w, b->bytes);
@@ -285,7 +346,8 @@ int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, 
     size_t n = 0;
 
     cursor_init(&c, note, size);
-    x.end = cursor_i64(&c);
+    (void)cursor_bytes(&c, read_extension(&c, &x) * NOTE_ABORTED_SIZE);
+    x.end = x.end == NOTE_EXTENDED ? cursor_i64(&c) : x.end;
     x.bytes_end = cursor_i64(&c);
     x.bytes = cursor_i64(&c);
     x.passing_begin = cursor_i64(&c);

@@ -1,9 +1,12 @@
 #include "node/fsm/partition/compaction_pass.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/transactions.h"
+#include "proto/base/mutant.h"
 #include "proto/record/record_filter.h"
 #include "proto/record/record_marker.h"
 
@@ -18,8 +21,12 @@ struct compaction_pass {
     int64_t log_start;
     struct aborted_transaction *aborted; /* by producer, then offset */
     uint32_t n_aborted;
-    bool learns;
-    uint64_t index; /* of the last entry learnt */
+    struct partition_erasure erasure;
+    int64_t learn_end; /* it learns from the batches before this offset, ... */
+    int64_t end;       /* ... and filters those of the log before this one */
+    int64_t log_next;  /* the offset of the next batch of the log, and the bytes before it */
+    int64_t log_bytes;
+    uint64_t index; /* of the last entry of the log that was filtered */
     uint64_t term;
     struct key_slot *slots; /* open addressing */
     size_t n_slots;         /* a power of two */
@@ -102,26 +109,33 @@ static bool is_aborted(const struct compaction_pass *pass, const struct record_b
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
 struct compaction_pass *compaction_pass_new(const struct batch_index *b, const struct partition_fsm *p,
-                                            uint32_t keys_max, uint64_t seed)
+                                            int64_t plain_end, uint32_t keys_max, uint64_t seed)
 {
+    const struct partition_erasure *erasure = partition_fsm_erasure(p);
+    const struct batch_extract *x = &b->extract;
     struct compaction_pass *pass = malloc(sizeof *pass);
 
     if (pass == NULL) {
         return NULL;
     }
-    *pass = (struct compaction_pass){.marks = *partition_fsm_marks(p),
-                                     .log_start = partition_fsm_log_start(p),
-                                     .learns = compaction_has_dirty(b, p),
-                                     .keys_max = keys_max,
-                                     .seed = seed,
-                                     .result.extract = {.end = b->extract.end, .bytes_end = b->extract.bytes_end}};
+    *pass = (struct compaction_pass){
+        .marks = *partition_fsm_marks(p),
+        .log_start = partition_fsm_log_start(p),
+        .learn_end = keys_max > 0 && compaction_has_dirty(b, p) ? compaction_reach(b, p) : 0,
+        .log_next = INT64_MAX,
+        .keys_max = keys_max,
+        .seed = seed,
+        .result.extract = {.end = x->end, .bytes_end = x->bytes_end, .compacted = x->compacted, .erasure = erasure->id}};
+    pass->result.extract.start = erasure->round == 0 ? 0 : pass->log_start; /* older programs know only 0 */
     record_filter_init(&pass->filter);
-    if (pass->learns) {
-        const struct batch_part *first = &b->parts[batch_index_log_begin(b)];
-        pass->result.extract = (struct batch_extract){.end = first->base_offset, .bytes_end = first->bytes_before};
+    if (compaction_log_follows(b, p)) {
+        pass->end = plain_end;
+        pass->log_next = b->parts[batch_index_log_begin(b)].base_offset;
+        pass->log_bytes = b->parts[batch_index_log_begin(b)].bytes_before;
     }
-    if (grow(pass) != 0 ||
-        partition_fsm_aborted(p, pass->result.extract.end, pass->marks.end, &pass->aborted, &pass->n_aborted) != 0) {
+    int64_t end = MAX(MAX(pass->learn_end, pass->end), x->end);
+    if (erasure_copy(&pass->erasure, erasure) != 0 || grow(pass) != 0 ||
+        partition_fsm_aborted(p, x->compacted, end, &pass->aborted, &pass->n_aborted) != 0) {
         compaction_pass_free(pass);
         return NULL;
     }
@@ -136,23 +150,23 @@ void compaction_pass_free(struct compaction_pass *pass)
     if (pass != NULL) {
         record_filter_close(&pass->filter);
         batch_index_close(&pass->result);
+        erasure_close(&pass->erasure);
         free(pass->aborted);
         free(pass->slots);
         free(pass);
     }
 }
 
+bool compaction_pass_knows(const struct compaction_pass *pass, const struct partition_erasure *erasure)
+{
+    return pass->erasure.round == erasure->round;
+}
+
 /* ---- learning ---------------------------------------------------------------------------------------------------- */
 
 bool compaction_pass_learns(const struct compaction_pass *pass)
 {
-    return pass->learns;
-}
-
-void compaction_pass_learnt(const struct compaction_pass *pass, uint64_t *index, uint64_t *term)
-{
-    *index = pass->index;
-    *term = pass->term;
+    return pass->result.extract.compacted < pass->learn_end;
 }
 
 static int learn_keys(struct compaction_pass *pass, const struct entry *entry)
@@ -175,18 +189,25 @@ int compaction_pass_learn(struct compaction_pass *pass, const struct entry *entr
     if (entry->kind != ENTRY_BATCH) {
         return 0;
     }
-    if (record_batch_peek(entry->data, entry->length, &h) != 0 || h.base_offset != extract->end) {
+    if (record_batch_peek(entry->data, entry->length, &h) != 0) {
         return ERR_CORRUPT;
     }
-    if (pass->n_keys > 0 && pass->n_keys + (size_t)h.count > pass->keys_max) {
-        pass->learns = false;
+    if (record_batch_offset_next(&h) <= extract->compacted) {
         return 0;
     }
-    extract->end = record_batch_offset_next(&h);
-    extract->bytes_end += entry->length;
-    pass->index = entry->index;
-    pass->term = entry->term;
-    pass->learns = extract->end < pass->marks.end;
+    if (h.base_offset >= pass->learn_end) { /* the batches before it have rotted */
+        extract->compacted = pass->learn_end;
+        return 0;
+    }
+    if (pass->n_keys > 0 && pass->n_keys + (size_t)h.count > pass->keys_max) {
+        pass->learn_end = 0;
+        return 0;
+    }
+    extract->compacted = record_batch_offset_next(&h);
+    pass->end = MAX(pass->end, extract->compacted);
+    if (entry->index >= ENTRY_EXTRACT_INDEX && MUTANT(PLAIN_EXTRACT_NOT_LEARNT)) {
+        return 0;
+    }
     return record_batch_is_control(&h) || is_aborted(pass, &h) ? 0 : learn_keys(pass, entry);
 }
 
@@ -195,6 +216,24 @@ int compaction_pass_learn(struct compaction_pass *pass, const struct entry *entr
 static bool keep_nothing(void *data, const struct record *record)
 {
     return false;
+}
+
+static bool is_erased(const struct compaction_pass *pass, const struct record *record)
+{
+    return erasure_covers(&pass->erasure, record->offset, record->key, record->key_length);
+}
+
+static bool keep_undeleted(void *data, const struct record *record)
+{
+    const struct compaction_pass *pass = data;
+
+    return record->offset >= pass->log_start;
+}
+
+static bool keep_plainly(void *data, const struct record *record)
+{
+    return keep_undeleted(data, record) && !is_erased(data, record) &&
+           !(record->value_length < 0 && MUTANT(PLAIN_PASS_COMPACTS));
 }
 
 /* A tombstone or a marker. */
@@ -220,7 +259,7 @@ static bool keep_newest(void *data, const struct record *record)
         return record->offset >= pass->log_start;
     }
     return slot_of(pass->slots, pass->n_slots, hash_of(pass, record))->offset_next <= record->offset + 1 &&
-           (record->value_length >= 0 || keep_passing(pass, record));
+           !is_erased(pass, record) && (record->value_length >= 0 || keep_passing(pass, record));
 }
 
 static int add_result(struct compaction_pass *pass, const struct entry *from, struct buf *buf, uint32_t size,
@@ -242,33 +281,73 @@ static int add_result(struct compaction_pass *pass, const struct entry *from, st
     return 0;
 }
 
+typedef bool keep_fn(void *data, const struct record *record);
+
+static keep_fn *rule_for(const struct compaction_pass *pass, const struct record_batch_header *h)
+{
+    if (h->base_offset < pass->result.extract.compacted) {
+        if (record_batch_is_control(h)) {
+            return keep_passing;
+        }
+        return is_aborted(pass, h) ? keep_nothing : keep_newest;
+    }
+    if (is_aborted(pass, h) && !record_batch_is_control(h) && MUTANT(PLAIN_PASS_COMPACTS)) {
+        return keep_nothing;
+    }
+    return record_batch_is_control(h) || (is_aborted(pass, h) && MUTANT(ERASE_SKIPS_ABORTED)) ? keep_undeleted
+                                                                                              : keep_plainly;
+}
+
+bool compaction_pass_filters_log(const struct compaction_pass *pass)
+{
+    return pass->log_next < pass->end;
+}
+
+/* The next extract also stands for this batch of the log. */
+static int extend(struct compaction_pass *pass, const struct entry *entry, const struct record_batch_header *h)
+{
+    if (h->base_offset != pass->log_next) {
+        return ERR_CORRUPT;
+    }
+    pass->log_next = record_batch_offset_next(h);
+    pass->log_bytes += entry->length;
+    pass->result.extract.end = pass->log_next;
+    pass->result.extract.bytes_end = pass->log_bytes;
+    pass->index = entry->index;
+    pass->term = entry->term;
+    return 0;
+}
+
 static int filter(struct compaction_pass *pass, const struct entry *entry, bool is_lost, struct entry **out)
 {
-    int64_t end = pass->result.extract.end;
+    bool is_of_log = entry->index < ENTRY_EXTRACT_INDEX && !is_lost;
     struct record_batch_header h;
     struct buf *buf;
     uint32_t size;
     int rv;
 
     *out = NULL;
-    if (entry->kind != ENTRY_BATCH) {
+    if (entry->kind != ENTRY_BATCH || (is_of_log && !compaction_pass_filters_log(pass))) {
         return 0;
     }
     if (record_batch_peek(entry->data, entry->length, &h) != 0) {
         return ERR_MALFORMED;
     }
-    rv = record_filter_batch(&pass->filter, entry->data, entry->length,
-                             is_lost                       ? keep_nothing
-                             : record_batch_is_control(&h) ? keep_passing
-                             : is_aborted(pass, &h)        ? keep_nothing
-                                                           : keep_newest,
-                             pass, &buf, &size);
+    rv = is_of_log ? extend(pass, entry, &h) : 0;
+    if (rv == 0) {
+        rv = record_filter_batch(&pass->filter, entry->data, entry->length, is_lost ? keep_nothing : rule_for(pass, &h),
+                                 pass, &buf, &size);
+    }
     if (rv != 0) {
         return rv;
     }
-    if (size > RECORD_BATCH_HEADER_SIZE) {
+    int64_t end = record_batch_offset_next(&h);
+    /* Without gaps between its batches, a partition that is not compacted can still be tiered. */
+    bool is_plain = h.base_offset >= pass->result.extract.compacted && !is_lost;
+    bool is_last = end == pass->result.extract.end && !compaction_pass_filters_log(pass);
+    if (size > RECORD_BATCH_HEADER_SIZE || (is_plain && end > pass->log_start)) {
         rv = add_result(pass, entry, buf, size, out);
-    } else if (record_batch_offset_next(&h) == end && end > pass->log_start) {
+    } else if (is_last && end > pass->log_start) {
         record_filter_disown(buf->data); /* the last batch stays, so that readers get to the end */
         rv = add_result(pass, entry, buf, size, out);
     }
@@ -291,7 +370,31 @@ int compaction_pass_lose_last(struct compaction_pass *pass, int64_t end, int64_t
     return filter(pass, &entry, true, out);
 }
 
-const struct batch_index *compaction_pass_result(const struct compaction_pass *pass)
+static int compare_markers(const void *left, const void *right)
 {
+    const struct aborted_transaction *a = left;
+    const struct aborted_transaction *b = right;
+
+    return (a->marker_offset > b->marker_offset) - (a->marker_offset < b->marker_offset);
+}
+
+/* A replica may be recovered with only the extract, so that names the aborted transactions whose records it has. */
+const struct batch_index *compaction_pass_result(struct compaction_pass *pass, uint64_t *index, uint64_t *term)
+{
+    const struct batch_extract *x = &pass->result.extract;
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < pass->n_aborted && x->compacted < x->end; i++) {
+        if (pass->aborted[i].marker_offset >= x->compacted && pass->aborted[i].first_offset < x->end) {
+            pass->aborted[n++] = pass->aborted[i];
+        }
+    }
+    if (n > 0) {
+        qsort(pass->aborted, n, sizeof *pass->aborted, compare_markers);
+    }
+    pass->n_aborted = pass->result.n_aborted = n;
+    pass->result.aborted = pass->aborted;
+    *index = pass->index;
+    *term = pass->term;
     return &pass->result;
 }

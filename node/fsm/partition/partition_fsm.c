@@ -35,6 +35,7 @@ void partition_fsm_free(struct partition_fsm *p)
     if (p == NULL) {
         return;
     }
+    erasure_close(&p->erasure);
     tier_state_close(&p->tier);
     epochs_close(&p->epochs);
     queues_close(&p->queues);
@@ -111,8 +112,8 @@ static int apply_batch(struct partition_fsm *p, const struct entry *entry)
     return 0;
 }
 
-/* Compaction stops at the last stable offset and drops aborted records, so the transactions that are open here have
- * ended, and what is left of them was committed. */
+/* An extract ends before the last stable offset, so the transactions that are open here have ended. What is left of them
+ * was committed, unless partition_fsm_skip_aborted() follows. */
 void partition_fsm_skip(struct partition_fsm *p, int64_t end, int64_t bytes)
 {
     const struct transaction *open;
@@ -129,6 +130,21 @@ void partition_fsm_skip(struct partition_fsm *p, int64_t end, int64_t bytes)
     p->high_watermark = end;
     p->offset_next = end;
     follow_move_log_start(p);
+}
+
+int partition_fsm_skip_aborted(struct partition_fsm *p, const struct aborted_transaction *aborted)
+{
+    struct transaction open = {aborted->producer_id, .number = -1, .first_offset = aborted->first_offset};
+    size_t n;
+    const struct aborted_transaction *known = transactions_aborted(p->transactions, &n);
+
+    if (aborted->marker_offset >= p->high_watermark) { /* its marker is lost, so it is aborted again as an orphan */
+        return transactions_begin(p->transactions, &open);
+    }
+    if (aborted->marker_offset < p->log_start || (n > 0 && known[n - 1].marker_offset >= aborted->marker_offset)) {
+        return 0;
+    }
+    return transactions_restore_aborted(p->transactions, aborted);
 }
 
 void partition_move_log_start(struct partition_fsm *p, int64_t offset)
@@ -176,6 +192,10 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
         return apply_begin(p, c->begin);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT:
         return partition_take_marks(p, c->compact);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE:
+        return erasure_apply(p, c->erase, entry->index);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS:
+        return erasure_take_keys(p, c->erase_keys, true);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW:
         return follow_apply(p, c->follow);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_RESTORED:
@@ -417,6 +437,7 @@ uint32_t partition_fsm_digest(const struct partition_fsm *p)
     uint32_t crc = epochs_digest(&p->epochs, crc32c(0, words, sizeof words));
     crc = follow_digest(p, crc);
     crc = tier_digest(&p->tier, crc);
+    crc = erasure_digest(&p->erasure, crc);
     crc = once_digest(p->once, crc);
     crc = queues_digest(&p->queues, crc);
     crc = p->marks.end == 0 ? crc : crc32c(crc, &p->marks, sizeof p->marks);

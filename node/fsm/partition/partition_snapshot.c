@@ -15,6 +15,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
     Cairn__State__PartitionHead head = CAIRN__STATE__PARTITION_HEAD__INIT;
     Cairn__Command__PartitionCompact compact = partition_marks_message(&p->marks);
     Cairn__Command__FollowState follow = follow_message(p);
+    Cairn__Command__PartitionErase erase = erasure_message(&p->erasure);
     Cairn__State__Epoch *epochs = calloc(p->epochs.n + 1, sizeof *epochs);
     Cairn__State__Epoch **pointers = calloc(p->epochs.n + 1, sizeof *pointers);
     int rv = ERR_NOMEM;
@@ -34,6 +35,7 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
         head.age_ms = producers_age(p->applied)->ms;
         head.compact = p->marks.end > 0 ? &compact : NULL;
         head.follow = p->follow.mode != FOLLOW_NEVER ? &follow : NULL;
+        head.erase = erase.round != 0 || erase.id != 0 ? &erase : NULL;
         head.tier_epoch = p->tier.epoch;
         head.local_start = p->tier.local_start;
         head.epochs = pointers;
@@ -111,7 +113,17 @@ static int put_segment(const struct tier_segment *from, struct snapshot *s)
     return snapshot_put(s, &item.base);
 }
 
-enum { STEP_HEAD, STEP_SEGMENTS, STEP_QUEUES, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
+static int put_erase_keys(const struct erase_request *from, struct snapshot *s)
+{
+    Cairn__State__PartitionItem item = CAIRN__STATE__PARTITION_ITEM__INIT;
+    Cairn__Command__PartitionEraseKeys keys = erasure_keys_message(from);
+
+    item.kind_case = CAIRN__STATE__PARTITION_ITEM__KIND_ERASE_KEYS;
+    item.erase_keys = &keys;
+    return snapshot_put(s, &item.base);
+}
+
+enum { STEP_HEAD, STEP_SEGMENTS, STEP_ERASE_KEYS, STEP_QUEUES, STEP_ONCE, STEP_PRODUCERS, STEP_OPEN, STEP_ABORTED };
 
 /* The transactions, after the producers. Without any, the snapshot is as older programs know it. */
 static int encode_transactions(const struct partition_fsm *p, struct snapshot *s)
@@ -153,6 +165,15 @@ static int encode(const void *fsm, struct snapshot *s)
         return rv;
     }
     if (s->step == STEP_SEGMENTS) {
+        s->step = STEP_ERASE_KEYS;
+        s->i = 0;
+    }
+    if (s->step == STEP_ERASE_KEYS && s->i < p->erasure.n_requests) {
+        rv = put_erase_keys(&p->erasure.requests[s->i], s);
+        s->i += rv == 0;
+        return rv;
+    }
+    if (s->step == STEP_ERASE_KEYS) {
         s->step = STEP_QUEUES;
         s->i = 0;
     }
@@ -221,6 +242,9 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     p->time_ms = head->time_ms;
     *producers_age(p->applied) = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
     int status = head->follow != NULL ? follow_restore(p, head->follow) : 0;
+    if (status == 0 && head->erase != NULL) {
+        status = erasure_restore(p, head->erase);
+    }
     return status != 0 || head->compact == NULL ? status : partition_take_marks(p, head->compact);
 }
 
@@ -296,6 +320,8 @@ static int take_item(struct partition_fsm *p, const Cairn__State__PartitionItem 
         return take_aborted(p, item->aborted_transaction);
     case CAIRN__STATE__PARTITION_ITEM__KIND_SEGMENT:
         return take_segment(p, item->segment);
+    case CAIRN__STATE__PARTITION_ITEM__KIND_ERASE_KEYS:
+        return erasure_take_keys(p, item->erase_keys, false);
     default:
         return ERR_VERSION;
     }

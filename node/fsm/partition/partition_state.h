@@ -3,6 +3,7 @@
 #define CAIRN_FSM_PARTITION_STATE_H
 
 #include "node/fsm/partition/epochs.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/once/once_state.h"
 #include "node/fsm/partition/partition_fsm.h"
@@ -20,6 +21,7 @@ struct partition_fsm {
     int64_t offset_next; /* includes batches in flight */
     int64_t time_ms;     /* of the newest applied entry */
     struct compaction_marks marks;
+    struct partition_erasure erasure;
     struct tier_state tier;
     struct epochs epochs;
     struct follow_state follow;
@@ -51,6 +53,15 @@ int partition_apply_lost(struct partition_fsm *p, const Cairn__Command__TierSegm
 /* The marks as a message, and back. Errors: ERR_MALFORMED. */
 Cairn__Command__PartitionCompact partition_marks_message(const struct compaction_marks *marks);
 int partition_take_marks(struct partition_fsm *p, const Cairn__Command__PartitionCompact *m) MUST_USE;
+
+/* erasure.c. The messages borrow from the state. Errors: ERR_MALFORMED, ERR_NOMEM. */
+int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, uint64_t index) MUST_USE;
+int erasure_take_keys(struct partition_fsm *p, const Cairn__Command__PartitionEraseKeys *m, bool is_command) MUST_USE;
+Cairn__Command__PartitionErase erasure_message(const struct partition_erasure *e);
+Cairn__Command__PartitionEraseKeys erasure_keys_message(const struct erase_request *request);
+int erasure_restore(struct partition_fsm *p, const Cairn__Command__PartitionErase *m) MUST_USE;
+void erasure_restored(struct partition_erasure *e); /* from a backup */
+uint32_t erasure_digest(const struct partition_erasure *e, uint32_t crc);
 
 /* follow.c. Errors: ERR_NOMEM, and ERR_MALFORMED for a snapshot. */
 int follow_apply(struct partition_fsm *p, const Cairn__Command__PartitionFollow *c) MUST_USE;

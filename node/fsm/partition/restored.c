@@ -55,6 +55,7 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
         /* An index of the source's metadata would block every later change, and 0 stands for a batch without hashes. */
         p->once->rule.as_of = 1;
     }
+    erasure_restored(&p->erasure);
     p->tier.epoch = p->tier.epoch != 0; /* the new topic counts from the beginning */
     if (c->drops_queues) {
         queues_close(&p->queues);
@@ -161,6 +162,7 @@ int restored_add_history(struct partition_fsm *p, const struct restored_history 
     }
     p->tier.local_start = p->high_watermark;
     p->marks = (struct compaction_marks){0}; /* no segment has records that were compacted */
+    erasure_restored(&p->erasure);
     producers_clear(p->applied);
     once_state_free(p->once);
     p->once = NULL;

@@ -1,5 +1,41 @@
-/* A shard's part in a round of erasure. */
+/* A shard's part in a round of erasure. It acts only when the hub polls it. */
 #include "node/shard/erase/erase.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/shard/coordinator/coordinator_replica.h"
+#include "node/shard/erase/erase_partition.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/group/snapshot/cut.h"
+#include "raft/wal/wal_purge.h"
+
+/* Each command is followed by a snapshot on every replica, so thousands at once would delay producers. */
+#define COMMANDS_PER_POLL 128
+
+/* Where the metadata or a coordinator had applied everything that was deleted before the round. */
+struct goal {
+    uint64_t round;
+    uint64_t replica;
+    uint64_t index;
+};
+
+/* It exists from the first poll on. */
+struct erase_shard {
+    uint64_t epoch_base;
+    uint64_t clean_round; /* the shard was clean for this round ... */
+    uint64_t clean_epoch; /* ... in this epoch, and its own work cannot change that */
+    int64_t once_ms;
+    struct goal goals[METADATA_COORDINATOR_GROUP_FIRST + METADATA_COORDINATORS_MAX]; /* by group id */
+    struct group_proposal proposals[COMMANDS_PER_POLL];                              /* free: without an entry */
+};
+
+struct polling {
+    struct shard *shard;
+    struct erase_shard *state;
+    struct erase_poll *poll;
+};
 
 const char *erase_reason_text(enum erase_reason reason)
 {
@@ -26,19 +62,224 @@ const char *erase_reason_text(enum erase_reason reason)
     return reason < ERASE_REASONS ? texts[reason] : "";
 }
 
-const struct replica_kind erase_kind = {.id = REPLICA_ERASE};
+static void hold(struct erase_poll *poll, uint64_t group, enum erase_reason reason)
+{
+    uint32_t i = MIN(poll->n_held, ERASE_HOLDS_MAX);
+
+    if (reason == ERASE_NOT_HELD) {
+        return;
+    }
+    for (; i > 0 && poll->holds[i - 1].reason > reason; i--) {
+        if (i < ERASE_HOLDS_MAX) {
+            poll->holds[i] = poll->holds[i - 1];
+        }
+    }
+    if (i < ERASE_HOLDS_MAX) {
+        poll->holds[i] = (struct erase_hold){group, reason};
+    }
+    poll->n_held++;
+}
+
+/* ---- the leaders' commands --------------------------------------------------------------------------------------- */
+
+static void proposed(struct group_proposal *proposal, int status)
+{
+    proposal->entry = NULL; /* after an error, the next poll tries again */
+}
+
+static struct entry *coordinator_command(struct replica *r, const struct erase_rounds *rounds)
+{
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+
+    if (rounds->newest <= MAX(rounds->clean, consumer_groups_erase_round(r->fsm))) {
+        return NULL;
+    }
+    command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ERASE_ROUND;
+    command.erase_round = rounds->newest;
+    struct entry *entry = consumer_groups_entry(&command);
+    if (entry != NULL) {
+        entry->base_offset = -1;
+    }
+    return entry;
+}
+
+static void propose_commands(struct shard *shard, struct erase_shard *state, const struct erase_rounds *rounds)
+{
+    struct group_proposal *proposal = state->proposals;
+
+    for (struct replica *r = shard->replicas; r != NULL; r = r->hh.next) {
+        while (proposal->entry != NULL) {
+            if (++proposal == state->proposals + COMMANDS_PER_POLL) {
+                return;
+            }
+        }
+        if (!r->ready) {
+            continue;
+        }
+        struct entry *entry = r->kind == &partition_kind
+                                  ? erase_partition_command(container_of(r, struct partition, replica), rounds)
+                                  : coordinator_command(r, rounds);
+        *proposal = (struct group_proposal){.entry = entry, .done = proposed};
+        if (entry != NULL && group_propose(r->group, proposal) != 0) {
+            entry_release(entry);
+            proposal->entry = NULL;
+        }
+    }
+}
+
+/* ---- step 1: cutting the logs ------------------------------------------------------------------------------------ */
+
+/* For the metadata and the coordinators, whose states have all that they need. */
+static enum erase_reason cut_at_snapshot(const struct polling *polling, struct group *g)
+{
+    struct group_info info;
+
+    group_info(g, &info);
+    struct goal *goal = &polling->state->goals[info.group];
+    if (goal->round != polling->poll->rounds.newest || goal->replica != info.replica) {
+        *goal = (struct goal){polling->poll->rounds.newest, info.replica, info.applied};
+    }
+    if (group_is_cut_after(g, goal->index, 0)) {
+        return ERASE_NOT_HELD;
+    }
+    (void)group_cut_after(g, goal->index);
+    return ERASE_CUTTING;
+}
+
+static int compare_groups(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+static bool is_wanted(const struct erase_poll *poll, uint64_t group)
+{
+    return poll->n_groups > 0 && bsearch(&group, poll->groups, poll->n_groups, sizeof group, compare_groups) != NULL;
+}
+
+static enum erase_reason step(const struct polling *polling, uint64_t group)
+{
+    struct erase_poll *poll = polling->poll;
+    struct group *g = group_host_find(polling->shard->host, group);
+    struct replica *r = replica_find(polling->shard, group, NULL);
+    bool is_partition = group != METADATA_GROUP && !metadata_is_coordinator(group);
+
+    if (is_partition && group >= poll->rounds.group_end) {
+        return ERASE_NOT_HELD;
+    }
+    if (is_partition && !is_wanted(poll, group)) {
+        return MUTANT(ERASE_SKIPS_STOPPED) ? ERASE_NOT_HELD : ERASE_UNWANTED;
+    }
+    if (g == NULL || (r != NULL && r->failed)) {
+        return MUTANT(ERASE_SKIPS_STOPPED) ? ERASE_NOT_HELD : ERASE_STOPPED;
+    }
+    if (is_partition) {
+        struct partition *p = container_of(r, struct partition, replica);
+        int64_t once_ms = erase_partition_once_ms(p);
+        poll->once_ms = MIN(poll->once_ms, once_ms);
+        return erase_partition_step(p, &poll->rounds);
+    }
+    if (r != NULL && MUTANT(ERASE_SKIPS_COORDINATORS)) {
+        return ERASE_NOT_HELD;
+    }
+    return r != NULL && consumer_groups_erase_round(r->fsm) < poll->rounds.newest ? ERASE_BEHIND
+                                                                                  : cut_at_snapshot(polling, g);
+}
+
+/* It goes by the shard log, which also has the replicas that do not run. Their other logs are deleted with them. */
+static void step_log(void *data, struct wal_group *log)
+{
+    const struct polling *polling = data;
+    struct wal_group_info info;
+
+    wal_group_info(log, &info);
+    if (!info.tombstone && info.group == group_of_log(info.group)) {
+        hold(polling->poll, info.group, step(polling, info.group));
+    }
+}
+
+static void cut_logs(struct shard *shard, struct erase_shard *state, struct erase_poll *poll)
+{
+    struct polling polling = {shard, state, poll};
+
+    wal_group_each(shard->wal, step_log, &polling);
+    if (poll->n_held == 0 && !wal_is_settled(shard->wal)) {
+        hold(poll, 0, ERASE_CUTTING);
+    }
+    if (poll->n_held == 0) {
+        state->clean_round = poll->rounds.newest;
+        state->clean_epoch = poll->epoch;
+        state->once_ms = poll->once_ms;
+    }
+    if (state->clean_round == poll->rounds.newest && state->clean_epoch == poll->epoch) {
+        poll->clean = poll->rounds.newest;
+        poll->once_ms = state->once_ms;
+        poll->n_held = 0;
+    }
+}
+
+/* ---- step 2: replacing the files --------------------------------------------------------------------------------- */
+
+static void replace_files(struct shard *shard, struct erase_poll *poll)
+{
+    static const enum erase_reason reasons[] = {
+        [WAL_PURGE_IDLE] = ERASE_NOT_HELD,      [WAL_PURGE_BUSY] = ERASE_REPLACING,
+        [WAL_PURGE_FULL] = ERASE_FULL,          [WAL_PURGE_UNREADABLE] = ERASE_UNREADABLE,
+        [WAL_PURGE_FAILED] = ERASE_FILE_FAILED,
+    };
+    struct wal_purge_status status;
+
+    wal_purge(shard->wal, poll->rounds.clean, poll->rounds.replace_in_ms, &status);
+    poll->done = status.done;
+    poll->left_bytes = status.left_bytes;
+    hold(poll, 0, reasons[status.state]);
+}
+
+/* NULL: out of memory. */
+static struct erase_shard *state_of(struct shard *shard)
+{
+    struct erase_shard *state = shard->of_kind[REPLICA_ERASE];
+
+    if (state == NULL) {
+        state = calloc(1, sizeof *state);
+        shard->of_kind[REPLICA_ERASE] = state;
+    }
+    if (state != NULL && state->epoch_base == 0) {
+        state->epoch_base = env_random(shard->env) | 1;
+    }
+    return state;
+}
 
 void erase_poll_run(struct shard *shard, struct shard_op *op)
 {
     struct erase_poll *poll = container_of(op, struct erase_poll, op);
+    struct erase_shard *state = list_empty(&shard->hook.link) ? NULL : state_of(shard);
 
-    poll->n_held = 1;
-    poll->holds[0] = (struct erase_hold){.reason = ERASE_CUTTING};
+    poll->clean = poll->rounds.clean;
+    poll->epoch = 0;
+    poll->once_ms = INT64_MAX;
+    poll->done = 0;
+    poll->left_bytes = 0;
+    poll->n_held = 0;
+    if (state == NULL) { /* the shard is closing, or has no memory */
+        hold(poll, 0, ERASE_BEHIND);
+        shard_op_complete(op);
+        return;
+    }
+    poll->epoch = state->epoch_base + shard->replica_changes + group_host_copied(shard->host);
+    propose_commands(shard, state, &poll->rounds);
+    if (poll->rounds.newest > poll->rounds.clean) {
+        cut_logs(shard, state, poll);
+    }
+    replace_files(shard, poll);
     shard_op_complete(op);
 }
 
-void erase_submit_run(struct shard *shard, struct shard_op *op)
+static void on_shard_free(struct shard *shard)
 {
-    container_of(op, struct erase_submit, op)->error = ERR_VERSION;
-    shard_op_complete(op);
+    free(shard->of_kind[REPLICA_ERASE]);
 }
+
+const struct replica_kind erase_kind = {.id = REPLICA_ERASE, .shard_free = on_shard_free};

@@ -48,8 +48,8 @@ struct erase_rounds {
     uint64_t replace_in_ms; /* the time that is left for that; 0 in a hurry */
 };
 
-/* Tells a shard of the rounds, and returns its progress. The shard then goes on by itself, but forgets the rounds at a
- * restart. Submit it to each shard, and only with metadata that is current. */
+/* Tells a shard of the rounds, and returns its progress. Each step takes a few polls. Submit it to each
+ * shard, and only when this node's metadata has applied the beginning of rounds.newest. */
 struct erase_poll {
     struct shard_op op;
     struct erase_rounds rounds;

@@ -111,6 +111,15 @@ static void keys_leadership(struct partition *p, const struct replica_leadership
     }
 }
 
+/* Its keys may be those of records that a round erases. */
+static int keys_applied(struct partition *p, const struct entry *entry)
+{
+    if (entry->index == p->index.border_index) {
+        keys_free(p);
+    }
+    return 0;
+}
+
 /* Retention wakes each leader every few minutes. */
 static void keys_wake(struct partition *p)
 {
@@ -136,6 +145,7 @@ static void keys_describe(const struct partition *p, struct partition_size *size
 }
 
 const struct partition_feature keys_feature = {
+    .applied = keys_applied,
     .leadership = keys_leadership,
     .wake = keys_wake,
     .describe = keys_describe,

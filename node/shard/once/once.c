@@ -250,6 +250,27 @@ static void once_wake(struct partition *p)
 
 /* ---- for people -------------------------------------------------------------------------------------------------- */
 
+int64_t once_oldest_ms(const struct partition *p, uint64_t end)
+{
+    const struct once_state *s = once_state_of(p->fsm);
+    int64_t oldest_ms = INT64_MAX;
+
+    if (s == NULL || once_of(p) == NULL) {
+        return oldest_ms;
+    }
+    if (s->recent.first < s->recent.end && s->recent.first < end) {
+        oldest_ms = once_set_at(&s->recent, s->recent.first)->time_ms;
+    }
+    for (const struct sealed_file *f = sealed_files(p->replica.group); f != NULL && f->begin < end; f = f->next) {
+        const struct once_summary *summary = once_summary_of(f);
+        /* A file that is being written has values of memory or of other files. */
+        int64_t ms = summary != NULL ? summary->oldest_ms : INT64_MAX;
+        ms = summary == NULL && f->whole ? 0 : ms;
+        oldest_ms = ms < oldest_ms ? ms : oldest_ms;
+    }
+    return s->floor < end && sealed_gap(p->replica.group, s->floor, true) < s->recent.first ? 0 : oldest_ms;
+}
+
 static void once_describe(const struct partition *p, struct partition_size *size)
 {
     const struct once_state *s = once_state_of(p->fsm);

@@ -7,6 +7,9 @@
 
 extern const struct partition_feature once_feature;
 
+/* No value with a number below @end that this replica holds in memory or in files is older. INT64_MAX: it has none. */
+int64_t once_oldest_ms(const struct partition *p, uint64_t end);
+
 /* The request has ended. A single repeat gets the offset of the first record. Frees produce->once; any thread. */
 void once_finish(struct partition_produce *produce);
 

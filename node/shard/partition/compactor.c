@@ -3,9 +3,15 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/fsm/partition/compaction_pass.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+
+#define PACED_STEP_BYTES (64u << 10)
+#define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */
 
 static struct shard *shard_of(struct compactor *c)
 {
@@ -116,6 +122,34 @@ static void read_done(struct wal_read *read, int status)
     env_work(shard_of(c)->env, ENV_QUEUE_POOL, &c->work);
 }
 
+/* A paced pass has one small write under way, and pauses for as long as that took. It must not hold up other passes
+ * whose producers or whose space wait for them. */
+static bool yields(struct compactor *c)
+{
+    return c->paced && list_empty(&c->held) && shard_of(c)->log_space == LOG_SPACE_ENOUGH &&
+           env_now_ms(shard_of(c)->env) < c->applied_ms + PACED_IDLE_MS;
+}
+
+static bool may_step(struct compactor *c)
+{
+    uint32_t writes = group_extract_writes(c->partition->replica.group);
+    struct env *env = shard_of(c)->env;
+
+    if (!yields(c)) {
+        return writes < COMPACTOR_WRITES_MAX;
+    }
+    if (writes == 0 && c->step_ms != 0) {
+        env_timer_start(env, &c->pause, env_now_ms(env) - c->step_ms + 1);
+        c->step_ms = 0;
+    }
+    return writes == 0 && !timer_active(&c->pause);
+}
+
+static void pause_ends(struct timer *timer)
+{
+    env_wake(shard_of(container_of(timer, struct compactor, pause))->env);
+}
+
 static void step(struct compactor *c, struct compactor_range range)
 {
     uint64_t n = range.begin >= ENTRY_EXTRACT_INDEX && range.begin < c->singly_end ? 1 : range.end - range.begin;
@@ -123,9 +157,11 @@ static void step(struct compactor *c, struct compactor_range range)
     assert(!c->busy && c->partition != NULL);
     c->busy = true;
     c->n_kept = 0;
+    c->step_ms = env_now_ms(shard_of(c)->env);
     c->read = (struct wal_read){.first = range.begin,
                                 .n_max = n < WAL_READ_ENTRIES_MAX ? (uint32_t)n : WAL_READ_ENTRIES_MAX,
-                                .bytes_max = COMPACTOR_STEP_BYTES,
+                                .bytes_max = yields(c) && !compaction_pass_learns(c->pass) ? PACED_STEP_BYTES
+                                                                                           : COMPACTOR_STEP_BYTES,
                                 .done = read_done};
     if (group_read(c->partition->replica.group, &c->read)) {
         read_done(&c->read, 0);
@@ -136,16 +172,17 @@ static void step(struct compactor *c, struct compactor_range range)
 
 static bool is_due(const struct partition *p)
 {
-    return compaction_is_due(&p->index, p->fsm) || (p->salvages && p->index.extract.end > 0);
+    return compaction_is_due(&p->index, p->fsm) || p->plain_end > 0 || (p->salvages && p->index.extract.end > 0);
 }
 
 /* A follower that catches up would have to begin again, with the new extract. */
 static bool should_wait(const struct partition *p)
 {
+    int64_t end = MAX(compaction_has_dirty(&p->index, p->fsm) ? partition_fsm_marks(p->fsm)->end : 0, p->plain_end);
     uint64_t index = 0;
 
-    if (compaction_has_dirty(&p->index, p->fsm) &&
-        batch_index_find_offset(&p->index, p->fsm, partition_fsm_marks(p->fsm)->end - 1, &index) != 0) {
+    if (end > MAX(p->index.extract.end, partition_fsm_local_start(p->fsm)) &&
+        batch_index_find_offset(&p->index, p->fsm, end - 1, &index) != 0) {
         return true;
     }
     return p->replica.shard->log_space == LOG_SPACE_ENOUGH && group_extract_disturbs(p->replica.group, index);
@@ -160,26 +197,36 @@ static void begin(struct compactor *c, struct partition *p)
     if (!is_due(p) || (should_wait(p) && !p->salvages) || group_extract_begin(p->replica.group, &c->ticket) != 0) {
         return; /* its next check tries again */
     }
-    c->pass = compaction_pass_new(&p->index, p->fsm, COMPACTION_KEYS_MAX, env_random(shard_of(c)->env));
+    bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
+    uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
+    c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
+    c->paced = p->plain_end > 0 || p->index.extract.compacted < p->overdue_end;
     c->partition = p;
     c->status = 0;
     c->singly_end = 0;
     c->written_bytes = 0;
     c->extract = (struct compactor_range){first == 0 ? extract->end : p->index.parts[0].index, extract->end};
-    c->log.begin = c->learn_next = first < p->index.n ? p->index.parts[first].index : UINT64_MAX;
+    c->log = (struct compactor_range){first < p->index.n ? p->index.parts[first].index : UINT64_MAX, UINT64_MAX};
+    c->learn_next = has_plain ? c->extract.begin : c->log.begin;
 }
 
-static int publish(struct compactor *c, uint64_t index, uint64_t term)
+static int publish(struct compactor *c)
 {
-    const struct batch_index *result = compaction_pass_result(c->pass);
+    uint64_t index;
+    uint64_t term;
+    const struct batch_index *result = compaction_pass_result(c->pass, &index, &term);
     struct group *g = c->partition->replica.group;
     struct group_extract next = *group_extract(g);
     int rv;
 
     assert(c->status == 0);
     if (index != 0) {
-        next = (struct group_extract){.index = index, .term = term, .mark = result->extract.end};
+        next = (struct group_extract){.index = index, .term = term};
     }
+    if (next.index == 0) {
+        return ERR_BUSY; /* retention has made the plain pass unnecessary */
+    }
+    next.mark = result->extract.compacted;
     next.note = batch_index_describe(result, &next.note_size);
     rv = next.note == NULL ? ERR_NOMEM : group_extract_end(g, c->ticket, &next);
     free(next.note);
@@ -197,6 +244,10 @@ static void end(struct compactor *c)
     struct partition *p = c->partition;
 
     assert(!c->busy); /* a worker may use the pass */
+    if (p != NULL) {
+        p->compaction_error = c->status;
+        p->plain_end = 0; /* a round that needs another pass asks again */
+    }
     if (p != NULL && c->status != 0) {
         group_extract_cancel(p->replica.group, c->ticket);
         p->compaction_pause = COMPACTOR_RETRY_CHECKS;
@@ -213,27 +264,33 @@ static void end(struct compactor *c)
 
 static void go_on(struct compactor *c)
 {
-    uint64_t index;
-    uint64_t term;
-
-    compaction_pass_learnt(c->pass, &index, &term);
-    c->log.end = index + 1;
     if (c->status != 0 || c->partition == NULL) {
         end(c);
     } else if (compaction_pass_learns(c->pass)) {
-        step(c, (struct compactor_range){c->learn_next, UINT64_MAX});
-    } else if (c->extract.begin >= c->extract.end && c->log.begin >= c->log.end) {
-        c->status = publish(c, index, term);
+        c->learn_next = c->learn_next == c->extract.end ? c->log.begin : c->learn_next;
+        step(c, (struct compactor_range){c->learn_next, c->learn_next < ENTRY_EXTRACT_INDEX ? UINT64_MAX : c->extract.end});
+    } else if (c->extract.begin >= c->extract.end && !compaction_pass_filters_log(c->pass)) {
+        c->status = publish(c);
         end(c);
-    } else if (group_extract_writes(c->partition->replica.group) < COMPACTOR_WRITES_MAX) {
+    } else if (may_step(c)) {
         step(c, c->extract.begin < c->extract.end ? c->extract : c->log);
     }
+}
+
+int64_t compactor_copy_bytes(const struct partition *p, int64_t end)
+{
+    const struct batch_part *part = batch_index_part(&p->index, p->fsm, MAX(end, p->index.extract.end));
+
+    return part == NULL ? batch_index_bytes(&p->index) : part->bytes_before - p->index.parts[0].bytes_before;
 }
 
 /* A pass writes at most so many bytes of batches. */
 static int64_t copy_bytes(const struct partition *p)
 {
-    return p != NULL && p->settings.compaction.segment_bytes != 0 ? batch_index_bytes(&p->index) : 0;
+    if (p != NULL && p->settings.compaction.segment_bytes != 0) {
+        return batch_index_bytes(&p->index);
+    }
+    return p != NULL && p->plain_end > 0 && !MUTANT(ERASE_KEEPS_NO_ROOM) ? compactor_copy_bytes(p, p->plain_end) : 0;
 }
 
 void compactor_measure(struct partition *p)
@@ -275,7 +332,7 @@ bool compactor_admits(struct partition *p, uint32_t size)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
-    if (c->partition != p && list_empty(&p->compaction_link)) {
+    if ((c->partition != p && list_empty(&p->compaction_link)) || p->settings.compaction.segment_bytes == 0) {
         return true;
     }
     if (p->overdue_bytes < COMPACTOR_FREE_BYTES && p->overdue_bytes <= p->settings.compaction.segment_bytes) {
@@ -321,6 +378,7 @@ void compactor_init(struct compactor *c)
 {
     list_init(&c->waiting);
     list_init(&c->held);
+    timer_init(&c->pause, pause_ends);
 }
 
 void compactor_when_idle(struct shard *shard, void (*idle)(void *data), void *data)

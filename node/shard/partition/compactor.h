@@ -59,6 +59,7 @@ bool compactor_admits(struct partition *p, uint32_t size);
 /* Its size or its settings may have changed. Producers must leave room for a copy of the largest compacted partition:
  * in a log that is too full for that, no pass could ever free space again. */
 void compactor_measure(struct partition *p);
+int64_t compactor_copy_bytes(const struct partition *p, int64_t end); /* of a plain pass up to this offset */
 void compactor_consider(struct partition *p); /* it gets a pass, if one is due */
 void compactor_forget(struct partition *p);   /* it is being freed */
 

@@ -9,6 +9,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
+#include "raft/group/snapshot/cut.h"
 
 static struct partition *partition_of(struct replica *r)
 {
@@ -143,8 +144,16 @@ static void on_forget(struct replica *r, int64_t start)
 static void on_skip_to_extract(struct replica *r)
 {
     struct partition *p = partition_of(r);
+    const struct group_extract *x = group_extract(r->group);
+    bool skips = p->index.extract.end > partition_fsm_high_watermark(p->fsm);
+    struct aborted_transaction aborted;
 
     partition_fsm_skip(p->fsm, p->index.extract.end, p->index.extract.bytes_end);
+    for (uint64_t i = 0; skips && batch_index_note_aborted(x->note, x->note_size, i, &aborted); i++) {
+        if (partition_fsm_skip_aborted(p->fsm, &aborted) != 0) {
+            env_fatal(r->shard->env, "out of memory while recovering a group");
+        }
+    }
 }
 
 /* A batch counts at the time of its append. So a replica that replays or catches up measures what its leader did. */
@@ -155,6 +164,7 @@ static void count_batch(struct partition *p, const struct entry *entry, bool own
     int64_t records = partition_fsm_high_watermark(p->fsm) - entry->base_offset;
 
     traffic_count(&p->traffic.in, age_ms > 0 ? now_ms - age_ms : now_ms, entry->length, (uint64_t)records);
+    shard_partitions(p->replica.shard)->compactor.applied_ms = (uint64_t)now_ms;
     replay_applied(p->replica.shard, own ? entry->length : 0, (uint64_t)now_ms);
 }
 
@@ -176,6 +186,9 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
         if (entry->kind == ENTRY_COMMAND || needs_no_entries(p)) {
             trim_log(p, entry->index + 1);
             compactor_consider(p);
+        }
+        if (entry->index == p->index.border_index) {
+            group_snapshot_here(r->group);
         }
         compactor_measure(p);
         partition_retention_applied(p);
@@ -377,6 +390,7 @@ static void on_shard_turn(struct shard *shard)
 static void on_shard_stop(struct shard *shard, bool crashed)
 {
     env_timer_stop(shard->env, &shard_partitions(shard)->retention.timer);
+    env_timer_stop(shard->env, &shard_partitions(shard)->compactor.pause);
     if (shard_segment_cache(shard) != NULL) {
         segment_cache_stop(shard_segment_cache(shard), crashed);
     }

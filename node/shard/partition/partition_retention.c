@@ -74,6 +74,7 @@ static struct entry *compaction_entry(struct partition *p, int64_t now_ms)
 {
     struct compaction_facts facts = {.now_ms = now_ms,
                                      .cleaned_here = group_cleaned(p->replica.group),
+                                     .overdue_end = p->overdue_end,
                                      .hurry = p->replica.shard->log_space != LOG_SPACE_ENOUGH};
     struct compaction_marks next;
 

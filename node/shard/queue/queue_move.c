@@ -58,7 +58,7 @@ static void plan(struct queue_desk *d, enum queue_state state, bool buries)
             break;
         }
         if (!reader.found || reader.aborted) {
-            queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : QUEUE_LOST);
+            queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(d->office->partition, offset));
             continue;
         }
         read_letter(q, i, &reader.record, &letter);

@@ -255,6 +255,22 @@ static bool open_batch(struct queue_reader *r, int64_t offset)
     return true;
 }
 
+bool queue_is_given_up(const struct partition *p, int64_t offset)
+{
+    const struct tier_segment *segment = tier_find(partition_fsm_tier(p->fsm), offset);
+
+    return segment != NULL && segment->lost && partition_is_tiered_at(p, offset);
+}
+
+/* Nothing else removes a record after the log start and after what is compacted. */
+enum queue_state queue_missing_state(const struct partition *p, int64_t offset)
+{
+    bool is_erased = offset >= partition_fsm_log_start(p->fsm) && offset >= partition_fsm_marks(p->fsm)->end &&
+                     !queue_is_given_up(p, offset);
+
+    return is_erased && !MUTANT(ERASE_COUNTS_AS_LOST) ? QUEUE_DONE : QUEUE_LOST;
+}
+
 bool queue_read(struct queue_reader *r, int64_t offset)
 {
     r->found = false;

@@ -135,7 +135,7 @@ static int choose(struct taking *t, struct queue_change *lost)
             break;
         }
         if (!reader.found) {
-            queue_change_mark(lost, item->offset, QUEUE_LOST);
+            queue_change_mark(lost, item->offset, queue_missing_state(t->desk->office->partition, item->offset));
             passed++;
             continue;
         }

@@ -169,14 +169,6 @@ static void admit_record(const struct queue_desk *d, const struct queue_reader *
     queue_change_add(change, &item, QUEUE_READY);
 }
 
-/* Whether @offset is in a segment whose loss an operator has accepted (I12). */
-static bool is_given_up(const struct partition *p, int64_t offset)
-{
-    const struct tier_segment *segment = tier_find(partition_fsm_tier(p->fsm), offset);
-
-    return segment != NULL && segment->lost && partition_is_tiered_at(p, offset);
-}
-
 void queue_admit(struct queue_desk *d)
 {
     struct queue *q = d->queue;
@@ -201,7 +193,7 @@ void queue_admit(struct queue_desk *d)
         if (reader.found && !(reader.aborted && wants_committed(d))) {
             (q->kind == QUEUE_FAILED ? admit_failure : admit_record)(d, &reader, &change);
             room--;
-        } else if (!reader.found && at >= log_start && is_given_up(d->office->partition, at)) {
+        } else if (!reader.found && at >= log_start && queue_is_given_up(d->office->partition, at)) {
             change.command.lost += (uint64_t)(reader.next - at);
         }
     }

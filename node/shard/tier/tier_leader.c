@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/tier/tier_internal.h"
 #include "node/shard/tier/tier_report.h"
 #include "proto/base/mutant.h"
@@ -55,10 +56,16 @@ static bool has_compacted_records(const struct partition *p)
     return partition_fsm_marks(p->fsm)->end > partition_fsm_log_start(p->fsm);
 }
 
+/* Records cannot be erased from a segment. */
+static bool erases_keys(const struct partition *p)
+{
+    return partition_fsm_erasure(p->fsm)->n_requests > 0 && !MUTANT(ERASE_UPLOADS_KEYS);
+}
+
 static bool copies(const struct partition *p)
 {
     return leads(p) && p->settings.tier.copies && !has_old_metadata(p) && !must_drop_segments(p) &&
-           !has_compacted_records(p);
+           !has_compacted_records(p) && !erases_keys(p);
 }
 
 static struct tier_cursor stored_end(const struct partition *p)
@@ -170,6 +177,7 @@ static void propose_next(struct tiered *t)
         return;
     }
     int64_t wanted = tier_plan_local_start(t, group_space(p->replica.group, true, &node));
+    wanted = MAX(wanted, p->overdue_end);
     if (first != NULL && first->state == TIER_UPLOADED) {
         propose(t, &first->segment, wanted);
     } else if (MIN(wanted, partition_fsm_stored_end(p->fsm)) > partition_fsm_local_start(p->fsm)) {
@@ -326,6 +334,9 @@ void tier_status(const struct partition *p, struct tier_status *out)
         out->overdue = true;
         out->error =
             "the partition has compacted records: uploads begin when retention or DeleteRecords has removed them";
+    } else if (p->settings.tier.copies && erases_keys(p)) {
+        out->overdue = true;
+        out->error = "keys are being erased: uploads begin when that is done; see cairn erase status";
     } else if (p->settings.tier.copies && has_old_metadata(p)) {
         out->overdue = true;
         out->error = "the leader's metadata lacks the last change of remote.storage.enable";

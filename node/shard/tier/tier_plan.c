@@ -54,6 +54,9 @@ int64_t tier_plan_segment(const struct tiered *t, struct tier_cursor from, enum 
     if (first == NULL || end <= from.offset) {
         return 0;
     }
+    if (from.offset < p->overdue_end) {
+        return end;
+    }
     int64_t age_ms = group_entry_time(p->replica.group) - first->appended_ms;
     int64_t small_bytes = tier_lag_allowed(t) / 2;
     if (space != GROUP_SPACE_ENOUGH && bytes_until(p, from, end) >= MIN(small_bytes, tier_segment_bytes(t))) {

@@ -336,7 +336,7 @@ void tier_upload_start(struct tiered *t, int64_t begin, int64_t limit)
     }
     u->owner = t;
     u->shard = t->shard;
-    u->limit = limit;
+    u->limit = part->index >= ENTRY_EXTRACT_INDEX ? MIN(limit, t->partition->index.extract.end) : limit;
     u->key = t->shard->key;
     u->segment.ref.name = (struct segment_name){begin, begin, 0};
     u->segment.bytes_end = part->bytes_before;

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/partition/compaction_pass.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/transactions.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_marker.h"
@@ -25,6 +26,7 @@ struct log {
     struct entry *extract[ENTRIES_MAX];
     size_t n_extract;
     uint64_t extracted;
+    int64_t plain_end;
     struct compaction_rules rules;
     struct compaction_facts facts;
     struct record_batch_stamp stamp;
@@ -118,25 +120,27 @@ static void end_transaction(struct log *log, bool commit)
 
 static void one_pass(struct log *log, uint32_t keys_max)
 {
-    struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, keys_max, 1);
-    uint64_t index;
+    struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, log->plain_end, keys_max, 1);
+    uint64_t index = log->extracted;
     uint64_t term;
     uint8_t *note;
     size_t size;
     size_t n = 0;
 
-    for (index = log->extracted + 1; compaction_pass_learns(pass); index++) {
-        assert_int_equal(compaction_pass_learn(pass, log->entries[index]), 0);
+    for (size_t i = 0; compaction_pass_learns(pass); i++) {
+        assert_int_equal(compaction_pass_learn(pass, i < log->n_extract ? log->extract[i] : log->entries[++index]), 0);
     }
-    compaction_pass_learnt(pass, &index, &term);
-    for (size_t i = 0; i < log->n_extract || log->extracted < index; i++) {
+    for (size_t i = 0; i < log->n_extract || compaction_pass_filters_log(pass); i++) {
         struct entry *entry = i < log->n_extract ? log->extract[i] : entry_acquire(log->entries[++log->extracted]);
         assert_int_equal(compaction_pass_filter(pass, entry, &log->extract[n]), 0);
-        n += log->extract[n] != NULL;
+        if (log->extract[n] != NULL) {
+            log->extract[n++]->index += ENTRY_EXTRACT_INDEX;
+        }
         entry_release(entry);
     }
     log->n_extract = n;
-    note = batch_index_describe(compaction_pass_result(pass), &size);
+    log->plain_end = 0;
+    note = batch_index_describe(compaction_pass_result(pass, &index, &term), &size);
     assert_int_equal(batch_index_extracted(&log->index, log->fsm, note, size, ENTRY_EXTRACT_INDEX, log->extracted + 1), 0);
     free(note);
     compaction_pass_free(pass);
@@ -158,8 +162,10 @@ static const char *after(struct log *log, int64_t ms)
     char *at = text;
 
     log->facts.now_ms += ms;
-    plan(log);
-    if (compaction_is_due(&log->index, log->fsm)) {
+    if (log->rules.segment_bytes != 0) {
+        plan(log);
+    }
+    if (compaction_is_due(&log->index, log->fsm) || log->plain_end > 0) {
         one_pass(log, COMPACTION_KEYS_MAX);
     }
     assert_false(compaction_is_due(&log->index, log->fsm));
@@ -296,6 +302,73 @@ static void deleted_records_leave_the_extract(void **state)
     assert_string_equal(after(log, 0), "");
 }
 
+static const char *after_plain_pass(struct log *log)
+{
+    log->rules.segment_bytes = 0;
+    log->plain_end = partition_fsm_last_stable(log->fsm);
+    return after(log, 0);
+}
+
+static void erase(struct log *log, char key)
+{
+    struct erase_keys keys = {.secret = {log->last, 2}, .n = 1};
+    struct erase_hash hash = erase_keys_hash(keys.secret, &key, 1);
+
+    keys.hashes = &hash;
+    apply(log, erasure_keys_entry(&keys));
+}
+
+static void a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow(void **state)
+{
+    struct log *log = *state;
+    struct aborted_transaction aborted;
+    uint64_t index;
+    uint64_t term;
+    size_t size;
+
+    append(log, "zab");
+    append_in_transaction(log, "xb");
+    end_transaction(log, false);
+    for (log->stamp.codec = CODEC_NONE; log->stamp.codec <= CODEC_ZSTD; log->stamp.codec++) {
+        append(log, log->stamp.codec == CODEC_NONE ? "x" : "xc");
+    }
+    log->stamp = RECORD_BATCH_PLAIN;
+    erase(log, 'x');
+    append(log, "Ax");
+    apply(log, partition_fsm_trim_entry(1));
+    assert_string_equal(after_plain_pass(log), "a1b2b4*5.c8c10c12c14A15x16");
+
+    /* A replica that is recovered with only the extract must know what was aborted. */
+    struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, 0, 0, 1);
+    uint8_t *note = batch_index_describe(compaction_pass_result(pass, &index, &term), &size);
+    struct partition_fsm *recovered = partition_fsm_new();
+    partition_fsm_skip(recovered, 17, 0);
+    assert_false(batch_index_note_aborted(note, size, 1, &aborted));
+    assert_true(batch_index_note_aborted(note, size, 0, &aborted));
+    assert_int_equal(partition_fsm_skip_aborted(recovered, &aborted), 0);
+    assert_int_equal(transactions_aborted(partition_fsm_transactions(recovered), &size)->first_offset, 3);
+    partition_fsm_free(recovered);
+    free(note);
+    compaction_pass_free(pass);
+
+    log->rules.segment_bytes = 1;
+    assert_string_equal(after(log, 0), "b2*5c14A15x16");
+}
+
+static void a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag(void **state)
+{
+    struct log *log = *state;
+
+    log->rules = (struct compaction_rules){1 << 20, 60000, 100, INT64_MAX, 1000000, 1000};
+    append(log, "aa");
+    log->facts.overdue_end = 2;
+    assert_string_equal(after(log, 99), "");
+    assert_string_equal(after(log, 1), "a1");
+    append(log, "a");
+    log->facts.overdue_end = 3;
+    assert_string_equal(after(log, 100), "a2");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -309,6 +382,8 @@ int main(void)
         TEST(open_and_aborted_transactions_replace_nothing),
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
         TEST(deleted_records_leave_the_extract),
+        TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
+        TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

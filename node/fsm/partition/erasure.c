@@ -1,0 +1,301 @@
+#include "node/fsm/partition/erasure.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/partition/partition_state.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
+
+#define COMMAND_VERSION 7
+
+const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm *p)
+{
+    return &p->erasure;
+}
+
+/* ---- keys -------------------------------------------------------------------------------------------------------- */
+
+const struct erase_request *erasure_find(const struct partition_erasure *e, const struct erase_keys *keys)
+{
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        if (memcmp(e->requests[i].keys.secret, keys->secret, sizeof keys->secret) == 0) {
+            return &e->requests[i];
+        }
+    }
+    return NULL;
+}
+
+bool erasure_has_room(const struct partition_erasure *e, uint32_t n_keys)
+{
+    return e->n_requests < ERASE_PENDING_REQUESTS_MAX && e->n_keys + n_keys <= ERASE_PENDING_KEYS_MAX;
+}
+
+bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size)
+{
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        const struct erase_request *request = &e->requests[i];
+        if ((offset < request->end || MUTANT(ERASE_IGNORES_END)) && erase_keys_match(&request->keys, key, size)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds @request with a copy of @hashes, which need not be aligned. */
+static int add_request(struct partition_erasure *e, struct erase_request request, const void *hashes)
+{
+    struct erase_request *requests = realloc(e->requests, (e->n_requests + 1) * sizeof *requests);
+
+    if (requests == NULL) {
+        return ERR_NOMEM;
+    }
+    e->requests = requests;
+    request.keys.hashes = malloc(request.keys.n * sizeof *request.keys.hashes);
+    if (request.keys.hashes == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(request.keys.hashes, hashes, request.keys.n * sizeof *request.keys.hashes);
+    e->requests[e->n_requests++] = request;
+    e->n_keys += request.keys.n;
+    return 0;
+}
+
+static void forget_requests(struct partition_erasure *e, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        e->n_keys -= e->requests[i].keys.n;
+        free(e->requests[i].keys.hashes);
+    }
+    e->n_requests -= n;
+    if (n > 0) {
+        memmove(e->requests, e->requests + n, e->n_requests * sizeof *e->requests);
+    }
+}
+
+int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from)
+{
+    int rv = 0;
+
+    *to = *from;
+    to->requests = NULL;
+    to->n_requests = 0;
+    to->n_keys = 0;
+    for (uint32_t i = 0; i < from->n_requests && rv == 0; i++) {
+        rv = add_request(to, from->requests[i], from->requests[i].keys.hashes);
+    }
+    return rv;
+}
+
+void erasure_close(struct partition_erasure *e)
+{
+    forget_requests(e, e->n_requests);
+    free(e->requests);
+}
+
+int erasure_take_keys(struct partition_fsm *p, const Cairn__Command__PartitionEraseKeys *m, bool is_command)
+{
+    struct erase_request request = {.keys.n = (uint32_t)(m->hashes.len / sizeof(struct erase_hash)),
+                                    .end = is_command ? p->high_watermark : m->end,
+                                    .round = is_command ? 0 : m->round};
+
+    if (m->secret.len != sizeof request.keys.secret || m->hashes.len % sizeof(struct erase_hash) != 0 ||
+        request.keys.n == 0 || request.keys.n > ERASE_KEYS_MAX || request.end > p->high_watermark) {
+        return ERR_MALFORMED;
+    }
+    memcpy(request.keys.secret, m->secret.data, sizeof request.keys.secret);
+    if (erasure_find(&p->erasure, &request.keys) != NULL || !erasure_has_room(&p->erasure, request.keys.n)) {
+        return 0;
+    }
+    return add_request(&p->erasure, request, m->hashes.data);
+}
+
+Cairn__Command__PartitionEraseKeys erasure_keys_message(const struct erase_request *request)
+{
+    Cairn__Command__PartitionEraseKeys m = CAIRN__COMMAND__PARTITION_ERASE_KEYS__INIT;
+    const struct erase_keys *keys = &request->keys;
+
+    m.secret = (ProtobufCBinaryData){sizeof keys->secret, (uint8_t *)(uintptr_t)keys->secret};
+    m.hashes = (ProtobufCBinaryData){keys->n * sizeof *keys->hashes, (uint8_t *)keys->hashes};
+    m.end = request->end;
+    m.round = request->round;
+    return m;
+}
+
+struct entry *erasure_keys_entry(const struct erase_keys *keys)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    struct erase_request request = {.keys = *keys};
+    Cairn__Command__PartitionEraseKeys m = erasure_keys_message(&request);
+
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS;
+    c.erase_keys = &m;
+    return partition_command_entry(&c);
+}
+
+/* ---- rounds ------------------------------------------------------------------------------------------------------ */
+
+struct entry *erasure_round_entry(const struct erase_order *order)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionErase m = CAIRN__COMMAND__PARTITION_ERASE__INIT;
+
+    m.round = order->round;
+    m.clean_round = order->clean_round;
+    m.id = order->id;
+    m.start = order->start;
+    m.index = order->index;
+    m.once_ms = order->once_ms;
+    m.compacts = order->compacts;
+    c.version = COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE;
+    c.erase = &m;
+    return partition_command_entry(&c);
+}
+
+/* Returns whether there are new ones. */
+static bool activate_requests(struct partition_erasure *e, const Cairn__Command__PartitionErase *c)
+{
+    bool any = false;
+
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        if (e->requests[i].round == 0) {
+            e->requests[i].round = c->round;
+            any = true;
+        }
+    }
+    e->id = any ? c->id : e->id;
+    return any;
+}
+
+/* Returns whether snapshots may have hashes of deleted records that once.by no longer needs. */
+static bool follow_once(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, bool has_deleted)
+{
+    struct partition_erasure *e = &p->erasure;
+    uint64_t floor = p->once == NULL ? UINT64_MAX : p->once->floor;
+
+    if (has_deleted && p->once != NULL) {
+        e->once_end = p->once->recent.end;
+    }
+    e->once_ms = floor >= e->once_end ? INT64_MAX : c->once_ms;
+    if (e->once_floor >= MIN(floor, e->once_end)) {
+        return false;
+    }
+    e->once_floor = MIN(floor, e->once_end);
+    return !MUTANT(ERASE_KEEPS_ONCE_SNAPSHOT);
+}
+
+/* A partition in which nothing was deleted since the last round keeps its goal, so its replicas stay clean. */
+static void begin_round(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, uint64_t index)
+{
+    struct partition_erasure *e = &p->erasure;
+    bool has_new_keys = c->round > e->round && activate_requests(e, c);
+    bool has_old_hashes = e->id != 0 && !erasure_has_active_keys(e);
+    int64_t compacted = c->compacts ? p->high_watermark : p->marks.end;
+    bool is_compacted = compacted > MAX(e->compacted, c->start);
+    bool has_old_values = follow_once(p, c, has_new_keys || is_compacted || c->start > e->start);
+    uint64_t goal = c->start > e->start ? MIN(c->index, index) : 0;
+
+    if (has_new_keys || has_old_hashes || is_compacted || has_old_values) {
+        goal = index;
+    }
+    if (goal > e->index) {
+        e->index = goal;
+        e->border_index = index;
+        e->border = p->high_watermark;
+    }
+    e->round = c->round;
+    e->compacts = c->compacts;
+    e->start = MAX(e->start, c->start);
+    e->compacted = compacted;
+    e->expired = c->compacts ? p->high_watermark : p->marks.expired;
+    e->id = has_old_hashes ? 0 : e->id;
+}
+
+int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, uint64_t index)
+{
+    struct partition_erasure *e = &p->erasure;
+    uint64_t clean_round = MUTANT(ERASE_FORGETS_KEYS_EARLY) ? c->round : c->clean_round;
+    uint32_t n = 0;
+
+    if (c->id == 0 || c->start < 0 || c->start > p->log_start) {
+        return ERR_MALFORMED;
+    }
+    while (n < e->n_requests && e->requests[n].round != 0 && e->requests[n].round <= clean_round) {
+        n++;
+    }
+    forget_requests(e, n);
+    if (c->round > e->round || (c->round == e->round && e->compacts && !c->compacts)) {
+        begin_round(p, c, index);
+    }
+    return 0;
+}
+
+/* The rounds of another cluster mean nothing here, and the log may have been cut elsewhere. */
+void erasure_restored(struct partition_erasure *e)
+{
+    *e = (struct partition_erasure){.id = e->id, .requests = e->requests, .n_requests = e->n_requests, .n_keys = e->n_keys};
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        e->requests[i].round = 0;
+    }
+}
+
+/* ---- snapshots --------------------------------------------------------------------------------------------------- */
+
+Cairn__Command__PartitionErase erasure_message(const struct partition_erasure *e)
+{
+    Cairn__Command__PartitionErase m = CAIRN__COMMAND__PARTITION_ERASE__INIT;
+
+    m.round = e->round;
+    m.compacts = e->compacts;
+    m.index = e->index;
+    m.border_index = e->border_index;
+    m.border = e->border;
+    m.start = e->start;
+    m.compacted = e->compacted;
+    m.expired = e->expired;
+    m.id = e->id;
+    m.once_end = e->once_end;
+    m.once_floor = e->once_floor;
+    m.once_ms = e->once_ms;
+    return m;
+}
+
+int erasure_restore(struct partition_fsm *p, const Cairn__Command__PartitionErase *m)
+{
+    if (m->index > m->border_index || m->border > p->high_watermark || m->start > p->log_start ||
+        m->compacted > p->high_watermark || m->expired > m->compacted) {
+        return ERR_MALFORMED;
+    }
+    p->erasure = (struct partition_erasure){.round = m->round,
+                                            .compacts = m->compacts,
+                                            .index = m->index,
+                                            .border_index = m->border_index,
+                                            .border = m->border,
+                                            .start = m->start,
+                                            .compacted = m->compacted,
+                                            .expired = m->expired,
+                                            .id = m->id,
+                                            .once_end = m->once_end,
+                                            .once_floor = m->once_floor,
+                                            .once_ms = m->once_ms};
+    return 0;
+}
+
+uint32_t erasure_digest(const struct partition_erasure *e, uint32_t crc)
+{
+    uint64_t words[] = {e->round,           e->compacts,            e->index,
+                        e->border_index,    (uint64_t)e->border,    e->id,
+                        (uint64_t)e->start, (uint64_t)e->compacted, (uint64_t)e->expired,
+                        e->once_end,        e->once_floor,          (uint64_t)e->once_ms};
+
+    crc = e->round == 0 ? crc : crc32c(crc, words, sizeof words);
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        const struct erase_request *r = &e->requests[i];
+        uint64_t more[] = {r->keys.secret[0], r->keys.n, (uint64_t)r->end, r->round};
+        crc = crc32c(crc, more, sizeof more);
+    }
+    return crc;
+}

@@ -1,0 +1,70 @@
+/* What a partition's replicas must remove from their logs for the newest round of erasure, and the keys that are to be
+ * erased. It is part of the replicated state. node/shard/erase/README.md explains the steps of a round. */
+#ifndef CAIRN_FSM_ERASURE_H
+#define CAIRN_FSM_ERASURE_H
+
+#include "node/fsm/partition/erase_keys.h"
+#include "node/fsm/partition/partition_fsm.h"
+
+/* What the leader knows when it learns of a round. */
+struct erase_order {
+    uint64_t round;       /* it counts only if it is new, or if the topic is no longer compacted */
+    uint64_t clean_round; /* all replicas have erased the keys of this round and of earlier ones */
+    uint64_t id;          /* random, not 0 */
+    int64_t start;        /* the log start; ... */
+    uint64_t index;       /* ... no entry after this one has records before it */
+    int64_t once_ms;      /* the time of the oldest value that once.by remembers */
+    bool compacts;
+};
+
+struct erase_request {
+    struct erase_keys keys;
+    int64_t end;    /* records from this offset on stay */
+    uint64_t round; /* the first one that covers it; 0: none yet */
+};
+
+/* Zeroed: no round has reached the partition. */
+struct partition_erasure {
+    uint64_t round;
+    bool compacts;
+    /* A clean replica has no entry up to @index. It can always cut its log after the command at @border_index, which
+     * was applied at the offset @border. */
+    uint64_t index;
+    uint64_t border_index;
+    int64_t border;
+    /* Its extract has no record before @start, each key at most once before @compacted, and no tombstone before
+     * @expired. While requests are active, it was made by a pass that knew @id. */
+    int64_t start;
+    int64_t compacted;
+    int64_t expired;
+    uint64_t id; /* 0: no snapshot has hashes of keys that were erased */
+    /* Values of once.by with numbers below @once_end may be those of deleted records. A clean replica's snapshots have
+     * none below @once_floor, and none that is older than @once_ms. */
+    uint64_t once_end;
+    uint64_t once_floor;
+    int64_t once_ms;
+    struct erase_request *requests; /* oldest first, so the active ones, which have a round, come first */
+    uint32_t n_requests;
+    uint32_t n_keys;
+};
+
+static inline bool erasure_has_active_keys(const struct partition_erasure *e)
+{
+    return e->n_requests > 0 && e->requests[0].round != 0;
+}
+
+const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm *p);
+/* NULL: no request with the secret of @keys is pending. */
+const struct erase_request *erasure_find(const struct partition_erasure *e, const struct erase_keys *keys);
+bool erasure_has_room(const struct partition_erasure *e, uint32_t n_keys); /* else the command changes nothing */
+/* Whether the record with this offset and key is to be erased. */
+bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size);
+/* Errors: ERR_NOMEM. Close @to in any case. */
+int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from) MUST_USE;
+void erasure_close(struct partition_erasure *e);
+
+/* The commands. NULL: out of memory. */
+struct entry *erasure_round_entry(const struct erase_order *order);
+struct entry *erasure_keys_entry(const struct erase_keys *keys);
+
+#endif

@@ -1,0 +1,266 @@
+#include "node/shard/erase/erase_partition.h"
+
+#include <sys/param.h>
+
+#include "node/fsm/partition/compaction_pass.h"
+#include "node/fsm/partition/erasure.h"
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/once/once.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/group/snapshot/cut.h"
+
+/* The index of a larger extract might not fit into its head. */
+#define ERASE_PARTITION_MAX_BYTES (INT64_C(1) << 40)
+
+static bool is_frozen(const struct partition *p)
+{
+    return follow_state_of(p->fsm)->frozen;
+}
+
+/* ---- the leader's commands --------------------------------------------------------------------------------------- */
+
+/* No later entry has a record before the log start. */
+static uint64_t last_deleted_index(const struct partition *p)
+{
+    const struct batch_index *b = &p->index;
+    int64_t start = partition_fsm_log_start(p->fsm);
+    size_t i = batch_index_log_begin(b);
+
+    if (start <= b->extract.end) {
+        return group_extract(p->replica.group)->index;
+    }
+    i += i < b->n && b->parts[i].base_offset < start;
+    return i < b->n ? b->parts[i].index - 1 : UINT64_MAX;
+}
+
+struct entry *erase_partition_command(struct partition *p, const struct erase_rounds *rounds)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    bool compacts = p->settings.compaction.segment_bytes != 0;
+    bool is_covered = rounds->newest > rounds->clean && p->replica.id < rounds->group_end;
+    bool begins = is_covered && (rounds->newest > e->round || (e->compacts && !compacts));
+    bool forgets = erasure_has_active_keys(e) && (e->requests[0].round <= rounds->clean || MUTANT(ERASE_FORGETS_KEYS_EARLY));
+
+    if ((!begins && !forgets) || partition_check_leading(p) != 0 || p->settings.message_max_bytes == 0 || is_frozen(p)) {
+        return NULL;
+    }
+    struct erase_order order = {.round = begins ? rounds->newest : e->round,
+                                .clean_round = rounds->clean,
+                                .id = env_random(p->replica.shard->env) | 1,
+                                .start = partition_fsm_log_start(p->fsm),
+                                .index = last_deleted_index(p),
+                                .once_ms = once_oldest_ms(p, UINT64_MAX),
+                                .compacts = begins ? compacts : e->compacts};
+    return erasure_round_entry(&order);
+}
+
+/* ---- becoming clean ---------------------------------------------------------------------------------------------- */
+
+static bool has_room_to_copy(const struct partition *p, int64_t end)
+{
+    struct wal_space space;
+
+    wal_space(p->replica.shard->wal, &space);
+    return space.used_bytes - space.dead_bytes + (uint64_t)compactor_copy_bytes(p, end) <=
+           space.limit_bytes + space.kept_bytes;
+}
+
+static enum erase_reason pass_reason(const struct partition *p)
+{
+    if (p->compaction_error == ERR_NO_SPACE) {
+        return ERASE_FULL;
+    }
+    if (group_rotten(p->replica.group) > 0) {
+        return ERASE_UNREADABLE;
+    }
+    return p->compaction_error == 0 || p->compaction_error == ERR_BUSY ? ERASE_COPYING : ERASE_COPY_FAILED;
+}
+
+/* Ask for a pass whose extract reaches the offset @end. Room is kept for it only if producers still have some then. */
+static enum erase_reason copy(struct partition *p, int64_t end)
+{
+    if (end > partition_fsm_last_stable(p->fsm) && end > p->index.extract.end && !MUTANT(ERASE_PASSES_STABLE)) {
+        return ERASE_TRANSACTION;
+    }
+    if (p->plain_end == 0 && !has_room_to_copy(p, end)) {
+        return ERASE_FULL;
+    }
+    p->plain_end = MAX(p->plain_end, end);
+    compactor_measure(p);
+    compactor_consider(p);
+    return pass_reason(p);
+}
+
+static enum erase_reason compaction_reason(const struct partition *p, int64_t end)
+{
+    if (partition_fsm_marks(p->fsm)->end >= end) {
+        return pass_reason(p);
+    }
+    if (partition_fsm_last_stable(p->fsm) < end) {
+        return ERASE_TRANSACTION;
+    }
+    return p->settings.compaction.lag_min_ms > 0 ? ERASE_MIN_LAG : ERASE_COPYING;
+}
+
+static bool uploads(const struct partition *p)
+{
+    return p->settings.tier.copies && partition_fsm_erasure(p->fsm)->n_requests == 0 &&
+           partition_fsm_marks(p->fsm)->end <= partition_fsm_log_start(p->fsm);
+}
+
+/* The offset up to which the records must leave the log, so that it can be cut at the entry @index. 0: they have left. */
+static int64_t end_to_move(const struct partition *p, uint64_t index)
+{
+    const struct batch_index *b = &p->index;
+    size_t first = batch_index_log_begin(b);
+    size_t i = first;
+
+    while (i < b->n && b->parts[i].index <= index) {
+        i++;
+    }
+    if (i == first) {
+        return 0;
+    }
+    return i < b->n ? b->parts[i].base_offset : partition_fsm_high_watermark(p->fsm);
+}
+
+static enum erase_reason cut_log(struct partition *p, const struct erase_rounds *rounds)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    int64_t end = end_to_move(p, group_cut_after(p->replica.group, e->index));
+
+    if (end == 0) {
+        return ERASE_CUTTING;
+    }
+    if (rounds->copy_in_ms > 0 && !erasure_has_active_keys(e)) {
+        return ERASE_RETENTION;
+    }
+    return uploads(p) && end <= e->border ? ERASE_UPLOADS : copy(p, end);
+}
+
+static bool has_deleted_records(const struct batch_extract *x, const struct partition_erasure *e)
+{
+    bool has_keys = erasure_has_active_keys(e) && x->erasure != e->id && !MUTANT(ERASE_TRUSTS_COPIED_EXTRACT);
+
+    return has_keys || (x->start < e->start && !MUTANT(ERASE_KEEPS_EXTRACT));
+}
+
+/* The ticket of the replica's pass, unless that began too early to leave out all that the round covers. */
+static uint64_t clean_ticket(const struct partition *p)
+{
+    const struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
+
+    return c->partition == p && compaction_pass_knows(c->pass, partition_fsm_erasure(p->fsm)) ? c->ticket : 0;
+}
+
+enum erase_reason erase_partition_step(struct partition *p, const struct erase_rounds *rounds)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    const struct batch_extract *x = &p->index.extract;
+    bool is_passing = shard_partitions(p->replica.shard)->compactor.partition == p;
+
+    if (e->round < rounds->newest || p->settings.message_max_bytes == 0) {
+        return is_frozen(p) ? ERASE_FROZEN : ERASE_BEHIND;
+    }
+    /* A leader goes on for its followers when it is clean itself. */
+    p->overdue_end = uploads(p) && rounds->copy_in_ms == 0 ? e->border : e->compacted;
+    if (p->replica.ready && (p->overdue_end > partition_fsm_local_start(p->fsm))) {
+        partition_retention_due(p);
+    }
+    if (MAX(x->compacted, partition_fsm_log_start(p->fsm)) < e->compacted) {
+        return compaction_reason(p, e->compacted);
+    }
+    if (is_passing && clean_ticket(p) == 0) {
+        return ERASE_COPYING;
+    }
+    if (!group_is_cut_after(p->replica.group, e->index, clean_ticket(p))) {
+        return cut_log(p, rounds);
+    }
+    if (x->bytes > 0 && (has_deleted_records(x, e) || MAX(x->compacted, x->start) < e->compacted)) {
+        return copy(p, x->end);
+    }
+    if (e->index == e->border_index) {
+        group_raise_cleaned(p->replica.group, MIN(x->compacted, e->border));
+    }
+    bool has_tombstones = x->passing_end > 0 && x->passing_begin < e->expired && !MUTANT(ERASE_KEEPS_TOMBSTONES);
+    return has_tombstones ? ERASE_TOMBSTONES : ERASE_NOT_HELD;
+}
+
+/* Its files may begin before the floor, because each replica merges them by itself. */
+int64_t erase_partition_once_ms(const struct partition *p)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    int64_t own_ms = once_oldest_ms(p, e->once_end);
+
+    return e->round == 0 ? own_ms : MIN(own_ms, e->once_ms);
+}
+
+/* ---- keys -------------------------------------------------------------------------------------------------------- */
+
+static int refuse(struct erase_submit *submit, int error, const char *text)
+{
+    submit->text = text;
+    return error;
+}
+
+static int refuse_as_too_many(struct erase_submit *submit)
+{
+    return refuse(submit, ERR_TOO_BIG, "too many keys are waiting to be erased: repeat this when the round has ended");
+}
+
+static void submitted(struct group_proposal *proposal, int status)
+{
+    struct erase_submit *submit = container_of(proposal, struct erase_submit, proposal);
+    const struct partition *p = status == 0 ? partition_find(submit->op.shard, submit->group) : NULL;
+    const struct erase_request *request = p == NULL ? NULL : erasure_find(partition_fsm_erasure(p->fsm), submit->keys);
+
+    submit->error = status == 0 && request == NULL ? refuse_as_too_many(submit) : status;
+    submit->end = request == NULL ? -1 : request->end;
+    shard_op_complete(&submit->op);
+}
+
+static int propose_keys(struct partition *p, struct erase_submit *submit)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    int rv = partition_check_leading(p);
+
+    if (rv != 0 || p->settings.message_max_bytes == 0) {
+        return rv != 0 ? rv : ERR_LEADER_NOT_READY;
+    }
+    if (submit->keys->n == 0 || submit->keys->n > ERASE_KEYS_MAX) {
+        return refuse(submit, ERR_INVALID, "the request has no keys, or too many");
+    }
+    if (p->settings.tier.enabled || partition_fsm_tier(p->fsm)->n > 0) {
+        return refuse(submit, ERR_INVALID, "keys cannot be erased from a tiered topic");
+    }
+    if (is_frozen(p)) {
+        return refuse(submit, ERR_INVALID, "the topic is being restored: finish the restore first");
+    }
+    if (batch_index_bytes(&p->index) > ERASE_PARTITION_MAX_BYTES) {
+        return refuse(submit, ERR_TOO_BIG, "keys cannot be erased from a partition of more than 1 TiB");
+    }
+    if (erasure_find(e, submit->keys) == NULL && !erasure_has_room(e, submit->keys->n)) {
+        return refuse_as_too_many(submit);
+    }
+    struct entry *entry = erasure_keys_entry(submit->keys);
+    submit->proposal = (struct group_proposal){.entry = entry, .done = submitted};
+    rv = entry == NULL ? ERR_NOMEM : group_propose(p->replica.group, &submit->proposal);
+    if (rv != 0) {
+        entry_release(entry);
+    }
+    return rv;
+}
+
+void erase_submit_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_submit *submit = container_of(op, struct erase_submit, op);
+    struct partition *p = partition_find(shard, submit->group);
+
+    submit->text = "";
+    int rv = p == NULL ? ERR_UNKNOWN_TOPIC : propose_keys(p, submit);
+    if (rv != 0) {
+        submit->error = rv;
+        shard_op_complete(op);
+    }
+}
