@@ -25,7 +25,7 @@ static int usage(void)
         "       cairn-sim --seed N --partial SCENE|any [--nodes 3..7] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --full [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
-        "Each kind of run but the last two also takes --backup and --tier.\n"
+        "Each kind of run but the last two also takes --backup, --tier and --erase.\n"
         "S: at least %d\n"
         "LIST: "
 #define X(name, many) #name ","
@@ -56,60 +56,26 @@ int main(int argc, char **argv)
     bool schedule = false;
     bool streams = false;
     bool full = false;
+    const struct {
+        const char *name;
+        bool *value;
+    } flags[] = {
+        {"--trace", &params.trace},       {"--light", &params.light}, {"--once", &once},
+        {"--schedule", &schedule},        {"--streams", &streams},    {"--full", &full},
+        {"--backup", &params.backup},     {"--tier", &params.tier},   {"--erase", &params.erase},
+        {"--moves", &params.moves},       {"--zones", &params.zones}, {"--grow", &params.grow},
+        {"--renewals", &params.renewals}, {"--members", &params.members},
+    };
     int rv;
 
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
-        if (strcmp(argv[i], "--trace") == 0) {
-            params.trace = true;
-            continue;
+        size_t flag = 0;
+        while (flag < sizeof flags / sizeof *flags && strcmp(argv[i], flags[flag].name) != 0) {
+            flag++;
         }
-        if (strcmp(argv[i], "--light") == 0) {
-            params.light = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--once") == 0) {
-            once = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--schedule") == 0) {
-            schedule = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--streams") == 0) {
-            streams = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--full") == 0) {
-            full = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--backup") == 0) {
-            params.backup = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--tier") == 0) {
-            params.tier = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--moves") == 0) {
-            params.moves = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--renewals") == 0) {
-            params.renewals = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--zones") == 0) {
-            params.zones = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--grow") == 0) {
-            params.grow = true;
-            continue;
-        }
-        if (strcmp(argv[i], "--members") == 0) {
-            params.members = true;
+        if (flag < sizeof flags / sizeof *flags) {
+            *flags[flag].value = true;
             continue;
         }
         if (strcmp(argv[i], "--mutants") == 0) {

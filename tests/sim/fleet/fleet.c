@@ -11,6 +11,7 @@
 #include "node/shard/shard_internal.h"
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet/fleet_backup.h"
+#include "tests/sim/fleet/fleet_erase.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/fleet/fleet_renewals.h"
 #include "tests/sim/fleet/fleet_zones.h"
@@ -741,11 +742,13 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
         fleet_members_start(c);
     }
     fleet_backup_start(c, false);
+    fleet_erase_start(c);
     (params->zones ? fleet_zones_run : safety)(c);
     if (c->workload.members) {
         fleet_members_settle(c);
     }
     liveness(c);
+    fleet_erase_end(c);
     fleet_backup_end(c);
     verify(c, "v0");
     if (!params->zones) {
@@ -757,6 +760,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     }
     fleet_check_sends(c);
     fleet_backup_free(c);
+    fleet_erase_free(c);
     result->hash = sim_world_hash(c->world);
     result->events = sim_world_events(c->world);
     result->virtual_ns = sim_world_now(c->world);

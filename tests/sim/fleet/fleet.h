@@ -46,6 +46,7 @@ struct fleet_params {
     bool renewals; /* replicas move to other shards of their nodes */
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool backup; /* fleet_backup.h */
+    bool erase;  /* fleet_erase.h */
     bool tier;   /* fleet_tier.h */
 };
 

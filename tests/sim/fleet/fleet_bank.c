@@ -6,6 +6,7 @@
 
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_backup.h"
+#include "tests/sim/fleet/fleet_erase.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
 #include "node/service/txn/service_txn.h"
@@ -278,7 +279,8 @@ void bank_form(struct bank *b)
         oracle_violation(c->oracle, "bank: the cluster does not form");
     }
     (void)sim_node_call(c->nodes[0].machine, create_coordinators, b);
-    fleet_backup_start(c, c->workload.outage_ns == 0);
+    fleet_backup_start(c, c->workload.outage_ns == 0 && !c->params->erase);
+    fleet_erase_start(c);
 }
 
 static void run(struct fleet *c, const struct client_kind *client)
@@ -330,11 +332,13 @@ void bank_end(struct bank *b, struct fleet_result *result)
 {
     struct fleet *c = &b->fleet;
 
+    fleet_erase_end(c);
     fleet_backup_end(c);
     for (unsigned i = 0; i < NODES; i++) {
         sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
     }
     fleet_backup_free(c);
+    fleet_erase_free(c);
     *result = (struct fleet_result){.hash = sim_world_hash(c->world),
                                     .events = sim_world_events(c->world),
                                     .virtual_ns = sim_world_now(c->world),

@@ -111,6 +111,7 @@ struct fleet {
     struct workload workload;
     struct fleet_members members;
     struct fleet_backup *backup; /* NULL: there is none */
+    struct fleet_erase *erase;   /* likewise */
     unsigned n;
     struct fleet_node nodes[ORACLE_NODES_MAX];
     unsigned n_machines;

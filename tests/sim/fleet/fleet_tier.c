@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/tier/tier.h"
+#include "tests/sim/fleet/fleet_erase.h"
 #include "tests/sim/oracle/oracle_tier.h"
 
 #define CAUGHT_UP_MS 3000 /* more than any segment.ms here */
@@ -22,14 +23,15 @@ void fleet_tier_open(struct fleet_tier *t, struct fleet *c)
 }
 
 /* NULL: there is none. */
-static const struct metadata_topic *next_topic(const struct metadata_fsm *m)
+static const struct metadata_topic *next_topic(const struct fleet *c, const struct metadata_fsm *m)
 {
     if (cluster_config_text(m, CLUSTER_CONFIG_BUCKET_URL)[0] == '\0') {
         return NULL;
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (!t->rules.tier.enabled && !t->rules.compacts && !t->tiering.was_compacted) {
+        if (!t->rules.tier.enabled && !t->rules.compacts && !t->tiering.was_compacted &&
+            !fleet_erase_keeps_local(c, t->name)) {
             return t;
         }
     }
@@ -66,7 +68,7 @@ static void propose(struct env *env, void *data)
     Cairn__Command__Setting *pointers[FLEET_TIER_CONFIGS];
     char values[FLEET_TIER_CONFIGS][24];
     struct fleet_tier_proposer *p = data;
-    const struct metadata_topic *t = next_topic(cluster_metadata(node_cluster(p->node->node)));
+    const struct metadata_topic *t = next_topic(p->tier->fleet, cluster_metadata(node_cluster(p->node->node)));
 
     if (t == NULL) {
         return;
@@ -94,7 +96,7 @@ void fleet_tier_configure(struct fleet_tier *t, unsigned i, const struct metadat
 {
     const struct fleet_node *n = &t->fleet->nodes[i];
 
-    if (next_topic(m) != NULL && t->proposers[i].life_ns != n->begun_ns) {
+    if (next_topic(t->fleet, m) != NULL && t->proposers[i].life_ns != n->begun_ns) {
         (void)sim_node_call(n->machine, propose, &t->proposers[i]);
     }
 }

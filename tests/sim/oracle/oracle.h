@@ -22,6 +22,8 @@
     X(leader_changes)     /* ... beside each group's first */                                                          \
     X(committed)          /* entries */                                                                                \
     X(truncated)          /* times that a log lost uncommitted entries to a leader's */                                \
+    X(erasure_searches)   /* of a disk or the bucket, after a round */                                                 \
+    X(erasure_gaps)       /* erased records that a reader has passed */                                                \
     X(tls_steps)          /* changes of peers.tls */                                                                   \
     X(digests)            /* states compared */                                                                        \
     X(snapshots)          /* states encoded, restored and compared */                                                  \

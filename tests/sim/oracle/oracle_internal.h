@@ -226,6 +226,7 @@ struct last_look {
 
 struct oracle {
     struct oracle_tier *tier; /* NULL: no topic is tiered */
+    struct oracle_erasure *erasure; /* NULL: nothing is erased */
     struct oracle_keys *keys; /* NULL: no partition is compacted */
     struct sim_world *world;
     uint64_t seed;

@@ -10,6 +10,7 @@
 #include "proto/record/record_marker.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 enum fate { OPEN, COMMITTED, ABORTED, MARKER };
@@ -212,7 +213,8 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
     const struct group_extract *x = &g->extracts.now;
     int64_t from;
 
-    if (o->keys == NULL && p != NULL && p->settings.compaction.segment_bytes != 0) {
+    if (o->keys == NULL && p != NULL && p->settings.compaction.segment_bytes != 0 &&
+        p->settings.compaction.segment_bytes != ERASURE_SEGMENT_BYTES) {
         o->keys = calloc(1, sizeof *o->keys);
         assert(o->keys != NULL);
         o->keys->group = r->group;

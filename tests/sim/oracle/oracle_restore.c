@@ -11,6 +11,7 @@
 #include "node/fsm/partition/transactions.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/record_marker.h"
+#include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #define NO_PRODUCER (-1)
@@ -144,6 +145,7 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
             }
             at++;
         } else if (!want->aborted && want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
+                   !oracle_is_erased(o, p->source_group, want->offset) &&
                    !is_compacted(source, i, partition_fsm_marks(p->fsm)->end)) {
             violation(o, p, "offset %" PRId64 " is missing", want->offset);
         }

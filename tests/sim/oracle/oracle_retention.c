@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/partition/retention.h"
 #include "proto/record/record_batch.h"
+#include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 /* The committed batches of one partition, in order. */
@@ -104,7 +105,7 @@ void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m)
 
     HASH_ITER (hh, o->groups, g, next) {
         const struct metadata_partition *p = metadata_fsm_partition_of_group(m, g->id);
-        if (p != NULL && !metadata_is_coordinator(g->id)) {
+        if (p != NULL && !metadata_is_coordinator(g->id) && !oracle_erasure_watches(o, g->id)) {
             struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic); /* those of the cluster's version */
             check_group(o, g, &rules);
         }

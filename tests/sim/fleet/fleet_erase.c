@@ -1,0 +1,574 @@
+#include "tests/sim/fleet/fleet_erase.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cluster/cluster.h"
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/shard/partition/partition_internal.h"
+#include "proto/native/operate.pb-c.h"
+#include "proto/native/queue.pb-c.h"
+#include "proto/record/record_builder.h"
+#include "tests/sim/fleet/fleet_backup.h"
+#include "tests/sim/oracle/oracle_erasure.h"
+
+#define TICK_MS 20
+#define REQUEST_MS 1000
+#define KEYS 6
+#define BATCH_RECORDS 4
+#define VALUE_BYTES 64
+#define PURGES_MAX 20
+#define REQUESTS_BEFORE_TIERING 2
+#define WORK_NS (3 * SIM_S) /* at least, also beside a short run */
+#define LIMIT_NS (200 * SIM_S)
+#define TEXT(text) ((char *)(uintptr_t)(text))
+
+enum topic { LEDGER, JOBS, PROFILES, CHARGES, TEMPORARY, TOPICS };
+
+static const struct {
+    const char *name;
+    const char *const settings[3][2];
+    size_t n;
+} topics[TOPICS] = {
+    [LEDGER] = {"erase-ledger", {{"retention.ms", "-1"}}, 1},
+    [JOBS] = {"erase-jobs", {{"retention.ms", "-1"}}, 1},
+    [PROFILES] = {"erase-profiles",
+                  {{"cleanup.policy", "compact"}, {"delete.retention.ms", "1500"}, {"segment.bytes", "777"}},
+                  3},
+    [CHARGES] = {"erase-charges", {{"retention.ms", "-1"}, {"once.by", "key"}, {"once.window.ms", "1000"}}, 3},
+    [TEMPORARY] = {"erase-temporary", {{"retention.ms", "-1"}}, 1},
+};
+
+/* A sequence of requests. */
+struct lane {
+    struct fleet_erase *erase;
+    void (*answered)(struct fleet_erase *e, const struct frame *frame); /* frame NULL: it has failed */
+    bool busy;
+};
+
+struct fleet_erase {
+    struct fleet *fleet;
+    struct sim_node *machine;
+    struct env *env;
+    struct client_net *net;
+    struct client_tick tick;
+    struct lane lanes[4];
+    bool writes;
+    bool has_deadline;
+    uint64_t wanted_after; /* a round must begin after this entry of the metadata; 0: none */
+    uint64_t searched[2];  /* the last rounds, for the disks and for the bucket */
+    uint64_t keys[TOPICS][KEYS];
+    unsigned purges;
+    unsigned requests; /* for keys of JOBS */
+    uint64_t read_group;
+    int64_t read_offset;
+    int64_t held;        /* the offset that the queue's member has to acknowledge */
+    uint64_t offsets[2]; /* the markers in the metadata of the last acknowledged commit, and of the one under way */
+    unsigned coordinators[2];
+    struct record_batch_stamp producer; /* producer_id -1: it needs a new epoch, which aborts its transaction */
+};
+
+/* That of the running node which has applied most. NULL: all are down. */
+static const struct metadata_fsm *metadata_of(const struct fleet *c)
+{
+    const struct metadata_fsm *newest = NULL;
+
+    for (unsigned i = 0; i < c->n; i++) {
+        const struct metadata_fsm *m = c->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(c->nodes[i].node));
+        if (m != NULL && metadata_fsm_index(m) >= oracle_committed(c->oracle, METADATA_GROUP)) {
+            newest = m;
+        }
+    }
+    return newest;
+}
+
+/* A topic with one partition, and what its leader knows. */
+struct target {
+    enum topic topic;
+    struct uuid id;
+    uint64_t group;
+    unsigned leader;
+    int64_t start;
+    int64_t end;
+};
+
+static bool find_target(const struct fleet_erase *e, const struct metadata_fsm *m, enum topic topic, struct target *out)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(m, topics[topic].name);
+
+    for (unsigned i = 0; t != NULL && i < e->fleet->n; i++) {
+        const struct fleet_node *n = &e->fleet->nodes[i];
+        struct shards *shards = n->node == NULL || n->stopping ? NULL : cluster_shards(node_cluster(n->node));
+        uint64_t group = t->partitions[0].group;
+        const struct partition *p = shards == NULL ? NULL : partition_find(shards_of_group(shards, group), group);
+        if (p != NULL && p->replica.ready) {
+            *out = (struct target){
+                topic, t->id, group, i + 1, partition_fsm_log_start(p->fsm), partition_fsm_high_watermark(p->fsm)};
+            oracle_erasure_watch(e->fleet->oracle, group, topic == PROFILES);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
+
+static void on_answer(void *data, int status, const struct frame *frame)
+{
+    struct lane *lane = data;
+
+    lane->busy = false;
+    if (lane->answered != NULL) {
+        lane->answered(lane->erase, status == 0 && frame->header.status == 0 ? frame : NULL);
+    }
+}
+
+/* @node 0: any. */
+static void ask(struct lane *lane, unsigned node, uint16_t call, const ProtobufCMessage *m, struct iovec payload,
+                void (*answered)(struct fleet_erase *e, const struct frame *frame))
+{
+    struct client_net *net = lane->erase->net;
+
+    node = node != 0 ? node : client_any_node(net);
+    lane->answered = answered;
+    lane->busy = node != 0 && client_request(net, node, call, m, payload.iov_base, payload.iov_len, 2 * REQUEST_MS,
+                                             on_answer, lane) == 0;
+    if (!lane->busy && answered != NULL) {
+        answered(lane->erase, NULL);
+    }
+}
+
+static ProtobufCBinaryData id_of(struct target *t)
+{
+    return (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+}
+
+static void draw_key(struct fleet_erase *e, enum topic topic, bool retires, uint8_t key[ERASURE_KEY_SIZE])
+{
+    key[0] = (uint8_t)client_random(e->net, KEYS);
+    uint64_t *marker = &e->keys[topic][key[0]];
+    *marker = *marker == 0 || topic == CHARGES ? env_random(e->env) : *marker;
+    memcpy(key + 1, marker, sizeof *marker);
+    *marker = retires ? 0 : *marker;
+}
+
+static void produce(struct lane *lane, struct target *t, struct record_batch_stamp stamp,
+                    void (*answered)(struct fleet_erase *e, const struct frame *frame))
+{
+    Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
+    Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
+    struct fleet_erase *e = lane->erase;
+    uint8_t batch[1000];
+    struct codec_scratch scratch;
+    struct record_builder b;
+    struct iovec bytes;
+
+    record_builder_init(&b, batch, sizeof batch);
+    for (unsigned i = 0; i < BATCH_RECORDS; i++) {
+        bool is_null = client_random(e->net, 8) == 0;
+        uint64_t value[VALUE_BYTES / sizeof(uint64_t)] = {env_random(e->env)};
+        uint8_t key[ERASURE_KEY_SIZE];
+        draw_key(e, t->topic, is_null, key);
+        int rv = record_builder_append(&b, key, sizeof key, value, is_null ? -1 : VALUE_BYTES, NULL, 0, env_wall_ms(e->env));
+        assert(rv == 0);
+    }
+    stamp.codec = client_random(e->net, 2) == 0 ? CODEC_NONE : (enum codec)client_random(e->net, CODEC_ZSTD + 1);
+    codec_scratch_init(&scratch, 0);
+    uint8_t *data;
+    int rv = record_builder_finish(&b, &stamp, &scratch, &data, &bytes.iov_len);
+    assert(rv == 0);
+    bytes.iov_base = data;
+    part.topic_id = id_of(t);
+    part.size = (uint32_t)bytes.iov_len;
+    m.partitions = &(Cairn__Native__ProducePartition *){&part};
+    m.n_partitions = 1;
+    m.timeout_ms = REQUEST_MS;
+    m.adds = stamp.producer_id >= 0;
+    m.transactional_id = TEXT(m.adds ? "eraser" : "");
+    ask(lane, t->leader, CALL_PRODUCE, &m.base, bytes, answered);
+    codec_scratch_close(&scratch);
+}
+
+/* ---- transactions ------------------------------------------------------------------------------------------------ */
+
+static void on_init(struct fleet_erase *e, const struct frame *frame)
+{
+    if (frame == NULL) {
+        e->coordinators[0] = (e->coordinators[0] + 1) % e->fleet->n;
+        return;
+    }
+    Cairn__Native__InitTransactionsResponse *m =
+        cairn__native__init_transactions_response__unpack(NULL, frame->header.message_length, frame->message);
+    assert(m != NULL);
+    e->producer = (struct record_batch_stamp){
+        .producer_id = m->producer_id, .producer_epoch = (int16_t)m->producer_epoch, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
+    cairn__native__init_transactions_response__free_unpacked(m, NULL);
+}
+
+static void on_written(struct fleet_erase *e, const struct frame *frame)
+{
+    e->producer.base_sequence += BATCH_RECORDS;
+    e->producer.producer_id = frame == NULL || client_random(e->net, 3) == 0 ? -1 : e->producer.producer_id;
+}
+
+static void on_committed(struct fleet_erase *e, const struct frame *frame)
+{
+    e->producer.producer_id = -1;
+}
+
+static void transact(struct lane *lane, struct target *t)
+{
+    Cairn__Native__InitTransactionsRequest init = CAIRN__NATIVE__INIT_TRANSACTIONS_REQUEST__INIT;
+    Cairn__Native__CommitTransactionRequest commit = CAIRN__NATIVE__COMMIT_TRANSACTION_REQUEST__INIT;
+    struct fleet_erase *e = lane->erase;
+
+    init.transactional_id = commit.transactional_id = TEXT("eraser");
+    init.producer_id = -1;
+    init.producer_epoch = -1;
+    init.timeout_ms = 3 * REQUEST_MS;
+    commit.producer_id = e->producer.producer_id;
+    commit.producer_epoch = e->producer.producer_epoch;
+    if (e->producer.producer_id < 0) {
+        ask(lane, e->coordinators[0] + 1, CALL_INIT_TRANSACTIONS, &init.base, (struct iovec){0}, on_init);
+    } else if (e->producer.base_sequence < 2 * BATCH_RECORDS) {
+        produce(lane, t, e->producer, on_written);
+    } else {
+        ask(lane, e->coordinators[0] + 1, CALL_COMMIT_TRANSACTION, &commit.base, (struct iovec){0}, on_committed);
+    }
+}
+
+/* ---- deleting ---------------------------------------------------------------------------------------------------- */
+
+static void on_offset(struct fleet_erase *e, const struct frame *frame)
+{
+    Cairn__Native__CommitOffsetsResponse *m =
+        frame == NULL ? NULL : cairn__native__commit_offsets_response__unpack(NULL, frame->header.message_length, frame->message);
+
+    if (m != NULL && m->n_offsets == 1 && m->offsets[0]->error == 0) {
+        oracle_erasure_deleted(e->fleet->oracle, e->offsets[0], "the metadata of an old offset");
+        e->offsets[0] = e->offsets[1];
+    } else {
+        e->coordinators[1] = (e->coordinators[1] + 1) % e->fleet->n;
+    }
+    cairn__native__commit_offsets_response__free_unpacked(m, NULL);
+}
+
+static void commit_offset(struct lane *lane, struct target *t)
+{
+    Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
+    Cairn__Native__CommitOffset offset = CAIRN__NATIVE__COMMIT_OFFSET__INIT;
+    struct fleet_erase *e = lane->erase;
+
+    e->offsets[1] = (env_random(e->env) & UINT64_C(0x3f3f3f3f3f3f3f3f)) | UINT64_C(0x4040404040404040); /* text */
+    offset.topic_id = id_of(t);
+    offset.metadata = (ProtobufCBinaryData){sizeof e->offsets[1], (uint8_t *)&e->offsets[1]};
+    m.group = TEXT("eraser");
+    m.generation = -1;
+    m.offsets = &(Cairn__Native__CommitOffset *){&offset};
+    m.n_offsets = 1;
+    ask(lane, e->coordinators[1] + 1, CALL_COMMIT_OFFSETS, &m.base, (struct iovec){0}, on_offset);
+}
+
+static void find_coordinators(struct lane *lane)
+{
+    Cairn__Native__FindCoordinatorRequest m = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
+
+    m.groups = &(char *){TEXT("eraser")};
+    m.n_groups = 1;
+    ask(lane, 0, CALL_FIND_COORDINATOR, &m.base, (struct iovec){0}, NULL);
+}
+
+static void delete_records(struct lane *lane, struct target *t)
+{
+    Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
+    Cairn__Native__DeleteRecordsPartition part = CAIRN__NATIVE__DELETE_RECORDS_PARTITION__INIT;
+
+    part.topic_id = id_of(t);
+    part.offset = t->start + (int64_t)client_random(lane->erase->net, (uint64_t)((t->end - t->start) / 2) + 1);
+    part.offset = lane->erase->fleet->params->tier ? -1 : part.offset; /* a part of a segment would stay */
+    m.partitions = &(Cairn__Native__DeleteRecordsPartition *){&part};
+    m.n_partitions = 1;
+    ask(lane, t->leader, CALL_DELETE_RECORDS, &m.base, (struct iovec){0}, NULL);
+}
+
+static void on_erased(struct fleet_erase *e, const struct frame *frame)
+{
+    e->requests += frame != NULL;
+}
+
+static void erase_key(struct lane *lane, enum topic topic)
+{
+    Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    uint8_t key[ERASURE_KEY_SIZE];
+
+    draw_key(lane->erase, topic, false, key);
+    m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    m.topics = &(char *){TEXT(topics[topic].name)};
+    m.n_topics = 1;
+    m.keys = &(ProtobufCBinaryData){sizeof key, key};
+    m.n_keys = 1;
+    ask(lane, 0, CALL_ERASE, &m.base, (struct iovec){0}, topic == JOBS ? on_erased : NULL);
+}
+
+static void purge(struct lane *lane, struct target *t)
+{
+    Cairn__Native__DeleteTopicRequest m = CAIRN__NATIVE__DELETE_TOPIC_REQUEST__INIT;
+
+    m.topic_id = id_of(t);
+    m.timeout_ms = REQUEST_MS;
+    m.purge = true;
+    lane->erase->purges++;
+    (void)oracle_part(lane->erase->fleet->oracle, &t->id, 0, t->group);
+    oracle_topic_doomed(lane->erase->fleet->oracle, &t->id);
+    ask(lane, 0, CALL_DELETE_TOPIC, &m.base, (struct iovec){0}, NULL);
+}
+
+static void begin_round(struct lane *lane, const struct metadata_fsm *metadata)
+{
+    Cairn__Native__ClusterConfigRequest config = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    Cairn__Native__KeyValue deadline = CAIRN__NATIVE__KEY_VALUE__INIT;
+    Cairn__Native__EraseRequest now = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+
+    deadline.key = TEXT("erase.deadline.ms");
+    deadline.value = TEXT("15000");
+    config.changes = &(Cairn__Native__KeyValue *){&deadline};
+    config.n_changes = 1;
+    config.timeout_ms = REQUEST_MS;
+    now.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW;
+    if (!lane->erase->has_deadline || lane->erase->wanted_after != 0) {
+        ask(lane, 0, CALL_ERASE, &now.base, (struct iovec){0}, NULL);
+    } else if (cluster_config_number(metadata, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+        ask(lane, 0, CALL_CLUSTER_CONFIG, &config.base, (struct iovec){0}, NULL);
+    }
+}
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+static void on_fetched(struct fleet_erase *e, const struct frame *frame)
+{
+    if (frame != NULL) {
+        oracle_erasure_read(e->fleet->oracle, e->read_group, e->read_offset, frame->payload, frame->header.payload_length);
+    }
+}
+
+static void fetch(struct lane *lane, struct target *t)
+{
+    Cairn__Native__FetchRequest m = CAIRN__NATIVE__FETCH_REQUEST__INIT;
+    Cairn__Native__FetchPartition part = CAIRN__NATIVE__FETCH_PARTITION__INIT;
+    struct fleet_erase *e = lane->erase;
+
+    e->read_group = t->group;
+    e->read_offset = t->start + (int64_t)client_random(e->net, (uint64_t)(t->end - t->start) + 1);
+    part.topic_id = id_of(t);
+    part.offset = e->read_offset;
+    part.max_bytes = m.max_bytes = 1U << 16;
+    m.partitions = &(Cairn__Native__FetchPartition *){&part};
+    m.n_partitions = 1;
+    m.uncommitted = true;
+    ask(lane, t->leader, CALL_FETCH, &m.base, (struct iovec){0}, on_fetched);
+}
+
+static void on_taken(struct fleet_erase *e, const struct frame *frame)
+{
+    Cairn__Native__QueueFetchResponse *m =
+        frame == NULL ? NULL : cairn__native__queue_fetch_response__unpack(NULL, frame->header.message_length, frame->message);
+    const ProtobufCBinaryData *records = m != NULL && m->n_partitions == 1 ? &m->partitions[0]->records : NULL;
+    struct codec_scratch scratch;
+    struct record_iter it;
+    struct record record;
+
+    codec_scratch_init(&scratch, 0);
+    bool has_one = records != NULL && records->len > 0 &&
+                   record_iter_init(&it, records->data, records->len, &scratch) == 0 && record_iter_next(&it, &record);
+    e->held = has_one ? record.offset : -1;
+    codec_scratch_close(&scratch);
+    cairn__native__queue_fetch_response__free_unpacked(m, NULL);
+}
+
+/* The member is slower than the producer, so records are erased that the queue has admitted. */
+static void take(struct lane *lane, struct target *t)
+{
+    Cairn__Native__QueueFetchRequest m = CAIRN__NATIVE__QUEUE_FETCH_REQUEST__INIT;
+    Cairn__Native__QueuePartition part = CAIRN__NATIVE__QUEUE_PARTITION__INIT;
+    Cairn__Native__QueueAck ack = CAIRN__NATIVE__QUEUE_ACK__INIT;
+
+    ack.offset = lane->erase->held;
+    ack.type = 1;
+    part.topic_id = id_of(t);
+    part.acks = &(Cairn__Native__QueueAck *){&ack};
+    part.n_acks = ack.offset >= 0;
+    m.group = TEXT("erasers");
+    m.member = TEXT("a");
+    m.partitions = &(Cairn__Native__QueuePartition *){&part};
+    m.n_partitions = 1;
+    m.max_records = 1;
+    ask(lane, t->leader, CALL_QUEUE_FETCH, &m.base, (struct iovec){0}, on_taken);
+}
+
+/* ---- the client -------------------------------------------------------------------------------------------------- */
+
+static void change(struct lane *lane, struct target *t)
+{
+    struct fleet_erase *e = lane->erase;
+    uint64_t dice = client_random(e->net, 100);
+
+    if (dice < 6 && (t->topic == LEDGER || t->topic == CHARGES)) {
+        delete_records(lane, t);
+    } else if (dice < 10 && t->topic == TEMPORARY && e->purges < PURGES_MAX) {
+        purge(lane, t);
+    } else if (dice >= 94 && t->topic <= PROFILES) {
+        erase_key(lane, t->topic);
+    } else if (dice < 30 && t->topic == JOBS) {
+        take(lane, t);
+    } else if (dice < 30 && t->topic == PROFILES) {
+        commit_offset(lane, t);
+    } else {
+        produce(lane, t, RECORD_BATCH_PLAIN, NULL);
+    }
+}
+
+static void search_if_complete(struct fleet_erase *e, const struct metadata_fsm *m)
+{
+    const struct metadata_erasure *erasure = metadata_fsm_erasure(m);
+    struct fleet *c = e->fleet;
+
+    for (unsigned i = 0; erasure->disks.id > e->searched[0] && i < c->n; i++) {
+        if (metadata_fsm_node(m, i + 1) != NULL) {
+            oracle_erasure_search(c->oracle, &erasure->disks, c->nodes[i].machine);
+        }
+    }
+    if (erasure->bucket.id > e->searched[1] && c->backup != NULL) {
+        oracle_erasure_search(c->oracle, &erasure->bucket, NULL);
+    }
+    e->searched[0] = erasure->disks.id;
+    e->searched[1] = erasure->bucket.id;
+}
+
+static void tick(void *data)
+{
+    struct fleet_erase *e = data;
+    const struct metadata_fsm *m = metadata_of(e->fleet);
+    enum topic topic = (enum topic)client_random(e->net, TOPICS);
+    bool writes = e->writes || (!e->fleet->workload.stop && e->wanted_after == 0);
+    struct lane *lanes = e->lanes;
+    struct target t;
+
+    if (m == NULL || metadata_fsm_version(m) < ERASURE_VERSION) {
+        return;
+    }
+    const struct metadata_erasure *erasure = metadata_fsm_erasure(m);
+    bool is_found = find_target(e, m, topic, &t);
+    oracle_erasure_follow(e->fleet->oracle, m);
+    search_if_complete(e, m);
+    if (!lanes[0].busy && writes && metadata_fsm_topic_named(m, topics[topic].name) == NULL) {
+        lanes[0].answered = NULL;
+        lanes[0].busy = client_create_topic(e->net, topics[topic].name, 1, topics[topic].settings, topics[topic].n,
+                                            on_answer, &lanes[0]) == 0;
+    } else if (!lanes[0].busy && writes && is_found) {
+        change(&lanes[0], &t);
+    }
+    if (!lanes[1].busy && writes && metadata_fsm_coordinators(m) == NULL) {
+        find_coordinators(&lanes[1]);
+    } else if (!lanes[1].busy && writes && is_found && topic == LEDGER) {
+        transact(&lanes[1], &t);
+    }
+    if (!lanes[2].busy && is_found && client_random(e->net, 2) == 0) {
+        fetch(&lanes[2], &t);
+    }
+    /* The next round may begin while the files of this one are being replaced. */
+    bool is_due = writes && erasure->clean_round == erasure->newest.id && client_random(e->net, 100) == 0;
+    if (!lanes[3].busy && (is_due || erasure->newest.id < e->wanted_after)) {
+        begin_round(&lanes[3], m);
+    }
+}
+
+static void client_starts(struct env *env, void *data)
+{
+    struct fleet_erase *e = data;
+
+    e->env = env;
+    e->net = client_net_new(env, &e->fleet->workload);
+    client_tick_start(&e->tick, env, TICK_MS, tick, e);
+}
+
+static void client_ended(struct sim_node *machine, enum sim_end how, void *data)
+{
+    client_net_abandon(((struct fleet_erase *)data)->net);
+}
+
+/* ---- the run ----------------------------------------------------------------------------------------------------- */
+
+bool fleet_erase_keeps_local(const struct fleet *c, const char *topic)
+{
+    return c->erase != NULL && c->erase->requests < REQUESTS_BEFORE_TIERING && strcmp(topic, topics[JOBS].name) == 0;
+}
+
+void fleet_erase_start(struct fleet *c)
+{
+    if (!c->params->erase) {
+        return;
+    }
+    struct fleet_erase *e = calloc(1, sizeof *e);
+    assert(e != NULL);
+    *e = (struct fleet_erase){.fleet = c, .machine = sim_node_new(c->world, "e0"), .held = -1, .producer.producer_id = -1};
+    e->has_deadline = c->params->seed % 4 == 2 && !c->params->backup && !c->params->tier;
+    for (size_t i = 0; i < sizeof e->lanes / sizeof *e->lanes; i++) {
+        e->lanes[i].erase = e;
+    }
+    c->erase = e;
+    oracle_erasure_open(c->oracle);
+    sim_node_start(e->machine, &(struct sim_program){client_starts, client_ended, e});
+}
+
+/* A node that is down for good holds up every round, and so does a partition without a majority. */
+static bool can_complete(const struct fleet *c)
+{
+    const struct metadata_fsm *m = metadata_of(c);
+
+    for (unsigned i = 0; i < c->n; i++) {
+        if (!c->nodes[i].removed && (c->nodes[i].wiped || c->nodes[i].refused || c->nodes[i].dead)) {
+            return false;
+        }
+    }
+    return (m == NULL || metadata_fsm_version(m) >= ERASURE_VERSION) &&
+           (c->config.liar == 0 || c->workload.replication >= 3);
+}
+
+void fleet_erase_end(struct fleet *c)
+{
+    struct fleet_erase *e = c->erase;
+
+    if (e == NULL) {
+        return;
+    }
+    if (c->backup != NULL) {
+        c->backup->healed = true;
+        c->backup->fault_ns = 0;
+    }
+    e->writes = true;
+    sim_world_run_for(c->world, WORK_NS);
+    e->writes = false;
+    e->wanted_after = oracle_committed(c->oracle, METADATA_GROUP) + 1;
+    /* Retention can stop in the middle of a segment, which then holds up the bucket. */
+    const uint64_t *searched = &e->searched[c->params->backup && !c->params->tier];
+    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; *searched < e->wanted_after && can_complete(c);) {
+        if (sim_world_now(c->world) > end_ns) {
+            oracle_violation(c->oracle, "erasure: no round completes after the healing, %s",
+                             e->searched[0] < e->wanted_after ? "on the disks" : "in the bucket");
+        }
+        sim_world_run_for(c->world, 100 * SIM_MS);
+    }
+    sim_world_run_for(c->world, c->params->tier ? WORK_NS : SIM_S / 2); /* for the last reads */
+    sim_node_kill(e->machine, SIM_END_KILL);
+}
+
+void fleet_erase_free(struct fleet *c)
+{
+    if (c->erase != NULL) {
+        oracle_erasure_close(c->oracle);
+        free(c->erase);
+        c->erase = NULL;
+    }
+}

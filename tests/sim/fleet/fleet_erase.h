@@ -1,0 +1,16 @@
+/* cairn-sim --erase, beside any other kind of run: a client writes markers to topics of its own, deletes them in every
+ * way, and begins one round of erasure after the other. The rounds also cover the topics of all other clients. */
+#ifndef CAIRN_SIM_FLEET_ERASE_H
+#define CAIRN_SIM_FLEET_ERASE_H
+
+#include "tests/sim/fleet/fleet_internal.h"
+
+/* All three do nothing without --erase. */
+void fleet_erase_start(struct fleet *c);
+void fleet_erase_end(struct fleet *c); /* the cluster has healed: a last round must complete */
+void fleet_erase_free(struct fleet *c);
+
+/* Whether --tier must leave this topic alone for now, so that keys can be erased from it first. */
+bool fleet_erase_keeps_local(const struct fleet *c, const char *topic);
+
+#endif

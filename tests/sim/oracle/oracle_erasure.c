@@ -1,0 +1,354 @@
+#include "tests/sim/oracle/oracle_erasure.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/once/once_state.h"
+#include "node/fsm/partition/erasure.h"
+#include "node/fsm/queue/queue.h"
+#include "proto/record/record_iter.h"
+#include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/oracle_restore.h"
+#include "tests/sim/world/bucket.h"
+
+#define WATCHED_MAX 64
+
+/* A marker that must disappear. */
+struct deleted {
+    uint64_t marker;
+    const char *what;
+    uint64_t index;  /* the metadata's commit index at the deletion: later rounds cover it */
+    int64_t once_ms; /* of the deletion, if it is a hash of once.by; else 0 */
+    UT_hash_handle hh;
+};
+
+struct watched_record {
+    uint8_t key[ERASURE_KEY_SIZE];
+    uint64_t value; /* 0: a tombstone, a transaction's marker, or a repeat that was dropped */
+    uint64_t once_hash;
+    bool is_deleted;
+    bool is_erased;
+};
+
+struct watched {
+    uint64_t group;
+    bool compacts;
+    bool exists;
+    bool is_purged;
+    uint64_t index; /* the committed entries up to here are taken */
+    struct partition_fsm *fsm;
+    struct watched_record *records; /* by offset */
+    uint64_t capacity;
+    int64_t end;
+    uint64_t hashes[ERASE_PENDING_REQUESTS_MAX]; /* one of each pending request */
+};
+
+struct oracle_erasure {
+    struct watched *watched[WATCHED_MAX];
+    unsigned n;
+    struct deleted *deleted;
+    bool prefixes[UINT16_MAX + 1]; /* the first two bytes of the deleted markers */
+};
+
+void oracle_erasure_open(struct oracle *o)
+{
+    o->erasure = calloc(1, sizeof *o->erasure);
+    assert(o->erasure != NULL);
+}
+
+void oracle_erasure_close(struct oracle *o)
+{
+    struct deleted *d = o->erasure->deleted;
+
+    HASH_CLEAR(hh, o->erasure->deleted);
+    while (d != NULL) {
+        struct deleted *next = d->hh.next;
+        free(d);
+        d = next;
+    }
+    for (unsigned i = 0; i < o->erasure->n; i++) {
+        partition_fsm_free(o->erasure->watched[i]->fsm);
+        free(o->erasure->watched[i]->records);
+        free(o->erasure->watched[i]);
+    }
+    free(o->erasure);
+    o->erasure = NULL;
+}
+
+static struct watched *find_watched(const struct oracle *o, uint64_t group)
+{
+    for (unsigned i = 0; o->erasure != NULL && i < o->erasure->n; i++) {
+        if (o->erasure->watched[i]->group == group) {
+            return o->erasure->watched[i];
+        }
+    }
+    return NULL;
+}
+
+bool oracle_erasure_watches(const struct oracle *o, uint64_t group)
+{
+    return find_watched(o, group) != NULL;
+}
+
+void oracle_erasure_watch(struct oracle *o, uint64_t group, bool compacts)
+{
+    if (find_watched(o, group) == NULL) {
+        struct watched *w = calloc(1, sizeof *w);
+        assert(w != NULL && o->erasure->n < WATCHED_MAX);
+        w->group = group;
+        w->compacts = compacts;
+        w->index = 1; /* it only names the founders */
+        w->fsm = partition_fsm_new();
+        o->erasure->watched[o->erasure->n++] = w;
+    }
+}
+
+/* ---- what was deleted -------------------------------------------------------------------------------------------- */
+
+static uint64_t marker_at(const uint8_t *bytes)
+{
+    uint64_t marker;
+
+    memcpy(&marker, bytes, sizeof marker);
+    return marker;
+}
+
+static struct deleted *find_deleted(const struct oracle *o, uint64_t marker)
+{
+    struct deleted *d = NULL;
+
+    HASH_FIND(hh, o->erasure->deleted, &marker, sizeof marker, d);
+    return d;
+}
+
+static void note_deleted(struct oracle *o, uint64_t marker, const char *what, int64_t once_ms)
+{
+    struct deleted *d = find_deleted(o, marker);
+
+    if (marker == 0) {
+        return;
+    }
+    if (d == NULL) {
+        d = calloc(1, sizeof *d);
+        assert(d != NULL);
+        d->marker = marker;
+        HASH_ADD(hh, o->erasure->deleted, marker, sizeof d->marker, d);
+    }
+    d->what = what;
+    d->index = oracle_committed(o, METADATA_GROUP);
+    d->once_ms = once_ms;
+    o->erasure->prefixes[(uint16_t)marker] = true;
+}
+
+void oracle_erasure_deleted(struct oracle *o, uint64_t marker, const char *what)
+{
+    note_deleted(o, marker, what, 0);
+}
+
+static void delete_record(struct oracle *o, struct watched_record *r, const char *what, int64_t time_ms)
+{
+    if (!r->is_deleted) {
+        r->is_deleted = true;
+        note_deleted(o, r->value, what, 0);
+        note_deleted(o, r->once_hash, "the hash that once.by has of a deleted record", time_ms);
+    }
+}
+
+static void take_record(struct oracle *o, struct watched *w, const struct record *record)
+{
+    struct watched_record *r = &w->records[record->offset];
+    const struct once_state *once = once_state_of(w->fsm);
+    struct deleted *key = find_deleted(o, marker_at(record->key + 1));
+    struct once_value value;
+
+    memcpy(r->key, record->key, sizeof r->key);
+    r->value = record->value_length < 0 ? 0 : marker_at(record->value);
+    r->once_hash = once != NULL && once_hash(&once->rule, once->secret, record, &value) ? value.hash[0] : 0;
+    for (struct watched_record *old = w->records; w->compacts && old < r; old++) {
+        if (memcmp(old->key, r->key, sizeof r->key) == 0) {
+            delete_record(o, old, "a value that was replaced", 0);
+        }
+    }
+    if (w->compacts && r->value == 0) {
+        note_deleted(o, marker_at(r->key + 1), "the key of a tombstone", 0);
+    } else if (key != NULL) {
+        key->index = UINT64_MAX; /* a request has come late */
+    }
+}
+
+static void take_batch(struct oracle *o, struct watched *w, const struct entry *entry)
+{
+    struct record_iter it;
+    struct record record;
+    int rv = record_iter_init(&it, entry->data, entry->length, oracle_real_scratch(o));
+
+    assert(rv == 0);
+    for (; w->end < record_batch_offset_next(&it.batch); w->end++) {
+        w->records = oracle_grow(w->records, &w->capacity, (uint64_t)w->end, sizeof *w->records);
+        w->records[w->end] = (struct watched_record){0};
+    }
+    while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &record)) {
+        take_record(o, w, &record);
+    }
+}
+
+/* @n_before requests were pending before the command. */
+static void take_command(struct oracle *o, struct watched *w, const struct entry *entry, uint32_t n_before)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(w->fsm);
+
+    for (int64_t at = 0; at < w->end; at++) {
+        struct watched_record *r = &w->records[at];
+        if (at < partition_fsm_log_start(w->fsm)) {
+            delete_record(o, r, "a record before the log start", entry->time_ms);
+        }
+        if (e->n_requests > n_before && erase_keys_match(&e->requests[n_before].keys, r->key, sizeof r->key)) {
+            r->is_erased = true;
+            delete_record(o, r, "a record whose key was erased", entry->time_ms);
+        }
+    }
+    for (uint32_t i = 0; i + e->n_requests < n_before; i++) {
+        note_deleted(o, w->hashes[i], "the hash of a key that was erased", 0);
+    }
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        w->hashes[i] = e->requests[i].keys.hashes[0].words[0];
+    }
+    queues_for_each (q, partition_fsm_queues(w->fsm)) {
+        if (q->lost > 0 && partition_fsm_log_start(w->fsm) == 0) {
+            oracle_violation(o, "erasure: a queue of group %" PRIu64 " counts erased records as lost", w->group);
+        }
+    }
+}
+
+/* It stops at an entry that no node had in memory when it was looked at. */
+static void catch_up(struct oracle *o, struct watched *w)
+{
+    const struct seen_group *g = oracle_group(o, w->group);
+
+    for (; w->index < g->n_committed && g->committed[w->index + 1].entry->has_crc; w->index++) {
+        struct entry *entry = oracle_committed_entry(&g->committed[w->index + 1], w->index + 1);
+        uint32_t n_requests = partition_fsm_erasure(w->fsm)->n_requests;
+        int rv = partition_fsm_apply(w->fsm, entry);
+        assert(rv == 0);
+        if (entry->kind == ENTRY_BATCH) {
+            take_batch(o, w, entry);
+        } else if (entry->kind == ENTRY_COMMAND) {
+            take_command(o, w, entry, n_requests);
+        }
+        entry_release(entry);
+    }
+}
+
+void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m)
+{
+    for (unsigned i = 0; i < o->erasure->n; i++) {
+        struct watched *w = o->erasure->watched[i];
+        bool exists = metadata_fsm_partition_of_group(m, w->group) != NULL;
+        catch_up(o, w);
+        w->is_purged = w->is_purged || (w->exists && !exists);
+        w->exists = w->exists || exists;
+        for (int64_t at = 0; w->is_purged && at < w->end; at++) {
+            delete_record(o, &w->records[at], "a record of a purged topic", 0);
+        }
+    }
+}
+
+bool oracle_is_erased(const struct oracle *o, uint64_t group, int64_t offset)
+{
+    const struct watched *w = find_watched(o, group);
+
+    return w != NULL && (offset >= w->end || w->records[offset].is_erased); /* the first: it cannot be judged */
+}
+
+/* ---- judging ----------------------------------------------------------------------------------------------------- */
+
+static void check_gap(struct oracle *o, const struct watched *w, int64_t begin, int64_t end)
+{
+    for (int64_t at = begin; at < end; at++) {
+        if (w->records[at].value != 0 && !w->records[at].is_deleted) {
+            oracle_violation(o, "erasure: group %" PRIu64 " has lost the record at offset %" PRId64, w->group, at);
+        }
+        o->counts.erasure_gaps += w->records[at].is_erased;
+    }
+}
+
+void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const uint8_t *bytes, size_t size)
+{
+    struct watched *w = find_watched(o, group);
+    struct record_iter it;
+    struct record r;
+
+    catch_up(o, w);
+    for (size_t at = 0; at < size && w->index == oracle_group(o, group)->n_committed; at += it.batch.size) {
+        if (record_iter_init(&it, bytes + at, size - at, oracle_real_scratch(o)) != 0 ||
+            !record_batch_intact(bytes + at, it.batch.size) || record_batch_offset_next(&it.batch) > w->end) {
+            oracle_violation(o, "erasure: group %" PRIu64 " returns a batch that is damaged or not committed", group);
+        }
+        while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &r)) {
+            if (w->records[r.offset].value != (r.value_length < 0 ? 0 : marker_at(r.value))) {
+                oracle_violation(o, "erasure: group %" PRIu64 " has another record at offset %" PRId64, group, r.offset);
+            }
+            check_gap(o, w, offset, r.offset);
+            offset = r.offset >= offset ? r.offset + 1 : offset;
+        }
+        check_gap(o, w, offset, record_batch_offset_next(&it.batch));
+        offset = record_batch_offset_next(&it.batch);
+    }
+}
+
+struct search {
+    struct oracle *oracle;
+    const ErasureRound *round;
+    struct sim_node *node;
+    const char *path;
+};
+
+static void search_bytes(const struct search *s, const char *name, const uint8_t *bytes, size_t size)
+{
+    const bool *prefixes = s->oracle->erasure->prefixes;
+
+    for (size_t i = 0; i + sizeof(uint64_t) <= size; i++) {
+        unsigned prefix = bytes[i] | (unsigned)bytes[i + 1] << 8;
+        const struct deleted *d = prefix != 0 && prefixes[prefix] ? find_deleted(s->oracle, marker_at(bytes + i)) : NULL;
+        if (d != NULL && d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms)) {
+            oracle_violation(s->oracle, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
+                             s->round->id, s->node == NULL ? "bucket" : sim_node_host(s->node), name, d->what, i);
+        }
+    }
+}
+
+static void search_name(void *data, const char *name)
+{
+    struct search s = *(const struct search *)data;
+    char path[ENV_PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s/%s", s.path, name);
+    uint64_t size = sim_node_file_size(s.node, path);
+    s.path = path;
+    if (size == UINT64_MAX) {
+        (void)sim_node_list(s.node, path, search_name, &s);
+        return;
+    }
+    uint8_t *bytes = malloc(size + 1);
+    assert(bytes != NULL);
+    search_bytes(&s, path, bytes, sim_node_file_peek(s.node, path, 0, bytes, size));
+    free(bytes);
+}
+
+void oracle_erasure_search(struct oracle *o, const ErasureRound *round, struct sim_node *node)
+{
+    struct search s = {o, round, node, ""};
+
+    o->counts.erasure_searches += o->erasure->deleted != NULL;
+    if (node != NULL) {
+        (void)sim_node_list(node, "/", search_name, &s);
+    }
+    for (size_t i = 0; node == NULL && i < sim_bucket_size(o->world); i++) {
+        const struct sim_bucket_object *object = sim_bucket_at(o->world, i);
+        search_bytes(&s, object->key, object->data, object->size);
+    }
+}
