@@ -1,8 +1,12 @@
 /* Administrators' requests about consumer groups: list, describe, delete. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/coordinator/streams_topology.h"
 #include "node/native/native_group.h"
+
+#define TASK_NAMES_MAX_BYTES (64u << 20) /* in one response; the largest streams group needs 9 MiB */
 
 /* ---- list ------------------------------------------------------------------------------------------------------- */
 
@@ -88,9 +92,47 @@ int native_list_groups(struct native_session *session, struct native_call *call)
 
 /* ---- describe --------------------------------------------------------------------------------------------------- */
 
-static void fill_members(const struct coordinator_describe *describe, void **members)
+static int name_tasks(const struct streams_topology *t, const struct blob *set, struct arena *arena, char ***names,
+                      size_t *n)
 {
-    for (uint32_t k = 0; k < describe->n_members; k++) {
+    void *memory = NULL;
+    int rv = arena_alloc(arena, part_set_count(set), sizeof **names, &memory);
+
+    *names = (char **)memory;
+    for (uint32_t i = 0; rv == 0 && i < part_set_count(set); i++) {
+        const char *id = t->subtopologies[streams_subtopology_of(part_set_at(set, i))].id;
+        size_t size = strlen(id) + sizeof "_-2147483648";
+        rv = arena_alloc(arena, 1, size, &memory);
+        if (rv == 0) {
+            (void)snprintf(memory, size, "%s_%d", id, part_number(part_set_at(set, i)));
+            (*names)[(*n)++] = memory;
+        }
+    }
+    return rv;
+}
+
+static int fill_tasks(const struct streams_topology *t, const struct managed_member *m, struct arena *arena,
+                      Cairn__Native__MemberTasks **out)
+{
+    void *memory = NULL;
+    int rv = arena_alloc(arena, 1, sizeof **out, &memory);
+    Cairn__Native__MemberTasks *tasks = memory;
+
+    if (rv != 0) {
+        return rv;
+    }
+    cairn__native__member_tasks__init(tasks);
+    tasks->process = group_text(m->process);
+    *out = tasks;
+    rv = name_tasks(t, m->assigned, arena, &tasks->active_tasks, &tasks->n_active_tasks);
+    return rv != 0 ? rv : name_tasks(t, m->standby_assigned, arena, &tasks->standby_tasks, &tasks->n_standby_tasks);
+}
+
+static int fill_members(const struct coordinator_describe *describe, struct arena *arena, void **members)
+{
+    int rv = 0;
+
+    for (uint32_t k = 0; rv == 0 && k < describe->n_members; k++) {
         const struct coordinator_described *from = &describe->members[k];
         Cairn__Native__DescribedMember *member = members[k];
         cairn__native__described_member__init(member);
@@ -101,7 +143,11 @@ static void fill_members(const struct coordinator_describe *describe, void **mem
         member->managed = !from->classic;
         member->metadata = group_bytes(from->metadata);
         member->assignment = group_bytes(from->info.assignment);
+        if (describe->topology != NULL) {
+            rv = fill_tasks(describe->topology, &from->info.managed, arena, &member->tasks);
+        }
     }
+    return rv;
 }
 
 static void described(struct service_groups *g)
@@ -114,7 +160,9 @@ static void described(struct service_groups *g)
     void *member_block = NULL;
     void **groups = group_messages_new(g->n, sizeof(Cairn__Native__GroupDescription), &block);
     void **members;
+    struct arena arena;
 
+    arena_init(&arena, TASK_NAMES_MAX_BYTES);
     for (uint32_t i = 0; i < g->n; i++) {
         n += g->calls[i].op.u.describe.n_members;
     }
@@ -130,10 +178,12 @@ static void described(struct service_groups *g)
         group->group = (char *)(uintptr_t)describe->group;
         group->error = (uint32_t)describe->request.error;
         group->coordinator_node = service_coordinator_of(session->service, describe->group);
+        if (group->error == 0) {
+            group->error = (uint32_t)fill_members(describe, &arena, members);
+        }
         if (group->error != 0) {
             continue;
         }
-        fill_members(describe, members);
         group->state = (char *)(uintptr_t)coordinator_state_name(describe->state);
         group->protocol_type = group_text(describe->protocol_type);
         group->protocol = group_text(describe->protocol);
@@ -148,6 +198,7 @@ static void described(struct service_groups *g)
     response.groups = (Cairn__Native__GroupDescription **)groups;
     native_answer(&r->request, 0, &response.base, NULL);
 out:
+    arena_close(&arena);
     free(member_block);
     free(block);
 }

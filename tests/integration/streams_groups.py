@@ -71,6 +71,8 @@ def tools(east):
     same("the partitions", [p["partition"] for p in group["members"][0]["partitions"]], [0, 1])
     same("the lag", [(p["topic"], p["lag"]) for p in group["offsets"]], [("orders", 3), ("orders", 0)])
     east.run("group describe app", says="group.protocol=streams")
+    same("the tasks", [group["members"][0][key] for key in ("active_tasks", "standby_tasks")], [["0_0", "0_1"], []])
+    east.run("group describe app", says="0_0,0_1")
     described = member.kafka.ask("streams_group_describe", group_ids=["app", "other", "app"])
     same("a group that is named twice", described.all("group_id"), [b"app", b"other"])
     east.run("group delete-offsets app --topic orders", 1, "subscribe")

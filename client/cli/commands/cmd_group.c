@@ -166,6 +166,50 @@ static void describe_text(struct cli *cli, const struct cairn_group_description 
     table_free(t);
 }
 
+/* The caller frees it. NULL: out of memory. */
+static char *join_tasks(char *const *tasks, size_t n)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+
+    if (out == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < n; i++) {
+        fprintf(out, "%s%s", i > 0 ? "," : "", tasks[i]);
+    }
+    fputs(n == 0 ? "-" : "", out);
+    fclose(out);
+    return text;
+}
+
+/* Only the members of a streams group have tasks, and older nodes do not send them. */
+static void tasks_print(struct cli *cli, const Cairn__Native__DescribeGroupsResponse *described)
+{
+    static const char *const titles[] = {"PROCESS", "MEMBER", "ACTIVE TASKS", "STANDBY TASKS"};
+    const Cairn__Native__GroupDescription *g = described->groups[0];
+    struct table *t;
+
+    if (g->n_members == 0 || g->members[0]->tasks == NULL) {
+        return;
+    }
+    t = table_new(titles, "llll");
+    for (size_t i = 0; i < g->n_members && g->members[i]->tasks != NULL; i++) {
+        const Cairn__Native__MemberTasks *tasks = g->members[i]->tasks;
+        char *active = join_tasks(tasks->active_tasks, tasks->n_active_tasks);
+        char *standby = join_tasks(tasks->standby_tasks, tasks->n_standby_tasks);
+
+        table_add(t, tasks->process, g->members[i]->member, active != NULL ? active : "?",
+                  standby != NULL ? standby : "?");
+        free(active);
+        free(standby);
+    }
+    printf("\n");
+    table_print(t, cli);
+    table_free(t);
+}
+
 static int run_describe(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     Cairn__Native__DescribeQueuesResponse *queues = NULL;
@@ -198,6 +242,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
             describe_text(cli, d, lag);
             lag_status_print(lag);
             queues_print(cli, queues);
+            tasks_print(cli, admin_answer_of(d));
         }
         rv = lag_end(lag);
     }
@@ -242,7 +287,9 @@ const struct command command_group_describe = {
     .operands = "NAME",
     .examples = "  cairn group describe billing\n  cairn group describe billing --json\n",
     .notes = "BEHIND is the age of the oldest record that the group has not processed. Exits with 1 if the lag of a "
-             "partition is not known, for example because it has no leader.",
+             "partition is not known, for example because it has no leader. For a streams group, a second table has the "
+             "active and standby tasks of each member, as SUBTOPOLOGY_PARTITION. The threads of one instance have the "
+             "same PROCESS.",
     .run = run_describe,
 };
 

@@ -121,6 +121,17 @@ const deleteGroup = ({id, name}) => erase('group', name, 'groups/:' + id, 'group
   }
 }, '#/groups')
 
+// Of a streams group. The members of one process are the threads of an instance.
+function tasks(members) {
+  const instances = [...new Set(members.map(m => textOf(m, 'process')))].map(process => {
+    const threads = members.filter(m => textOf(m, 'process') === process)
+    return {process, threads: threads.length, active: threads.flatMap(m => m.active_tasks), standby: threads.flatMap(m => m.standby_tasks)}
+  })
+  const list = (title, key) => [title, 'rest', i => i[key].join(', ') || none('none'), i => i[key].length]
+  return html`<h2>Tasks</h2>${capped('Tasks', [column('Process ID', 'mono', 'process'), column('Threads', 'n', 'threads'),
+    list('Active tasks', 'active'), list('Standby tasks', 'standby')], instances)}`
+}
+
 function details({members, offsets, protocol_type}, total) {
   const isShare = protocol_type === 'share'
   const owners = new Map(members.flatMap(m => m.partitions.map(p => [`${p.topic}/${p.partition}`, textOf(m, 'client_id')])))
@@ -137,7 +148,7 @@ function details({members, offsets, protocol_type}, total) {
     ['Host', 'mono', m => m.host.replace('/', ''), 'host'],
     ['Member ID', 'mono', m => textOf(m, 'instance') || textOf(m, 'id')],
     ['Partitions', 'n', m => count(m.partitions.length), m => m.partitions.length],
-  ], members)}`}</div>`
+  ], members)}`}</div><div>${members.some(m => m.active_tasks) && tasks(members)}</div>`
 }
 
 // The sums over all partitions: from the page if it has them all, and else from the last sample.
