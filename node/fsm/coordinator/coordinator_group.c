@@ -66,7 +66,8 @@ static void free_member(struct coordinator *c, struct live_group *g, struct live
     g->bytes -= consumer_member_bytes(&m->info);
     consumer_member_clear(&m->info);
     blob_release(m->kept);
-    blob_release(m->stored);
+    blob_release(m->task_offsets);
+    blob_release(m->task_ends);
     topic_table_clear(&m->topics);
     free(m);
 }
@@ -357,6 +358,7 @@ void group_remove_member(struct coordinator *c, struct live_group *g, struct liv
     group_unpark(c, g, m, error);
     if (g->managed) {
         managed_note_removal(m);
+        streams_note_departure(m, c->now_ms);
     }
     free_member(c, g, m);
 }

@@ -31,7 +31,10 @@ struct live_member {
     uint64_t due_ms;           /* managed: it is removed unless it has made its step by then; 0: it owes none */
     bool unsaved;              /* managed: changed since the last save */
     struct blob *kept;         /* managed: see assignment_epochs.c */
-    struct blob *stored;       /* streams: the tasks whose state it has on disk; a hint that is not saved */
+    struct blob *task_offsets; /* streams: these two are as it has last reported them; hints that are not saved */
+    struct blob *task_ends;
+    uint64_t joined_ms; /* streams: its join and its last heartbeat; 0: another coordinator has received it */
+    uint64_t heard_ms;
     struct list link;  /* in order of joining */
     UT_hash_handle hh;
 };
@@ -53,6 +56,7 @@ struct live_streams {
     uint32_t standbys;                 /* streams.num.standby.replicas */
     uint64_t delay_end_ms;             /* of streams.initial.rebalance.delay.ms */
     uint64_t create_ms;                /* no heartbeat creates internal topics before this time */
+    struct streams_departure *departures; /* newest first; see streams_copies.c */
 };
 
 /* A group that has members or joins under way. All other groups exist only in the state machine. */

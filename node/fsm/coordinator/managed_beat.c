@@ -290,7 +290,7 @@ static int stay(struct coordinator *c, struct coordinator_beat *b, struct visit 
 
     rv = rv == 0 ? check_room(c, v) : rv;
     if (rv == 0 && b->streams != NULL) {
-        rv = streams_check_beat(b, v->group, v->member, &v->topics, &v->claim);
+        rv = streams_check_beat(c, b, v->group, v->member, &v->topics, &v->claim);
     } else if (rv == 0) {
         rv = managed_find_topics(v->group, v->member, &b->request, m->names, m->regex, &v->topics);
         rv = rv == 0 ? check_claim(b, v) : rv;

@@ -9,6 +9,7 @@
 /* After computing targets, a group pauses 1 ms for this many partitions and subscribed topics. So a storm of joins
  * takes only a part of the loop's time. */
 #define WORK_PER_PAUSE_MS 250u
+#define PRICES_PER_WORK 32u /* the assignor of streams groups compares so many in the time that a partition takes */
 #define PAUSE_MAX_MS 1000u
 
 void managed_mark(struct live_member *m)
@@ -124,10 +125,9 @@ const char *managed_assignor(const struct live_group *g)
 }
 
 /* A new coordinator computes the targets that the group has already. Then the epoch stays, and no member notices. */
-static void take_targets(struct coordinator *c, struct live_group *g, const struct target *next)
+static void take_targets(struct coordinator *c, struct live_group *g, const struct target *next, uint64_t work)
 {
     bool changed = g->members_changed || g->generation == 0;
-    uint32_t work = 0;
     list_for_each (pos, &g->members) {
         struct live_member *m = list_entry(pos, struct live_member, link);
         if (!blob_equal(m->info.managed.target, next->after)) {
@@ -151,6 +151,7 @@ static void take_targets(struct coordinator *c, struct live_group *g, const stru
 int managed_plan(struct coordinator *c, struct live_group *g)
 {
     struct target *targets;
+    uint64_t prices = 0;
     uint32_t n = 0;
     int rv;
 
@@ -169,14 +170,14 @@ int managed_plan(struct coordinator *c, struct live_group *g)
         targets[n++] = (struct target){.topics = &m->topics, .before = m->info.managed.target};
     }
     if (g->streams.topology != NULL) {
-        rv = streams_plan(g, targets);
+        rv = streams_plan(g, c->now_ms, targets, &prices);
     } else if (shares(g)) {
         rv = targets_share(targets, n);
     } else {
         rv = targets_compute(strcmp(managed_assignor(g), TARGETS_RANGE) == 0, targets, n);
     }
     if (rv == 0) {
-        take_targets(c, g, targets);
+        take_targets(c, g, targets, prices / PRICES_PER_WORK);
     }
     for (uint32_t i = 0; i < n; i++) {
         blob_release(targets[i].after);

@@ -24,8 +24,19 @@ int streams_reconcile(struct live_member *member, const struct claim *claim) MUS
 
 /* ---- streams_targets.c ------------------------------------------------------------------------------------------- */
 
-/* Like targets_compute(), for the members of @g in their order. It also sets their standby targets. */
-int streams_plan(struct live_group *g, struct target *targets) MUST_USE;
+/* Like targets_compute(), for the members of @g in their order. It also sets their standby targets. For @work, see
+ * placement_solve(). */
+int streams_plan(struct live_group *g, uint64_t now_ms, struct target *targets, uint64_t *work) MUST_USE;
+
+/* ---- streams_copies.c: hints for the assignor -------------------------------------------------------------------- */
+
+typedef struct kafka_streams_group_heartbeat_request_offset streams_offset_message;
+
+/* Store a list of a heartbeat in *@to. With @n < 0 it is as before. */
+void streams_note_offsets(const struct live_group *g, const streams_offset_message *from, int32_t n, struct blob **to);
+/* Call before a member is removed. It does nothing for other groups. */
+void streams_note_departure(const struct live_member *leaving, uint64_t now_ms);
+void streams_forget_departures(struct live_streams *s, uint64_t now_ms); /* those that have expired by then */
 
 /* ---- streams_beat.c: the steps of coordinator_beat(), in their order. Errors: see streams_beat.h. -----------------
  */
@@ -35,8 +46,8 @@ int streams_check_type(struct coordinator *c, struct coordinator_beat *b, struct
 void streams_note_shutdown(const struct coordinator_beat *b, const struct live_member *m);
 int streams_describe_sender(const struct coordinator_beat *b, struct managed_member *m) MUST_USE;
 /* Find the topics, and read and check what the member says that it has. @g and @m may be NULL for a join. */
-int streams_check_beat(struct coordinator_beat *b, const struct live_group *g, const struct live_member *m,
-                       struct topic_table *topics, struct claim *claim) MUST_USE;
+int streams_check_beat(const struct coordinator *c, struct coordinator_beat *b, const struct live_group *g,
+                       const struct live_member *m, struct topic_table *topics, struct claim *claim) MUST_USE;
 int streams_step(struct coordinator *c, struct coordinator_beat *b, struct live_member *member,
                  const struct topic_table *topics, const struct claim *claim) MUST_USE;
 int streams_fill_endpoints(const struct live_group *g, const struct coordinator_beat *b) MUST_USE;

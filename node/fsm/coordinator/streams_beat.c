@@ -144,8 +144,8 @@ static bool is_retry(const struct managed_member *m, const struct claim *claim)
            part_set_within(claim->set, m->assigned) && standbys == part_set_count(claim->standbys);
 }
 
-int streams_check_beat(struct coordinator_beat *b, const struct live_group *g, const struct live_member *m,
-                       struct topic_table *topics, struct claim *claim)
+int streams_check_beat(const struct coordinator *c, struct coordinator_beat *b, const struct live_group *g,
+                       const struct live_member *m, struct topic_table *topics, struct claim *claim)
 {
     const streams_request *from = b->streams->message;
     const struct streams_topology *own = b->streams->topology;
@@ -156,6 +156,11 @@ int streams_check_beat(struct coordinator_beat *b, const struct live_group *g, c
         return refuse(b, ERR_INVALID,
                       "the group has another topology. To change it and keep the offsets, stop all instances, and run "
                       "the new version once with group.protocol=classic");
+    }
+    if ((g == NULL || g->streams.topology == NULL) && coordinator_topology_bytes(c) >= c->config.topology_bytes_max) {
+        return refuse(b, ERR_GROUP_FULL,
+                      "the coordinator of this group has no memory left for another topology: delete unused streams "
+                      "groups with \"cairn group delete\", or raise memory.max.bytes");
     }
     rv = managed_find_shared_topics(g, &b->request, t->names, topics);
     *claim = (struct claim){.given = b->owned_given, .epoch = b->epoch};
@@ -168,25 +173,6 @@ int streams_check_beat(struct coordinator_beat *b, const struct live_group *g, c
         return refuse(b, rv, rv == ERR_INVALID ? "the member claims a task that the topology does not have" : NULL);
     }
     return b->epoch == m->info.managed.epoch || is_retry(&m->info.managed, claim) ? 0 : ERR_FENCED_MEMBER_EPOCH;
-}
-
-/* Only a hint, so without memory there is none. */
-static void note_stored(struct live_member *m, const streams_request *from)
-{
-    int32_t n = MIN(from->task_offsets_count, (int32_t)STREAMS_TASKS_MAX);
-    struct part *tasks = n < 0 ? NULL : calloc((size_t)n + 1, sizeof *tasks);
-    struct blob *stored = NULL;
-
-    for (int32_t i = 0; tasks != NULL && i < n; i++) {
-        uint32_t subtopology =
-            streams_find_subtopology(m->group->streams.topology, from->task_offsets[i].subtopology_id);
-        tasks[i] = streams_task(subtopology, from->task_offsets[i].partition);
-    }
-    if (tasks != NULL && part_set_new(tasks, (size_t)n, &stored) == 0) {
-        group_set_blob(&m->stored, stored);
-    }
-    blob_release(stored);
-    free(tasks);
 }
 
 /* ---- the answer -------------------------------------------------------------------------------------------------- */
@@ -217,6 +203,7 @@ static void fill_status(const struct coordinator *c, struct coordinator_beat *b,
 int streams_step(struct coordinator *c, struct coordinator_beat *b, struct live_member *member,
                  const struct topic_table *topics, const struct claim *claim)
 {
+    const streams_request *from = b->streams->message;
     struct managed_member *m = &member->info.managed;
     struct live_group *g = member->group;
     struct blob *active;
@@ -226,11 +213,14 @@ int streams_step(struct coordinator *c, struct coordinator_beat *b, struct live_
     if (b->epoch == 0) { /* it has nothing, and may now belong to a process that holds its former tasks */
         managed_replace(member, &m->assigned, NULL);
         managed_replace(member, &m->standby_assigned, NULL);
+        member->joined_ms = c->now_ms;
     }
+    member->heard_ms = c->now_ms;
     active = blob_acquire(m->assigned);
     standby = blob_acquire(m->standby_assigned);
     streams_note_shutdown(b, member);
-    note_stored(member, b->streams->message);
+    streams_note_offsets(g, from->task_offsets, from->task_offsets_count, &member->task_offsets);
+    streams_note_offsets(g, from->task_end_offsets, from->task_end_offsets_count, &member->task_ends);
     g->replan |= g->streams.standbys != b->streams->standbys || g->members_changed;
     g->streams.standbys = b->streams->standbys;
     rv = streams_set_topics(g, topics);

@@ -1,7 +1,8 @@
 /* What a StreamsGroupHeartbeat (KIP-1071) has beyond struct coordinator_beat, whose rules for memory apply.
  *
  * Further errors: ERR_GROUP_NOT_FOUND the group has another type, or a member that does not join names a group that
- * does not exist; ERR_INVALID the group has another topology, or lacks a task that the member claims. */
+ * does not exist; ERR_INVALID the group has another topology, or lacks a task that the member claims; ERR_GROUP_FULL
+ * a new group finds no room for its topology. */
 #ifndef CAIRN_FSM_STREAMS_BEAT_H
 #define CAIRN_FSM_STREAMS_BEAT_H
 

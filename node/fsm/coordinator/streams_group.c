@@ -35,6 +35,7 @@ void streams_group_close(struct live_group *g)
     blob_release(g->streams.shutdown_by);
     blob_release(g->streams.layout);
     topic_table_clear(&g->streams.topics);
+    streams_forget_departures(&g->streams, UINT64_MAX);
     g->streams = (struct live_streams){0};
 }
 

@@ -1,292 +1,216 @@
-/* The assignor of streams groups. A task stays with its owner, or else goes to a member that has its state, or else to
- * the least loaded one. Unlike the uniform assignor, it spreads each subtopology, because their tasks differ in cost.
- * The result is stable: computing it again from itself changes nothing. */
-#include <assert.h>
+/* The assignor of streams groups. It places the active tasks and then the standbys, each first in a process and then in
+ * one of its threads. placement.h has the goals; the price of a process is the records that it must restore. */
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/coordinator/streams.h"
+#include "node/fsm/coordinator/placement.h"
+#include "node/fsm/coordinator/streams_copies.h"
 
-#define COPIES_MAX 3   /* of a task: the active one and streams.num.standby.replicas */
-#define PASSES_MAX 32u /* balancing usually ends after two */
+#define STANDBYS_MAX 2 /* of a task: streams.num.standby.replicas */
+#define MOVE_DIVISOR 8
+/* Both outweigh any number of records. */
+#define KEPT_DISCOUNT (2 * STREAMS_RECORDS_MAX)
+#define RESTART_DISCOUNT (4 * STREAMS_RECORDS_MAX)
 
-struct task_copies {
-    struct part task;
-    bool stateful;
+/* The active tasks, or the standbys. */
+struct role {
+    const struct streams_copies *known;
+    const struct role *actives; /* NULL: this is their role */
+    uint32_t per_task;          /* the items of one task are neighbours */
     uint32_t n;
-    uint32_t members[COPIES_MAX]; /* the first one runs it, and the others have its standbys */
+    uint32_t *tasks; /* these three: for each item */
+    struct placement_item *in_process;
+    struct placement_item *in_thread;
 };
 
-struct candidate {
-    struct live_member *member;
-    uint32_t process; /* the index of its first member */
-    uint32_t load;    /* tasks in either role */
-    struct blob *standbys;
-};
-
-struct assignor {
-    const struct live_streams *streams;
-    struct candidate *members;
-    uint32_t n_members;
-    uint32_t n_processes;
-    struct task_copies *tasks; /* in the order of a set */
-    uint32_t n_tasks;
-    uint32_t n_larger_shares; /* members that run one task more than the others */
-    struct part *scratch;     /* room for all tasks */
-};
-
-static int compare_tasks(const void *left, const void *right)
+static void fill(struct placement_price *prices, const struct placement_item *item, int64_t amount)
 {
-    return memcmp(left, right, sizeof(struct part));
-}
-
-/* NULL: the task no longer exists. */
-static struct task_copies *find_task(const struct assignor *a, const struct part *task)
-{
-    return bsearch(task, a->tasks, a->n_tasks, sizeof *a->tasks, compare_tasks);
-}
-
-static bool process_has(const struct assignor *a, const struct task_copies *t, uint32_t member, uint32_t except)
-{
-    for (uint32_t i = 0; i < t->n; i++) {
-        if (i != except && a->members[t->members[i]].process == a->members[member].process) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Give @member those of @set that have fewer than @copies, unless its process has them. */
-static void place(struct assignor *a, uint32_t member, const struct blob *set, uint32_t copies)
-{
-    for (uint32_t i = 0; i < part_set_count(set); i++) {
-        struct task_copies *t = find_task(a, part_set_at(set, i));
-        if (t != NULL && t->n < (t->stateful ? copies : 1) && !process_has(a, t, member, STREAMS_NONE)) {
-            t->members[t->n++] = member;
-            a->members[member].load++;
-        }
+    for (uint32_t bin = item->begin; bin < item->end; bin++) {
+        prices[bin] = (struct placement_price){.amount = amount};
     }
 }
 
-/* The tasks whose copies [@begin, @end) include one of @member. */
-static int collect(const struct assignor *a, uint32_t member, uint32_t begin, uint32_t end, struct blob **out)
+static void price_active(const void *data, uint32_t item, struct placement_price *prices)
+{
+    const struct role *r = data;
+    const struct known_task *task = &r->known->tasks[r->tasks[item]];
+
+    fill(prices, &r->in_process[item], task->size);
+    for (uint32_t i = task->first_copy; i != STREAMS_NONE; i = r->known->copies[i].next) {
+        const struct task_copy *copy = &r->known->copies[i];
+        int64_t amount = streams_copy_lag(task, copy);
+        if ((copy->flags & COPY_ACTIVE) != 0) { /* a move interrupts the task, which a small saving is not worth */
+            amount -= r->known->largest_size / MOVE_DIVISOR;
+        }
+        if ((copy->flags & COPY_BEFORE_RESTART) != 0) {
+            amount -= RESTART_DISCOUNT;
+        } else if ((copy->flags & COPY_KEPT) != 0) {
+            amount -= KEPT_DISCOUNT;
+        }
+        prices[copy->process] = (struct placement_price){amount, (copy->flags & COPY_ACTIVE_TARGET) != 0};
+    }
+}
+
+/* Tasks of nearly the same size count as equal, or their sizes would leave no choice for spreading the standbys. */
+static int64_t rounded_size(const struct streams_copies *k, const struct known_task *task)
+{
+    int64_t size = k->largest_size;
+
+    while (size - (size / 4) - 1 >= task->size) {
+        size -= (size / 4) + 1;
+    }
+    return size;
+}
+
+static void price_standby(const void *data, uint32_t item, struct placement_price *prices)
+{
+    const struct role *r = data;
+    const struct known_task *task = &r->known->tasks[r->tasks[item]];
+    int64_t rounding = rounded_size(r->known, task) - task->size;
+    uint32_t first = item - (item % r->per_task);
+
+    fill(prices, &r->in_process[item], task->size + rounding);
+    for (uint32_t i = task->first_copy; i != STREAMS_NONE; i = r->known->copies[i].next) {
+        const struct task_copy *copy = &r->known->copies[i];
+        int64_t lag = streams_copy_lag(task, copy);
+        /* If a member reports offsets but none for its standby, that is new, and may still move. */
+        if (lag >= task->size - 1) {
+            bool reports = copy->member != STREAMS_NONE && r->known->members[copy->member].live->task_offsets != NULL;
+            lag = (reports && copy->offset < 0 ? task->size : lag) + rounding;
+        }
+        prices[copy->process] = (struct placement_price){lag, (copy->flags & COPY_STANDBY_TARGET) != 0};
+    }
+    prices[r->actives->in_process[r->tasks[item]].bin].amount = PLACEMENT_FORBIDDEN;
+    for (uint32_t other = first; other < first + r->per_task; other++) {
+        if (r->in_process[other].bin != PLACEMENT_NONE) {
+            prices[r->in_process[other].bin].amount = PLACEMENT_FORBIDDEN;
+        }
+    }
+}
+
+/* The threads of a process share its state, but a task that changes its thread is closed and opened again. */
+static void price_thread(const void *data, uint32_t item, struct placement_price *prices)
+{
+    const struct role *r = data;
+
+    fill(prices, &r->in_thread[item], 1);
+    for (uint32_t i = r->known->tasks[r->tasks[item]].first_copy; i != STREAMS_NONE; i = r->known->copies[i].next) {
+        const struct task_copy *copy = &r->known->copies[i];
+        if (copy->process == r->in_process[item].bin && copy->member != STREAMS_NONE) {
+            prices[copy->member] = (struct placement_price){0, true};
+        }
+    }
+}
+
+/* Active tasks are spread by subtopology, because these differ in cost. Standbys are spread by the process of their
+ * active task, so that all others share its work if it fails. @bins has the processes, and then the threads. */
+static int place(struct role *r, struct placement_bin *bins, uint64_t *work)
+{
+    const struct streams_copies *k = r->known;
+    bool standby = r->actives != NULL;
+    size_t capacity = ((size_t)k->n_tasks * r->per_task) + 1;
+
+    r->tasks = calloc(capacity, sizeof *r->tasks);
+    r->in_process = calloc(capacity, sizeof *r->in_process);
+    r->in_thread = calloc(capacity, sizeof *r->in_thread);
+    if (r->tasks == NULL || r->in_process == NULL || r->in_thread == NULL) {
+        return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < k->n_tasks; i++) {
+        const struct known_task *task = &k->tasks[i];
+        uint32_t group = standby ? r->actives->in_process[i].bin : task->subtopology;
+        for (uint32_t copy = 0; copy < r->per_task && (task->stateful || !standby); copy++) {
+            r->tasks[r->n] = i;
+            r->in_process[r->n++] = (struct placement_item){0, k->n_processes, group, PLACEMENT_NONE};
+        }
+    }
+    struct placement processes = {.bins = bins,
+                                  .n_bins = k->n_processes,
+                                  .items = r->in_process,
+                                  .n_items = r->n,
+                                  .n_groups = standby ? k->n_processes : k->n_subtopologies,
+                                  .spread_first = standby,
+                                  .price = standby ? price_standby : price_active,
+                                  .data = r};
+    int rv = placement_solve(&processes, work);
+    if (rv != 0) {
+        return rv;
+    }
+    for (uint32_t i = 0; i < r->n; i++) {
+        const uint32_t *first = &k->first_members[r->in_process[i].bin];
+        r->in_thread[i] = (struct placement_item){first[0], first[1], r->in_process[i].group, PLACEMENT_NONE};
+    }
+    struct placement threads = processes;
+    threads.bins = bins + k->n_processes;
+    threads.n_bins = k->n_members;
+    threads.items = r->in_thread;
+    threads.price = price_thread;
+    return placement_solve(&threads, work);
+}
+
+static int collect(const struct role *r, uint32_t member, struct part *scratch, struct blob **out)
 {
     size_t n = 0;
 
-    for (const struct task_copies *t = a->tasks; t < a->tasks + a->n_tasks; t++) {
-        for (uint32_t i = begin; i < MIN(end, t->n); i++) {
-            if (t->members[i] == member) {
-                a->scratch[n++] = t->task;
-            }
+    for (uint32_t i = 0; i < r->n; i++) {
+        if (r->in_thread[i].bin == member) {
+            scratch[n++] = r->known->tasks[r->tasks[i]].id;
         }
     }
-    return part_set_new(a->scratch, n, out);
+    return part_set_new(scratch, n, out);
 }
 
-/* For the copy @copy of @t: the member with the fewest tasks whose process has no other copy. */
-static uint32_t least_loaded(const struct assignor *a, const struct task_copies *t, uint32_t copy)
+static void role_close(struct role *r)
 {
-    uint32_t best = STREAMS_NONE;
-
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        if ((best == STREAMS_NONE || a->members[i].load < a->members[best].load) && !process_has(a, t, i, copy)) {
-            best = i;
-        }
-    }
-    assert(best != STREAMS_NONE); /* no task gets more copies than there are processes */
-    return best;
+    free(r->tasks);
+    free(r->in_process);
+    free(r->in_thread);
 }
 
-/* ---- active tasks ------------------------------------------------------------------------------------------------ */
-
-static int compare_partitions(const void *left, const void *right)
+static int assign(struct live_group *g, const struct streams_copies *k, struct target *targets, uint64_t *work)
 {
-    int32_t a = part_number(left);
-    int32_t b = part_number(right);
+    struct role actives = {.known = k, .per_task = 1};
+    struct role standbys = {
+        .known = k, .actives = &actives, .per_task = MIN(MIN(g->streams.standbys, STANDBYS_MAX), k->n_processes - 1)};
+    struct placement_bin *bins = calloc(k->n_processes + k->n_members, sizeof *bins);
+    struct blob **sets = (struct blob **)calloc(k->n_members, sizeof *sets);
+    struct part *scratch = calloc(k->n_tasks + 1, sizeof *scratch);
+    int rv = bins == NULL || sets == NULL || scratch == NULL ? ERR_NOMEM : 0;
 
-    return a != b ? (a > b) - (a < b) : compare_tasks(left, right);
-}
-
-/* Give the unowned @t to @member, unless that has its share. Shares differ by one at most. */
-static void offer(struct assignor *a, struct task_copies *t, uint32_t member)
-{
-    uint32_t share = a->n_tasks / a->n_members;
-    struct candidate *m = &a->members[member];
-
-    if (m->load < share || (m->load == share && a->n_larger_shares < a->n_tasks % a->n_members)) {
-        a->n_larger_shares += m->load == share;
-        m->load++;
-        t->members[t->n++] = member;
+    for (uint32_t i = 0; rv == 0 && i < k->n_processes + k->n_members; i++) {
+        bins[i].threads = i < k->n_processes ? k->first_members[i + 1] - k->first_members[i] : 1;
     }
-}
-
-/* A member with too many tasks gives up its highest partitions, and so some of each subtopology. */
-static void keep_owners(struct assignor *a)
-{
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        place(a, i, a->members[i].member->info.managed.target, 1);
-        a->members[i].load = 0;
+    rv = rv == 0 ? place(&actives, bins, work) : rv;
+    rv = rv == 0 ? place(&standbys, bins, work) : rv;
+    for (uint32_t i = 0; rv == 0 && i < k->n_members; i++) {
+        rv = collect(&actives, i, scratch, &targets[k->members[i].position].after);
+        rv = rv == 0 ? collect(&standbys, i, scratch, &sets[i]) : rv;
     }
-    qsort(a->tasks, a->n_tasks, sizeof *a->tasks, compare_partitions);
-    for (struct task_copies *t = a->tasks; t < a->tasks + a->n_tasks; t++) {
-        if (t->n > 0) {
-            t->n = 0;
-            offer(a, t, t->members[0]);
-        }
-    }
-    qsort(a->tasks, a->n_tasks, sizeof *a->tasks, compare_tasks);
-}
-
-static void offer_set(struct assignor *a, const struct blob *set, uint32_t member)
-{
-    for (uint32_t i = 0; i < part_set_count(set); i++) {
-        struct task_copies *t = find_task(a, part_set_at(set, i));
-        if (t != NULL && t->n == 0) {
-            offer(a, t, member);
-        }
-    }
-}
-
-static int place_actives(struct assignor *a, struct target *targets)
-{
-    int rv = 0;
-
-    keep_owners(a);
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        offer_set(a, a->members[i].member->info.managed.standby_assigned, i);
-    }
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        offer_set(a, a->members[i].member->stored, i);
-    }
-    for (struct task_copies *t = a->tasks; t < a->tasks + a->n_tasks; t++) {
-        if (t->n == 0) {
-            offer(a, t, least_loaded(a, t, 0));
-        }
-        assert(t->n == 1); /* the shares add up to all tasks */
-    }
-    for (uint32_t i = 0; rv == 0 && i < a->n_members; i++) {
-        rv = collect(a, i, 0, 1, &targets[i].after);
-    }
-    return rv;
-}
-
-/* ---- standby tasks ----------------------------------------------------------------------------------------------- */
-
-/* Returns whether a standby has moved. */
-static bool balance(struct assignor *a)
-{
-    uint32_t lowest = UINT32_MAX;
-    bool moved = false;
-
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        lowest = MIN(lowest, a->members[i].load);
-    }
-    for (struct task_copies *t = a->tasks; t < a->tasks + a->n_tasks; t++) {
-        for (uint32_t copy = 1; copy < t->n; copy++) {
-            struct candidate *from = &a->members[t->members[copy]];
-            uint32_t to = from->load > lowest + 1 ? least_loaded(a, t, copy) : t->members[copy];
-            if (from->load > a->members[to].load + 1) {
-                from->load--;
-                a->members[to].load++;
-                t->members[copy] = to;
-                moved = true;
-            }
-        }
-    }
-    return moved;
-}
-
-static int place_standbys(struct assignor *a)
-{
-    uint32_t copies = MIN(MIN(a->streams->standbys + 1, COPIES_MAX), a->n_processes);
-    uint32_t passes = 0;
-    int rv = 0;
-
-    /* The member that ran a task has its newest state, and the one that had its standby comes next. */
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        place(a, i, a->members[i].member->info.managed.target, copies);
-    }
-    for (uint32_t i = 0; i < a->n_members; i++) {
-        place(a, i, a->members[i].member->info.managed.standby_target, copies);
-    }
-    for (struct task_copies *t = a->tasks; t < a->tasks + a->n_tasks; t++) {
-        while (t->stateful && t->n < copies) {
-            uint32_t member = least_loaded(a, t, t->n);
-            t->members[t->n++] = member;
-            a->members[member].load++;
-        }
-    }
-    while (passes < PASSES_MAX && balance(a)) {
-        passes++;
-    }
-    for (uint32_t i = 0; rv == 0 && copies > 1 && i < a->n_members; i++) {
-        rv = collect(a, i, 1, COPIES_MAX, &a->members[i].standbys);
-    }
-    return rv;
-}
-
-/* ---- the group --------------------------------------------------------------------------------------------------- */
-
-static void list_members(struct assignor *a, const struct live_group *g)
-{
-    list_for_each (pos, &g->members) {
-        struct candidate *m = &a->members[a->n_members];
-        m->member = list_entry(pos, struct live_member, link);
-        while (!blob_equal(a->members[m->process].member->info.managed.process, m->member->info.managed.process)) {
-            m->process++;
-        }
-        a->n_processes += m->process == a->n_members;
-        a->n_members++;
-    }
-}
-
-/* A group that is not ready has none. */
-static int list_tasks(struct assignor *a)
-{
-    const struct streams_topology *t = a->streams->topology;
-    uint32_t n_subtopologies = streams_layout_of(a->streams->layout)->status == STREAMS_READY ? t->n_subtopologies : 0;
-    size_t total = 0;
-
-    for (uint32_t i = 0; i < n_subtopologies; i++) {
-        total += streams_task_count(t, a->streams->layout, i);
-    }
-    a->tasks = calloc(total + 1, sizeof *a->tasks);
-    a->scratch = calloc(total + 1, sizeof *a->scratch);
-    if (a->tasks == NULL || a->scratch == NULL) {
-        return ERR_NOMEM;
-    }
-    for (uint32_t i = 0; i < n_subtopologies; i++) {
-        for (uint32_t k = 0; k < streams_task_count(t, a->streams->layout, i); k++) {
-            a->tasks[a->n_tasks].task = streams_task(i, (int32_t)k);
-            a->tasks[a->n_tasks++].stateful = t->subtopologies[i].message->state_changelog_topics_count > 0;
-        }
-    }
-    return 0;
-}
-
-int streams_plan(struct live_group *g, struct target *targets)
-{
-    struct assignor a = {.streams = &g->streams, .members = calloc(g->n_members, sizeof *a.members)};
-    int rv;
-
-    if (a.members == NULL) {
-        return ERR_NOMEM;
-    }
-    list_members(&a, g);
-    assert(a.n_members > 0);
-    rv = list_tasks(&a);
-    rv = rv == 0 ? place_actives(&a, targets) : rv;
-    rv = rv == 0 ? place_standbys(&a) : rv;
-    for (struct candidate *m = a.members; m < a.members + a.n_members; m++) {
+    for (uint32_t i = 0; sets != NULL && i < k->n_members; i++) {
+        struct live_member *m = k->members[i].live;
         if (rv == 0) {
-            g->members_changed |= !blob_equal(m->member->info.managed.standby_target, m->standbys);
-            managed_replace(m->member, &m->member->info.managed.standby_target, m->standbys);
+            g->members_changed |= !blob_equal(m->info.managed.standby_target, sets[i]);
+            managed_replace(m, &m->info.managed.standby_target, sets[i]);
             g->revision = MAX(g->revision, g->streams.topics.revision);
         }
-        blob_release(m->standbys);
+        blob_release(sets[i]);
     }
-    free(a.members);
-    free(a.tasks);
-    free(a.scratch);
+    role_close(&actives);
+    role_close(&standbys);
+    free(bins);
+    free(scratch);
+    free((void *)sets);
+    return rv;
+}
+
+int streams_plan(struct live_group *g, uint64_t now_ms, struct target *targets, uint64_t *work)
+{
+    struct streams_copies known;
+    int rv = streams_copies_open(&known, g, now_ms);
+
+    if (rv == 0) {
+        rv = assign(g, &known, targets, work);
+    }
+    streams_copies_close(&known);
     return rv;
 }

@@ -63,7 +63,7 @@ void fleet_run_streams(const struct fleet_params *params, struct fleet_result *r
     while (!client_stream_threads.fresh(threads)) {
         if (sim_world_now(c->world) > c->workload.healed_ns + LIMIT_NS) {
             oracle_violation(c->oracle,
-                             "streams: the threads do not get all tasks, their standbys and their endpoints");
+                             "streams: the threads do not share all tasks, their standbys and their endpoints");
         }
         sim_world_run_for(c->world, 50 * SIM_MS);
     }

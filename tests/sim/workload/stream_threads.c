@@ -339,6 +339,8 @@ static bool fresh(const void *client)
     const struct stream_threads *all = client;
     uint32_t stateless = (1u << all->partitions) - 1;
     uint32_t tasks = stateless | stateless << STREAM_PARTITIONS_MAX;
+    unsigned processes = STREAM_THREADS / STREAM_THREADS_PER_PROCESS;
+    unsigned process_share = (2 * all->partitions + processes - 1) / processes;
     uint32_t active = 0;
     unsigned standbys = 0;
 
@@ -346,6 +348,10 @@ static bool fresh(const void *client)
         unsigned share = (2 * all->partitions + STREAM_THREADS - 1) / STREAM_THREADS;
         if (s->epoch <= 0 || s->epoch != all->threads[0].epoch || s->located != tasks ||
             (s->open.standby & stateless) != 0 || (unsigned)__builtin_popcount(s->open.active) > share) {
+            return false;
+        }
+        if (s->index % STREAM_THREADS_PER_PROCESS == 0 &&
+            (unsigned)__builtin_popcount(s[0].open.active | s[1].open.active) > process_share) {
             return false;
         }
         active |= s->open.active;

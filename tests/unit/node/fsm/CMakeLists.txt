@@ -7,6 +7,7 @@ foreach(name compaction consumer_groups consumer_loss follow group_coordinator g
 endforeach()
 cairn_test(test_managed_groups SOURCES test_managed_groups.c LIBS fsm_fixture LINK_OPTIONS -Wl,--wrap=malloc -Wl,--wrap=calloc)
 cairn_test(test_streams_groups SOURCES test_streams_groups.c LIBS fsm_fixture)
+cairn_test(test_streams_topology SOURCES test_streams_topology.c LIBS fsm_fixture)
 cairn_test(test_group_memory SOURCES test_group_memory.c LIBS fsm_fixture
            LINK_OPTIONS -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc)
 cairn_label(heavy test_metadata_fsm)

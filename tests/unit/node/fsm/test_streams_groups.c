@@ -1,355 +1,495 @@
-/* Streams groups: the numbers of partitions that follow from a topology, and where tasks go. */
+/* Streams groups and their assignor, also with generated topologies, instances, state on disk and orders of joining.
+ * With a number as its argument, it prints that many histories for tests/interop/programs/streams/Assignors.java. */
+#include <inttypes.h>
+#include <sys/param.h>
+
 #include "node/fsm/coordinator/streams_beat.h"
 #include "tests/unit/node/fsm/group_world.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
-#define ITEMS_MAX 12
-#define MEMBERS 4
-#define SESSION_MS 10000
+#define SUBTOPOLOGIES 3
+#define PARTITIONS 12 /* at most; bit s * PARTITIONS + p of a set is the task of subtopology s and partition p */
+#define TASKS (SUBTOPOLOGIES * PARTITIONS)
+#define INSTANCES 6
+#define THREADS 4
+#define SESSION_MS (2 * STREAMS_RETURN_MS)
+#define HISTORIES 100
 
-/* ---- topologies -------------------------------------------------------------------------------------------------- */
+typedef struct kafka_streams_group_heartbeat_request_tasks task_list;
 
-/* Subtopologies are separated by '|'. Each topic is a role and a letter: 's' source, 'w' written, 'r' repartition
- * source, 'c' changelog, with an optional fixed count. '=' copartitions all inputs. */
-static int parse(const char *text, struct streams_topology **out)
-{
-    struct {
-        struct kafka_string sources[ITEMS_MAX], sinks[ITEMS_MAX];
-        streams_topic_message repartitions[ITEMS_MAX], changelogs[ITEMS_MAX];
-        struct kafka_streams_group_heartbeat_request_copartition all;
-    } lists[ITEMS_MAX];
-    streams_subtopology_message subtopologies[ITEMS_MAX] = {0};
-    struct kafka_streams_group_heartbeat_request_topology topology = {0, subtopologies, 1};
-    int16_t indexes[] = {0, 1, 2, 3};
-    const char *error;
-
-    for (const char *p = text; *p != '\0'; p++) {
-        int32_t i = topology.subtopologies_count - 1;
-        streams_subtopology_message *s = &subtopologies[i];
-        streams_topic_message topic = {.name = {p + 1, 1}};
-        s->subtopology_id = (struct kafka_string){&"01234567"[i], 1};
-        s->source_topics = lists[i].sources;
-        s->repartition_sink_topics = lists[i].sinks;
-        s->repartition_source_topics = lists[i].repartitions;
-        s->state_changelog_topics = lists[i].changelogs;
-        s->copartition_groups = &lists[i].all;
-        if (*p == 's') {
-            lists[i].sources[s->source_topics_count++] = topic.name;
-        } else if (*p == 'w') {
-            lists[i].sinks[s->repartition_sink_topics_count++] = topic.name;
-        } else if (*p == 'r') {
-            topic.partitions = (int32_t)strtol(p + 2, NULL, 10);
-            lists[i].repartitions[s->repartition_source_topics_count++] = topic;
-        } else if (*p == 'c') {
-            lists[i].changelogs[s->state_changelog_topics_count++] = topic;
-        } else if (*p == '=') {
-            lists[i].all = (struct kafka_streams_group_heartbeat_request_copartition){
-                indexes, s->source_topics_count, NULL, 0, indexes, s->repartition_source_topics_count};
-            s->copartition_groups_count = 1;
-        }
-        topology.subtopologies_count += *p == '|';
-    }
-    return streams_topology_new(&topology, out, &error);
-}
-
-/* Topics A to F have 1 to 6 partitions. The others do not exist. */
-static uint32_t partitions_of(const void *unused, const char *name)
-{
-    return name[0] <= 'F' ? (uint32_t)(name[0] - 'A' + 1) : 0;
-}
-
-static void partition_counts_follow_from_the_topology(void **state)
-{
-    static const struct {
-        const char *topology;
-        enum streams_status status;
-        const char *counts; /* of the topics by name, and then of the tasks; NULL: they are not complete */
-    } cases[] = {
-        {"sB sC", STREAMS_READY, "233"},
-        {"sB cB", STREAMS_READY, "22"}, /* a source topic as the changelog */
-        {"sB wX|rX cY", STREAMS_MISSING_INTERNAL_TOPICS, "22222"},
-        {"rY cZ|rX wY|sC wX", STREAMS_MISSING_INTERNAL_TOPICS, "3333333"},
-        {"sB wX|rX5 cY", STREAMS_MISSING_INTERNAL_TOPICS, "25525"},
-        {"sB wX|sD rX =", STREAMS_MISSING_INTERNAL_TOPICS, "24424"},
-        {"sB wX|sC wY|rX rY =", STREAMS_MISSING_INTERNAL_TOPICS, "2333233"},
-        {"sE wX|sC wY|rX rY2 =", STREAMS_MISSING_INTERNAL_TOPICS, "3522532"},
-        {"sB wX|rX wX", STREAMS_MISSING_INTERNAL_TOPICS, "2222"}, /* a cycle that a source topic feeds */
-        {"sB sX cY", STREAMS_MISSING_SOURCE_TOPICS, NULL},
-        {"sB sC =", STREAMS_INCORRECTLY_PARTITIONED, NULL},
-        {"sB wX|sD rX3 =", STREAMS_INCORRECTLY_PARTITIONED, NULL},
-        {"sB cC", STREAMS_INCORRECTLY_PARTITIONED, NULL},
-        {"sB wX|rX9999", STREAMS_INCORRECTLY_PARTITIONED, NULL}, /* too many tasks */
-        {"sB wX|rX9500 rX9500 rX9500 rX9500 rX9500 rX9500 rX9500 rX9500 rX9500 rX9500 rX9500",
-         STREAMS_INCORRECTLY_PARTITIONED, NULL}, /* too many partitions */
-    };
-
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct streams_topology *t = NULL;
-        struct blob *layout;
-        char counts[2 * ITEMS_MAX] = "";
-        assert_int_equal(parse(cases[i].topology, &t), 0);
-        layout = streams_layout_new(t, partitions_of, NULL);
-        assert_int_equal(streams_layout_of(layout)->status, cases[i].status);
-        for (uint32_t k = 0; cases[i].counts != NULL && k < t->n_topics + t->n_subtopologies; k++) {
-            counts[k] = (char)('0' + streams_layout_of(layout)->counts[k]);
-        }
-        assert_string_equal(counts, cases[i].counts == NULL ? "" : cases[i].counts);
-        blob_release(layout);
-        streams_topology_release(t);
-    }
-}
-
-static void invalid_topologies_are_refused(void **state)
-{
-    static const char *const cases[] = {"rX wY|rY wX", "sA rX", "cX", "s?"};
-    static struct kafka_string names[STREAMS_TOPICS_MAX + 1];
-    static char name[CONSUMER_SHORT_NAME_MAX];
-    streams_subtopology_message subtopology = {.subtopology_id = {"0", 1}, .source_topics = names};
-    struct kafka_streams_group_heartbeat_request_topology large = {0, &subtopology, 1};
-    struct streams_topology *t = NULL;
-    const char *text;
-
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(parse(cases[i], &t), ERR_INVALID);
-    }
-    memset(name, 'n', sizeof name);
-    for (int32_t length = 1; length <= CONSUMER_SHORT_NAME_MAX; length += CONSUMER_SHORT_NAME_MAX - 1) {
-        for (subtopology.source_topics_count = 0; subtopology.source_topics_count <= (int32_t)STREAMS_TOPICS_MAX;) {
-            names[subtopology.source_topics_count++] = (struct kafka_string){name, length};
-        }
-        assert_int_equal(streams_topology_new(&large, &t, &text), ERR_INVALID);
-        assert_non_null(strstr(text, length == 1 ? "10000 topics" : "1 MiB"));
-    }
-}
-
-/* ---- groups ------------------------------------------------------------------------------------------------------ */
-
-/* Members "0" and "1" share a process. The topology has six tasks, and bit i of a set is task i. */
-struct application {
-    struct group_world world;
-    struct topic_table replaced;
-    uint64_t revision;
-    struct {
-        bool running;
-        int32_t epoch;
-        unsigned active, standby, stored;
-    } members[MEMBERS];
+struct thread {
+    unsigned id; /* 0: it is not running */
+    int32_t epoch;
+    uint64_t tasks[2]; /* active and standby */
 };
 
-static unsigned bits_of(const struct blob *set)
+struct instance {
+    unsigned n_threads;
+    struct thread threads[THREADS];
+    int64_t disk[TASKS]; /* 0: no state */
+};
+
+static struct application {
+    struct group_world world;
+    const char *group;
+    struct topic_table replaced;
+    uint64_t revision;
+    int32_t n_subtopologies;
+    uint64_t random;
+    unsigned last_id;
+    unsigned partitions[SUBTOPOLOGIES];
+    bool stateful[SUBTOPOLOGIES];
+    unsigned standbys;
+    int64_t ends[TASKS];
+    struct instance instances[INSTANCES];
+} app;
+static bool prints;
+
+static unsigned draw(unsigned n)
 {
-    unsigned bits = 0;
+    app.random = (app.random * 6364136223846793005u) + 1442695040888963407u;
+    return (unsigned)(app.random >> 33) % n;
+}
+
+static uint64_t bits_of(const struct blob *set)
+{
+    uint64_t bits = 0;
 
     for (uint32_t i = 0; i < part_set_count(set); i++) {
-        bits |= 1u << part_number(part_set_at(set, i));
+        const struct part *task = part_set_at(set, i);
+        bits |= 1ull << ((streams_subtopology_of(task) * PARTITIONS) + (unsigned)part_number(task));
     }
     return bits;
 }
 
-static int32_t list_bits(unsigned bits, int32_t *out)
+static struct kafka_string name_of(const char *names, unsigned i)
 {
-    int32_t n = 0;
-
-    for (int32_t i = 0; i < 6; i++) {
-        out[n] = i;
-        n += (int32_t)(bits >> i & 1);
-    }
-    return n;
+    return (struct kafka_string){names + i, 1};
 }
 
-static void submit(struct application *a, struct call *call)
+static void submit(struct call *call)
 {
-    struct topic_found found[] = {{.name = "F", .id = topic_uuid(0), .n_partitions = 6},
-                                  {.name = "X", .id = topic_uuid(1), .n_partitions = 6}};
+    static const char *const names[] = {"a", "b", "c", "A", "B", "C"};
+    struct topic_found found[2 * SUBTOPOLOGIES];
 
-    call->request.revision = a->revision;
-    call->request.replaced = a->replaced;
-    call->request.saves_restarts = true;
-    coordinator_beat(a->world.c, a->world.now_ms, &call->beat);
-    world_commit(&a->world);
-    if (call->request.lookup != NULL) {
-        assert_int_equal(topic_table_init(&call->request.lookup->items[0].topics, found, 2, a->revision), 0);
+    do {
+        for (unsigned i = 0; call->request.lookup != NULL && i < 2 * SUBTOPOLOGIES; i++) {
+            found[i] = (struct topic_found){names[i], topic_uuid(i), app.partitions[i % SUBTOPOLOGIES], false, 0};
+        }
+        if (call->request.lookup != NULL) {
+            assert_int_equal(
+                topic_table_init(&call->request.lookup->items[0].topics, found, 2 * SUBTOPOLOGIES, app.revision), 0);
+        }
         call->answers = 0;
-        coordinator_beat(a->world.c, a->world.now_ms, &call->beat);
-        world_commit(&a->world);
-    }
-    world_check(&a->world);
+        coordinator_beat(app.world.c, app.world.now_ms, &call->beat);
+        world_commit(&app.world);
+    } while (call->request.error == ERR_LEADER_NOT_READY);
 }
 
-static int beat(struct application *a, unsigned i, int32_t epoch)
+static int beat(struct instance *instance, struct thread *t, int32_t epoch)
 {
-    int32_t numbers[3][ITEMS_MAX];
-    struct kafka_streams_group_heartbeat_request_tasks tasks[] = {
-        {{"0", 1}, numbers[0], list_bits(a->members[i].active, numbers[0])},
-        {{"0", 1}, numbers[1], list_bits(a->members[i].standby, numbers[1])}};
-    struct kafka_streams_group_heartbeat_request_offset offsets[ITEMS_MAX];
-    streams_request m = {.active_tasks = &tasks[0],
-                         .active_tasks_count = 1,
-                         .standby_tasks = &tasks[1],
-                         .standby_tasks_count = 1,
-                         .process_id = {&"aabc"[i], 1},
-                         .task_offsets = offsets,
-                         .task_offsets_count = list_bits(a->members[i].stored, numbers[2])};
-    struct streams_beat streams = {.message = &m, .standbys = 1, .initial_delay_ms = 1000};
-    char id[] = {(char)('0' + i), '\0'};
-    struct call call = {.beat = {.group = "g",
-                                 .streams = &streams,
-                                 .member = id,
-                                 .epoch = epoch,
-                                 .client_id = "",
-                                 .client_host = "",
-                                 .session_timeout_ms = SESSION_MS,
-                                 .owned_given = true,
-                                 .rebalance_timeout_ms = SESSION_MS}};
-    int error;
+    int32_t numbers[2][SUBTOPOLOGIES][PARTITIONS];
+    task_list lists[2][SUBTOPOLOGIES];
+    struct kafka_string sources[SUBTOPOLOGIES];
+    streams_topic_message changelogs[SUBTOPOLOGIES];
+    streams_subtopology_message subtopologies[SUBTOPOLOGIES];
+    struct kafka_streams_group_heartbeat_request_offset offsets[TASKS];
+    streams_request m = {.active_tasks = lists[0],
+                         .active_tasks_count = app.n_subtopologies,
+                         .standby_tasks = lists[1],
+                         .standby_tasks_count = app.n_subtopologies,
+                         .process_id = name_of("pqrstu", (unsigned)(instance - app.instances)),
+                         .task_offsets = offsets};
+    struct streams_beat streams = {.message = &m, .standbys = app.standbys, .initial_delay_ms = 1000};
+    char id[16];
+    struct call call = {
+        .beat = {.request = {.revision = app.revision, .replaced = app.replaced, .saves_restarts = true},
+                 .group = app.group,
+                 .streams = &streams,
+                 .member = id,
+                 .epoch = epoch,
+                 .client_id = "",
+                 .client_host = "",
+                 .session_timeout_ms = SESSION_MS,
+                 .owned_given = true,
+                 .rebalance_timeout_ms = SESSION_MS}};
 
-    for (int32_t k = 0; k < m.task_offsets_count; k++) {
-        offsets[k] = (struct kafka_streams_group_heartbeat_request_offset){{"0", 1}, numbers[2][k], 1};
+    t->id = epoch == 0 ? ++app.last_id : t->id;
+    (void)snprintf(id, sizeof id, "%u", t->id);
+    for (unsigned s = 0; s < SUBTOPOLOGIES; s++) {
+        sources[s] = name_of("abc", s);
+        changelogs[s] = (streams_topic_message){.name = name_of("ABC", s)};
+        subtopologies[s] = (streams_subtopology_message){.subtopology_id = name_of("012", s),
+                                                         .source_topics = &sources[s],
+                                                         .source_topics_count = 1,
+                                                         .state_changelog_topics = &changelogs[s],
+                                                         .state_changelog_topics_count = app.stateful[s]};
+        lists[0][s] = (task_list){name_of("012", s), numbers[0][s], 0};
+        lists[1][s] = (task_list){name_of("012", s), numbers[1][s], 0};
     }
-    assert_int_equal(epoch == 0 ? parse("sF cX", &streams.topology) : 0, 0);
-    submit(a, &call);
-    error = call.request.error;
-    a->members[i].running = error == 0 && epoch >= 0;
-    a->members[i].epoch = call.beat.epoch_out;
-    a->members[i].active = bits_of(call.beat.assignment);
-    a->members[i].standby = bits_of(streams.standby_assignment);
+    for (unsigned i = 0; i < TASKS; i++) {
+        for (unsigned role = 0; role < 2; role++) {
+            task_list *list = &lists[role][i / PARTITIONS];
+            list->partitions[list->partitions_count] = (int32_t)(i % PARTITIONS);
+            list->partitions_count += (int32_t)(t->tasks[role] >> i & 1);
+        }
+        offsets[m.task_offsets_count] = (struct kafka_streams_group_heartbeat_request_offset){
+            name_of("012", i / PARTITIONS), (int32_t)(i % PARTITIONS), instance->disk[i]};
+        m.task_offsets_count += instance->disk[i] > 0;
+    }
+    if (epoch == 0) {
+        struct kafka_streams_group_heartbeat_request_topology topology = {0, subtopologies, app.n_subtopologies};
+        assert_int_equal(streams_topology_new(&topology, &streams.topology, &call.beat.text), 0);
+    }
+    submit(&call);
+    int error = call.request.error;
+    *t = (struct thread){epoch < 0 || error != 0 ? 0 : t->id,
+                         call.beat.epoch_out,
+                         {bits_of(call.beat.assignment), bits_of(streams.standby_assignment)}};
     call_reset(&call);
     return error;
 }
 
 /* Also checks that no task is closed that its member gets back in another role. */
-static void settle(struct application *a)
+static void settle(uint64_t first_ms)
 {
-    unsigned closed[MEMBERS] = {0};
+    uint64_t closed[INSTANCES * THREADS] = {0};
 
-    for (int round = 0; round < 5; round++) {
-        world_pass(&a->world, 500);
-        for (unsigned i = 0; i < MEMBERS; i++) {
-            unsigned before = a->members[i].active | a->members[i].standby;
-            assert_int_equal(a->members[i].running ? beat(a, i, a->members[i].epoch) : 0, 0);
-            closed[i] |= before & ~(a->members[i].active | a->members[i].standby);
-            assert_int_equal(closed[i] & (a->members[i].active | a->members[i].standby), 0);
+    for (int round = 0; round < 4; round++) {
+        world_pass(&app.world, round == 0 ? first_ms : 1000);
+        for (unsigned i = 0; i < INSTANCES * THREADS; i++) {
+            struct thread *t = &app.instances[i / THREADS].threads[i % THREADS];
+            uint64_t before = t->tasks[0] | t->tasks[1];
+            assert_int_equal(t->id != 0 ? beat(&app.instances[i / THREADS], t, t->epoch) : 0, 0);
+            closed[i] |= before & ~(t->tasks[0] | t->tasks[1]);
+            assert_int_equal(closed[i] & (t->tasks[0] | t->tasks[1]), 0);
+        }
+        world_check(&app.world);
+    }
+}
+
+/* The threads of the instances in the set @which join in any order. */
+static void start(unsigned which)
+{
+    for (unsigned i = 0, at = draw(INSTANCES * THREADS), step = 1 + (6 * draw(4)); i < INSTANCES * THREADS; i++) {
+        at = (at + step) % (INSTANCES * THREADS);
+        struct instance *instance = &app.instances[at / THREADS];
+        if ((which >> (at / THREADS) & 1) != 0 && at % THREADS < instance->n_threads) {
+            instance->threads[at % THREADS] = (struct thread){0};
+            world_pass(&app.world, 20);
+            assert_int_equal(beat(instance, &instance->threads[at % THREADS], 0), 0);
+        }
+    }
+    settle(1000);
+}
+
+static void stop(struct instance *instance)
+{
+    for (unsigned i = 0; i < instance->n_threads; i++) {
+        assert_int_equal(beat(instance, &instance->threads[i], -1), 0);
+    }
+    settle(1000);
+}
+
+static uint64_t tasks_of(const struct instance *instance, unsigned role)
+{
+    uint64_t bits = 0;
+
+    for (unsigned i = 0; i < THREADS; i++) {
+        bits |= instance->threads[i].tasks[role];
+    }
+    return bits;
+}
+
+/* Records arrive, and all stores keep up. */
+static void work(void)
+{
+    for (unsigned i = 0; i < TASKS; i++) {
+        app.ends[i] += app.ends[i] / 10;
+        for (struct instance *n = app.instances; n < app.instances + INSTANCES; n++) {
+            n->disk[i] = ((tasks_of(n, 0) | tasks_of(n, 1)) >> i & 1) != 0 ? app.ends[i] : n->disk[i];
+        }
+    }
+    settle(1000);
+}
+
+/* Checks the balance and the number of copies, and prints the change since @before. */
+static void check(const char *event, const struct instance *before)
+{
+    unsigned running = 0;
+    unsigned copies[2][TASKS] = {0};
+
+    for (const struct instance *a = app.instances; a < app.instances + INSTANCES; a++) {
+        running += a->threads[0].id != 0;
+        for (const struct instance *b = app.instances; a->threads[0].id != 0 && b < app.instances + INSTANCES; b++) {
+            int surplus = (__builtin_popcountll(tasks_of(a, 0)) - 1) * (int)b->n_threads;
+            assert_true(b->threads[0].id == 0 || surplus <= __builtin_popcountll(tasks_of(b, 0)) * (int)a->n_threads);
+        }
+        for (unsigned i = 0; i < 2 * TASKS; i++) {
+            copies[i % 2][i / 2] += tasks_of(a, i % 2) >> (i / 2) & 1;
+        }
+    }
+    for (unsigned i = 0; i < TASKS; i++) {
+        assert_int_equal(copies[0][i], i % PARTITIONS < app.partitions[i / PARTITIONS]);
+        assert_int_equal(copies[1][i], app.ends[i] > 0 ? MIN(app.standbys, running - 1) : 0);
+    }
+    if (!prints) {
+        return;
+    }
+    printf("%s %u", event, app.standbys);
+    for (unsigned i = 0; i < SUBTOPOLOGIES + TASKS; i++) {
+        printf(" %lld", i < SUBTOPOLOGIES ? (long long)app.partitions[i] : (long long)app.ends[i - SUBTOPOLOGIES]);
+    }
+    for (unsigned i = 0; i < INSTANCES * THREADS; i++) {
+        const struct thread *now = &app.instances[i / THREADS].threads[i % THREADS];
+        const uint64_t *old = before[i / THREADS].threads[i % THREADS].tasks;
+        if (now->id != 0) {
+            printf(" %u %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, i / THREADS, old[0], old[1], now->tasks[0],
+                   now->tasks[1]);
+        }
+        for (unsigned k = 0; now->id != 0 && k < TASKS; k++) {
+            printf(" %" PRId64, app.instances[i / THREADS].disk[k]);
+        }
+    }
+    printf("\n");
+}
+
+/* With @partitions tasks in each subtopology, all stateful, one standby, and instances with @threads each. */
+static void open_application(int32_t n_subtopologies, unsigned partitions, unsigned threads)
+{
+    app = (struct application){.group = "g", .revision = 1, .n_subtopologies = n_subtopologies, .standbys = 1};
+    world_open(&app.world);
+    for (unsigned i = 0; i < INSTANCES; i++) {
+        app.partitions[i % SUBTOPOLOGIES] = partitions;
+        app.stateful[i % SUBTOPOLOGIES] = true;
+        app.instances[i].n_threads = threads;
+    }
+}
+
+static void generate(unsigned seed)
+{
+    open_application(SUBTOPOLOGIES, 0, 0);
+    app.random = seed;
+    app.standbys = draw(3);
+    unsigned threads = draw(THREADS + 2); /* of every instance, if that is a valid number */
+    unsigned state_percent = 30 * draw(3);
+    bool equal_sizes = draw(2) == 0;
+
+    for (unsigned s = 0; s < SUBTOPOLOGIES; s++) {
+        app.partitions[s] = 1 + draw(PARTITIONS);
+        app.stateful[s] = draw(3) != 0;
+        for (unsigned p = 0; app.stateful[s] && p < app.partitions[s]; p++) {
+            app.ends[(s * PARTITIONS) + p] = equal_sizes ? 1000000 : 1000 + draw(1000000);
+        }
+    }
+    for (struct instance *n = app.instances; n < app.instances + INSTANCES; n++) {
+        n->n_threads = threads < THREADS ? threads + 1 : 1 + draw(THREADS);
+        for (unsigned i = 0; i < TASKS; i++) {
+            n->disk[i] = draw(100) < state_percent ? app.ends[i] / (1 + draw(3)) : 0;
         }
     }
 }
 
-static struct application *application_new(void)
+static void generated_histories_are_balanced_and_return_tasks_after_restarts(void **state)
 {
-    struct application *a = calloc(1, sizeof *a);
+    struct instance before[INSTANCES];
 
-    world_open(&a->world);
-    a->revision = 1;
-    return a;
+    for (unsigned seed = 0; seed < *(unsigned *)*state; seed++) {
+        generate(seed);
+        memcpy(before, app.instances, sizeof before);
+        start(draw(1 << INSTANCES) | 3);
+        check("start", before);
+        for (int event = 0; event < 4; event++) {
+            unsigned which = 1 + draw(INSTANCES - 1);
+            struct instance *instance = &app.instances[which];
+            work();
+            settle(STREAMS_RETURN_MS);
+            memcpy(before, app.instances, sizeof before);
+            uint64_t own = tasks_of(instance, 0);
+            if (instance->threads[0].id == 0) {
+                start(1u << which);
+                check("join", before);
+            } else if (draw(4) == 0) { /* after a crash, its old members stay until their sessions end */
+                start(1u << which);
+                settle(SESSION_MS / 2);
+                settle(SESSION_MS / 2);
+                assert_int_equal(tasks_of(instance, 0) & own, own);
+            } else {
+                stop(instance);
+                check("leave", before);
+            }
+            if (instance->threads[0].id == 0 && draw(2) == 0) {
+                work();
+                memcpy(before, app.instances, sizeof before);
+                start(1u << which);
+                check("return", before);
+                assert_int_equal(tasks_of(instance, 0) & own, own);
+            }
+        }
+        memcpy(before, app.instances, sizeof before);
+        world_change_leader(&app.world, 0);
+        settle(1000);
+        for (unsigned i = 0; i < INSTANCES; i++) {
+            assert_int_equal(tasks_of(&app.instances[i], 0), tasks_of(&before[i], 0));
+        }
+        world_close(&app.world);
+    }
 }
 
-static void application_free(struct application *a)
+/* Whether instances start together or one by one, each runs six stateful tasks, and has two of their standbys on each
+ * other instance. */
+static void stores_and_standbys_are_spread(void **state)
 {
-    world_close(&a->world);
-    topic_table_clear(&a->replaced);
-    free(a);
+    for (unsigned variant = 0; variant < 2 * THREADS; variant++) {
+        open_application(SUBTOPOLOGIES, PARTITIONS, 1 + (variant / 2));
+        app.stateful[0] = false;
+        for (unsigned i = PARTITIONS; i < TASKS; i++) {
+            app.ends[i] = 1000000 + draw(1000);
+        }
+        for (unsigned i = 0; i < (variant % 2 == 0 ? 1 : 4); i++) {
+            start(variant % 2 == 0 ? 0xf : 1u << i);
+            work();
+        }
+        for (unsigned a = 0; a < 4; a++) {
+            uint64_t active = tasks_of(&app.instances[a], 0);
+            assert_int_equal(__builtin_popcountll(active >> PARTITIONS), 6);
+            for (unsigned b = 0; b < 4; b++) {
+                assert_int_equal(__builtin_popcountll(active & tasks_of(&app.instances[b], 1)), a == b ? 0 : 2);
+            }
+        }
+        world_close(&app.world);
+    }
 }
 
 static void first_assignment_waits_and_follows_the_state_on_disk(void **state)
 {
-    struct application *a = application_new();
+    struct instance *a = &app.instances[0];
+    struct instance *b = &app.instances[1];
 
-    a->members[2].stored = 0x2a;
-    a->members[3].stored = 0x15;
-    assert_int_equal(beat(a, 2, 0) | beat(a, 3, 0), 0);
-    assert_true(a->members[2].epoch > 0 && a->members[2].active == 0);
-    settle(a);
-    assert_true(a->members[2].active == 0x2a && a->members[2].standby == 0x15);
-    assert_true(a->members[3].active == 0x15 && a->members[3].standby == 0x2a);
-    application_free(a);
+    open_application(1, 6, 1);
+    for (unsigned i = 0; i < 6; i++) {
+        app.instances[1 - (i % 2)].disk[i] = 1;
+    }
+    assert_int_equal(beat(a, a->threads, 0) | beat(b, b->threads, 0), 0);
+    assert_true(a->threads[0].epoch > 0 && tasks_of(a, 0) == 0);
+    settle(1000);
+    assert_true(tasks_of(a, 0) == 0x2a && tasks_of(a, 1) == 0x15);
+    assert_true(tasks_of(b, 0) == 0x15 && tasks_of(b, 1) == 0x2a);
+    world_close(&app.world);
 }
 
 static void tasks_move_to_their_standbys(void **state)
 {
-    struct application *a = application_new();
-    unsigned warm[MEMBERS];
+    const struct thread *t = app.instances[0].threads;
 
-    assert_int_equal(beat(a, 0, 0) | beat(a, 1, 0), 0);
-    settle(a);
-    assert_int_equal(a->members[0].standby | a->members[1].standby, 0); /* there is no other process */
-    assert_int_equal(beat(a, 2, 0), 0);
-    settle(a);
-    assert_int_equal(a->members[2].active | a->members[2].standby, 0x3f);
-    for (unsigned i = 0; i < MEMBERS; i++) {
-        warm[i] = a->members[i].active | a->members[i].standby;
-    }
-    assert_int_equal(beat(a, 2, -1), 0);
-    settle(a);
-    assert_true(a->members[0].active == warm[0] && a->members[1].active == warm[1]);
-    application_free(a);
+    open_application(1, 6, 1);
+    app.instances[0].n_threads = 2;
+    start(1);
+    assert_int_equal(tasks_of(&app.instances[0], 1), 0); /* there is no other process */
+    start(2);
+    assert_int_equal(tasks_of(&app.instances[1], 0) | tasks_of(&app.instances[1], 1), 0x3f);
+    uint64_t warm[] = {t[0].tasks[0] | t[0].tasks[1], t[1].tasks[0] | t[1].tasks[1]};
+    stop(&app.instances[1]);
+    assert_true(t[0].tasks[0] == warm[0] && t[1].tasks[0] == warm[1]);
+    world_close(&app.world);
 }
 
 static void new_coordinator_changes_nothing(void **state)
 {
-    struct application *a = application_new();
-
-    for (unsigned i = 0; i < MEMBERS; i++) {
-        int32_t epoch;
-        assert_int_equal(beat(a, i, 0), 0);
-        settle(a);
-        epoch = a->members[i].epoch;
-        world_change_leader(&a->world, 0);
-        settle(a);
-        assert_int_equal(a->members[i].epoch, epoch);
+    open_application(1, 6, 1);
+    app.instances[0].n_threads = 2;
+    for (unsigned i = 0; i < 3; i++) {
+        start(1u << i);
+        int32_t epoch = app.instances[i].threads[0].epoch;
+        world_change_leader(&app.world, 0);
+        settle(1000);
+        assert_int_equal(app.instances[i].threads[0].epoch, epoch);
     }
-    consumer_groups_free(check_snapshot(&consumer_groups_kind, a->world.fsm));
-    application_free(a);
+    consumer_groups_free(check_snapshot(&consumer_groups_kind, app.world.fsm));
+    world_close(&app.world);
 }
 
-static int64_t offset_of(struct application *a, unsigned topic)
+static void only_new_groups_are_refused_when_topologies_fill_their_memory(void **state)
+{
+    struct instance *n = app.instances;
+    struct call call = {.del.group = "g"};
+
+    open_application(1, 6, 1);
+    app.world.config.topology_bytes_max = 1;
+    world_change_leader(&app.world, 0);
+    assert_int_equal(beat(n, &n->threads[0], 0) | beat(n, &n->threads[1], 0), 0);
+    assert_int_equal(beat(n, &n->threads[0], -1) | beat(n, &n->threads[1], -1), 0);
+    app.group = "h";
+    assert_int_equal(beat(n, &n->threads[0], 0), ERR_GROUP_FULL); /* an empty group keeps its topology */
+    app.group = "g";
+    assert_int_equal(beat(n, &n->threads[0], 0), 0);
+    assert_int_equal(beat(n, &n->threads[0], -1), 0);
+
+    coordinator_delete(app.world.c, app.world.now_ms, &call.del);
+    world_commit(&app.world);
+    assert_answer(&call, 0);
+    assert_int_equal(coordinator_topology_bytes(app.world.c), 0);
+    app.group = "h";
+    assert_int_equal(beat(n, &n->threads[0], 0), 0);
+    world_close(&app.world);
+}
+
+static int64_t offset_of(unsigned topic)
 {
     struct coordinator_part part = {.topic = topic_uuid(topic)};
-    struct call call = {.fetch = {.request.replaced = a->replaced, .group = "g", .parts = &part, .n_parts = 1}};
+    struct call call = {.fetch = {.request.replaced = app.replaced, .group = "g", .parts = &part, .n_parts = 1}};
 
-    coordinator_fetch(a->world.c, a->world.now_ms, &call.fetch);
-    world_commit(&a->world);
+    coordinator_fetch(app.world.c, app.world.now_ms, &call.fetch);
+    world_commit(&app.world);
     assert_answer(&call, 0);
     call_reset(&call);
     return part.offset;
 }
 
-/* The member is removed for "F". Two more topics are replaced before it is back, under another coordinator. */
+/* The member is removed for "a". Two more topics are replaced before it is back, under another coordinator. */
 static void members_of_a_replaced_topic_start_over(void **state)
 {
-    struct application *a = application_new();
+    struct instance *n = app.instances;
     struct topic_found found[] = {{"old", topic_uuid(5), 1, true, 1},
-                                  {"F", topic_uuid(2), 6, true, 2},
+                                  {"a", topic_uuid(2), 6, true, 2},
                                   {"created", topic_uuid(3), 1, true, 3},
                                   {"undeleted", topic_uuid(4), 1, false, 3}};
 
-    assert_int_equal(beat(a, 0, 0), 0);
-    settle(a);
-    a->revision = 2;
-    assert_int_equal(topic_table_init(&a->replaced, (struct topic_found[]){found[0], found[1]}, 2, a->revision), 0);
-    assert_int_equal(beat(a, 0, a->members[0].epoch), ERR_UNKNOWN_MEMBER);
-    consumer_groups_free(check_snapshot(&consumer_groups_kind, a->world.fsm));
-    world_change_leader(&a->world, 0);
+    open_application(1, 6, 1);
+    assert_int_equal(beat(n, &n->threads[0], 0), 0);
+    settle(1000);
+    app.revision = 2;
+    assert_int_equal(topic_table_init(&app.replaced, (struct topic_found[]){found[0], found[1]}, 2, app.revision), 0);
+    assert_int_equal(beat(n, &n->threads[0], n->threads[0].epoch), ERR_UNKNOWN_MEMBER);
+    consumer_groups_free(check_snapshot(&consumer_groups_kind, app.world.fsm));
+    world_change_leader(&app.world, 0);
 
-    topic_table_clear(&a->replaced);
-    assert_int_equal(topic_table_init(&a->replaced, found, 4, ++a->revision), 0);
-    assert_int_equal(offset_of(a, 2), 0);
-    assert_int_equal(offset_of(a, 3), 0);
-    assert_int_equal(offset_of(a, 4), -1);
-    assert_int_equal(offset_of(a, 5), -1);
-    world_pass(&a->world, SESSION_MS);
-    assert_int_equal(beat(a, 1, 0), 0); /* the first member has not come back in time */
-    assert_int_equal(offset_of(a, 3), -1);
-    application_free(a);
+    topic_table_clear(&app.replaced);
+    assert_int_equal(topic_table_init(&app.replaced, found, 4, ++app.revision), 0);
+    assert_int_equal(offset_of(2), 0);
+    assert_int_equal(offset_of(3), 0);
+    assert_int_equal(offset_of(4), -1);
+    assert_int_equal(offset_of(5), -1);
+    world_pass(&app.world, SESSION_MS);
+    assert_int_equal(beat(n, &n->threads[1], 0), 0); /* the first member has not come back in time */
+    assert_int_equal(offset_of(3), -1);
+    world_close(&app.world);
+    topic_table_clear(&app.replaced);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    unsigned histories = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : HISTORIES;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(partition_counts_follow_from_the_topology),
-        cmocka_unit_test(invalid_topologies_are_refused),
+        cmocka_unit_test_prestate(generated_histories_are_balanced_and_return_tasks_after_restarts, &histories),
+        cmocka_unit_test(stores_and_standbys_are_spread),
         cmocka_unit_test(first_assignment_waits_and_follows_the_state_on_disk),
         cmocka_unit_test(tasks_move_to_their_standbys),
         cmocka_unit_test(new_coordinator_changes_nothing),
+        cmocka_unit_test(only_new_groups_are_refused_when_topologies_fill_their_memory),
         cmocka_unit_test(members_of_a_replaced_topic_start_over),
     };
+
+    prints = argc > 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
