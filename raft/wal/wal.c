@@ -127,6 +127,7 @@ void wal_enqueue(struct wal *wal, struct wal_write *write, enum wal_op op)
     }
     if (!wal_op_lazy(impl->op)) {
         wal->n_eager++;
+        wal_pace_queued(wal);
         env_wake(wal->env);
     } else if (!timer_active(&wal->closing_timer)) {
         env_timer_start(wal->env, &wal->closing_timer, WAL_CLOSING_DELAY_MS);
@@ -465,6 +466,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     if (!params->read_only) {
         wal_budget_publish(wal, true);
     }
+    wal_pace_init(wal);
     wal->hook.run = wal_hook_run;
     env_hook_add_at(wal->env, &wal->hook, ENV_PHASE_FLUSH);
     wal->switched_ns = env_now_ns(wal->env);
@@ -578,6 +580,7 @@ void wal_abandon(struct wal *wal)
     env_hook_remove(&wal->hook);
     env_timer_stop(wal->env, &wal->closing_timer);
     env_timer_stop(wal->env, &wal->tick);
+    env_timer_stop(wal->env, &wal->pace.timer);
     env_timer_stop(wal->env, &wal->check.timer);
     env_timer_stop(wal->env, &wal->purge.pause);
     wal_jobs_abandon(wal);
@@ -612,6 +615,7 @@ void wal_maybe_closed(struct wal *wal)
     env_hook_remove(&wal->hook);
     env_timer_stop(wal->env, &wal->closing_timer);
     env_timer_stop(wal->env, &wal->tick);
+    env_timer_stop(wal->env, &wal->pace.timer);
     env_timer_stop(wal->env, &wal->check.timer);
     env_timer_stop(wal->env, &wal->purge.pause);
     wal_free(wal);

@@ -3,6 +3,7 @@
  * The kernel wants aligned memory for that, so the bytes are still copied once. But they go to the same buffer each
  * time. The page cache has to find, clear, account for and write back a new page for every 4 KiB. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "raft/wal/wal_internal.h"
 
@@ -62,21 +63,36 @@ bool wal_direct_open(struct wal *wal)
 }
 
 /* The first write to a block also changes the file system's own records, which doubles the time of a small flush. So
- * in a long row of small flushes, one takes zeros with it for those that follow. Returns how many bytes. */
-static size_t zeros_ahead(struct wal *wal, size_t room)
+ * one flush takes zeros with it for those that follow (wal_pace.c). Returns how many bytes. */
+static size_t zeros_ahead(struct wal *wal)
 {
     struct wal_direct *d = &wal->direct;
-    const struct wal_flush *flush = &wal->flush;
+    struct wal_flush *flush = &wal->flush;
     uint64_t end = flush->offset + flush->size;
-    size_t bytes = share_of_file(wal, WAL_AHEAD_SHARE, WAL_AHEAD_BYTES);
+    size_t bytes = share_of_file(wal, WAL_AHEAD_SHARE, MIN(WAL_AHEAD_FLUSHES * flush->size, WAL_AHEAD_MAX_BYTES));
 
-    d->small_flushes = flush->size == WAL_BLOCK_SIZE ? d->small_flushes + 1 : 0;
-    if (d->small_flushes < WAL_AHEAD_AFTER || end <= d->written_end || end + bytes > flush->file->size ||
-        bytes > room) {
+    if (!flush->wants_zeros || end <= d->written_end || end >= flush->file->size) {
         return 0;
     }
-    d->written_end = end + bytes;
-    return bytes;
+    flush->zero_bytes = MIN(bytes, flush->file->size - end);
+    d->written_end = end + flush->zero_bytes;
+    return flush->zero_bytes;
+}
+
+static int write_last_piece(struct wal *wal, struct iovec piece, uint64_t offset, enum env_sync sync)
+{
+    /* Nothing writes to it, so all its pages are the kernel's one page of zeros. */
+    static _Alignas(ENV_DIRECT_ALIGN) uint8_t zeros[WAL_AHEAD_MAX_BYTES];
+    struct env_file *file = wal->direct.file;
+    struct iovec out[] = {piece, {zeros, zeros_ahead(wal)}};
+    size_t n = out[1].iov_len > 0 ? 2 : 1;
+
+    if (offset == wal->flush.offset || sync == ENV_SYNC_NONE) {
+        return env_file_write(wal->env, file, out, n, offset, sync);
+    }
+    /* A write with ENV_SYNC_DATA would not speak for the pieces before it. */
+    int rv = env_file_write(wal->env, file, out, n, offset, ENV_SYNC_NONE);
+    return rv != 0 ? rv : env_file_sync(wal->env, file);
 }
 
 int wal_direct_write(struct wal *wal, enum env_sync sync)
@@ -105,13 +121,5 @@ int wal_direct_write(struct wal *wal, enum env_sync sync)
             out.iov_len += n;
         }
     }
-    n = zeros_ahead(wal, capacity - out.iov_len);
-    memset(buffer + out.iov_len, 0, n);
-    out.iov_len += n;
-    if (offset == flush->offset || sync == ENV_SYNC_NONE) {
-        return env_file_write(wal->env, d->file, &out, 1, offset, sync);
-    }
-    /* A write with ENV_SYNC_DATA would not speak for the pieces before it. */
-    rv = env_file_write(wal->env, d->file, &out, 1, offset, ENV_SYNC_NONE);
-    return rv != 0 ? rv : env_file_sync(wal->env, d->file);
+    return write_last_piece(wal, out, offset, sync);
 }

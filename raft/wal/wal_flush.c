@@ -29,7 +29,8 @@ static void flush_run(struct env_work *work)
 {
     struct wal_flush *flush = container_of(work, struct wal_flush, work);
     struct env *env = flush->wal->env;
-    enum env_sync sync = MUTANT(ACK_BEFORE_FSYNC) ? ENV_SYNC_NONE : ENV_SYNC_DATA;
+    bool skips_sync = MUTANT(ACK_BEFORE_FSYNC) || (flush->wal->pace.shares_round && MUTANT(FLUSH_TRUSTS_OTHER_SYNC));
+    enum env_sync sync = skips_sync ? ENV_SYNC_NONE : ENV_SYNC_DATA;
     int rv = wal_direct_open(flush->wal)
                  ? wal_direct_write(flush->wal, sync)
                  : env_file_write(env, flush->file->file, flush->iov, flush->n_iov, flush->offset, sync);
@@ -56,6 +57,9 @@ static void flush_account(struct wal *wal)
     wal->stats.flush_ns += took;
     latency_add(&wal->stats.flush_latency, took);
     wal->stats.records += flush->n_records;
+    wal->stats.zero_bytes += flush->zero_bytes;
+    flush->zero_bytes = 0;
+    wal_pace_ended(wal, took);
 }
 
 /* The header and checkpoint of the next file are durable: it becomes the current file. */
@@ -147,6 +151,7 @@ static void flush_submit(struct wal *wal, bool may_inline)
     assert(!flush->running && flush->offset == flush->file->synced_end);
     flush->running = true;
     flush->started_ns = env_now_ns(wal->env);
+    wal_pace_begun(wal, may_inline);
     if (may_inline) {
         wal->stats.inline_flushes++;
         flush_run(&flush->work);
@@ -186,15 +191,6 @@ static bool too_little_room(const struct wal *wal, uint64_t room)
     return room < WAL_BLOCK_SIZE || (room < tail && wal->queue_bytes + WAL_BLOCK_SIZE > room);
 }
 
-/* Whether the loop itself should do this flush. For a few small writes, passing the work to another thread and back
- * takes as long as the disk does. With more writes, the loop should go on with other work, and so collects more for the
- * next flush. */
-static bool inline_pays(const struct wal *wal, const struct wal_plan *plan)
-{
-    return plan->heads <= WAL_INLINE_WRITES_MAX && wal->flush.size <= wal->inline_max_bytes &&
-           wal->flush_ns_average <= WAL_INLINE_SYNC_MAX_NS;
-}
-
 static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
 {
     struct wal_file *file = wal->current;
@@ -223,12 +219,12 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
         wal->queue_bytes = 0;
     }
     wal->closed_off = (flags & WAL_FLUSH_CLOSING) != 0;
-    flush_submit(wal, may_inline && inline_pays(wal, &plan));
+    flush_submit(wal, may_inline && wal_pace_inline_pays(wal, plan.heads));
 }
 
 void wal_flush_start(struct wal *wal, bool may_inline)
 {
-    if (wal->flush.running || wal->n_eager == 0) {
+    if (wal->flush.running || wal->n_eager == 0 || !wal_pace_admits(wal)) {
         return;
     }
     flush_next(wal, 0, may_inline);

@@ -11,6 +11,7 @@
 #include "raft/wal/wal_format.h"
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
+#include "raft/wal/wal_pace.h"
 
 /* ---- groups ------------------------------------------------------------------------------------------------------ */
 
@@ -208,6 +209,8 @@ struct wal_flush {
     struct list done; /* writes that this flush completes */
     uint64_t n_records;
     uint64_t started_ns;
+    bool wants_zeros;    /* zeros should be written ahead of it, ... */
+    uint64_t zero_bytes; /* ... and so many were */
     uint8_t *staging;
     size_t staging_capacity;
     struct wal_disk_group *groups;
@@ -222,7 +225,6 @@ struct wal_direct {
     struct env_file *file; /* a second handle of the file @sequence; NULL: none */
     uint64_t sequence;
     uint64_t written_end;   /* the file's blocks before it have been written at least once */
-    uint64_t small_flushes; /* in a row */
     struct buf *buffer;
 };
 
@@ -284,6 +286,7 @@ struct wal {
     uint32_t n_eager; /* writes in the queue that somebody waits for */
     struct wal_flush flush;
     struct wal_direct direct;
+    struct wal_pace pace;
     struct list completing; /* writes of the last flush whose @done has not run yet */
     struct wal_group *completing_group;
     struct wal_name chain; /* the last flush encoded */

@@ -30,6 +30,8 @@ void wal_writer_check(struct wal *wal)
         n_eager += !wal_op_lazy(impl->op);
     }
     assert(n_eager == wal->n_eager);
+    /* A queue that waits for the next round of its disk is flushed then, even if nothing else happens. */
+    assert(!wal->pace.is_delayed || wal->stalled || timer_active(&wal->pace.timer));
     /* Something is certain to write the records that nobody waits for, and the closing flush. */
     assert((wal->closed_off && list_empty(&wal->queue)) || n_eager > 0 || flush->running || wal->stalled ||
            timer_active(&wal->closing_timer));

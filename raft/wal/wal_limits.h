@@ -17,12 +17,22 @@
 #define WAL_DIRECT_BYTES (4u << 20)           /* of one write past the page cache, ... */
 #define WAL_DIRECT_SHARE 4u                   /* ... and at most this part of a file */
 #define WAL_DIRECT_FIRST_BYTES (256u << 10)   /* its buffer until a flush is larger, so that a quiet node has no huge page */
-#define WAL_AHEAD_AFTER 32u                   /* after so many flushes of one block, zeros are written ahead of them: */
-#define WAL_AHEAD_BYTES (128u << 10)          /* ... so many at a time, ... */
-#define WAL_AHEAD_SHARE 16u                   /* ... and at most this part of a file */
+#define WAL_SMALL_FLUSH_BYTES (64u << 10)     /* up to this size, a flush costs a disk about as much as one of a block */
+#define WAL_AHEAD_AFTER 32u                   /* after so many small flushes, zeros are written ahead of them: */
+#define WAL_AHEAD_FLUSHES 32u                 /* ... for about so many more, ... */
+#define WAL_AHEAD_MAX_BYTES (512u << 10)      /* ... but at most so many bytes at a time, ... */
+#define WAL_AHEAD_SHARE 16u                   /* ... and this part of a file */
+#define WAL_AHEAD_TICK_BYTES (16u << 20)      /* no zeros while the logs of a disk flush more from tick to tick */
+#define WAL_CONTENTION_STEP 2u                /* a flush during which writes arrive adds this; any other subtracts 1 */
+#define WAL_CONTENTION_MAX 16u                /* from half of this on, a log waits for its turn in a round */
+#define WAL_SLOW_DISK_NS 500000u              /* if small flushes take this long, the logs of a disk flush in rounds */
+#define WAL_ROUND_STEP_NS 1400000u            /* each further log makes a round longer by at most this much, ... */
+#define WAL_ROUND_STEPS_MAX 4u                /* ... at most so many times */
 #define WAL_INLINE_MAX_BYTES (16u << 10)      /* a flush of up to this size may run on the loop itself */
 #define WAL_INLINE_WRITES_MAX 4u              /* ... if it has at most this many writes */
 #define WAL_INLINE_SYNC_MAX_NS 1000000u       /* ... and flushes take less than this on average */
+#define WAL_INLINE_FAST_NS 250000u            /* above this average, only while no other writes arrive, ... */
+#define WAL_INLINE_IN_ROW_MAX 15u             /* ... which the writer thread's flush after so many finds out */
 #define WAL_OVERLAP_MIN (64u << 10)           /* with this many bytes queued, the next flush starts before completions run */
 #define WAL_CLOSING_DELAY_MS 20u              /* the closing flush is written after the log was idle for this long */
 #define WAL_TICK_MS 1000u                     /* housekeeping: check the free disk space, prepare files, retry */

@@ -273,7 +273,7 @@ void wal_prepare_next(struct wal *wal)
     /* Zero-filled files make small flushes twice as fast, but filling them costs disk and CPU time. So this is not done
      * while files fill quickly: flushes are then large, and gain little from it (measured: 155 MB/s with, 285 MB/s
      * without). */
-    job->zero_fill = !wal->stalled && wal->file_took_ns > WAL_ZERO_FILL_MIN_NS;
+    job->zero_fill = !wal->stalled && wal->file_took_ns > WAL_ZERO_FILL_MIN_NS && wal_pace_fills_files(wal);
     job->file->was_written = job->zero_fill || !job->make;
     wal->preparing = true;
     wal_job_start(wal, &job->job, prepare_run, prepare_complete, pool_job_destroy);
@@ -393,7 +393,8 @@ static void top_up_complete(struct wal_job *base)
 static void top_up(struct wal *wal)
 {
     bool idle = env_now_ns(wal->env) - wal->flushed_last_ns > WAL_TICK_MS * 1000000ull / 2;
-    uint32_t enough = idle ? WAL_SPARE_FILES + 1 : WAL_SPARE_FILES;
+    bool zero_fill = idle && wal_pace_fills_files(wal);
+    uint32_t enough = zero_fill ? WAL_SPARE_FILES + 1 : WAL_SPARE_FILES;
     struct pool_job *job;
 
     if (wal->next == NULL || wal->n_ready + wal->ready_coming >= enough || wal_accepts(wal) != 0 ||
@@ -407,7 +408,7 @@ static void top_up(struct wal *wal)
     job->sequence = ++wal->file_sequence_last;
     job->size = wal->params.file_size_bytes;
     job->make = true;
-    job->zero_fill = idle;
+    job->zero_fill = zero_fill;
     wal_path(wal, "ready", job->sequence, job->to);
     wal->ready_coming++;
     wal_job_start(wal, &job->job, prepare_run, top_up_complete, pool_job_destroy);
@@ -427,6 +428,7 @@ void wal_tick_fire(struct timer *timer)
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
     wal->purge.append_ms = wal->appended_bytes > 0 ? env_now_ms(wal->env) : wal->purge.append_ms;
     wal->appended_bytes = 0;
+    wal_pace_tick(wal);
     wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);
     wal_budget_publish(wal, true);
     sample_start(wal);
