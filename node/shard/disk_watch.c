@@ -35,6 +35,17 @@ static void watch_still(struct shard *shard)
     log_space_tell(shard);
 }
 
+/* A volume at its limit of bandwidth gets larger flushes, which take longer. That is no fault of the disk. */
+static void watch_bandwidth(struct shard *shard)
+{
+    struct disk_watch *w = &shard->disk;
+    uint64_t bytes = shard->directory->budget.flushed_bytes;
+    bool is_busy = bytes - w->disk_bytes >= (uint64_t)DISK_BUSY_BYTES_PER_S * (DISK_WINDOW_MS / 1000);
+
+    w->busy_windows = is_busy ? 2 : MAX(w->busy_windows, 1) - 1;
+    w->disk_bytes = bytes;
+}
+
 /* A flush's time ends when the loop handles its completion. So those that end around a late tick do not count. */
 static void average_flushes(struct shard *shard, bool is_punctual)
 {
@@ -52,6 +63,7 @@ static void average_flushes(struct shard *shard, bool is_punctual)
     if (w->window_ticks < TICKS(DISK_WINDOW_MS)) {
         return;
     }
+    watch_bandwidth(shard);
     w->average_ms[1] = w->average_ms[0];
     /* 0 is kept for a window without flushes. */
     w->average_ms[0] = w->window_flushes == 0 ? 0 : (uint32_t)MAX(w->window_ns / 1000000 / w->window_flushes, 1);
@@ -84,12 +96,13 @@ struct shard_condition shards_condition(const struct shards *set, uint32_t shard
     uint32_t older_ms = w->average_ms[1];
     /* A pause of shared storage raises the average of a log with few flushes most. The others must not seem faster. */
     bool was_still = w->recent_still_ticks > 0 && !MUTANT(SHARED_PAUSE_IS_SLOW_DISK);
+    bool was_busy = w->busy_windows > 0 && !MUTANT(THROTTLED_DISK_IS_SLOW);
 
     return (struct shard_condition){.is_still = w->is_still,
                                     .hangs = w->hangs,
                                     .is_blocked = w->blocked_ticks >= TICKS(DISK_HANGS_MS),
                                     .commits_late = w->commits_late,
-                                    .flush_low_ms = MIN(newer_ms, older_ms),
+                                    .flush_low_ms = was_busy ? 0 : MIN(newer_ms, older_ms),
                                     .flush_high_ms = was_still ? UINT32_MAX : MAX(newer_ms, older_ms)};
 }
 

@@ -27,6 +27,7 @@ static struct {
     struct metadata_fsm metadata;
     struct shards shards;
     struct shard shard;
+    struct log_directory directory;
     struct {
         char kind; /* see set_peers() */
         struct metadata_node node;
@@ -40,6 +41,7 @@ static struct {
     bool commits_late;
     bool resigns;
     uint64_t flush_us; /* a flush of this length ends in each tick; 0: none */
+    uint64_t bytes_per_s;
     uint64_t flushes;
     uint64_t flush_ns;
     uint64_t write_ms; /* for how long a write or read has been running */
@@ -154,6 +156,7 @@ static void start(const char *peers)
     memset(&w, 0, sizeof w);
     w.env.ops = &ops;
     w.shard.env = w.cluster.env = &w.env;
+    w.shard.directory = &w.directory;
     w.shard.set = w.cluster.shards = &w.shards;
     w.shards.shards[w.shards.count++] = &w.shard;
     w.cluster.node = 1;
@@ -173,6 +176,7 @@ static uint32_t run_slowly(uint32_t ms, uint32_t tick_ms)
         w.now_ms += tick_ms;
         w.flushes += w.flush_us != 0;
         w.flush_ns += w.flush_us * 1000;
+        w.directory.budget.flushed_bytes += w.bytes_per_s * tick_ms / 1000;
         w.ask = NULL;
         if (ask != NULL) {
             ask->done(ask, 0, &w.between_peers, 1);
@@ -306,6 +310,22 @@ static void a_disk_is_slow_only_beside_faster_ones_that_write(void **state)
     }
 }
 
+static void a_throttled_volume_is_not_slow(void **state)
+{
+    static const struct {
+        uint32_t mb_per_s; /* in successive windows, all with flushes of 400 ms */
+        bool is_slow;
+    } rows[] = {{125, false}, {125, false}, {35, false}, {30, false}, {30, true}};
+
+    start("ww");
+    w.flush_us = 400000;
+    w.nodes[2].report.flush_ms = w.nodes[3].report.flush_ms = 1;
+    for (size_t i = 0; i < ROWS(rows); i++) {
+        w.bytes_per_s = rows[i].mb_per_s * UINT64_C(1000000);
+        expect(i, run(DISK_WINDOW_MS) & ~NODE_RECOVERING, rows[i].is_slow ? NODE_DISK_SLOW : 0);
+    }
+}
+
 static void a_log_is_judged_only_while_its_loop_runs(void **state)
 {
     static const struct {
@@ -392,6 +412,7 @@ int main(void)
         cmocka_unit_test(the_wait_after_a_fault_doubles_with_each_relapse),
         cmocka_unit_test(a_node_flaps_only_if_most_peers_say_so),
         cmocka_unit_test(a_disk_is_slow_only_beside_faster_ones_that_write),
+        cmocka_unit_test(a_throttled_volume_is_not_slow),
         cmocka_unit_test(a_log_is_judged_only_while_its_loop_runs),
         cmocka_unit_test(an_expired_certificate_ends_leaderships_only_if_a_peer_has_a_lasting_one),
     };
