@@ -271,6 +271,7 @@ static void fill_params(struct program *p)
         .cluster.log_reserve_bytes = c->log_reserve_bytes,
         .cluster.log_tuning.scrub_ms = c->log_scrub_interval_ms,
         .cluster.log_tuning.direct = c->log_direct,
+        .cluster.log_tuning.first_read_bytes = c->machine.memory_bytes / 4 / c->shards,
         .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.bucket_cache_bytes = c->bucket_cache_bytes,

@@ -41,6 +41,20 @@ struct wal_consumers {
     uint64_t shared_bytes;   /* so many more bytes of such entries go through the page cache, for other consumers */
 };
 
+struct wal_span {
+    uint64_t begin;
+    uint64_t end;
+};
+
+/* What wal_reread.c knows of the disk and of all consumers. */
+struct wal_rereads {
+    uint64_t flush_min_ns;     /* of the fastest flush; 0: there was none */
+    uint64_t timed_bytes;      /* of recent long reads from the disk, ... */
+    uint64_t timed_ns;         /* ... and their duration */
+    uint64_t first_read_ms;    /* when a consumer last read entries that nobody had read, ... */
+    uint64_t first_read_bytes; /* ... and how much of them since the last pause */
+};
+
 struct wal_group {
     UT_hash_handle hh;       /* in wal.groups, by id, until the group is forgotten */
     struct list link;        /* in wal.streamed while the log has records of it */
@@ -61,6 +75,7 @@ struct wal_group {
     uint64_t applied;
     uint64_t read_until_ms;  /* until then it counts as having readers */
     struct wal_consumers consumers;
+    struct wal_span read_spans[WAL_READ_SPANS]; /* indexes that consumers have read from the files */
 };
 
 /* Make room for one more item in an array with @n items. False: out of memory. */
@@ -323,6 +338,7 @@ struct wal {
     struct list prefetches;
     uint32_t n_prefetches;
     uint64_t prefetch_bytes;
+    struct wal_rereads rereads;
 
     struct {
         bool active;
@@ -509,6 +525,8 @@ struct wal_read_job {
     struct entry **entries;  /* results; set to NULL the entries that you take */
     bool consumer;           /* as in wal_read */
     bool direct;             /* long runs may bypass the page cache; afterwards: they did */
+    bool from_disk;          /* the page cache is not expected to have them */
+    uint64_t long_ns;        /* spent reading long runs */
     _Atomic uint64_t begun_ms; /* when a worker began it; 0: it waits for one */
     int status;
     void (*done)(struct wal_read_job *job); /* on the loop */
@@ -524,6 +542,11 @@ void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const
  * and at those whose page of the index is not in memory. */
 uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_max, uint32_t bytes_max, uint64_t *bytes);
 void wal_read_answer_unfounded(struct wal *wal);
+
+/* wal_reread.c */
+void wal_reread_plan(struct wal_group *g, struct wal_read_job *job); /* sets @direct and @from_disk for a consumer */
+void wal_reread_note_read(const struct wal_read_job *job);
+void wal_reread_note_flush(struct wal *wal, uint64_t took_ns);
 
 /* wal_prefetch.c */
 enum wal_prefetched {

@@ -70,6 +70,11 @@
 #define WAL_SHARED_READ_FACTOR 4u             /* for each byte that is read again, so many first reads use the page cache, ... */
 #define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes */
 #define WAL_SHARED_READ_FORGET_MS 10000u      /* after such a pause, earlier reads say nothing about other consumers */
+#define WAL_READ_SPANS 3u                     /* ranges of a group's entries that are remembered as read */
+#define WAL_SLOW_SYNC_NS 400000u              /* a disk is slow if no flush was faster, ... */
+#define WAL_SLOW_READ_RATE (160u << 20)       /* ... or if a worker reads fewer bytes per second, ... */
+#define WAL_TIMED_BYTES_MIN (8u << 20)        /* ... over at least so many bytes ... */
+#define WAL_TIMED_BYTES_MAX (64u << 20)       /* ... and about so many at most */
 #define WAL_PREFETCHES_MAX 128u               /* reads ahead that are running or waiting for their consumer, ... */
 #define WAL_PREFETCH_BYTES_MAX (32u << 20)    /* ... and their bytes */
 #define WAL_PREFETCH_KEEP_MS 10000u           /* then nobody is expected to come for them */

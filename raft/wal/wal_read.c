@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "raft/wal/wal_internal.h"
 
@@ -178,7 +177,9 @@ static int read_file_runs(struct wal_read_job *job, uint32_t *next, struct buf *
         *at += pieces[n].size;
         *next = runs[n++].end;
     } while (n < ENV_PIECES_MAX && *next < job->n && job->files[*next] == file);
+    uint64_t begun_ns = env_now_ns(job->job.wal->env);
     int rv = read_pieces(job, file, pieces, n);
+    job->long_ns += env_now_ns(job->job.wal->env) - begun_ns;
     for (size_t k = 0; k < n && rv == 0; k++) {
         if (pieces[k].offset + pieces[k].n < runs[k].to) {
             return ERR_CORRUPT;
@@ -237,6 +238,7 @@ static void read_complete(struct wal_job *base)
         i = run.end;
     }
     base->wal->stats.direct_reads += job->direct;
+    wal_reread_note_read(job);
     job->done(job);
 }
 
@@ -304,44 +306,14 @@ uint64_t wal_read_ms(const struct wal *wal)
     return now_ms > oldest_ms ? now_ms - oldest_ms : 0;
 }
 
-/* Filling the page cache and copying from it doubles the CPU time of a read, and is wasted unless another consumer
- * follows. That is likely if consumers take turns, so that a read begins before the end of the last one, or if entries
- * are read a third time. Then the first of the consumers fills the page cache for the others. After a pause, the
- * consumers of before are gone. */
-static bool has_other_consumers(struct wal_group *g, const struct wal_read_job *job)
-{
-    uint64_t now_ms = env_now_ms(job->job.wal->env);
-
-    if (now_ms >= g->consumers.read_ms + WAL_SHARED_READ_FORGET_MS) {
-        g->consumers = (struct wal_consumers){0};
-    }
-    g->consumers.read_ms = now_ms;
-
-    uint64_t shared_end = MAX(g->consumers.last_read_end, g->consumers.reread_end);
-    uint64_t end = job->first + job->n;
-    uint64_t bytes = 0;
-    uint64_t again = 0;
-
-    for (uint32_t i = 0; i < job->n; i++) {
-        bytes += job->items[i].length;
-        again += job->first + i < shared_end ? job->items[i].length : 0;
-    }
-    if (job->first < g->consumers.consumed_end) {
-        g->consumers.reread_end = MAX(g->consumers.reread_end, MIN(end, g->consumers.consumed_end));
-    }
-    g->consumers.consumed_end = MAX(g->consumers.consumed_end, end);
-    g->consumers.last_read_end = end;
-    uint64_t shared = MIN(g->consumers.shared_bytes + again * WAL_SHARED_READ_FACTOR, WAL_SHARED_READ_MAX);
-    g->consumers.shared_bytes = shared - MIN(shared, bytes);
-    return shared > 0;
-}
-
 void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const struct wal_read *read)
 {
     struct wal *wal = job->job.wal;
 
     job->consumer = read->consumer;
-    job->direct = read->consumer && !has_other_consumers(g, job) && wal->params.tuning.direct;
+    if (read->consumer) {
+        wal_reread_plan(g, job);
+    }
     wal->stats.cache_misses++;
     wal_read_job_start(job);
 }

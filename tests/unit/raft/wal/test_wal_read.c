@@ -171,6 +171,55 @@ static void consumers_are_forgotten_after_a_pause(void **state)
     }
 }
 
+static void use_disk(struct fx *fx, uint64_t sync_ns, uint64_t first_read_bytes)
+{
+    struct sim_disk_knobs *knobs = sim_node_disk_knobs(fx->node);
+
+    knobs->sync_min_ns = knobs->sync_max_ns = sync_ns;
+    fx->params.tuning.first_read_bytes = first_read_bytes;
+    fx_reopen(fx);
+    fx_append(fx, 2, fx_info(fx, 2).last_index + 1, 1, 1, 10);
+}
+
+static void only_a_slow_disk_has_first_reads_cached(void **state)
+{
+    struct fx *fx = *state;
+
+    use_disk(fx, 100 * SIM_US, UINT64_MAX);
+    assert_int_equal(consume_all(fx), OLD_ENTRIES / READ_ENTRIES);
+    use_disk(fx, SIM_MS, UINT64_MAX);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(consume_all(fx), 0);
+        sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
+    }
+}
+
+static void a_single_replay_fills_only_its_share_of_the_page_cache(void **state)
+{
+    struct fx *fx = *state;
+
+    use_disk(fx, SIM_MS, 2ULL * READ_ENTRIES * BATCH);
+    consume(fx, OLD_ENTRIES - READ_ENTRIES + 1); /* this does not make the entries before it count as read */
+    sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
+    assert_int_equal(consume_all(fx), OLD_ENTRIES / READ_ENTRIES - 3);
+    sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
+    assert_int_equal(consume_all(fx), 0);
+}
+
+static void a_disk_with_fast_syncs_is_slow_if_its_reads_are(void **state)
+{
+    struct fx *fx = *state;
+    uint64_t direct = 1;
+
+    use_disk(fx, 100 * SIM_US, UINT64_MAX);
+    sim_node_disk_knobs(fx->node)->call_ns = SIM_MS;
+    for (uint64_t bytes = 0; direct > 0; bytes += (uint64_t)OLD_ENTRIES * BATCH) {
+        assert_true(bytes < 2ULL * WAL_TIMED_BYTES_MIN);
+        direct = consume_all(fx);
+        sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
+    }
+}
+
 static void read_done(struct wal_read *read, int status)
 {
     assert_int_equal(status, 0);
@@ -254,6 +303,9 @@ int main(void)
         TEST(only_a_lone_consumer_bypasses_the_page_cache),
         TEST(of_successive_consumers_the_third_fills_the_page_cache),
         TEST(consumers_are_forgotten_after_a_pause),
+        TEST(only_a_slow_disk_has_first_reads_cached),
+        TEST(a_single_replay_fills_only_its_share_of_the_page_cache),
+        TEST(a_disk_with_fast_syncs_is_slow_if_its_reads_are),
         TEST(small_entries_do_not_keep_the_gaps_between_them_in_memory),
         TEST(applied_entries_of_followers_leave_the_cache_first),
         TEST(a_follower_with_readers_keeps_its_share_of_the_cache),
