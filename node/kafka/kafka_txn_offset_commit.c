@@ -90,6 +90,7 @@ static void verified(struct txn_call *call)
         return;
     }
     s->calls->calls[0].op.u.commit.number = call->number;
+    s->calls->calls[0].op.u.commit.commits_previous = call->commits_previous;
     kafka_group_ask(r, s->calls, committed);
 }
 

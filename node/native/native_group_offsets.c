@@ -105,6 +105,7 @@ static void verified(struct txn_call *verify)
         return;
     }
     r->groups->calls[0].op.u.commit.number = verify->number;
+    r->groups->calls[0].op.u.commit.commits_previous = verify->commits_previous;
     group_request_ask(r, committed);
 }
 

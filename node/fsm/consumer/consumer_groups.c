@@ -496,6 +496,11 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ERASE_ROUND) {
         command->version = 10;
     }
+    if ((command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND && command->pend->commits_previous) ||
+        (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION &&
+         command->save_transaction->n_reserved_partitions + command->save_transaction->n_reserved_groups > 0)) {
+        command->version = 10;
+    }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;

@@ -168,6 +168,12 @@ int groups_apply_pend(struct consumer_groups *f, const Cairn__Command__ConsumerG
             return rv;
         }
     }
+    if (p->open && p->number == c->number - 1 && c->commits_previous && !MUTANT(PEND_DROPS_PREVIOUS)) {
+        rv = publish(f, p); /* these offsets have overtaken its marker */
+        if (rv != 0) {
+            return rv;
+        }
+    }
     if (!p->open || p->number != c->number) {
         groups_clear_offsets(&p->item);
         groups_set_pending_open(f, p, true);
@@ -212,6 +218,13 @@ int groups_apply_settle(struct consumer_groups *f, const Cairn__Command__Consume
 }
 
 /* ---- lookups ----------------------------------------------------------------------------------------------------- */
+
+int64_t consumer_groups_pending_number(const struct consumer_groups *f, const char *group, int64_t producer_id)
+{
+    const struct pending_commit *p = groups_find_pending(f, group, producer_id);
+
+    return p != NULL && p->open ? p->number : 0;
+}
 
 bool consumer_groups_is_pending(const struct consumer_groups *f, const char *group, const struct uuid *topic,
                                 int32_t partition)

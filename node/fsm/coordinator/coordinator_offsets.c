@@ -166,6 +166,7 @@ static int propose_commit(struct coordinator *c, struct coordinator_commit *r, b
         pend.producer_id = r->producer_id;
         pend.number = r->number;
         pend.ordered = r->ordered;
+        pend.commits_previous = r->commits_previous;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND;
         command.pend = &pend;
     }

@@ -18,6 +18,25 @@ static const char *check_parts(const struct txn *t)
     return NULL;
 }
 
+/* A new leader replaces the transaction's parts with the reserved ones. */
+static const char *check_reserved(const struct txn *t)
+{
+    struct txn open = txn_is_decided(t) ? txn_after_markers(t) : *t;
+    struct txn most = txn_with_reserved(&open);
+    bool complete = true;
+
+    if (t->state != TXN_ONGOING && t->state != TXN_PREPARE_COMMIT) {
+        return "a transactional id that is idle or aborts has reserved parts";
+    }
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        complete = complete && txn_has_partition(&most, t->partitions[i]);
+    }
+    for (uint32_t i = 0; i < t->n_groups; i++) {
+        complete = complete && txn_has_group(&most, t->groups[i]);
+    }
+    return complete ? check_parts(&most) : "the reserved parts of a transaction lack one of its own";
+}
+
 static const char *check_txn(const struct txn *t, bool open)
 {
     /* The last epoch may repeat a request, so it must not be one that was fenced earlier (KIP-360). */
@@ -42,7 +61,8 @@ static const char *check_txn(const struct txn *t, bool open)
     if (t->marked) {
         return "a stored transaction claims that its markers are written";
     }
-    return check_parts(t);
+    const char *broken = txn_has_reserved(t) ? check_reserved(t) : NULL;
+    return broken != NULL ? broken : check_parts(t);
 }
 
 const char *txns_check(const struct txns *txns)

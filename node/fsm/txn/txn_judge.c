@@ -10,8 +10,11 @@ void txn_verdict_close(struct txn_verdict *v)
 {
     free(v->next.partitions);
     free(v->next.groups);
+    free(v->next.reserved.partitions);
+    free(v->next.reserved.groups);
     v->next.partitions = NULL;
     v->next.groups = NULL;
+    v->next.reserved = (struct txn_parts){0};
 }
 
 /* The next state, like the present one without partitions and groups. */
@@ -26,6 +29,7 @@ static void go_to(struct txn_verdict *v, const struct txn *now, enum txn_state s
     v->next.groups = NULL;
     v->next.n_partitions = 0;
     v->next.n_groups = 0;
+    v->next.reserved = (struct txn_parts){0};
 }
 
 /* Room for what the transaction has and for what the request adds. */
@@ -210,6 +214,71 @@ void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r)
     }
 }
 
+/* ---- reserved parts ---------------------------------------------------------------------------------------------- */
+
+static struct txn as_own(const struct txn_parts *p)
+{
+    return (struct txn){
+        .n_partitions = p->n_partitions, .partitions = p->partitions, .n_groups = p->n_groups, .groups = p->groups};
+}
+
+bool txn_reserves(const struct txn *t, const struct txn_request *r)
+{
+    struct txn reserved = as_own(&t->reserved);
+    bool has_all = (r->verb == TXN_ADD || r->verb == TXN_VERIFY) && txn_has_reserved(t) &&
+                   (r->group == NULL || txn_has_group(&reserved, r->group));
+
+    for (uint32_t i = 0; i < r->n_partitions && has_all; i++) {
+        has_all = txn_has_partition(&reserved, r->partitions[i]) || MUTANT(UNRESERVED_NOT_STORED);
+    }
+    return has_all;
+}
+
+static bool is_full(const struct txn_parts *p)
+{
+    return p->n_partitions + p->n_groups == TXN_RESERVED_MAX;
+}
+
+/* Add the parts of @from that @own lacks, while there is room. */
+static void reserve_more(struct txn_parts *to, const struct txn *from, const struct txn *own)
+{
+    for (uint32_t i = 0; i < from->n_groups && !is_full(to); i++) {
+        if (!txn_has_group(own, from->groups[i])) {
+            to->groups[to->n_groups++] = from->groups[i];
+        }
+    }
+    for (uint32_t i = 0; i < from->n_partitions && !is_full(to); i++) {
+        if (!txn_has_partition(own, from->partitions[i])) {
+            to->partitions[to->n_partitions++] = from->partitions[i];
+        }
+    }
+}
+
+/* @v stores all that the leader knows, so it is always safe to reserve nothing. A commit of version 1 reserves nothing:
+ * a new leader could not tell an abort of the next transaction from one that comes too late for this one. */
+void txn_verdict_reserve(struct txn_verdict *v, const struct txn *now, const struct txn_request *r)
+{
+    static const struct txn nothing;
+    struct txn *next = &v->next;
+    bool for_next = next->state == TXN_PREPARE_COMMIT && r->reserves && !txn_has_rolled(next) &&
+                    (r->version_2 || MUTANT(ADD_BEFORE_MARKERS));
+    bool for_this =
+        next->state == TXN_ONGOING && (txn_has_reserved(now) || (r->reserves && now->state == TXN_PREPARE_COMMIT));
+
+    if (!(for_next || for_this) || next->n_partitions + next->n_groups > TXN_RESERVED_MAX) {
+        return;
+    }
+    struct txn earlier = txn_has_reserved(now) ? as_own(&now->reserved) : *now;
+    next->reserved.partitions = malloc((next->n_partitions + earlier.n_partitions + 1) * sizeof *next->partitions);
+    next->reserved.groups = malloc((next->n_groups + earlier.n_groups + 1) * sizeof *next->groups);
+    if (next->reserved.partitions != NULL && next->reserved.groups != NULL) {
+        reserve_more(&next->reserved, next, &nothing);
+        reserve_more(&next->reserved, &earlier, next);
+    }
+}
+
+/* ---- ends -------------------------------------------------------------------------------------------------------- */
+
 /* KIP-890: every end raises the epoch, so a late request cannot reach the next transaction. */
 static void judge_end_2(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
@@ -277,6 +346,8 @@ static void judge_verify(const struct txn *now, const struct txn_request *r, str
         judge_add(now, r, v);
         v->number = v->next.number;
         v->error = v->error == ERR_TOO_BIG ? ERR_TRANSACTION_STATE : v->error;
+    } else if (txn_is_decided(now) && txn_reserves(now, r)) {
+        v->error = ERR_TRANSACTION_BUSY; /* an earlier leader may have added it to the next transaction */
     } else {
         v->error = ERR_TRANSACTION_STATE;
     }

@@ -70,46 +70,88 @@ struct txn txn_after_markers(const struct txn *t)
     return next;
 }
 
+struct txn txn_with_reserved(const struct txn *t)
+{
+    struct txn next = *t;
+
+    assert(!txn_is_decided(t));
+    assert(txn_has_reserved(t));
+    next.number += t->state != TXN_ONGOING;
+    next.state = TXN_ONGOING;
+    next.partitions = t->reserved.partitions;
+    next.n_partitions = t->reserved.n_partitions;
+    next.groups = t->reserved.groups;
+    next.n_groups = t->reserved.n_groups;
+    return next;
+}
+
 static bool is_open(const struct txn *t)
 {
     return t->state == TXN_ONGOING || txn_is_decided(t);
 }
 
-static void clear_parts(struct txn *t)
+static void free_parts(struct txn_parts parts)
 {
-    for (uint32_t i = 0; i < t->n_groups; i++) {
-        free(t->groups[i]);
+    for (uint32_t i = 0; i < parts.n_groups; i++) {
+        free(parts.groups[i]);
     }
-    free(t->groups);
-    free(t->partitions);
-    t->groups = NULL;
-    t->partitions = NULL;
-    t->n_groups = 0;
-    t->n_partitions = 0;
+    free(parts.groups);
+    free(parts.partitions);
 }
 
-static int set_parts(struct txn *t, const uint64_t *partitions, size_t n_partitions, char *const *groups,
-                     size_t n_groups)
+static struct txn_parts own_parts(const struct txn *t)
 {
-    t->partitions = malloc((n_partitions + 1) * sizeof *t->partitions);
-    t->groups = calloc(n_groups + 1, sizeof *t->groups);
-    if (t->partitions == NULL || t->groups == NULL) {
-        clear_parts(t);
-        return ERR_NOMEM;
+    return (struct txn_parts){t->n_partitions, t->n_groups, t->partitions, t->groups};
+}
+
+static void clear_parts(const struct txn *t)
+{
+    free_parts(own_parts(t));
+    free_parts(t->reserved);
+}
+
+/* False: out of memory. Call free_parts() in either case. */
+static bool copy_parts(struct txn_parts from, struct txn_parts *to)
+{
+    *to = (struct txn_parts){0};
+    if (from.n_partitions + from.n_groups == 0) {
+        return true;
     }
-    if (n_partitions > 0) {
-        memcpy(t->partitions, partitions, n_partitions * sizeof *partitions);
+    to->partitions = malloc((from.n_partitions + 1) * sizeof *to->partitions);
+    to->groups = calloc(from.n_groups + 1, sizeof *to->groups);
+    if (to->partitions == NULL || to->groups == NULL) {
+        return false;
     }
-    t->n_partitions = (uint32_t)n_partitions;
-    for (size_t i = 0; i < n_groups; i++) {
-        t->groups[i] = strdup(groups[i]);
-        if (t->groups[i] == NULL) {
-            clear_parts(t);
-            return ERR_NOMEM;
+    for (; to->n_partitions < from.n_partitions; to->n_partitions++) {
+        to->partitions[to->n_partitions] = from.partitions[to->n_partitions];
+    }
+    for (; to->n_groups < from.n_groups; to->n_groups++) {
+        to->groups[to->n_groups] = strdup(from.groups[to->n_groups]);
+        if (to->groups[to->n_groups] == NULL) {
+            return false;
         }
-        t->n_groups++;
     }
-    return 0;
+    return true;
+}
+
+/* Replace the parts that @t borrows with copies. Errors: ERR_NOMEM, and it has none. */
+static int take_parts(struct txn *t)
+{
+    struct txn_parts own;
+    struct txn_parts reserved = {0};
+    bool copied = copy_parts(own_parts(t), &own) && copy_parts(t->reserved, &reserved);
+
+    if (!copied) {
+        free_parts(own);
+        free_parts(reserved);
+        own = reserved = (struct txn_parts){0};
+    }
+    t->partitions = own.partitions;
+    t->n_partitions = own.n_partitions;
+    t->groups = own.groups;
+    t->n_groups = own.n_groups;
+    t->reserved = reserved;
+    return copied ? 0 : ERR_NOMEM;
 }
 
 struct txn *txn_copy(const struct txn *t)
@@ -119,12 +161,8 @@ struct txn *txn_copy(const struct txn *t)
         return NULL;
     }
     *copy = *t;
-    copy->partitions = NULL;
-    copy->groups = NULL;
-    copy->n_partitions = 0;
-    copy->n_groups = 0;
     copy->id = strdup(t->id);
-    if (copy->id == NULL || set_parts(copy, t->partitions, t->n_partitions, t->groups, t->n_groups) != 0) {
+    if (take_parts(copy) != 0 || copy->id == NULL) {
         txn_free(copy);
         return NULL;
     }
@@ -157,6 +195,10 @@ void txn_command(const struct txn *t, Cairn__Command__TransactionSave *c)
     c->n_partitions = t->n_partitions;
     c->groups = t->groups;
     c->n_groups = t->n_groups;
+    c->reserved_partitions = t->reserved.partitions;
+    c->n_reserved_partitions = t->reserved.n_partitions;
+    c->reserved_groups = t->reserved.groups;
+    c->n_reserved_groups = t->reserved.n_groups;
 }
 
 /* ---- all of them ------------------------------------------------------------------------------------------------- */
@@ -219,6 +261,17 @@ uint32_t txns_open(const struct txns *t)
     return t->open;
 }
 
+static uint32_t digest_parts(uint32_t crc, struct txn_parts parts)
+{
+    if (parts.n_partitions > 0) {
+        crc = crc32c(crc, parts.partitions, parts.n_partitions * sizeof *parts.partitions);
+    }
+    for (uint32_t i = 0; i < parts.n_groups; i++) {
+        crc = crc32c(crc, parts.groups[i], strlen(parts.groups[i]) + 1);
+    }
+    return crc;
+}
+
 static uint32_t digest_one(const struct txn *t)
 {
     int64_t words[10] = {t->producer_id, t->epoch,      t->last_epoch, t->timeout_ms, t->state,
@@ -226,13 +279,7 @@ static uint32_t digest_one(const struct txn *t)
     uint32_t crc = crc32c(0, words, sizeof words);
     crc = crc32c(crc, t->id, strlen(t->id) + 1);
     crc += (uint32_t)t->previous_id + t->chained;
-    if (t->n_partitions > 0) {
-        crc = crc32c(crc, t->partitions, t->n_partitions * sizeof *t->partitions);
-    }
-    for (uint32_t i = 0; i < t->n_groups; i++) {
-        crc = crc32c(crc, t->groups[i], strlen(t->groups[i]) + 1);
-    }
-    return crc;
+    return digest_parts(digest_parts(crc, own_parts(t)), t->reserved);
 }
 
 uint32_t txns_digest(const struct txns *t)
@@ -267,7 +314,12 @@ static int add(struct txns *t, const char *id, struct item **out)
 
 int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64_t start_ms, int64_t changed_ms)
 {
-    struct txn parts = {0};
+    struct txn parts = {.n_partitions = (uint32_t)c->n_partitions,
+                        .partitions = c->partitions,
+                        .n_groups = (uint32_t)c->n_groups,
+                        .groups = c->groups,
+                        .reserved = {(uint32_t)c->n_reserved_partitions, (uint32_t)c->n_reserved_groups,
+                                     c->reserved_partitions, c->reserved_groups}};
     struct item *item = find(t, c->id);
     struct txn *txn;
     int rv;
@@ -276,7 +328,7 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         c->last_epoch > INT16_MAX) {
         return ERR_MALFORMED;
     }
-    rv = set_parts(&parts, c->partitions, c->n_partitions, c->groups, c->n_groups);
+    rv = take_parts(&parts);
     if (rv == 0 && item == NULL) {
         rv = add(t, c->id, &item);
     }
@@ -304,6 +356,7 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         .partitions = parts.partitions,
         .n_groups = parts.n_groups,
         .groups = parts.groups,
+        .reserved = parts.reserved,
     };
     t->open += is_open(txn);
     assert(t->open <= txns_count(t));

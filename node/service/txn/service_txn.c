@@ -56,6 +56,7 @@ static void submit(struct service_txn *t)
         t->done(t);
         return;
     }
+    service_txn_release_markers(s, &t->op.request, false);
     shards_submit(cluster_shards(service_cluster(s)), t->op.group, &t->op.op);
 }
 
@@ -72,9 +73,7 @@ static void op_done(struct shard_op *op)
     struct service_txn *t = container_of(op, struct service_txn, op.op);
 
     if (t->op.txn != NULL && t->op.request.verb != TXN_DESCRIBE) {
-        struct txn *decided = t->op.txn;
-        t->op.txn = NULL;
-        service_txn_mark(t->service, t->op.group, decided, t->op.term, may_send_late(decided, &t->op.request));
+        service_txn_mark_after(t->service, &t->op, may_send_late(t->op.txn, &t->op.request));
         if (t->op.error == ERR_TRANSACTION_BUSY) {
             submit(t); /* the request continues after the markers */
             return;
@@ -105,6 +104,7 @@ void service_txn(struct service *s, const struct service_context *ctx, struct se
 
     service_enter(ctx);
     r->version_2 = (r->version_2 || r->verb == TXN_INIT || r->verb == TXN_EXPIRED) && service_has_transactions_2(s);
+    r->reserves = metadata_fsm_version(service_metadata(s)) >= TXN_RESERVED_VERSION;
     t->service = s;
     /* The epoch tells whether an end of version 2 is late, and whoever describes is not the producer. */
     t->op.age = (r->verb == TXN_END && r->version_2) || r->verb == TXN_DESCRIBE ? 0 : ctx->age;

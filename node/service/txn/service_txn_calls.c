@@ -36,6 +36,7 @@ struct execution {
         struct partition_marker marker;
         struct coordinator_op settle;
         struct txn_inquiry inquiry;
+        struct txn_lookup probe;
     };
 };
 
@@ -56,9 +57,9 @@ static void verify_done(struct task *t, void *op)
     struct execution *e = container_of(op, struct execution, verify.op);
 
     if (e->verify.txn != NULL) { /* it is decided, and its markers must be written before the next one can begin */
-        service_txn_mark(t->service, e->verify.group, e->verify.txn, e->verify.term, false);
-        e->verify.txn = NULL;
+        service_txn_mark_after(t->service, &e->verify, false);
     }
+    service_txn_release_markers(t->service, &e->verify.request, true);
     e->done(t, (struct txn_result){e->verify.error, e->verify.number, e->verify.commits_previous});
 }
 
@@ -67,6 +68,15 @@ static void marker_done(struct task *t, void *op)
     struct execution *e = container_of(op, struct execution, marker.op);
 
     e->done(t, (struct txn_result){.error = e->marker.error});
+}
+
+static void probe_done(struct task *t, void *op)
+{
+    struct execution *e = container_of(op, struct execution, probe.op);
+    int error = e->probe.error;
+
+    e->done(t, (struct txn_result){.error = error == ERR_NOT_FOUND || error == ERR_READ_ONLY ? 0 : error,
+                                   .number = error == 0 ? e->probe.open.number : 0});
 }
 
 static void settle_done(struct task *t, void *op)
@@ -113,7 +123,14 @@ static void execute(struct task *t, struct execution *e, uint64_t group)
                                                  .partitions = &q->partition,
                                                  .n_partitions = q->partition != 0,
                                                  .group = q->partition != 0 ? NULL : q->group};
+        service_txn_release_markers(t->service, &e->verify.request, false);
         task_on_shard(t, group, &e->verify.op, verify_done);
+    } else if (q->probes) {
+        e->probe = (struct txn_lookup){.op.run = txn_lookup_run,
+                                       .group = group,
+                                       .consumer_group = q->partition != 0 ? NULL : q->group,
+                                       .producer_id = q->producer_id};
+        task_on_shard(t, group, &e->probe.op, probe_done);
     } else if (q->partition != 0) {
         e->marker = (struct partition_marker){
             .op.run = partition_marker_run, .group = group, .number = q->number, .chained = q->chained};
@@ -166,7 +183,8 @@ static bool decode_request(const Cairn__Cluster__TransactionAsk *m, struct txn_q
                                    .commit = m->marker->commit,
                                    .coordinator_epoch = m->marker->coordinator_epoch,
                                    .renew = m->marker->renew,
-                                   .chained = m->marker->chained};
+                                   .chained = m->marker->chained,
+                                   .probes = m->marker->probes};
         return q->partition != 0 || (q->group[0] != '\0' && strlen(q->group) <= CONSUMER_NAME_MAX);
     default:
         return false;
@@ -264,6 +282,7 @@ static void send_request(struct task *t, const struct txn_question *q, uint32_t 
         marker.coordinator_epoch = q->coordinator_epoch;
         marker.renew = q->renew;
         marker.chained = q->chained;
+        marker.probes = q->probes;
         m.kind_case = CAIRN__CLUSTER__TRANSACTION_ASK__KIND_MARKER;
         m.marker = &marker;
     } else {

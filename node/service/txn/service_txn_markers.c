@@ -11,6 +11,11 @@ struct marking {
     struct list link;
     uint64_t internal; /* the coordinator's Raft group */
     struct txn *txn;
+    uint64_t term;
+    bool renew;
+    bool *sent; /* for each part */
+    struct task *task;
+    struct task *linger; /* NULL: no marker waits */
     struct txn_op marked;
 };
 
@@ -56,34 +61,148 @@ static bool is_under_way(const struct service *s, uint64_t internal, const struc
     return false;
 }
 
-void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew)
+/* Parts are numbered: first the partitions, then the groups. */
+static struct txn_question marker_for(const struct txn *txn, uint32_t part)
 {
-    struct task *t = is_under_way(s, internal, txn) ? NULL : task_new(s, &marking_kind);
+    return (struct txn_question){
+        .is_marker = true,
+        .partition = part < txn->n_partitions ? txn->partitions[part] : 0,
+        .group = part < txn->n_partitions ? NULL : txn->groups[part - txn->n_partitions],
+        .producer_id = txn_has_rolled(txn) ? txn->previous_id : txn->producer_id,
+        .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
+        .number = txn->number,
+        .commit = txn->state == TXN_PREPARE_COMMIT,
+        .chained = txn->chained && txn->n_groups == 0, /* the next offsets would wait for a marker that lingers */
+    };
+}
+
+static bool is_for(const struct txn_question *marker, const struct txn_request *r)
+{
+    if (r->group != NULL) {
+        return marker->group != NULL && strcmp(marker->group, r->group) == 0;
+    }
+    return marker->partition == r->partitions[0];
+}
+
+/* Send the marker for the part that @only verifies, or with NULL all that are left. */
+static void send_markers(struct task *t, const struct txn_request *only)
+{
+    struct marking *m = t->state;
+    bool waits = false;
+
+    for (uint32_t i = 0; i < m->txn->n_partitions + m->txn->n_groups; i++) {
+        struct txn_question marker = marker_for(m->txn, i);
+        if (!m->sent[i] && (only == NULL || is_for(&marker, only))) {
+            marker.coordinator_epoch = (int32_t)m->term;
+            marker.renew = m->renew;
+            m->sent[i] = true;
+            txn_call_leader(t, &marker, 0, NULL);
+        }
+        waits = waits || !m->sent[i];
+    }
+    if (!waits && m->linger != NULL) {
+        task_finish(m->linger);
+        m->linger = NULL;
+    }
+}
+
+static void linger_ends(struct task *linger, void *unused)
+{
+    send_markers(linger->parent, NULL);
+}
+
+static void mark(struct service *s, struct marking with, bool lingers)
+{
+    static const struct task_kind linger_kind = {0};
+    struct task *t = is_under_way(s, with.internal, with.txn) ? NULL : task_new(s, &marking_kind);
 
     if (t == NULL) {
-        txn_free(txn);
+        txn_free(with.txn);
         return;
     }
     struct marking *m = t->state;
-    m->internal = internal;
-    m->txn = txn;
+    *m = with;
+    m->task = t;
     list_push_back(&s->txns->markings, &m->link);
-    for (uint32_t i = 0; i < txn->n_partitions + txn->n_groups; i++) {
-        const struct txn_question marker = {
-            .is_marker = true,
-            .partition = i < txn->n_partitions ? txn->partitions[i] : 0,
-            .group = i < txn->n_partitions ? NULL : txn->groups[i - txn->n_partitions],
-            .producer_id = txn_has_rolled(txn) ? txn->previous_id : txn->producer_id,
-            .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
-            .number = txn->number,
-            .commit = txn->state == TXN_PREPARE_COMMIT,
-            .coordinator_epoch = (int32_t)term,
-            .renew = renew,
-            .chained = txn->chained && txn->n_groups == 0, /* the next offsets would wait for a marker that lingers */
-        };
-        txn_call_leader(t, &marker, 0, NULL);
+    m->sent = task_alloc(t, m->txn->n_partitions + m->txn->n_groups + 1, sizeof *m->sent);
+    if (m->sent == NULL) {
+        return;
+    }
+    m->linger = lingers ? task_spawn(t, &linger_kind, NULL) : NULL;
+    if (m->linger != NULL) {
+        task_sleep(m->linger, TXN_LINGER_MS, linger_ends, NULL);
+    } else {
+        send_markers(t, NULL);
     }
     task_when_idle(t, all_markers_done);
+}
+
+void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew)
+{
+    mark(s, (struct marking){.internal = internal, .txn = txn, .term = term, .renew = renew}, false);
+}
+
+void service_txn_mark_after(struct service *s, struct txn_op *op, bool renew)
+{
+    struct txn *txn = op->txn;
+
+    op->txn = NULL;
+    /* The markers of a chain wait in their partitions, which do not ask the coordinator. */
+    mark(s, (struct marking){.internal = op->group, .txn = txn, .term = op->term, .renew = renew},
+         op->lingers && !marker_for(txn, 0).chained);
+}
+
+/* A marker that leaves just before the verification's result is stored in one flush with what was verified. */
+void service_txn_release_markers(struct service *s, const struct txn_request *r, bool verified)
+{
+    list_for_each (pos, &s->txns->markings) {
+        const struct marking *m = list_entry(pos, struct marking, link);
+        if (m->linger == NULL || strcmp(m->txn->id, r->id) != 0) {
+            continue;
+        }
+        if (verified || !txn_reserves(m->txn, r)) {
+            send_markers(m->task, verified ? r : NULL);
+        }
+    }
+}
+
+/* ---- presumed transactions --------------------------------------------------------------------------------------- */
+
+static void probed(struct task *t, void *result)
+{
+    struct txn_question verify = *(struct txn_question *)t->state;
+
+    if (((struct txn_result *)result)->number == verify.number) {
+        verify.is_marker = verify.probes = false;
+        txn_call_leader(t, &verify, SERVICE_TXN_VERIFY_MS, NULL); /* so the coordinator learns that it has begun */
+    }
+}
+
+static void release_txn(void *txn)
+{
+    txn_free(txn);
+}
+
+/* Asks each reserved part whether @txn is open there. Takes over @txn. */
+static void probe(struct task *parent, struct txn *txn)
+{
+    static const struct task_kind kind = {.size = sizeof(struct txn_question)};
+
+    if (task_own(parent, txn, release_txn) == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < txn->n_partitions + txn->n_groups; i++) {
+        struct task *t = task_spawn(parent, &kind, NULL);
+        if (t == NULL) {
+            return;
+        }
+        struct txn_question *question = t->state;
+        *question = marker_for(txn, i);
+        question->id = txn->id;
+        question->probes = true;
+        txn_call_leader(t, question, 0, probed);
+        task_when_idle(t, task_finish);
+    }
 }
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
@@ -147,7 +266,9 @@ static void swept(struct task *t, void *op)
     for (uint32_t i = 0; i < sweep->n; i++) {
         struct txn *txn = sweep->txns[i];
         sweep->txns[i] = NULL;
-        if (txn_is_decided(txn) && !txn->marked) {
+        if (txn->presumed) {
+            probe(t, txn);
+        } else if (txn_is_decided(txn) && !txn->marked) {
             service_txn_mark(t->service, sweep->group, txn, sweep->term, txn->state == TXN_PREPARE_ABORT);
         } else {
             service_txn_end_due(t->service, txn);

@@ -20,6 +20,12 @@ struct live {
     uint64_t seen_ms;    /* ... since then; its timeout begins here */
     uint64_t writing_ms; /* when the markers were given to somebody; 0: not yet */
     int64_t marked;      /* the number of the last transaction whose markers are all written */
+    /* Reserved parts (node/fsm/txn/README.md) */
+    bool exact;           /* no earlier leader can have added parts that this one does not know */
+    struct txn *unsaved;  /* the open transaction, if it has parts that are stored only as reserved ones */
+    uint64_t decided_ms;  /* when this leader last stored a decision */
+    bool prompt;          /* the next transaction began within TXN_LINGER_MS of that */
+    uint64_t probe_at_ms; /* when to look again for a transaction that is only presumed */
     UT_hash_handle hh;
     char key[];
 };
@@ -37,6 +43,7 @@ struct txn_coordinator {
     struct list held;      /* struct txn_op: wait for a change of their id */
     struct list savings;   /* struct saving */
     uint64_t age_min;      /* older connections were made before this leadership */
+    uint64_t lead_ms;      /* when it began */
     uint64_t forget_at_ms; /* when to look for unused ids */
     bool holds_commits;    /* because the shard is paused */
 };
@@ -85,6 +92,7 @@ static void forget_live(struct txn_coordinator *c)
     struct live *next;
     HASH_ITER (hh, c->table, l, next) {
         HASH_DEL(c->table, l);
+        txn_free(l->unsaved);
         free(l);
     }
 }
@@ -107,14 +115,51 @@ static bool is_marked(const struct txn_coordinator *c, const struct txn *txn)
     return l != NULL && l->marked == txn->number;
 }
 
-/* The state as clients see it. */
-static const struct txn *present(const struct txn_coordinator *c, const struct txn *stored, struct txn *room)
+/* Whether an earlier leader may have used the reserved parts without this one's knowledge. */
+static bool is_inherited(const struct txn_coordinator *c, const struct txn *txn)
 {
-    if (!is_marked(c, stored)) {
-        return stored;
+    const struct live *l = txn_has_reserved(txn) ? find_live(c, txn->id) : NULL;
+    return txn_has_reserved(txn) && (l == NULL || !l->exact) && !MUTANT(RESERVED_FORGOTTEN);
+}
+
+/* The state when the markers of @stored are written, if it has any. */
+static struct txn state_after(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
+{
+    const struct live *l = find_live(c, stored->id);
+
+    if (l != NULL && l->unsaved != NULL) {
+        return *l->unsaved;
     }
-    *room = txn_after_markers(stored);
-    return room;
+    struct txn txn = txn_is_decided(stored) ? txn_after_markers(stored) : *stored;
+    return is_inherited(c, stored) && (presumes || txn.state == TXN_ONGOING) ? txn_with_reserved(&txn) : txn;
+}
+
+struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
+{
+    return txn_is_decided(stored) && !is_marked(c, stored) ? *stored : state_after(c, stored, presumes);
+}
+
+/* Whether @r may go on with the next transaction while the markers of @stored are being written. Only an end that
+ * raises the epoch reserves parts, so no partition takes a new batch for one of the old transaction. */
+static bool overtakes_markers(const struct txn_coordinator *c, const struct txn *stored, const struct txn_request *r)
+{
+    return txn_is_decided(stored) && txn_reserves(stored, r) && !is_marked(c, stored) && !is_inherited(c, stored);
+}
+
+/* The state against which @r is judged. */
+static struct txn state_for(const struct txn_coordinator *c, const struct txn *stored, const struct txn_request *r)
+{
+    const struct live *l = find_live(c, stored->id);
+    /* Only these can change the state. An older epoch repeats a request, and must get the same answer. */
+    bool may_change = r->verb != TXN_DESCRIBE && (r->epoch == stored->epoch || r->producer_id < 0);
+
+    if (r->verb == TXN_COMPLETED && !is_inherited(c, stored) && (l == NULL || l->unsaved == NULL)) {
+        return *stored;
+    }
+    if (r->verb == TXN_COMPLETED || overtakes_markers(c, stored, r)) {
+        return state_after(c, stored, false);
+    }
+    return txn_coordinator_state(c, stored, may_change);
 }
 
 /* ---- old connections --------------------------------------------------------------------------------------------- */
@@ -243,6 +288,9 @@ static void saved(struct group_proposal *proposal, int status)
     free(saving);
     if (l != NULL) {
         l->busy = false;
+        l->exact = status == 0;
+        txn_free(l->unsaved);
+        l->unsaved = NULL;
     }
     if (status != 0 || c == NULL) {
         /* It may have been saved nevertheless. The client asks the next coordinator, and gets the true answer. */
@@ -251,6 +299,11 @@ static void saved(struct group_proposal *proposal, int status)
     }
     txn = txns_find(txns_of(c), op->request.id);
     fill(c, op, txn);
+    if (l != NULL && txn != NULL && txn_is_decided(txn)) {
+        op->lingers = l->prompt && txn_has_reserved(txn);
+        l->decided_ms = now_ms(c);
+        l->prompt = false;
+    }
     if (txn != NULL && txn_is_decided(txn)) {
         (void)give_markers(c, op, txn);
     } else if (l != NULL) {
@@ -280,6 +333,7 @@ static int propose(struct txn_coordinator *c, struct txn_op *op, struct txn_verd
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION;
         command.forget_transaction = &forget;
     } else {
+        txn_verdict_reserve(v, txns_find(txns_of(c), op->request.id), &op->request);
         txn_command(&v->next, &save);
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION;
         command.save_transaction = &save;
@@ -301,11 +355,35 @@ static int propose(struct txn_coordinator *c, struct txn_op *op, struct txn_verd
     return 0;
 }
 
+/* The reserved parts are durable, and a new leader presumes that all of them were added. So @open needs no entry. */
+static int keep_unsaved(struct txn_coordinator *c, struct live *l, const struct txn *before, const struct txn *open)
+{
+    bool begins = open->number != before->number || (!l->exact && txn_is_decided(txns_find(txns_of(c), open->id)));
+    struct txn copy = *open;
+
+    assert(open->state == TXN_ONGOING && !l->busy);
+    copy.reserved = before->reserved;
+    copy.start_ms = begins ? group_entry_time(c->replica->group) : before->start_ms;
+    struct txn *unsaved = txn_copy(&copy); /* @before may borrow from l->unsaved */
+    if (unsaved == NULL) {
+        return ERR_NOMEM;
+    }
+    txn_free(l->unsaved);
+    l->unsaved = unsaved;
+    l->exact = true;
+    l->prompt = l->prompt || now_ms(c) - l->decided_ms < TXN_LINGER_MS;
+    return 0;
+}
+
 /* True: @op waits, for its own change or for another one. False: op->error is its answer. */
 static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn, struct txn_verdict *v)
 {
     struct live *l = live_of(c, op->request.id);
-    bool only_reads = op->request.verb == TXN_VERIFY && !v->save;
+    /* It adds reserved parts, or shows that a presumed transaction has begun. */
+    bool uses_reserved =
+        txn != NULL && v->error == 0 && !txn_is_decided(txn) && txn_reserves(txn, &op->request) &&
+        (v->save || is_inherited(c, txn));
+    bool only_reads = op->request.verb == TXN_VERIFY && !v->save && !uses_reserved;
 
     op->error = l == NULL ? ERR_NOMEM : v->error;
     if (l == NULL || txn_is_strange(v->error)) {
@@ -321,6 +399,8 @@ static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct
     } else if ((l->busy && !only_reads) || (v->error == ERR_TRANSACTION_BUSY && !v->save)) {
         hold(c, op);
         return true;
+    } else if (uses_reserved) {
+        op->error = keep_unsaved(c, l, txn, v->save ? &v->next : txn);
     } else if (v->save && txn == NULL && txns_count(txns_of(c)) >= TXNS_MAX) {
         op->error = ERR_BUSY;
     } else if (v->save && v->next.state == TXN_PREPARE_COMMIT && c->replica->shard->paused &&
@@ -353,11 +433,13 @@ static void act(struct txn_coordinator *c, struct txn_op *op, const struct list 
     struct txn_verdict v;
     struct txn room;
 
-    if (op->request.verb != TXN_COMPLETED) {
-        txn = present(c, txn, &room);
+    op->commits_previous = txn != NULL && overtakes_markers(c, txn, &op->request);
+    if (txn != NULL) {
+        room = state_for(c, txn, &op->request);
+        txn = &room;
     }
     txn_judge(txn, &op->request, &v);
-    if (v.save && l != NULL && !l->busy) {
+    if (v.save && txn != NULL && l != NULL && !l->busy && !txn_reserves(txn, &op->request)) {
         list_for_each (pos, behind) {
             txn_verdict_include(&v, &list_entry(pos, struct txn_op, link)->request);
         }
@@ -403,6 +485,7 @@ void txn_op_run(struct shard *shard, struct shard_op *shard_op)
     int rv = coordinator_replica_check(r);
 
     op->txn = NULL;
+    op->lingers = false;
     op->until_ms = 0;
     list_init(&op->link);
     if (rv != 0) {
@@ -498,6 +581,38 @@ static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked)
     sweep->txns[sweep->n++]->marked = marked;
 }
 
+/* Only the parts can tell whether a presumed transaction has begun, and an abort would fence an idle producer. They are
+ * asked again at doubling intervals, because an answer of the last leader may still be on its way to them. */
+static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
+{
+    struct live *l = find_live(c, stored->id);
+    struct txn most = state_after(c, stored, true);
+
+    most.presumed = consumer_groups_time(c->replica->fsm) - stored->changed_ms <= TXN_EXPIRY_MS;
+    if (l->busy || (most.presumed && (now_ms(c) < l->probe_at_ms || MUTANT(RESERVED_NOT_PROBED)))) {
+        return;
+    }
+    l->probe_at_ms = now_ms(c) + (now_ms(c) - c->lead_ms);
+    add(sweep, &most, false);
+}
+
+static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored, bool unused)
+{
+    const struct live *l = find_live(c, stored->id);
+    struct txn txn = txn_coordinator_state(c, stored, false);
+    bool marked = is_marked(c, stored) && l->unsaved == NULL;
+
+    if (marked && is_inherited(c, stored) && txn.state != TXN_ONGOING) {
+        add_presumed(c, sweep, stored);
+    } else if (marked && !is_inherited(c, stored)) {
+        if (is_due(c, stored, unused)) {
+            add(sweep, stored, true);
+        }
+    } else if (is_due(c, &txn, unused)) {
+        add(sweep, &txn, false);
+    }
+}
+
 void txn_sweep_run(struct shard *shard, struct shard_op *op)
 {
     struct txn_sweep *sweep = container_of(op, struct txn_sweep, op);
@@ -524,11 +639,11 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     }
     for (const struct txn *txn = txns_next(txns_of(c), NULL); sweep->txns != NULL && txn != NULL;
          txn = txns_next(txns_of(c), txn)) {
-        struct txn room;
         if (sweep->all) {
-            add(sweep, present(c, txn, &room), false);
-        } else if (is_due(c, txn, unused)) {
-            add(sweep, txn, is_marked(c, txn));
+            struct txn present = txn_coordinator_state(c, txn, false);
+            add(sweep, &present, false);
+        } else {
+            add_if_due(c, sweep, txn, unused);
         }
     }
     if (unused && !sweep->all) {
@@ -563,6 +678,7 @@ void txn_coordinator_free(struct txn_coordinator *c)
 void txn_coordinator_lead(struct txn_coordinator *c)
 {
     c->age_min = shards_next_age(c->replica->shard->set);
+    c->lead_ms = now_ms(c);
     c->forget_at_ms = now_ms(c) + FORGET_EVERY_MS;
 }
 

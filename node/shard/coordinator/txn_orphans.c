@@ -29,11 +29,27 @@ void txn_suspects_run(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
+static int look_up_offsets(struct coordinator_replica *r, struct txn_lookup *l)
+{
+    int rv = coordinator_replica_check(r);
+
+    if (rv != 0) {
+        return rv;
+    }
+    l->open.number = consumer_groups_pending_number(coordinator_replica_state(r), l->consumer_group, l->producer_id);
+    return l->open.number != 0 ? 0 : ERR_NOT_FOUND;
+}
+
 void txn_lookup_run(struct shard *shard, struct shard_op *op)
 {
     struct txn_lookup *l = container_of(op, struct txn_lookup, op);
     struct partition *p = partition_find(shard, l->group);
 
+    if (l->consumer_group != NULL) {
+        l->error = look_up_offsets(coordinator_replica_find(shard, l->group), l);
+        shard_op_complete(op);
+        return;
+    }
     l->error = p == NULL ? ERR_NOT_LEADER : partition_check_leading(p);
     if (l->error == 0) {
         l->error = follow_check_writer(p->fsm, p->settings.follow_goal);
@@ -75,8 +91,13 @@ static void confirmed(struct group_barrier *barrier, int status)
 
     q->error = status != 0 ? status : coordinator_replica_check(coordinator_replica_find(q->op.shard, q->group));
     if (q->error == 0) {
-        const struct replica *r = replica_find(q->op.shard, q->group, &coordinator_kind);
-        const struct txn *t = find_producer(consumer_groups_txns(r->fsm), q->producer_id);
+        struct coordinator_replica *r = coordinator_replica_find(q->op.shard, q->group);
+        const struct txn *t = find_producer(consumer_groups_txns(coordinator_replica_state(r)), q->producer_id);
+        struct txn present;
+        if (t != NULL) {
+            present = txn_coordinator_state(coordinator_replica_txns(r), t, q->number > t->number);
+            t = &present;
+        }
         q->fate = fate_of(t, q);
         if (q->aborts && t != NULL && t->state == TXN_ONGOING && t->number == q->number) {
             q->undecided = txn_copy(t); /* without memory, the next inquiry finds it again */

@@ -7,11 +7,15 @@ enum { PLAIN = -1, ALICE = 1, BOB = 2 }; /* who commits: a consumer, or the tran
 static struct group_world w;
 static struct call call;
 static bool ordered;
+static int64_t number; /* of the transaction that sends offsets */
+static bool commits_previous;
 
 static int setup(void **state)
 {
     world_open(&w);
     ordered = true;
+    number = 1;
+    commits_previous = false;
     return 0;
 }
 
@@ -45,7 +49,8 @@ static int commit_as(const char *member, int32_t generation, int64_t producer, i
                                               .pends = producer != PLAIN,
                                               .ordered = ordered,
                                               .producer_id = producer,
-                                              .number = 1};
+                                              .number = number,
+                                              .commits_previous = commits_previous};
     coordinator_commit(w.c, w.now_ms, &call.commit);
     return finish(&call.request);
 }
@@ -92,6 +97,18 @@ static void the_offset_that_was_sent_last_wins(void **state)
     assert_true(committed(0) == 40 && committed(1) == 40);
     end(ALICE, true);
     assert_true(committed(0) == 40 && committed(1) == 35 && committed(2) == 50);
+}
+
+static void offsets_that_overtake_a_marker_commit_the_ones_before_them(void **state)
+{
+    send_offset(ALICE, 0, 30);
+    number = 2;
+    commits_previous = true;
+    send_offset(ALICE, 0, 40);
+    assert_int_equal(committed(0), 30);
+    end(ALICE, true); /* the late marker */
+    assert_int_equal(committed(0), 30);
+    assert_int_equal(consumer_groups_pending_number(w.fsm, "g", ALICE), 2);
 }
 
 static void an_aborted_offset_supersedes_nothing(void **state)
@@ -180,6 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_offset_that_was_sent_last_wins),
+        TEST(offsets_that_overtake_a_marker_commit_the_ones_before_them),
         TEST(an_aborted_offset_supersedes_nothing),
         TEST(an_offset_that_comes_after_its_transactions_end_is_refused),
         TEST(a_later_plain_commit_wins),

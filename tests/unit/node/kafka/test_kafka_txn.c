@@ -1219,6 +1219,104 @@ static void an_operator_aborts_the_whole_transaction_from_one_partition(void **s
     assert_int_equal(end_2(&p, true), 0);
 }
 
+static int16_t commit_offset_2(const struct producer *p, int64_t offset)
+{
+    struct kafka_txn_offset_commit_request m;
+    struct kafka_txn_offset_commit_response r;
+
+    fill_commit(&m, p, offset);
+    kafka_door_ask(&k, KAFKA_API_TXN_OFFSET_COMMIT, 5, &m, &r);
+    return r.topics[0].partitions[0].error_code;
+}
+
+static void transact(struct producer *p, int64_t offset)
+{
+    assert_int_equal(commit_offset_2(p, offset), 0);
+    assert_int_equal(write_in(&k, p, 0), 0);
+    assert_int_equal(end_2(p, true), 0);
+}
+
+static void assert_described(const char *state, int32_t topics)
+{
+    struct kafka_string id = kafka_string(ID);
+    struct kafka_describe_transactions_request m = {.transactional_ids = &id, .transactional_ids_count = 1};
+    struct kafka_describe_transactions_response r;
+
+    kafka_door_ask(&k, KAFKA_API_DESCRIBE_TRANSACTIONS, 0, &m, &r);
+    assert_true(kafka_string_equal(r.transaction_states[0].transaction_state, kafka_string(state)));
+    assert_int_equal(r.transaction_states[0].topics_count, topics);
+}
+
+/* In virtual time: one sync for the offsets, one for the records, and one for the decision. */
+static void a_transaction_like_the_last_waits_for_three_syncs(void **state)
+{
+    struct sim_disk_knobs *disk = sim_node_disk_knobs(d.nodes[0].machine);
+    struct producer p = {-1, -1, {0, 0}};
+    uint64_t fastest_ns = UINT64_MAX;
+
+    produce_version = 12;
+    disk->sync_min_ns = disk->sync_max_ns = 2 * SIM_MS;
+    assert_int_equal(init(&k, 5, &p), 0);
+    for (int i = 0; i < 10; i++) {
+        uint64_t begun_ns = sim_world_now(d.world);
+        transact(&p, i);
+        uint64_t took_ns = sim_world_now(d.world) - begun_ns;
+        fastest_ns = took_ns < fastest_ns ? took_ns : fastest_ns;
+    }
+    assert_in_range(fastest_ns, 3 * disk->sync_min_ns, 4 * disk->sync_min_ns - 1);
+    await_offset(9);
+    assert_described("CompleteCommit", 0);
+}
+
+/* The last entry of the coordinator is a commit, whatever the producer has done since. */
+static void a_new_coordinator_finds_out_whether_the_next_transaction_has_begun(void **state)
+{
+    enum ending { COMMIT, TIMEOUT, SUCCESSOR, OPERATOR };
+    static const struct {
+        bool writes;
+        bool sends_offsets;
+        enum ending ending;
+    } rows[] = {{true, true, COMMIT},    {false, false, TIMEOUT}, {true, false, TIMEOUT},
+                {false, true, TIMEOUT}, {true, true, SUCCESSOR}, {true, true, OPERATOR}};
+
+    produce_version = 12;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct producer p = {-1, -1, {0, 0}};
+        bool begun = rows[i].writes || rows[i].sends_offsets;
+        int64_t stable;
+
+        assert_int_equal(init(&k, 5, &p), 0);
+        greet(&k); /* after an abort, offsets need a new connection */
+        transact(&p, 5);
+        struct producer late = {p.id, (int16_t)(p.epoch - 1), {0, 0}};
+        assert_true(!rows[i].sends_offsets || commit_offset_2(&p, 9) == 0);
+        int64_t offset = rows[i].writes ? write_one(&k, &p, 0, true).base_offset : -1;
+        kafka_door_close(&k);
+        sim_node_kill(d.nodes[0].machine, SIM_END_POWER);
+        door_start(&d, 1);
+        door_run(&d, 5000);
+        kafka_door_open(&k, &d, 1);
+        find(&k);
+        assert_described(begun ? "Ongoing" : "CompleteCommit", begun);
+        if (rows[i].ending == COMMIT) {
+            assert_int_equal(end_2(&p, true), 0);
+        } else if (rows[i].ending == SUCCESSOR) {
+            assert_int_equal(init(&k, 5, &(struct producer){-1, -1, {0, 0}}), 0);
+        } else if (rows[i].ending == OPERATOR) {
+            assert_int_equal(write_marker(&p, 0, false), 0);
+        } else {
+            door_run(&d, TIMEOUT_MS);
+        }
+        await_markers();
+        await_offset(rows[i].ending == COMMIT ? 9 : 5);
+        assert_true(!rows[i].writes || read_committed(offset, &stable) == (rows[i].ending == COMMIT));
+        if (!begun) { /* an idle producer is not fenced, and learns the truth about its last transaction */
+            assert_int_equal(end_2(&late, false), KAFKA_ERROR_INVALID_TXN_STATE);
+            transact(&p, 5);
+        }
+    }
+}
+
 static void an_abort_and_a_list_can_be_cancelled_at_any_point(void **state)
 {
     int32_t listed = -1;
@@ -1379,6 +1477,8 @@ int main(void)
         TEST(a_pattern_must_match_the_whole_id),
         TEST(describing_does_not_count_as_the_producers_connection),
         TEST(an_operator_aborts_the_whole_transaction_from_one_partition),
+        TEST(a_transaction_like_the_last_waits_for_three_syncs),
+        TEST(a_new_coordinator_finds_out_whether_the_next_transaction_has_begun),
         TEST(an_abort_and_a_list_can_be_cancelled_at_any_point),
         TEST(an_operator_cannot_abort_what_is_committed),
         TEST(partitions_are_added_and_verified_in_batches),
