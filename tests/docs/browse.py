@@ -30,6 +30,9 @@ TASKS = {
     "alert on consumer lag": "lag.objective.seconds",
     "remove a broker": "cairn node decommission",
     "how long are records kept": "retention.ms",
+    "RBAC": "cairn role add",
+    "LDAP": "Keycloak",
+    "license": "Apache License",
 }
 # The first result must be the section that is written for the task.
 SECTIONS = {

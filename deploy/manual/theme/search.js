@@ -16,6 +16,7 @@ const SYNONYMS = [
     ["limit", "maximum", "largest"],
     ["enable", "turn on", "turn it on", "set up"],
     ["tls", "ssl"],
+    ["license", "licence"],
     ["stalled", "stuck"],
     ["dead letter", "dlq"],
     ["config", "setting"],
