@@ -10,6 +10,7 @@
 
 #define STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
 #define DEADLINE_MIN_MS 10000
+#define DAY_MS 86400000
 
 const struct metadata_erasure *metadata_fsm_erasure(const struct metadata_fsm *m)
 {
@@ -47,36 +48,54 @@ int64_t metadata_erasure_bucket_wait_ms(const struct metadata_fsm *m, const stru
            (3 * AFTER(BACKUP_INTERVAL_MS));
 }
 
-/* A deletion waits for up to half of the deadline until its round begins. The bucket may take a third, and the rest is
- * for the replicas. @reason gets what limits it. */
+/* The longest time for which a deletion must stay readable, if that is above a day, the default of
+ * delete.retention.ms. Shorter ones are left to the finding erasure_late, so that a short deadline can be tried out. */
+static int64_t longest_delay_ms(const struct metadata_fsm *m, int64_t undelete_ms, char reason[ERRMSG_SIZE])
+{
+    int64_t longest_ms = MAX(undelete_ms, DAY_MS);
+
+    (void)snprintf(reason, ERRMSG_SIZE, "deleted.topic.retention.ms");
+    list_for_each (pos, &m->topics) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const struct compaction_rules *rules = &t->rules.compaction;
+        int64_t delay_ms = MIN(rules->lag_min_ms, INT64_MAX / 8) + MIN(rules->tombstone_ms, INT64_MAX / 8);
+        if (t->rules.compacts && delay_ms > longest_ms) {
+            longest_ms = delay_ms;
+            (void)snprintf(reason, ERRMSG_SIZE, "min.compaction.lag.ms and delete.retention.ms of topic %.80s",
+                           t->name);
+        }
+    }
+    return longest_ms > DAY_MS ? longest_ms : 0;
+}
+
+/* A deletion waits for up to half of the deadline until its round begins. The bucket may take a third, so that the
+ * replicas have time to become clean. @reason gets the configs that decide. */
 static int64_t shortest_deadline_ms(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
-                                    const char **reason)
+                                    char reason[ERRMSG_SIZE])
 {
     bool has_bucket = cluster_config_after(m, CLUSTER_CONFIG_BUCKET_URL, changes, n)[0] != '\0';
-    int64_t bucket_ms = has_bucket ? 3 * metadata_erasure_bucket_wait_ms(m, changes, n) : 0;
-    /* The default is left to the finding erasure_late, so that a short deadline can be tried out. */
-    int64_t undelete_ms = AFTER(DELETED_TOPIC_RETENTION_MS);
-    bool is_longer =
-        undelete_ms > strtoll(cluster_config_rows[CLUSTER_CONFIG_DELETED_TOPIC_RETENTION_MS].rule.value_default, NULL, 10);
+    int64_t bucket_ms = has_bucket ? metadata_erasure_bucket_wait_ms(m, changes, n) : 0;
+    int64_t delayed_ms = 2 * (bucket_ms + longest_delay_ms(m, AFTER(DELETED_TOPIC_RETENTION_MS), reason));
 
-    if (is_longer) {
-        *reason = has_bucket ? "deleted.topic.retention.ms or backup.retention.ms" : "deleted.topic.retention.ms";
-        return bucket_ms + (3 * undelete_ms);
+    if (delayed_ms <= 3 * bucket_ms) {
+        (void)snprintf(reason, ERRMSG_SIZE, "backup.retention.ms and backup.delete.delay.ms");
     }
-    *reason = "backup.retention.ms and backup.delete.delay.ms";
-    return bucket_ms;
+    return MAX(delayed_ms, 3 * bucket_ms);
 }
 
 int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct metadata_setting *changes, uint32_t n,
                                     char *text)
 {
     int64_t deadline_ms = AFTER(ERASE_DEADLINE_MS);
-    const char *reason;
-    int64_t shortest_before_ms = shortest_deadline_ms(m, NULL, 0, &reason);
-    int64_t shortest_ms = shortest_deadline_ms(m, changes, n, &reason);
+    char reason[ERRMSG_SIZE];
 
-    /* Two concurrent changes may have left such values. That must not block changes of other configs. */
-    if (deadline_ms == 0 || deadline_ms >= MAX(shortest_ms, DEADLINE_MIN_MS) ||
+    if (deadline_ms == 0) {
+        return 0;
+    }
+    int64_t shortest_before_ms = shortest_deadline_ms(m, NULL, 0, reason);
+    int64_t shortest_ms = shortest_deadline_ms(m, changes, n, reason);
+    /* The change of a topic may have left such values. That must not block changes of other configs. */
+    if (deadline_ms >= MAX(shortest_ms, DEADLINE_MIN_MS) ||
         (deadline_ms == m->configs.numbers[CLUSTER_CONFIG_ERASE_DEADLINE_MS] && shortest_ms <= shortest_before_ms)) {
         return 0;
     }

@@ -44,8 +44,8 @@ void erase_read_boundaries(struct task *t)
     }
     free(l->boundaries);
     l->n_boundaries = 0;
-    l->boundaries =
-        calloc(1 + (size_t)metadata_fsm_partition_count(m) + metadata_fsm_restorable_partitions(m), sizeof *l->boundaries);
+    l->boundaries = calloc(1 + (size_t)metadata_fsm_partition_count(m) + metadata_fsm_restorable_partitions(m),
+                           sizeof *l->boundaries);
     l->boundaries_round = l->boundaries != NULL ? metadata_erasure_renewing(m, true)->id : 0;
     metadata_for_each_stored_partition (p, m) {
         if (l->boundaries != NULL && p->topic->tiering.epoch != 0) {

@@ -66,8 +66,8 @@ void erase_handle_round(struct task *t, void *data)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     const struct metadata_erasure *e = metadata_fsm_erasure(m);
-    size_t room = METADATA_COORDINATORS_MAX + (size_t)metadata_fsm_partition_count(m) +
-                  metadata_fsm_restorable_partitions(m);
+    size_t room =
+        METADATA_COORDINATORS_MAX + (size_t)metadata_fsm_partition_count(m) + metadata_fsm_restorable_partitions(m);
 
     if (e->newest.id < ((const ErasurePeerRequest *)data)->round || !service_is_current(t->service)) {
         peer_respond_error(t, ERR_BUSY);

@@ -9,7 +9,7 @@
 #include "node/service/erase/erase_internal.h"
 
 #define PARTITIONS_AT_ONCE 16
-#define STATUS_TIMEOUT_MS 2000
+#define STATUS_TIMEOUT_MS 1000
 
 struct erase_call {
     struct service_erase *call;
@@ -55,12 +55,12 @@ static void leader_responded(struct task *t, struct peer_response *r)
     Cairn__Native__ErasureItem *holds[] = {&no_leader};
 
     if (!is_current && c->call->request->action == ERASE_ACTION(NOW)) { /* this node may not know the round yet */
-        end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase status\"", NULL);
+        end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase describe\"", NULL);
         return;
     }
     if (!is_current && metadata_fsm_version(service_metadata(t->service)) >= ERASURE_VERSION) {
-        no_leader.kind = (char *)(uintptr_t) "metadata";
-        no_leader.text = (char *)(uintptr_t) "the metadata leader does not respond: run \"cairn cluster check\"";
+        no_leader.kind = (char *)(uintptr_t)"metadata";
+        no_leader.text = (char *)(uintptr_t)"the metadata leader does not respond: run \"cairn cluster check\"";
         status.holds = holds;
         status.n_holds = 1;
     }

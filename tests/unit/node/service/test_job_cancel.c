@@ -294,7 +294,7 @@ static void erase_by_deadline(const struct job_kind *kind)
 {
     admin = door_connect(&d, 1);
     set_config("erase.deadline.ms", "10000");
-    AWAIT(was_cancelled() && metadata_fsm_erasure(newest_metadata())->newest.id != 0);
+    AWAIT(was_cancelled() && metadata_fsm_erasure(newest_metadata())->bucket.id != 0);
 }
 
 /* The first row whose prefix fits the job's name applies. */

@@ -1,0 +1,67 @@
+/* Rounds of erasure in the cluster's state machine. Every command is followed by a check of the snapshot. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/fsm/metadata/metadata_erasure.h"
+#include "node/fsm/metadata/metadata_fsm.h"
+#include "tests/unit/node/fsm/snapshot_check.h"
+
+#define STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
+
+/* The time is 1000 times the index, which it returns. */
+static uint64_t apply(struct metadata_fsm *m, Cairn__Native__ErasureStep step, uint64_t round)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
+    uint64_t index = metadata_fsm_index(m) + 1;
+    struct metadata_reply reply;
+
+    change.step = step;
+    change.round = round;
+    change.time_ms = (int64_t)index * 1000;
+    change.once_ms = INT64_MAX;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ERASURE;
+    command.change_erasure = &change;
+    struct entry *entry = metadata_command_entry(&command);
+    entry->index = index;
+    assert_int_equal(metadata_fsm_apply(m, entry, &reply), 0);
+    assert_int_equal(reply.error, 0);
+    entry_release(entry);
+    metadata_fsm_free(check_snapshot(&metadata_fsm_kind, m));
+    return index;
+}
+
+static void a_step_completes_only_clean_rounds_up_to_its_own(void **state)
+{
+    struct metadata_fsm *m = metadata_fsm_new();
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    uint64_t rounds[ERASURE_ROUNDS_MAX + 1];
+
+    for (size_t i = 0; i <= ERASURE_ROUNDS_MAX; i++) {
+        rounds[i] = apply(m, STEP(NOW), 0);
+    }
+    assert_int_equal(e->rounds[0].id, rounds[0]);
+    assert_int_equal(e->rounds[ERASURE_ROUNDS_MAX - 1].id, rounds[ERASURE_ROUNDS_MAX]);
+    apply(m, STEP(DISKS), rounds[2]);
+    assert_int_equal(e->disks.id, 0);
+    apply(m, STEP(CLEAN), rounds[2]);
+    apply(m, STEP(DISKS), rounds[3]);
+    apply(m, STEP(DISKS), rounds[1]); /* from a deposed leader */
+    assert_int_equal(e->disks.time_ms, rounds[2] * 1000);
+    assert_int_equal(e->n_rounds, ERASURE_ROUNDS_MAX);
+    apply(m, STEP(BUCKET), rounds[1]);
+    assert_int_equal(e->bucket.once_ms, rounds[1] * 1000);
+    assert_int_equal(e->rounds[0].id, rounds[2]);
+    metadata_fsm_free(m);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_step_completes_only_clean_rounds_up_to_its_own)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
