@@ -11,6 +11,7 @@
 #include "proto/native/census.pb-c.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "proto/native/console.pb-c.h"
+#include "proto/native/erase.pb-c.h"
 #include "proto/native/merge.h"
 #include "proto/native/mirror_calls.pb-c.h"
 
@@ -56,6 +57,8 @@ static const struct shape shapes[] = {
     {OF(backup_response), "ticket", NULL, HIDDEN},
     {OF(backup_response), "runs_ended", NULL, HIDDEN},
     {OF(backup_response), "keys", NULL, HIDDEN},
+    {OF(erase_response), "copies", NULL, HIDDEN},
+    {OF(erase_response), "copies_omitted", NULL, HIDDEN},
     {OF(deleted_topic), "topic_id", "id", PLAIN},
     {OF(deleted_topics_response), "deleted_other", NULL, HIDDEN},
     {OF(deleted_topics_response), "name_tracked", NULL, HIDDEN},

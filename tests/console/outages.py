@@ -107,6 +107,9 @@ COMMANDS = {
     **{f"restore {verb}": NO_RESTORE for verb in ("describe", "resume", "lost", "accept-loss", "finish", "cancel")},
     **dict.fromkeys(("backup describe", "backup now", "backup reset --yes", "bucket claim"), NO_BACKUP),
     "bucket keys": "plaintext",
+    "erase describe": "no round is complete",
+    "erase now": "Began round",
+    "erase key orders none --dry-run": "orders: 0 records",
 }
 # A route, and its right answer while one node is down. Those that begin with a slash are not part of /api/v1.
 ROUTES = {
@@ -125,6 +128,7 @@ ROUTES = {
     "nodes/1/drain": '"stopping":[1-9]',
     "backup": '"state":"off"',
     "backup/points": '"total":0',
+    "erasure": '"disks_ms":0',
     "mirrors": r"^\[\]",
     "mirrors/m": "does not exist",
     "rights": '"alter"',

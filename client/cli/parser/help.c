@@ -19,7 +19,7 @@ static const char *const overview[][2] = {
     {"produce, consume", "Write records; print, follow or search them"},
     {NULL, "Build applications"},
     {"try", "Run a temporary cluster on this machine"},
-    {"topic, schedule", "Manage topics, and deliver records at a given time"},
+    {"topic, schedule, erase", "Manage topics, delay records, erase a customer"},
     {"group, dead", "Consumer groups, their lag and their dead letters"},
     {"schema, txn", "The schema registry, and transactions"},
     {NULL, "Run a cluster"},

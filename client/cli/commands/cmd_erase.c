@@ -1,0 +1,190 @@
+/* cairn erase describe, cairn erase now: how far deleted data has left the disks and the bucket. */
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+
+#include "client/cli/cli.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/output/json.h"
+#include "client/src/admin_call.h"
+#include "proto/api/message_json.h"
+#include "proto/native/erase.pb-c.h"
+
+#define POLL_MS 200
+#define REPORT_POLLS 25               /* between two messages on what the command waits for */
+#define BUCKET_AWAITED_MAX_MS 3600000 /* --wait leaves out a bucket that keeps its objects for longer */
+
+typedef Cairn__Native__EraseResponse Status;
+
+static int ask(struct cli *cli, Cairn__Native__EraseAction action, Status **status)
+{
+    Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    struct cairn_error error;
+
+    request.action = action;
+    return admin_ask(cli->client, &request, cli_left_ms(cli), "erase", (void *)status, &error) == 0 ? EXIT_OK
+                                                                                                    : cli_fail(&error);
+}
+
+static void print_hold(FILE *out, const char *prefix, const Cairn__Native__ErasureItem *hold)
+{
+    (void)fputs(prefix, out);
+    if (hold->node != 0) {
+        (void)fprintf(out, "node %" PRIu32 ": ", hold->node);
+    }
+    (void)fprintf(out, "%s%s%s\n", escaped(hold->name), hold->name[0] != '\0' ? ": " : "", escaped(hold->text));
+}
+
+static void print_place(const char *place, int64_t time_ms)
+{
+    char time[HUMAN_SIZE];
+
+    printf("%-10s%s%s\n", place, time_ms > 0 ? "complete for deletions before " : "no round is complete",
+           time_ms > 0 ? human_utc(time_ms, time) : "");
+}
+
+static void print_status(const struct cli *cli, const Status *s)
+{
+    char text[HUMAN_SIZE];
+
+    if (cli->json) {
+        json_print(message_json(s));
+        return;
+    }
+    printf("Deadline  %s\n", s->deadline_ms != 0 ? human_time((double)s->deadline_ms / 1000, text)
+                                                 : "none: erase.deadline.ms is not set");
+    print_place("Disks", s->disks_ms);
+    if (s->has_bucket) {
+        print_place("Bucket", s->bucket_ms);
+    }
+    print_place("once.by", s->once_ms);
+    if (s->round > s->disks_round || (s->has_bucket && s->round > s->bucket_round)) {
+        printf("Round     %" PRIu64 ", under way since %s\n", s->round, human_utc(s->round_began_ms, text));
+    }
+    if (s->left_bytes > 0) {
+        printf("To copy   %s\n", human_bytes((double)s->left_bytes, text));
+    }
+    if (s->due_ms != 0) {
+        printf("Due       %s%s\n", human_utc(s->due_ms, text), s->late ? ", which is missed or at risk" : "");
+        printf("Next      a round begins after %s\n", human_utc(s->next_round_ms, text));
+    }
+    if (s->keys_pending) {
+        printf("Keys      some are waiting to be erased\n");
+    }
+    for (size_t i = 0; i < s->n_holds; i++) {
+        print_hold(stdout, i == 0 ? "\nWaiting for:\n  " : "  ", s->holds[i]);
+    }
+    if (s->holds_omitted > 0) {
+        printf("  and %" PRIu32 " more\n", s->holds_omitted);
+    }
+}
+
+static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Status *status = NULL;
+    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, &status);
+    if (rv == EXIT_OK) {
+        print_status(cli, status);
+    }
+    message_free(status);
+    return rv;
+}
+
+const struct command command_erase_describe = {
+    .name = "erase describe",
+    .summary = "Show up to when deleted data has left the disks and the bucket, and what holds that up",
+    .examples = "  cairn erase describe\n",
+    .notes =
+        "The times advance only with the cluster config erase.deadline.ms, or after \"cairn erase now\". The hashes "
+        "of once.by stay for their window, so they have a time of their own.",
+    .args = (const struct arg[]){{0}},
+    .run = run_status,
+};
+
+/* @begun is the status just after the round began. A round does not cover a topic that can still be undeleted, so its
+ * time counts too. */
+static bool is_complete(const Status *begun, const Status *s)
+{
+    bool awaits_bucket = s->has_bucket && s->bucket_wait_ms <= BUCKET_AWAITED_MAX_MS;
+
+    return s->disks_round >= begun->round && s->disks_ms >= begun->round_began_ms &&
+           (!awaits_bucket || (s->bucket_round >= begun->round && s->bucket_ms >= begun->round_began_ms));
+}
+
+/* Without --timeout, only each response has a time limit. */
+static int await_round(struct cli *cli, const Status *begun)
+{
+    char wait[HUMAN_SIZE];
+    int rv = -1;
+
+    for (unsigned polls = 1; rv < 0; polls++) {
+        Status *s = NULL;
+        if (!cli->timeout_given) {
+            cli_answered(cli);
+        }
+        if (poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, POLL_MS) > 0) {
+            return EXIT_FAILED;
+        }
+        int asked = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, &s);
+        if (asked != EXIT_OK) {
+            return asked;
+        }
+        if (is_complete(begun, s)) {
+            print_status(cli, s);
+            if (s->has_bucket && s->bucket_round < begun->round) {
+                (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
+                              human_time((double)s->bucket_wait_ms / 1000, wait));
+            }
+            rv = EXIT_OK;
+        } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
+            print_status(cli, s);
+            (void)fprintf(stderr, "cairn: the round is not complete within --timeout; the cluster goes on\n");
+            rv = EXIT_FAILED;
+        } else if (polls % REPORT_POLLS == 0 && (polls / REPORT_POLLS & (polls / REPORT_POLLS - 1)) == 0 &&
+                   s->n_holds > 0) { /* at doubling intervals */
+            print_hold(stderr, "cairn: waiting: ", s->holds[0]);
+        }
+        message_free(s);
+    }
+    return rv;
+}
+
+static int run_now(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Status *begun = NULL;
+    bool wait = false;
+    int rv = cli_begin(cli, command, argc, argv, &wait, NULL, NULL);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW, &begun);
+    if (rv == EXIT_OK && wait) {
+        rv = await_round(cli, begun);
+    } else if (rv == EXIT_OK && cli->json) {
+        print_status(cli, begun);
+    } else if (rv == EXIT_OK) {
+        printf("Began round %" PRIu64 ". To see when it is complete: cairn erase describe\n", begun->round);
+    }
+    message_free(begun);
+    return rv;
+}
+
+const struct command command_erase_now = {
+    .name = "erase now",
+    .summary = "Remove the bytes of everything that was deleted so far, as fast as possible",
+    .examples = "  cairn erase now\n"
+                "  cairn erase now --wait\n",
+    .notes = "Every node rewrites all the data that it keeps, which can take hours. The round still waits for open "
+             "transactions, min.compaction.lag.ms, delete.retention.ms and backup.retention.ms. --wait waits for the "
+             "disks, and also for the bucket if that keeps old objects for less than an hour.",
+    .args = (const struct arg[]){{"wait", 'w', ARG_FLAG, 0, NULL, "wait until the round is complete"},
+                                 ARG_DEFAULT_NO_WAIT(0),
+                                 {0}},
+    .run = run_now,
+};

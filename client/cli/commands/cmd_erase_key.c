@@ -1,0 +1,379 @@
+/* cairn erase key: erase the records with certain keys from topics, or count them. It never prints a valid key. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/mirror/range_reader.h"
+#include "client/cli/output/json.h"
+#include "client/cli/schedules/key_forms.h"
+#include "client/src/admin_call.h"
+#include "proto/api/message_json.h"
+#include "proto/base/text.h"
+#include "proto/native/erase.pb-c.h"
+
+#define FILE_MAX_BYTES (64U << 20)
+#define KEYS_MAX 200000 /* a partition keeps no more until a round has erased them */
+#define REQUEST_KEYS_MAX 10000
+#define REQUEST_MAX_BYTES (768U << 10)
+#define LISTEN_MS 30000 /* a node gives the partitions' leaders time for an election */
+
+struct erase_args {
+    struct arg_list topics;
+    const char *file;
+    struct key_args key;
+    bool dry_run;
+    bool yes;
+};
+
+/* One of the byte strings that a key stands for. */
+struct form {
+    ProtobufCBinaryData bytes;
+    int key; /* its place among the keys */
+};
+
+struct erasure {
+    struct cli *cli;
+    struct erase_args args;
+    char *file_text;
+    char *keys[KEYS_MAX];
+    int n_keys;
+    struct form *forms; /* sorted */
+    size_t n_forms;
+    bool has_records[KEYS_MAX];
+    int64_t n_records; /* in the topic that is being counted */
+};
+
+static const struct arg key_table[] = {
+    {"topic", 't', ARG_LIST, offsetof(struct erase_args, topics), "NAME",
+     "a topic, which may be repeated; all operands are then keys"},
+    {"keys-file", 0, ARG_TEXT, offsetof(struct erase_args, file), "FILE",
+     "read keys from this file, one on each line; - is standard input"},
+    {"key-format", 0, ARG_TEXT, offsetof(struct erase_args, key.format), "text|json|base64",
+     "json: as the HTTP API's format json stores it, where a string has its quotes; base64: any bytes (text)"},
+    {"key-schema", 0, ARG_TEXT, offsetof(struct erase_args, key.schema), "SUBJECT",
+     "the key is JSON, and was written with any version of this subject's schema (such as TOPIC-key)"},
+    {"dry-run", 0, ARG_FLAG, offsetof(struct erase_args, dry_run), NULL,
+     "only read the topics, and count the records with these keys"},
+    {"yes", 'y', ARG_FLAG, offsetof(struct erase_args, yes), NULL, "erase them without asking"},
+    {0},
+};
+
+/* ---- the keys ---- */
+
+static int add_key(struct erasure *e, char *key)
+{
+    if (e->n_keys == KEYS_MAX) {
+        return cli_usage(e->cli->command, "give at most %d keys, and wait for their round before the next ones",
+                         KEYS_MAX);
+    }
+    e->keys[e->n_keys++] = key;
+    return EXIT_OK;
+}
+
+/* Spreadsheets put quotes around a cell, and editors leave blanks. In JSON, quotes belong to the key. */
+static int read_keys(struct erasure *e)
+{
+    const struct key_args *a = &e->args.key;
+    bool is_json = a->schema != NULL || (a->format != NULL && strcmp(a->format, "json") == 0);
+    unsigned line_number = 0;
+    bool has_warned = false;
+    char errmsg[ERRMSG_SIZE];
+    int rv = strcmp(e->args.file, "-") == 0 ? text_read_fd(STDIN_FILENO, FILE_MAX_BYTES, &e->file_text, errmsg)
+                                            : text_read_file(e->args.file, FILE_MAX_BYTES, &e->file_text, errmsg);
+
+    if (rv != 0) {
+        return cli_usage(e->cli->command, "--keys-file %s: %s", e->args.file, errmsg);
+    }
+    for (char *rest = e->file_text; rest != NULL && rv == EXIT_OK;) {
+        char *line = text_trim(strsep(&rest, "\n"));
+        bool has_columns = !is_json && strpbrk(line, ",;\t") != NULL;
+        char *key = is_json ? line : text_unquote(line);
+        line_number++;
+        if (!has_warned && (has_columns || key != line)) {
+            has_warned = true;
+            (void)fprintf(stderr, "cairn: warning: line %u %s. Check the keys with --dry-run\n", line_number,
+                          key != line ? "has quotes, which do not count as part of its key"
+                                      : "seems to have several columns, but the whole line is one key");
+        }
+        rv = key[0] != '\0' ? add_key(e, key) : EXIT_OK;
+    }
+    return rv;
+}
+
+static int read_operands(struct erasure *e, char **words, int count)
+{
+    const struct command *command = e->cli->command;
+    struct arg_list *topics = &e->args.topics;
+    bool has_topic_operand = topics->count == 0 && count > 0;
+    int rv = EXIT_OK;
+
+    for (char *rest = has_topic_operand ? words[0] : NULL; rest != NULL;) {
+        if (topics->count == ARG_LIST_MAX) {
+            return cli_usage(command, "give at most %d topics", ARG_LIST_MAX);
+        }
+        topics->items[topics->count++] = strsep(&rest, ",");
+    }
+    /* Otherwise the names of further topics would be erased as keys. */
+    if (e->args.file != NULL && count > has_topic_operand) {
+        return cli_usage(command, "give either keys or --keys-file; separate several topics with commas");
+    }
+    for (int i = has_topic_operand; i < count && rv == EXIT_OK; i++) {
+        rv = add_key(e, words[i]);
+    }
+    if (rv == EXIT_OK && topics->count > 0 && e->args.file != NULL) {
+        rv = read_keys(e);
+    }
+    if (rv == EXIT_OK && e->n_keys == 0) {
+        return cli_usage(command, "%s", e->file_text != NULL ? "--keys-file has no keys" : "give a topic and a key");
+    }
+    return rv != EXIT_OK ? rv : key_args_check(command, &e->args.key, e->keys, e->n_keys);
+}
+
+static int by_bytes(const void *left, const void *right)
+{
+    const ProtobufCBinaryData *a = &((const struct form *)left)->bytes;
+    const ProtobufCBinaryData *b = &((const struct form *)right)->bytes;
+
+    return a->len != b->len ? (a->len > b->len) - (a->len < b->len) : memcmp(a->data, b->data, a->len);
+}
+
+static int sort_forms(struct erasure *e, const struct key_forms *keys)
+{
+    size_t n = 1;
+
+    for (int i = 0; i < e->n_keys; i++) {
+        n += keys[i].exact.n;
+    }
+    e->forms = calloc(n, sizeof *e->forms);
+    if (e->forms == NULL) {
+        (void)fprintf(stderr, "cairn: out of memory\n");
+        return EXIT_FAILED;
+    }
+    for (int i = 0; i < e->n_keys; i++) {
+        for (size_t k = 0; k < keys[i].exact.n; k++) {
+            e->forms[e->n_forms++] = (struct form){keys[i].exact.items[k], i};
+        }
+    }
+    qsort(e->forms, e->n_forms, sizeof *e->forms, by_bytes);
+    return EXIT_OK;
+}
+
+/* ---- counting ---- */
+
+static bool count_record(void *data, const struct cairn_record *record, int64_t producer)
+{
+    struct erasure *e = data;
+    struct form wanted = {.bytes = {record->key_size, (uint8_t *)(uintptr_t)record->key}};
+    const struct form *found =
+        record->key != NULL ? bsearch(&wanted, e->forms, e->n_forms, sizeof wanted, by_bytes) : NULL;
+
+    if (found == NULL) {
+        return true;
+    }
+    e->n_records++;
+    while (found > e->forms && by_bytes(found - 1, &wanted) == 0) { /* a key may be listed twice */
+        found--;
+    }
+    for (; found < e->forms + e->n_forms && by_bytes(found, &wanted) == 0; found++) {
+        e->has_records[found->key] = true;
+    }
+    return true;
+}
+
+/* The records of aborted transactions count, because they are erased too. */
+static int count_topic(struct erasure *e, const char *topic)
+{
+    struct cairn_client *client = e->cli->client;
+    struct cairn_options *options = cairn_options_new();
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_topic_info *info = NULL;
+    struct cairn_error error;
+    int rv = cli_options(e->cli->command, &(struct arg_list){{"isolation=uncommitted"}, 1}, options);
+
+    e->n_records = 0;
+    if (rv == EXIT_OK && (cairn_admin_describe_topic(client, topic, e->cli->timeout_ms, &info, &error) != 0 ||
+                          cairn_consumer_open(client, options, &consumer, &error) != 0)) {
+        rv = cli_fail(&error);
+    }
+    for (int32_t i = 0; rv == EXIT_OK && (uint32_t)i < info->partition_count; i++) {
+        struct cairn_offsets at;
+        rv = cairn_admin_offsets(client, topic, i, e->cli->timeout_ms, &at, &error) != 0
+                 ? cli_fail(&error)
+                 : range_read(e->cli, consumer,
+                              &(struct read_range){topic, i, at.log_start, at.high_watermark, e, count_record});
+    }
+    (void)cairn_consumer_close(consumer);
+    cairn_topic_info_free(info);
+    cairn_options_free(options);
+    return rv;
+}
+
+static int count_topics(struct erasure *e, json_t *document)
+{
+    json_t *records = json_object();
+    int n_absent = 0;
+    int rv = EXIT_OK;
+
+    cli_limit(0);
+    json_object_set_new(document, "records", records);
+    for (size_t i = 0; i < e->args.topics.count && rv == EXIT_OK; i++) {
+        const char *topic = e->args.topics.items[i];
+        rv = count_topic(e, topic);
+        json_object_set_new(records, topic, json_integer(e->n_records));
+        if (rv == EXIT_OK && !e->cli->json) {
+            printf("%s: %" PRId64 " record%s\n", topic, e->n_records, e->n_records == 1 ? "" : "s");
+        }
+    }
+    for (int i = 0; i < e->n_keys; i++) {
+        n_absent += !e->has_records[i];
+    }
+    json_object_set_new(document, "keys_without_records", json_integer(n_absent));
+    if (rv == EXIT_OK && n_absent > 0) {
+        (void)fprintf(stderr,
+                      "cairn: warning: no record has %d of the %d keys. If the producers serialize keys, see "
+                      "--key-format and --key-schema\n",
+                      n_absent, e->n_keys);
+    }
+    return rv;
+}
+
+/* ---- erasing ---- */
+
+/* A dry run sends no keys. *@response is that of the last request. */
+static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
+{
+    static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
+    Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    uint32_t timeout_ms = e->cli->timeout_given ? e->cli->timeout_ms : LISTEN_MS;
+    size_t next = e->args.dry_run ? e->n_forms : 0;
+    struct cairn_error error;
+
+    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    request.topics = (char **)(uintptr_t)e->args.topics.items;
+    request.n_topics = e->args.topics.count;
+    request.keys = keys;
+    request.dry_run = e->args.dry_run;
+    cli_limit(0);
+    do {
+        bool is_first = *response == NULL;
+        size_t bytes = 0;
+        for (request.n_keys = 0; next < e->n_forms && request.n_keys < REQUEST_KEYS_MAX; next++) {
+            bytes += e->forms[next].bytes.len;
+            if (bytes > REQUEST_MAX_BYTES && request.n_keys > 0) {
+                break;
+            }
+            keys[request.n_keys++] = e->forms[next].bytes;
+        }
+        message_free(*response);
+        if (admin_ask(e->cli->client, &request, timeout_ms, "erase key", (void *)response, &error) != 0) {
+            (void)fputs(is_first ? "" : "cairn: only some of the keys were accepted: repeat the command\n", stderr);
+            return cli_fail(&error);
+        }
+    } while (next < e->n_forms);
+    return EXIT_OK;
+}
+
+static void report(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *document)
+{
+    json_t *copies = json_array();
+
+    json_object_set_new(document, "copies", copies);
+    json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
+    for (size_t i = 0; i < r->n_copies; i++) {
+        json_array_append_new(copies, message_json(r->copies[i]));
+    }
+    if (e->cli->json) {
+        json_print(json_incref(document));
+        return;
+    }
+    if (e->args.dry_run) {
+        printf("Dry run: nothing was erased.\n");
+    } else {
+        printf("Accepted %d key%s. The records stay readable until %s.\n", e->n_keys, e->n_keys == 1 ? "" : "s",
+               r->deadline_ms != 0 ? "the next round has erased them. To hurry: cairn erase now --wait"
+                                   : "a round has erased them, which begins by itself: cairn erase describe");
+    }
+    for (size_t i = 0; i < r->n_copies; i++) {
+        printf("%s  %s: %s\n", i == 0 ? "\nThese may have copies, so erase the keys there too:\n" : "",
+               escaped(r->copies[i]->name), escaped(r->copies[i]->text));
+    }
+    if (r->copies_omitted > 0) {
+        printf("  and %" PRIu32 " more: cairn topic list\n", r->copies_omitted);
+    }
+}
+
+static int erase(struct erasure *e)
+{
+    json_t *document = json_pack("{s:i, s:b}", "keys", e->n_keys, "accepted", !e->args.dry_run);
+    Cairn__Native__EraseResponse *response = NULL;
+    char action[96];
+    char names[300] = "";
+
+    (void)snprintf(action, sizeof action, "Erase all records of %d key%s from", e->n_keys, e->n_keys == 1 ? "" : "s");
+    for (size_t i = 0; i < e->args.topics.count; i++) {
+        (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", i > 0 ? "," : "",
+                       e->args.topics.items[i]);
+    }
+    int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
+    if (rv == EXIT_OK) {
+        rv = submit(e, &response);
+    }
+    if (rv == EXIT_OK && e->args.dry_run) {
+        rv = count_topics(e, document);
+    }
+    if (rv == EXIT_OK) {
+        report(e, response, document);
+    }
+    message_free(response);
+    json_decref(document);
+    return rv;
+}
+
+static int run_key(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    static struct erasure e;
+    struct key_forms *keys = NULL;
+    int operands;
+    int rv = cli_parse(cli, command, argc, argv, &e.args, &operands);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    e.cli = cli;
+    rv = read_operands(&e, argv + operands, argc - operands);
+    if (rv == EXIT_OK) {
+        rv = cli_open(cli);
+    }
+    if (rv == EXIT_OK) {
+        rv = key_forms_new(cli, &e.args.key, e.keys, e.n_keys, &keys);
+    }
+    if (rv == EXIT_OK) {
+        rv = sort_forms(&e, keys);
+    }
+    if (rv == EXIT_OK) {
+        rv = erase(&e);
+    }
+    key_forms_free(keys, keys != NULL ? e.n_keys : 0);
+    free(e.forms);
+    free(e.file_text);
+    return rv;
+}
+
+const struct command command_erase_key = {
+    .name = "erase key",
+    .dangerous = true,
+    .summary = "Erase all records with certain keys from topics; the other records keep their offsets",
+    .operands = "TOPIC[,TOPIC...] [KEY...]",
+    .examples = "  cairn erase key orders c-17 --dry-run\n"
+                "  cairn erase key orders,payments --keys-file customers.txt\n",
+    .notes =
+        "The next round erases the records that exist now; later ones stay. The cluster keeps only a salted hash of "
+        "each key, until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
+        "Tiered "
+        "topics and those with deletion.protection are refused. A partition needs as much free space as it "
+        "occupies, and can have at most 200,000 keys waiting.",
+    .args = key_table,
+    .run = run_key,
+};
