@@ -218,6 +218,14 @@ groups:
           summary: "The backup is failing or behind: {{ $labels.code }}"
           description: "To see the cause: cairn backup describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
+      - alert: CairnErasureLate
+        expr: max by (job, namespace) (cairn_check_finding{code="erasure_late"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted data is about to miss erase.deadline.ms, or has missed it"
+          description: "To see what holds it up: cairn erase describe"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureLate"
       - alert: CairnTierUploadsBehind
         expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_upload_.*"})
         for: 10m
@@ -235,7 +243,7 @@ groups:
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
       - alert: CairnOtherFinding
-        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|group_.*|backup_.*|bucket_unclaimed|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -111,6 +111,7 @@ const struct api_route api_routes[] = {
     {"GET", "backup/points", "The restore points in the bucket, the newest first", .request = KIND(restore_point_query),
      .response = KIND(restore_point_list), .takes = "time_ms limit", .ask = api_ask_restore_points},
     {"GET", "backup", "The newest restore point, uploads and errors", CALL_BACKUP, .command = "backup describe"},
+    {"GET", "erasure", "Up to when deleted data has left the disks and the bucket", CALL_ERASE, .command = "erase describe"},
     {"GET", "mirrors", "The mirrors, without their topics", CALL_DESCRIBE_MIRRORS,
      .command = "mirror list", .answer = api_mirrors},
     {"GET", "mirrors/{name}", "A mirror with its topics and partitions", CALL_DESCRIBE_MIRRORS,

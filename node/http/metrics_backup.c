@@ -1,10 +1,11 @@
-/* Backups and restores. The metadata's leader reports the backup of the whole cluster. */
+/* Backups, restores and erasure. The metadata's leader reports the backup of the whole cluster. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/http/metrics.h"
 #include "node/service/backup/service_backup.h"
+#include "node/service/erase/service_erase.h"
 
 typedef Cairn__Native__BackupResponse Status;
 
@@ -63,6 +64,19 @@ static void restore(struct metrics *m)
     single(m, "cairn_restore_copied_bytes", METRICS_GAUGE, "How much of that it has copied.", job != NULL, bytes);
 }
 
+static void erasure(struct metrics *m)
+{
+    Cairn__Native__EraseResponse e = service_erase_status(m->service);
+
+    seconds(m, "cairn_erasure_disks_age_seconds", "Whatever was deleted longer ago has left the files of all nodes.",
+            e.disks_ms != 0, e.now_ms - e.disks_ms);
+    seconds(m, "cairn_erasure_bucket_age_seconds", "Whatever was deleted longer ago has left the bucket.",
+            e.bucket_ms != 0, e.now_ms - e.bucket_ms);
+    seconds(m, "cairn_erasure_remaining_seconds",
+            "The time until the oldest deletion that may be incomplete misses erase.deadline.ms.", e.due_ms != 0,
+            e.due_ms - e.now_ms);
+}
+
 void metrics_backup(struct metrics *m)
 {
     static const Status none = CAIRN__NATIVE__BACKUP_RESPONSE__INIT;
@@ -85,5 +99,6 @@ void metrics_backup(struct metrics *m)
             s->now_ms - s->verified_ms);
     by_node(m, s);
     restore(m);
+    erasure(m);
     free(own);
 }

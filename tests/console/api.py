@@ -248,7 +248,7 @@ def who_may(s):
         wait_until("her groups", lambda: [g.get("name") for g in s.api("activity/groups", node=node)["groups"]] == ["billing"])
         same("her records", len(s.search("orders", node, value_contains="stray")[0]), 6)
         for path in ("topics/hostile/records", "topics/none/offsets", "history", "clients", "history?topic=hostile", "groups/:..", "check",
-                     "nodes", "configs", "quotas", "backup/points", "registry/subjects/payments-value/versions/1"):
+                     "nodes", "configs", "quotas", "backup/points", "erasure", "registry/subjects/payments-value/versions/1"):
             s.api(path, node=node, status=403)
     same("her rights", [s.api("rights?" + q)["operations"] for q in ("", "resource=topic&name=orders", "resource=topic&name=tiny",
                                                                      "resource=group")], [[], ["read", "describe"]] * 2)

@@ -5,6 +5,7 @@ import {acls, users} from './access.js'
 import {backup} from './backup.js'
 import {clients} from './clients.js'
 import {configs} from './configs.js'
+import {erasure} from './erasure.js'
 import {group, groups} from './groups.js'
 import {mirror, mirrors} from './mirrors.js'
 import {nodePage} from './node.js'
@@ -25,8 +26,8 @@ const home = at => needsOnCluster('describe', null) ? topics(at) : overview()
 // [address, title, the list, one of its items]
 const PAGES = [['', 'Overview', home], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
   ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes, nodePage],
-  ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['users', 'Users', users],
-  ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
+  ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['erasure', 'Erasure', erasure],
+  ['users', 'Users', users], ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
 const main = document.querySelector('main')
 let shown, isChecking, logoutWarning
 try { ({logoutWarning} = sessionStorage), delete sessionStorage.logoutWarning } catch { /* no storage */ }

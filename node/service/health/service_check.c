@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_backup.h"
+#include "node/service/health/check_erasure.h"
 #include "node/service/health/health_internal.h"
 
 #define NAMED_MAX 5 /* partitions in a finding */
@@ -20,7 +21,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_oidc,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
-    check_bucket_keys, check_schedules, check_jobs,
+    check_bucket_keys, check_schedules, check_erasure_deadline, check_jobs,
 };
 
 /* ... and these on one. */
@@ -33,6 +34,7 @@ static void (*const cluster_checks[])(struct check *c) = {
     check_skew,
     check_restore,
     check_retry_topics,
+    check_erasure_expected,
 };
 
 struct check_finding *check_add(struct check *c, enum check_severity severity, const char *code, const char *fix,

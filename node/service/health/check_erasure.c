@@ -1,0 +1,50 @@
+/* An erasure that is about to miss its deadline, and topics that seem to expect a deadline which the cluster lacks. */
+#include "node/service/health/check_erasure.h"
+
+#include <stdio.h>
+
+#include "node/fsm/metadata/cluster_config.h"
+#include "node/service/erase/service_erase.h"
+#include "node/service/service_internal.h"
+
+/* Only the metadata leader knows what the round waits for. */
+void check_erasure_deadline(struct check *c)
+{
+    Cairn__Native__EraseResponse status = service_erase_status(c->service);
+    const Cairn__Native__ErasureItem *hold = service_erase_first_hold(c->service);
+    char cause[2 * ERRMSG_SIZE] = "";
+    char node[32] = "";
+
+    if (!status.late || service_controller(c->service, NULL) != service_self(c->service)) {
+        return;
+    }
+    if (hold != NULL && hold->node != 0) {
+        (void)snprintf(node, sizeof node, "node %u: ", hold->node);
+    }
+    if (hold != NULL) {
+        (void)snprintf(cause, sizeof cause, ": %s%s%s%s", node, hold->name, hold->name[0] != '\0' ? ": " : "",
+                       hold->text);
+    }
+    check_add(c, CHECK_WARNING, "erasure_late", "cairn erase describe", "The erasure of deleted data %s its deadline%s",
+              status.now_ms > status.due_ms ? "has missed" : "is about to miss", cause);
+}
+
+void check_erasure_expected(struct check *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const char *first = NULL;
+    unsigned n = 0;
+
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->rules.compacts && !t->rules.schedule.enabled && t->rules.compaction.lag_max_ms != INT64_MAX) {
+            first = n++ == 0 ? t->name : first;
+        }
+    }
+    if (n > 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+        check_add(c, CHECK_NOTE, "erasure_no_deadline", "if they must go: cairn config alter erase.deadline.ms=30d",
+                  "Topic %s%s max.compaction.lag.ms, but the bytes of old values can stay on the disks and in backups "
+                  "without a time limit",
+                  first, n > 1 ? " and others set" : " sets");
+    }
+}
