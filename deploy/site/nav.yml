@@ -41,6 +41,7 @@
   - Migrate from Kafka: run/migrate.md
 - Protect your data:
   - Undelete a topic: protect/undelete.md
+  - Erase a customer: protect/erase.md
   - Back up a cluster: protect/backup.md
   - Restore from a backup: protect/restore.md
   - Tiered storage: protect/tiering.md
