@@ -72,7 +72,8 @@ interop_test(schemas Python3::Interpreter ${here}/schema/serializers.py ${CMAKE_
 interop_test(kafkajs_moves Python3::Interpreter ${here}/kafkajs_transactions.py ${build} --moves)
 interop_test(manual_all Python3::Interpreter ${here}/manual.py ${build})
 interop_test(integrations Python3::Interpreter ${here}/integrations.py ${CMAKE_BINARY_DIR})
-foreach(name topic_lifecycle_java once_long security_all queues exactly_once transactions_all offsets_topic reassign
+interop_test(erase Python3::Interpreter ${here}/erase.py ${CMAKE_BINARY_DIR})
+foreach(name erase topic_lifecycle_java once_long security_all queues exactly_once transactions_all offsets_topic reassign
         kafka_tools streams_groups streams_assignor zones schemas manual_all kafkajs_moves integrations)
     cairn_label(full interop_${name})
     set_tests_properties(interop_${name} PROPERTIES RUN_SERIAL ON TIMEOUT 3600)

@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+"""erase.py BUILD_DIR SCENARIO...: searches all files and objects for markers, before and after their erasure."""
+
+import contextlib
+import ctypes
+import hashlib
+import json
+import re
+import sys
+import time
+import zlib
+from base64 import b64encode
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+
+from cairntest import Cairn, Cluster, check, say, wait_until
+from monitoring import scrape
+
+BUILD = Path(sys.argv[1]).resolve()
+CODECS = ("uncompressed", "gzip", "snappy", "lz4", "zstd")
+CONFIG = {"retention.check.interval.ms": "500", "http.listen": "127.0.0.1:0"}
+BACKUP = "backup.interval.ms=300 backup.retention.ms=1000 backup.delete.delay.ms=300 backup.pause.max.ms=5000"
+TIERED = "-c remote.storage.enable=true -c segment.bytes=8000 -c local.retention.bytes=0 -c retention.ms=-1"
+LIMIT_S = 120
+ZSTD = ctypes.CDLL("libzstd.so.1")
+
+
+def marker(name):
+    """It repeats nothing, so Snappy and LZ4 store it as it is."""
+    return b64encode(hashlib.sha256(name.encode()).digest(), b"xy").decode()[:24]
+
+
+def contents(path):
+    """The bytes of a file, and of each gzip or zstd stream in it."""
+    with contextlib.suppress(FileNotFoundError):
+        data = path.read_bytes().rstrip(b"\0") + bytes(16)
+        yield data
+        for found in re.finditer(b"\x1f\x8b\x08", data):
+            with contextlib.suppress(zlib.error):
+                yield zlib.decompressobj(31).decompress(data[found.start() : found.start() + 65536])
+        for found in re.finditer(rb"\x28\xb5\x2f\xfd", data):
+            frame, out = data[found.start() : found.start() + 65536], ctypes.create_string_buffer(65536)
+            size = ZSTD.ZSTD_findFrameCompressedSize(frame, ctypes.c_size_t(len(frame)))
+            if size > 0:
+                ZSTD.ZSTD_decompress(out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(size))
+                yield out.raw
+
+
+def expect(folder, names, present):
+    """Exactly the markers of the `present` ones among `names` are in the folder, which includes the nodes' logs."""
+    found = {}
+    for path in filter(Path.is_file, Path(folder).rglob("*")):
+        for data in contents(path):
+            found |= {name: path for name in names if marker(name).encode() in data}
+    check(set(found) == set(present), f"missing: {set(present) - set(found)}; found: {found}")
+
+
+def write(cairn, topic, key, value, count=20):
+    """The record with this key is the eighth, in one batch with the others."""
+    lines = (f"{key}={value}" if i == 7 else f"c-{i}={'other ' * 80}" for i in range(count))
+    cairn.run(f"produce {topic} -K =", stdin="\n".join(lines) + "\n")
+
+
+def offsets(cairn, topic):
+    return [int(line) for line in cairn.run(f"consume {topic} --format '%o\\n'").split()]
+
+
+def erase_now(cairn):
+    began_ms = cairn.json("erase status")["now_ms"]
+    status = cairn.json("erase now --wait --timeout 120s")
+    check(status["disks_ms"] >= began_ms and not status["keys_pending"], status)
+    return status
+
+
+def deletions(codec):
+    """Each way to delete a record: the topic, its configs, the commands, and the offsets that must stay."""
+    others = [i for i in range(20) if i != 7]
+    yield f"trim-{codec}", "", [f"topic delete-records trim-{codec} --before-offset 8"], list(range(8, 20))
+    yield f"purge-{codec}", "", [f"topic delete purge-{codec} --purge"], None
+    yield f"key-{codec}", "", [f"erase key key-{codec} {marker('key of key-' + codec)}"], others
+    compacts = "-c cleanup.policy=compact -c delete.retention.ms=500"
+    yield f"table-{codec}", compacts, [], others
+
+
+def every_deletion(cluster, codecs, disturb):
+    cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
+    bucket.mkdir()
+    cairn.run(f"config set bucket.url={bucket.as_uri()} {BACKUP}")
+    cases = [(codec, *case) for codec in codecs for case in deletions(codec)]
+    names = [prefix + case[1] for case in cases for prefix in ("", "key of ")]
+    for codec, topic, configs, _, _ in cases:
+        cairn.run(f"topic create {topic} -p 1 -c compression.type={codec} {configs}")
+        write(cairn, topic, marker("key of " + topic), marker(topic))
+    cairn.run("topic create kept -p 1")
+    write(cairn, "kept", "c-7", marker("kept"))
+    cairn.until("backup now")
+    for folder in (bucket, *(node.data_dir for node in cluster.nodes.values())):
+        expect(folder, names, names)
+    for _, topic, _, commands, _ in cases:
+        tombstone = json.dumps({"key": marker("key of " + topic), "value": None})
+        cairn.run(commands[0] if commands else f"produce {topic} --input json", stdin=tombstone)
+    disturb(cluster, cairn)
+    status = erase_now(cairn)
+    check(status["bucket_ms"] == status["disks_ms"], status)
+    expect(cluster.dir, [*names, "kept"], ["kept"])
+    expect(bucket, ["kept"], ["kept"])
+    cluster.power_cut()
+    cluster.restart_all()
+    cluster.wait_formed()
+    for _, topic, _, _, kept in cases:
+        check(kept is None or offsets(cairn, topic) == kept, f"{topic} has other records")
+    check(cairn.json("erase status")["disks_ms"] >= status["disks_ms"], "the restart has lost the evidence")
+    logs = "".join(node.log() for node in cluster.nodes.values())
+    for place in ("disks", "bucket"):
+        check(f"place={place} deleted_before_ms={status['disks_ms']}" in logs, f"no audit event for the {place}")
+
+
+def codecs():
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        every_deletion(cluster, CODECS, lambda *_: None)
+
+
+def restart_in_each_step(cluster, cairn):
+    """A node that is down holds up the round. Then one node after the other is killed, until the round is complete."""
+    cluster.nodes[3].kill()
+    wanted = json.loads(cairn.until("erase now --json"))["round"]
+    cairn.until("erase status", says="node 3: the node does not respond")
+    cairn.run("erase now --wait --timeout 3s", 1, "not complete within --timeout")
+    check(cairn.json("erase status")["disks_round"] < wanted, "a round is complete without node 3")
+    cluster.nodes[3].start()
+    for turn in range(8):
+        cluster.wait_formed()
+        time.sleep(turn / 4)
+        cluster.nodes[1 + turn % 3].kill()
+        cluster.nodes[1 + turn % 3].start()
+    cluster.wait_formed()
+    wait_until("the bucket is complete", lambda: cairn.json("erase status")["bucket_round"] >= wanted, LIMIT_S, 0.5)
+
+
+def restarts():
+    with Cluster.started(BUILD, nodes=3, shards=2, config=CONFIG) as cluster:
+        every_deletion(cluster, CODECS, restart_in_each_step)
+
+
+def segments(cairn, bucket):
+    """DeleteRecords inside a segment holds up the bucket, and so does a topic that can be undeleted."""
+    cairn.run(f"config set bucket.url={bucket.as_uri()} {BACKUP}")
+    names = ["trimmed", "deleted"]
+    for topic in names:
+        cairn.run(f"topic create {topic} -p 1 {TIERED}")
+        for value in (marker(topic), "second", "third"):
+            write(cairn, topic, "c-7", value)
+    wait_until("segments", lambda: len({path.parent for path in bucket.rglob("seg-*")}) == 2, LIMIT_S, 0.2)
+    expect(bucket, names, names)
+    cairn.run("erase key trimmed c-7", 1, "delete-records")
+    cairn.run("topic delete-records trimmed --before-offset 8")
+    cairn.run("topic delete deleted")
+    began_ms = cairn.json("erase now")["round_began_ms"]
+    cairn.until("erase status", says="deleted: the topic can still be undeleted")
+    end = re.search(r"before offset (\d+)", cairn.until("erase status", says="trimmed/0: a segment has both"))[1]
+    status = cairn.json("erase status")
+    check(status["disks_ms"] < began_ms and status["bucket_ms"] == 0, status)
+    cairn.run(f"topic delete-records trimmed --before-offset {end}")
+    cairn.run("topic purge deleted")
+    wait_until("another round follows", lambda: cairn.json("erase status")["bucket_ms"] >= began_ms, LIMIT_S, 0.2)
+    expect(cairn.cluster.dir, names, [])
+    check(offsets(cairn, "trimmed") == list(range(int(end), 60)), "the tiered topic has other records")
+
+
+def keys(cairn):
+    for topic in ("orders", "payments", "safe -c deletion.protection=true", "timers -c schedule.target=orders"):
+        cairn.run(f"topic create {topic} -p 2")
+    for topic in ("orders", "payments"):
+        write(cairn, topic, "Zoë", "first")
+    cairn.run("produce orders --input json", stdin='{"key_base64": "AP8K", "value": "binary"}')
+    cairn.run("topic create dlq.billing -c errors.deadletterqueue.group.enable=true")
+    file = Path(cairn.cluster.dir, "keys.txt")
+    for saved in ("Zoë\nc-3\nnone".encode(), '\ufeff"Zoë"\r\n\r\n c-3 \r\nnone\r\n'.encode("utf-16-le")):
+        file.write_bytes(saved)
+        plan = cairn.json("erase key orders,payments --keys-file keys.txt --dry-run")
+        check(plan["records"] == {"orders": 2, "payments": 2} and plan["keys_without_records"] == 1, plan)
+    check(
+        {(c["kind"], c["name"]) for c in plan["copies"]} == {("schedule", "timers"), ("dead_letters", "dlq.billing")},
+        plan,
+    )
+    for line, status, says in (
+        ("orders", 2, "give a topic and a key"),
+        ("orders payments --keys-file keys.txt", 2, "commas"),
+        ("orders --keys-file none.txt", 2, "none.txt"),
+        ("orders --key-format base64 %", 2, "not valid base64"),
+        ("orders,none c-1", 1, "does not exist"),
+        ("orders,safe c-1", 1, "deletion.protection"),
+        ("__consumer_offsets c-1", 1, "internal"),
+    ):
+        cairn.run("erase key " + line, status, says)
+    check(cairn.json("erase status")["round"] == 0, "a refusal or a dry run has begun a round")
+    file.write_text("Zoë\nc-3\n" + "".join(f"absent-{i}\n" for i in range(12000)))
+    cairn.run("erase key -t orders -t payments --keys-file keys.txt", says="dlq.billing")
+    cairn.run("erase key orders --key-format base64 AP8K")
+    cairn.run("produce orders -K =", stdin="c-3=later\n")
+    wait_until("a round begins by itself", lambda: not cairn.json("erase status")["keys_pending"], LIMIT_S, 0.2)
+    kept = [f"c-{i}" for i in range(20) if i not in (3, 7)]
+    for topic, later in (("orders", ["c-3"]), ("payments", [])):
+        found = cairn.run(f"consume {topic} --format '%k\\n'").split()
+        check(sorted(found) == sorted(kept + later), f"{topic} has {found}")
+
+
+def deadline(cairn):
+    """It follows segments(), so there is a bucket."""
+    cairn.run("topic create table -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=1h")
+    cairn.run("cluster check", None, "erasure_no_deadline")
+    cairn.run("config set erase.deadline.ms=1", 1, "cannot be met")
+    cairn.run("config set erase.deadline.ms=7d backup.retention.ms=7d", 1, "backup.retention.ms")
+    cairn.run("topic alter table -c delete.retention.ms=20d")
+    cairn.run("config set erase.deadline.ms=30d", 1, "delete.retention.ms of topic table")
+    cairn.run("topic alter table -c delete.retention.ms=0")
+    cairn.run("config set erase.deadline.ms=10s")
+    cairn.run("config set backup.retention.ms=1d", 1, "cannot be met")
+    write(cairn, "table", "c-7", marker("old"))
+    cairn.run("produce table -K =", stdin="c-7=new\n")
+    since_ms = cairn.json("erase status")["now_ms"]
+    times = ("disks_ms", "bucket_ms")
+    wait_until("a round", lambda: min(map(cairn.json("erase status").get, times)) > since_ms, LIMIT_S, 0.5)
+    expect(cairn.cluster.dir, ["old"], [])
+    check("\ncairn_erasure_bucket_age_seconds " in scrape(cairn.cluster.nodes[1]), "the metric is missing")
+    cairn.run("topic alter table -c min.compaction.lag.ms=1h")
+    cairn.run("produce table -K =", stdin="c-7=newer\n")
+    cairn.until("cluster check", None, "deadline: node 1: table/0: records are younger than min.compaction.lag.ms")
+    cairn.run("config set erase.deadline.ms=0")
+    check("erasure_late" not in cairn.run("cluster check", None), "a cluster without a deadline is late")
+
+
+def commands():
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
+        bucket.mkdir()
+        keys(cairn)
+        segments(cairn, bucket)
+        deadline(cairn)
+
+
+if __name__ == "__main__":
+    for name in sys.argv[2:]:
+        {"codecs": codecs, "restarts": restarts, "commands": commands}[name]()
+        say("ok " + name)
