@@ -28,6 +28,7 @@ struct encoder {
     unsigned attempts; /* above 0: a branch of a union is tried, so a failure needs no message */
     bool exact;        /* in such an attempt: do not round a number, or take a string for one */
     bool raw;          /* values are of the underlying type, not of the logical one, as in a default */
+    bool in_default;   /* a number belongs to the first branch of a union that takes it, even if that rounds it */
     bool standard;     /* SCHEMA_VIEW_STANDARD, outside a default */
     bool decimal_text; /* with it: SCHEMA_VIEW_STRICT_DECIMALS */
     bool ambiguous;    /* a value has two readings, so no other branch may be tried */
@@ -312,15 +313,18 @@ static bool write_plain_bytes(struct encoder *e, const struct avro_type *t, cons
 static bool write_field(struct encoder *e, const struct avro_field *f, const json_t *given)
 {
     bool raw = e->raw;
+    bool in_default = e->in_default;
     bool standard = e->standard;
 
     if (given == NULL && f->value == NULL) {
         return fail(e, "it is missing, and has no default");
     }
     e->raw |= given == NULL;
+    e->in_default |= given == NULL;
     e->standard &= given != NULL;
     bool ok = write_value(e, f->type, given != NULL ? given : f->value);
     e->raw = raw;
+    e->in_default = in_default;
     e->standard = standard;
     return ok;
 }
@@ -395,7 +399,7 @@ static bool try_branch(struct encoder *e, const struct avro_type *t, uint32_t i,
 /* Writes the first branch that can hold @value, preferring one that holds it exactly. Returns it; t->n: none can. */
 static uint32_t try_bare(struct encoder *e, const struct avro_type *t, const json_t *value)
 {
-    bool is_scalar = json_is_number(value) || json_is_string(value);
+    bool is_scalar = (json_is_number(value) && !e->in_default) || json_is_string(value);
     uint32_t i = 0;
 
     for (; is_scalar && i < t->n; i++) {

@@ -303,6 +303,18 @@ static bool is_number(const json_t *value)
     return json_string_length(value) > 0 && *end == '\0';
 }
 
+/* Avro 1.12 takes any branch, and earlier versions only the first. In a later branch, a text is never a number. */
+static bool branch_fits(const struct avro_type *t, const json_t *value, struct fitting f)
+{
+    for (uint32_t i = 0; i < t->n; i++) {
+        bool is_real = t->branches[i]->kind == AVRO_FLOAT || t->branches[i]->kind == AVRO_DOUBLE;
+        if ((i == 0 || !is_real || json_exact_is_number(value)) && fits(t->branches[i], value, f)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool fits(const struct avro_type *t, const json_t *value, struct fitting f)
 {
     if (f.depth == SCHEMA_DEPTH_MAX || *f.steps == 0) {
@@ -328,8 +340,7 @@ static bool fits(const struct avro_type *t, const json_t *value, struct fitting 
     case AVRO_MAP:
         return items_fit(t, (json_t *)(uintptr_t)value, f);
     case AVRO_UNION:
-        /* Avro 1.12 takes any branch. Programs with older libraries could not read such a schema. */
-        return t->n > 0 && fits(t->branches[0], value, f);
+        return branch_fits(t, value, f);
     default:
         return json_exact_string(value) != NULL;
     }
@@ -383,7 +394,7 @@ static bool parse_field(struct parser *p, struct avro_type *record, const json_t
         char *value = json_printer_dump(f->value, false);
         fail(p, ERR_INVALID, "the default %.60s is no value of its type, %s%s", value == NULL ? "" : value,
              avro_kind_names[f->type->kind],
-             f->type->kind == AVRO_UNION ? ": the type of the default must be the first one in the union" : "");
+             f->type->kind == AVRO_UNION ? ": it fits none of the branches" : "");
         free(value);
         return false;
     }

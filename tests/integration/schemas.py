@@ -74,7 +74,7 @@ def schema_import(env):
     def get(cluster, path):
         return json.loads(ask(cluster.nodes[1], "GET", path)[1])
 
-    loose = {"type": "record", "name": "R", "fields": [{"name": "a", "type": ["string", "null"], "default": None}]}
+    loose = {"type": "record", "name": "R", "fields": [{"name": "a", "type": ["string", "null"], "default": 0}]}
     source = schemas_topic(
         ("MODE", ":.c:", {"mode": "READONLY"}),
         ("CONFIG", ":.c:", {"compatibilityLevel": "FULL", "normalize": True}),

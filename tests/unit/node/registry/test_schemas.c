@@ -546,7 +546,7 @@ static void the_subject_chooses_among_schemas_with_one_id(void **state)
 static void loose_defaults_can_be_imported_and_then_used(void **state)
 {
     static const struct step steps[] = {
-        {"POST", "/subjects/s/versions", "{" LOOSE "}", 422, "must be the first one in the union"},
+        {"POST", "/subjects/s/versions", "{" LOOSE "}", 422, "field b: the default"},
         {"POST", "/compatibility/subjects/s/versions", "{" LOOSE "}", 422, "42201"},
         {"PUT", "/mode/s", "{'mode':'IMPORT'}", 200, ""},
         {"POST", "/subjects/s/versions", "{" LOOSE ",'id':50,'version':1}", 200, "'id':50,"},

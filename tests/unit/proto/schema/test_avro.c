@@ -43,8 +43,8 @@ static void errors_name_the_place(void **state)
          "record shop.Order, field a: the record has two fields with this name"},
         {ORDER("{\"name\":\"a\",\"type\":\"int\",\"default\":null}"),
          "record shop.Order, field a: the default null is no value of its type, int"},
-        {ORDER("{\"name\":\"a\",\"type\":[\"string\",\"null\"],\"default\":null}"),
-         "the type of the default must be the first one in the union"},
+        {ORDER("{\"name\":\"a\",\"type\":[\"string\",\"null\"],\"default\":1}"), "it fits none of the branches"},
+        {ORDER("{\"name\":\"a\",\"type\":[\"null\",\"double\"],\"default\":\"1\"}"), "it fits none of the branches"},
         {ORDER("{\"name\":\"2a\",\"type\":\"int\"}"), "\"2a\" cannot be the name of a field"},
         {ORDER("{\"name\":\"a\",\"type\":[\"int\",\"int\"]}"), "a union has the type int twice"},
         {ORDER("{\"name\":\"a\"}"), "record shop.Order, field a: it has no type"},
@@ -185,6 +185,40 @@ static void depth_and_size_have_limits(void **state)
     free(text);
 }
 
+static void a_default_takes_the_first_branch_that_it_fits(void **state)
+{
+#define FIELD(type, value) ORDER("{\"name\":\"a\",\"type\":" type ",\"default\":" value "}")
+    static const struct {
+        const char *text;
+        const char *encoded;
+        size_t size;
+    } cases[] = {
+        {FIELD("[\"string\",\"null\"]", "null"), "\x02", 1},
+        {FIELD("[\"Order\",\"null\"]", "null"), "\x02", 1},
+        {FIELD("[\"null\",\"int\",\"long\"]", "4294967296"), "\x04\x80\x80\x80\x80\x20", 6},
+        {FIELD("[\"null\",\"float\",\"double\"]", "0.1"), "\x02\xcd\xcc\xcc\x3d", 5},
+        {FIELD("[\"null\",\"double\",\"string\"]", "\"1\""), "\x04\x02\x31", 3},
+        {FIELD("{\"type\":\"array\",\"items\":[\"null\",\"int\"]}", "[1,null]"), "\x04\x02\x02\x00\x00", 5},
+    };
+#undef FIELD
+    struct schema *old = parsed(ORDER(""));
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct schema_problems problems = {.n = 0};
+        struct schema *s = parsed(cases[i].text);
+        char errmsg[ERRMSG_SIZE];
+        char *out;
+        size_t size;
+        assert_int_equal(schema_compare(s, old, true, &problems), 0);
+        assert_int_equal(problems.n, 0);
+        assert_int_equal(schema_encode(s, "{}", 2, &out, &size, errmsg), 0);
+        assert_int_equal(size, cases[i].size);
+        assert_memory_equal(out, cases[i].encoded, size);
+        free(out);
+        schema_free(s);
+    }
+    schema_free(old);
+}
+
 /* Each record has two fields of the one before it, with defaults. Checked without a limit, this takes 2^40 steps. */
 static void defaults_of_defaults_end(void **state)
 {
@@ -216,6 +250,7 @@ int main(void)
         cmocka_unit_test(references_are_known_and_written_by_name),
         cmocka_unit_test(normalized_text_ignores_the_order_of_attributes),
         cmocka_unit_test(depth_and_size_have_limits),
+        cmocka_unit_test(a_default_takes_the_first_branch_that_it_fits),
         cmocka_unit_test(defaults_of_defaults_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
