@@ -29,7 +29,7 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
         producer->producer_epoch = op->producers[i].epoch;
         producer->last_sequence = op->producers[i].last_sequence;
         producer->last_timestamp = op->producers[i].time_ms;
-        producer->coordinator_epoch = -1;
+        producer->coordinator_epoch = op->producers[i].coordinator_epoch;
         producer->current_txn_start_offset = op->producers[i].transaction_offset;
         out->active_producers_count++;
     }

@@ -57,6 +57,10 @@ static int apply_marker(struct partition_fsm *p, const struct entry *entry)
     if (rv != 0) {
         return rv;
     }
+    struct producer *producer = producers_find(p->applied, marker.producer_id);
+    if (producer != NULL) {
+        producer->marker_epoch = (uint32_t)marker.coordinator_epoch + 1;
+    }
     transactions_landed(p->transactions, marker.producer_id);
     return transactions_end(p->transactions, marker.producer_id, marker.commit, entry->base_offset);
 }
@@ -421,7 +425,8 @@ uint32_t partition_fsm_list_producers(const struct partition_fsm *p, struct part
     uint32_t n = 0;
     for (const struct producer *at = producers_oldest(p->applied); at != NULL && n < n_max; at = at->newer) {
         out[n++] = (struct partition_producer){at->id, at->epoch, at->batches[at->n - 1].last, at->time_ms,
-                                               transactions_offset(p->transactions, at->id), -1};
+                                               transactions_offset(p->transactions, at->id),
+                                               (int32_t)(at->marker_epoch - 1)};
     }
     return n;
 }

@@ -66,6 +66,7 @@ static int put_producer(const struct producer *from, struct snapshot *s)
     producer.id = from->id;
     producer.epoch = from->epoch;
     producer.began = from->began;
+    producer.marker_epoch = from->marker_epoch;
     producer.time_ms = from->time_ms;
     producer.heard_ms = from->heard_ms;
     producer.batches = pointers;
@@ -258,6 +259,7 @@ static int take_producer(struct partition_fsm *p, const Cairn__State__Producer *
         return ERR_MALFORMED;
     }
     producer.epoch = (int16_t)from->epoch;
+    producer.marker_epoch = from->marker_epoch;
     for (size_t i = 0; i < from->n_batches; i++) {
         const Cairn__State__ProducerBatch *b = from->batches[i];
         if (b->base_offset < 0 || b->base_offset >= p->high_watermark) {

@@ -163,6 +163,7 @@ int producers_copy(struct producers *t, const struct producer *from)
     p->epoch = from->epoch;
     p->n = from->n;
     p->began = from->began;
+    p->marker_epoch = from->marker_epoch;
     p->time_ms = from->time_ms;
     p->heard_ms = from->heard_ms;
     memcpy(p->batches, from->batches, sizeof p->batches);

@@ -691,7 +691,8 @@ static void begin_transaction(struct log *log, int64_t producer, int64_t number)
 
 static void end_transaction(struct log *log, int64_t producer, bool commit)
 {
-    struct record_marker marker = {.producer_id = producer, .commit = commit, .time_ms = log->time_ms};
+    struct record_marker marker = {
+        .producer_id = producer, .commit = commit, .coordinator_epoch = 4, .time_ms = log->time_ms};
     struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
     size_t size = record_marker_build(&marker, buf->data);
     struct entry *entry;
@@ -725,6 +726,24 @@ static void readers_stop_at_the_oldest_open_transaction(void **state)
     end_transaction(log, 7, false); /* nothing is open: it ends nothing */
     assert_int_equal(partition_fsm_last_stable(log->fsm), 9);
     begin_transaction(log, 7, 2); /* for the snapshot */
+}
+
+static void a_producer_keeps_the_coordinator_epoch_of_its_last_marker(void **state)
+{
+    struct log *log = *state;
+    struct partition_producer producer;
+
+    begin_transaction(log, 7, 1);
+    assert_int_equal(apply_batch(log, 0, 7, 0, 0, 1), 0);
+    assert_int_equal(partition_fsm_list_producers(log->fsm, &producer, 1), 1);
+    assert_int_equal(producer.coordinator_epoch, -1);
+    end_transaction(log, 7, true);
+    begin_transaction(log, 7, 2);
+    assert_int_equal(apply_batch(log, 2, 7, 1, 0, 1), 0); /* with the next producer epoch */
+    struct partition_fsm *copy = check_snapshot(&partition_fsm_kind, log->fsm);
+    assert_int_equal(partition_fsm_list_producers(copy, &producer, 1), 1);
+    assert_int_equal(producer.coordinator_epoch, 4);
+    partition_fsm_free(copy);
 }
 
 static void aborted_transactions_are_found_by_offset(void **state)
@@ -837,6 +856,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_trimmed_is_gone_and_the_log_start_never_goes_back, setup, teardown),
         cmocka_unit_test_setup_teardown(the_index_of_deleted_batches_is_freed, setup, teardown),
         cmocka_unit_test_setup_teardown(equal_entries_give_equal_digests_whatever_was_in_flight, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_producer_keeps_the_coordinator_epoch_of_its_last_marker, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_stop_at_the_oldest_open_transaction, setup, teardown),
         cmocka_unit_test_setup_teardown(aborted_transactions_are_found_by_offset, setup, teardown),
         cmocka_unit_test_setup_teardown(deletion_forgets_aborted_transactions_and_passes_open_ones, setup, teardown),
