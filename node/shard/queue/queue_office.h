@@ -135,6 +135,7 @@ void queue_tend(struct queue_desk *d); /* locks, delays, and records that retent
 bool queue_locks_keep_expiring(const struct queue_desk *d, uint64_t now_ms);
 void queue_admit(struct queue_desk *d);
 bool queue_can_admit(const struct queue_desk *d);
+int64_t queue_readable_end(const struct queue_desk *d); /* the last stable offset, or the high watermark */
 void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64_t ms); /* lock or delay an item */
 int queue_start_share(struct queue_office *o, struct queue_op *op) MUST_USE; /* a QUEUE_TAKE finds no queue */
 int queue_tell_began(const struct queue *q, struct queue_op *op) MUST_USE;   /* @q may be NULL */

@@ -110,12 +110,14 @@ static uint32_t window_for(const struct queue_desk *d, const struct queue_allowa
     return a->window != 0 && backlog > a->backlog_max ? a->window : UINT32_MAX;
 }
 
-static int choose(struct taking *t, struct queue_change *lost)
+/* Records that were admitted before the group became read_committed may be of open or aborted transactions. */
+static int choose(struct taking *t, struct queue_change *skipped)
 {
     struct queue_reader reader = {.office = t->desk->office};
     const struct queue *q = t->desk->queue;
     struct queue_op *op = t->op;
     uint32_t window = window_for(t->desk, op->allowance);
+    int64_t end = queue_readable_end(t->desk);
     uint32_t passed = 0;
     int rv = 0;
 
@@ -124,7 +126,8 @@ static int choose(struct taking *t, struct queue_change *lost)
         uint32_t company = queue_company(t->desk->rules, item->attempts, op->allowance->records_max);
         bool extra = completes_batch(t, item->offset);
         company = MIN(company, window);
-        if (op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS || (is_spent(op->allowance) && !extra)) {
+        if (item->offset >= end || op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS ||
+            (is_spent(op->allowance) && !extra)) {
             break;
         }
         if (!has_place(op->allowance->party, company)) {
@@ -134,8 +137,9 @@ static int choose(struct taking *t, struct queue_change *lost)
         if (!queue_read(&reader, item->offset)) {
             break;
         }
-        if (!reader.found) {
-            queue_change_mark(lost, item->offset, queue_missing_state(t->desk->office->partition, item->offset));
+        if (!reader.found || (reader.aborted && t->desk->rules->committed)) {
+            queue_change_mark(skipped, item->offset,
+                              reader.found ? QUEUE_DONE : queue_missing_state(t->desk->office->partition, item->offset));
             passed++;
             continue;
         }
@@ -158,13 +162,13 @@ static int choose(struct taking *t, struct queue_change *lost)
 static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
 {
     struct queue *q = d->queue;
-    struct queue_change lost;
+    struct queue_change skipped;
     int rv;
 
-    queue_change_init(&lost, q->group, q->kind);
+    queue_change_init(&skipped, q->group, q->kind);
     op->taken = malloc(most * sizeof *op->taken);
-    rv = op->taken == NULL ? ERR_NOMEM : choose(&(struct taking){.desk = d, .op = op, .most = most}, &lost);
-    desk_write(d, &lost, JOB_ANY, NULL);
+    rv = op->taken == NULL ? ERR_NOMEM : choose(&(struct taking){.desk = d, .op = op, .most = most}, &skipped);
+    desk_write(d, &skipped, JOB_ANY, NULL);
     if (rv != 0 || op->n_taken == 0) {
         queue_op_release(op);
         return rv;
@@ -206,11 +210,18 @@ static bool has_minimum(struct queue_desk *d, struct queue_op *op, uint32_t room
     return a->missing_bytes <= 0;
 }
 
+static bool has_readable(const struct queue_desk *d)
+{
+    const struct queue *q = d->queue;
+
+    return q->counts[QUEUE_READY] > 0 && q->items[queue_next(q, QUEUE_READY, 0)].offset < queue_readable_end(d);
+}
+
 int queue_take(struct queue_desk *d, struct queue_op *op)
 {
     const uint32_t *counts = d->queue->counts;
     uint32_t room = counts[QUEUE_LOCKED] < d->rules->locks_max ? d->rules->locks_max - counts[QUEUE_LOCKED] : 0;
-    uint32_t most = room < counts[QUEUE_READY] ? room : counts[QUEUE_READY];
+    uint32_t most = has_readable(d) ? MIN(room, counts[QUEUE_READY]) : 0;
     int rv;
 
     if (most > 0 && !has_minimum(d, op, room)) {

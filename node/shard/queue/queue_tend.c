@@ -133,7 +133,7 @@ static bool wants_committed(const struct queue_desk *d)
     return d->queue->kind != QUEUE_SHARE || d->rules->committed;
 }
 
-static int64_t end_of(const struct queue_desk *d)
+int64_t queue_readable_end(const struct queue_desk *d)
 {
     const struct partition_fsm *fsm = d->office->partition->fsm;
     return wants_committed(d) ? partition_fsm_last_stable(fsm) : partition_fsm_high_watermark(fsm);
@@ -141,7 +141,7 @@ static int64_t end_of(const struct queue_desk *d)
 
 bool queue_can_admit(const struct queue_desk *d)
 {
-    return d->queue->next < end_of(d) && queue_unfinished(d->queue) < d->rules->unfinished_max;
+    return d->queue->next < queue_readable_end(d) && queue_unfinished(d->queue) < d->rules->unfinished_max;
 }
 
 static void admit_failure(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
@@ -176,7 +176,7 @@ void queue_admit(struct queue_desk *d)
     int64_t log_start = partition_fsm_log_start(d->office->partition->fsm);
     struct queue_change change;
     int64_t at = q->next;
-    int64_t end = end_of(d);
+    int64_t end = queue_readable_end(d);
     uint32_t room;
 
     if (q->kind == QUEUE_FAILED && queue_check_writer(d->office->partition) != 0) {
