@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/native/native_group.h"
+#include "node/service/queue/service_queue.h"
 
 /* Allocate zeroed parts for the one call of @r, which frees them. NULL: out of memory. */
 static struct coordinator_part *parts_new(struct group_request *r, size_t n)
@@ -22,34 +23,40 @@ static void set_topic(struct coordinator_part *part, const ProtobufCBinaryData *
 
 /* ---- commit ----------------------------------------------------------------------------------------------------- */
 
-static void committed(struct service_groups *g)
+static void answer_commit(struct group_request *r, struct coordinator_part *parts, uint32_t n)
 {
-    struct group_request *r = group_request_of(g);
-    const struct coordinator_commit *commit = &g->calls[0].op.u.commit;
     Cairn__Native__CommitOffsetsResponse response = CAIRN__NATIVE__COMMIT_OFFSETS_RESPONSE__INIT;
     void *block = NULL;
     void **results;
 
-    if (commit->request.error != 0) {
-        group_request_fail(r, commit->request.error, commit->group, NULL);
-        return;
-    }
-    results = group_messages_new(commit->n_parts, sizeof(Cairn__Native__CommitOffsetResult), &block);
+    results = group_messages_new(n, sizeof(Cairn__Native__CommitOffsetResult), &block);
     if (results == NULL) { /* offsets were committed, but there is no memory to say which */
         native_fail(&r->request, ERR_UNKNOWN_OUTCOME, NULL);
         return;
     }
-    for (uint32_t i = 0; i < commit->n_parts; i++) {
+    for (uint32_t i = 0; i < n; i++) {
         Cairn__Native__CommitOffsetResult *result = results[i];
         cairn__native__commit_offset_result__init(result);
-        result->topic_id = native_uuid_bytes(&commit->parts[i].topic);
-        result->partition = (uint32_t)commit->parts[i].partition;
-        result->error = (uint32_t)commit->parts[i].error;
+        result->topic_id = native_uuid_bytes(&parts[i].topic);
+        result->partition = (uint32_t)parts[i].partition;
+        result->error = (uint32_t)parts[i].error;
     }
-    response.n_offsets = commit->n_parts;
+    response.n_offsets = n;
     response.offsets = (Cairn__Native__CommitOffsetResult **)results;
     native_answer(&r->request, 0, &response.base, NULL);
     free(block);
+}
+
+static void committed(struct service_groups *g)
+{
+    struct group_request *r = group_request_of(g);
+    const struct coordinator_commit *commit = &g->calls[0].op.u.commit;
+
+    if (commit->request.error != 0) {
+        group_request_fail(r, commit->request.error, commit->group, NULL);
+    } else {
+        answer_commit(r, commit->parts, commit->n_parts);
+    }
 }
 
 /* Fill in the call of @r. False: out of memory; the request is answered then. */
@@ -80,14 +87,68 @@ static bool fill_commit(struct group_request *r, const Cairn__Native__CommitOffs
     return true;
 }
 
+/* A share group's start offsets are stored in the partitions. r->memory has a part for each, and then a place. */
+static struct queue_place *places_of(const struct group_request *r, size_t n)
+{
+    return (struct queue_place *)(void *)((struct coordinator_part *)r->memory + n);
+}
+
+static void share_group_reset(void *data, int error)
+{
+    struct group_request *r = data;
+    const Cairn__Native__CommitOffsetsRequest *m = (const void *)r->request.message;
+    struct coordinator_part *parts = r->memory;
+
+    for (size_t i = 0; i < m->n_offsets; i++) {
+        parts[i].error = places_of(r, m->n_offsets)[i].error;
+    }
+    answer_commit(r, parts, (uint32_t)m->n_offsets);
+}
+
+static void share_group_checked(struct service_groups *g)
+{
+    struct group_request *r = group_request_of(g);
+    const Cairn__Native__CommitOffsetsRequest *m = (const void *)r->request.message;
+    int error = g->calls[0].op.u.beat.request.error;
+
+    if (error == 0) {
+        r->memory = calloc(m->n_offsets + 1, sizeof(struct coordinator_part) + sizeof(struct queue_place));
+        error = r->memory == NULL ? ERR_NOMEM : 0;
+    }
+    if (error != 0) {
+        group_request_fail(r, error, m->group, NULL);
+        return;
+    }
+    struct coordinator_part *parts = r->memory;
+    struct queue_place *places = places_of(r, m->n_offsets);
+    for (size_t i = 0; i < m->n_offsets; i++) {
+        set_topic(&parts[i], &m->offsets[i]->topic_id, m->offsets[i]->partition);
+        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(g->service), &parts[i].topic);
+        const struct metadata_partition *p = metadata_topic_partition(t, parts[i].partition);
+        places[i] = (struct queue_place){
+            .raft_group = p != NULL ? p->group : 0,
+            .offset = m->offsets[i]->offset,
+            .error = p != NULL ? service_authorize(g->service, g->ctx, ACL_TOPIC, t->name) : ERR_UNKNOWN_TOPIC};
+    }
+    service_change_queues(g->service, m->group, QUEUE_RESET, places, m->n_offsets, share_group_reset, r);
+}
+
 int native_commit_offsets(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__CommitOffsetsRequest *m = native_message(call);
-    struct group_request *r = group_request_new(session, call, 1, COORDINATOR_COMMIT);
+
+    if (m->share && m->generation >= 0) {
+        return ERR_MALFORMED; /* it would not be audited as a reset */
+    }
+    struct group_request *r = group_request_new(session, call, 1, m->share ? COORDINATOR_BEAT : COORDINATOR_COMMIT);
     if (r == NULL) {
         return ERR_NOMEM;
     }
-    if (fill_commit(r, m)) {
+    if (m->share) {
+        r->groups->calls[0].op.u.beat =
+            (struct coordinator_beat){.group = m->group, .epoch = -1, .share = SHARE_CHECK_EMPTY};
+        group_request_ask(r, share_group_checked);
+    } else if (fill_commit(r, m)) {
         r->groups->resets = m->generation < 0;
         group_request_ask(r, committed);
     }

@@ -7,6 +7,10 @@
 #include "client/cli/groups/partition_map.h"
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
+#include "client/src/admin/admin_answer.h"
+#include "client/src/queue_describe.h"
+
+#define KIND_SHARE 0 /* QueueStatus.kind */
 
 struct reset_args {
     struct arg_list topics;
@@ -61,6 +65,7 @@ struct reset {
     const struct command *command;
     struct reset_args args;
     const char *group;
+    bool share; /* a share group has start offsets in place of committed ones */
     enum reset_kind kind;
     int64_t number; /* an offset, a number of records, or a time in ms */
     struct plan_item *items;
@@ -167,18 +172,13 @@ static int topic_add(struct reset *r, const char *text)
     return rv;
 }
 
-/* Collects the partitions that the user named, with their committed offsets. The group need not exist yet. */
-static int items_collect(struct reset *r)
+static int committed_collect(struct reset *r)
 {
     struct cairn_group_offsets *now;
     int rv = EXIT_OK;
 
     if (cairn_admin_group_offsets(r->cli->client, r->group, cli_left_ms(r->cli), &now, &r->error) != 0) {
         return cli_fail(&r->error);
-    }
-    r->index = json_object();
-    for (size_t i = 0; i < r->args.topics.count && rv == EXIT_OK; i++) {
-        rv = topic_add(r, r->args.topics.items[i]);
     }
     for (size_t i = 0; i < now->count && rv == EXIT_OK; i++) {
         const struct cairn_topic_partition *p = &now->partitions[i];
@@ -192,8 +192,58 @@ static int items_collect(struct reset *r)
             r->items[k].before = p->offset;
         }
     }
-    json_decref(r->index);
     cairn_group_offsets_free(now);
+    return rv;
+}
+
+/* --all-topics takes whole topics, because the list lacks a partition whose nodes did not answer. */
+static int starts_collect(struct reset *r)
+{
+    Cairn__Native__DescribeQueuesResponse *now;
+    int rv = EXIT_OK;
+
+    if (admin_describe_queues(r->cli->client, r->group, cli_left_ms(r->cli), &now, &r->error) != 0) {
+        return cli_fail(&r->error);
+    }
+    for (size_t i = 0; i < now->n_queues && rv == EXIT_OK; i++) {
+        const Cairn__Native__QueueStatus *q = now->queues[i];
+
+        if (q->kind == KIND_SHARE && r->args.all_topics && partition_map_get(r->index, q->topic, 0) == SIZE_MAX) {
+            rv = topic_add(r, q->topic);
+        }
+        size_t k = q->kind == KIND_SHARE ? partition_map_get(r->index, q->topic, (int32_t)q->partition) : SIZE_MAX;
+        if (k < r->count && q->leader_epoch == 0 && r->kind == SHIFT_BY) {
+            (void)fprintf(stderr, "cairn: the start offset in %s:%u is not known, because no leader answered. Try again\n",
+                          escaped(q->topic), q->partition);
+            rv = EXIT_FAILED;
+        } else if (k < r->count) {
+            r->items[k].before = q->start_offset;
+        }
+    }
+    cairn__native__describe_queues_response__free_unpacked(now, NULL);
+    return rv;
+}
+
+/* Collects the partitions that the user named, with their present offsets. The group need not exist yet. */
+static int items_collect(struct reset *r)
+{
+    struct cairn_group_description *d;
+    int rv = EXIT_OK;
+
+    if (cairn_admin_describe_group(r->cli->client, r->group, cli_left_ms(r->cli), &d, &r->error) == 0) {
+        r->share = strcmp(d->protocol_type, "share") == 0;
+        cairn_group_description_free(d);
+    } else if (r->error.code == CAIRN_ERR_TIMEOUT) {
+        return cli_fail(&r->error);
+    }
+    r->index = json_object();
+    for (size_t i = 0; i < r->args.topics.count && rv == EXIT_OK; i++) {
+        rv = topic_add(r, r->args.topics.items[i]);
+    }
+    if (rv == EXIT_OK) {
+        rv = r->share ? starts_collect(r) : committed_collect(r);
+    }
+    json_decref(r->index);
     return rv;
 }
 
@@ -226,7 +276,7 @@ static int item_plan(struct reset *r, struct plan_item *item)
 
 static void plan_print(const struct reset *r)
 {
-    static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "NEW"};
+    const char *const titles[] = {"TOPIC", "PARTITION", r->share ? "START" : "COMMITTED", "NEW"};
     struct table *t = table_new(titles, "lrrr");
 
     for (size_t i = 0; i < r->count; i++) {
@@ -273,9 +323,8 @@ static int plan_execute(struct reset *r)
             .topic = r->items[i].topic, .partition = r->items[i].partition, .offset = r->items[i].after};
     }
     if (offsets != NULL) {
-        rv = cairn_admin_commit_group(r->cli->client, r->group, offsets, r->count, cli_left_ms(r->cli), &r->error) == 0
-                 ? EXIT_OK
-                 : cli_fail(&r->error);
+        rv = admin_reset_offsets(r->cli->client, r->group, r->share, offsets, r->count, cli_left_ms(r->cli), &r->error);
+        rv = rv == 0 ? EXIT_OK : cli_fail(&r->error);
     }
     free(offsets);
     return rv;
@@ -313,7 +362,7 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
 const struct command command_group_reset_offsets = {
     .name = "group reset-offsets",
     .dangerous = true,
-    .summary = "Reset a consumer group's committed offsets",
+    .summary = "Reset the offsets of a consumer group or share group",
     .operands = "NAME",
     .examples = "  cairn group reset-offsets billing --topic orders --to-earliest\n"
                 "  cairn group reset-offsets billing --topic orders:0,3 --to-offset 1000 --no-dry-run\n"
@@ -322,7 +371,9 @@ const struct command command_group_reset_offsets = {
                 "  cairn group reset-offsets billing --topic orders --shift-by -100\n",
     .notes = "The command only shows the new offsets; --no-dry-run sets them. If an offset is before the first "
              "record, the group continues at the first record; if it is after the end, at the end. The last 6 ms "
-             "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets.",
+             "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. "
+             "A share group gets every record from the new offset on again, with new attempts, and --all-topics "
+             "selects all partitions of the topics that it has read.",
     .args = reset_table,
     .run = run_reset,
 };

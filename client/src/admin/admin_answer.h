@@ -37,6 +37,10 @@ int admin_create_topic(struct cairn_client *client, const struct cairn_topic_spe
 /* cairn_admin_delete_topic(). With @purge the topic does not stay restorable. */
 int admin_delete_topic(struct cairn_client *client, const char *name, bool purge, uint32_t timeout_ms,
                        struct cairn_error *error);
+/* cairn_admin_commit_group(). With @share it sets the start offsets of an existing share group. */
+int admin_reset_offsets(struct cairn_client *client, const char *group, bool share,
+                        const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
+                        struct cairn_error *error);
 /* Deletes @count committed offsets of @group, and sets @codes to the result for each, such as CAIRN_ERR_SUBSCRIBED.
  * Errors: those of the call, and of cairn_admin_describe_topic(). */
 int admin_delete_offsets(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,

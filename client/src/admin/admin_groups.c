@@ -397,9 +397,9 @@ static int commit_topic(struct cairn_client *client, const struct cairn_topic_pa
     return rv;
 }
 
-int cairn_admin_commit_group(struct cairn_client *client, const char *group,
-                             const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
-                             struct cairn_error *error)
+int admin_reset_offsets(struct cairn_client *client, const char *group, bool share,
+                        const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
+                        struct cairn_error *error)
 {
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     ProtobufCMessage *answer = NULL;
@@ -434,17 +434,30 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
     }
     m.group = admin_borrow(group);
     m.generation = -1;
+    m.share = share;
     m.offsets = pointers;
     m.n_offsets = count;
     rv = rv == 0 ? group_run(client, &m, timeout_ms, what, &answer, error) : rv;
     message_free(answer);
-    if (rv == ERR_UNKNOWN_MEMBER) {
+    if (share && (rv == ERR_UNKNOWN_MEMBER || rv == ERR_GROUP_NOT_FOUND)) {
+        error_set(error, rv,
+                  "%s: the share group was deleted, or its coordinator is older than 0.5.0. Upgrade the nodes, or use "
+                  "kafka-share-groups --reset-offsets",
+                  what);
+    } else if (rv == ERR_UNKNOWN_MEMBER || rv == ERR_NON_EMPTY_GROUP) {
         error_set(error, rv, "%s: the group has members: stop them, then try again", what);
     }
     free(items);
     free(pointers);
     free(ids);
     return rv;
+}
+
+int cairn_admin_commit_group(struct cairn_client *client, const char *group,
+                             const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
+                             struct cairn_error *error)
+{
+    return admin_reset_offsets(client, group, false, offsets, count, timeout_ms, error);
 }
 
 /* ---- delete offsets ---------------------------------------------------------------------------------------------- */
