@@ -18,6 +18,7 @@
 
 #include "node/bucket_tool.h"
 #include "node/config/config.h"
+#include "node/config/config_kafka.h"
 #include "node/cpu_throttling.h"
 #include "node/disk_check.h"
 #include "node/fsck.h"
@@ -593,6 +594,9 @@ int main(int argc, char **argv, char **envp)
     }
     if (argc > 1 && strcmp(argv[1], "key") == 0) {
         return key_tool_main(argc - 1, argv + 1);
+    }
+    if (argc > 1 && strcmp(argv[1], "explain") == 0) {
+        return config_explain_main(argc - 2, argv + 2);
     }
     struct program *p = calloc(1, sizeof *p);
     log_file_block_signal();

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/config/config_internal.h"
+#include "node/config/config_kafka.h"
 #include "proto/base/text.h"
 
 #define WHERE_SIZE (ENV_PATH_MAX + 128)
@@ -46,9 +47,10 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
         return ERR_CONFIG;
     }
     if (config_value_parse(key, value, l->c, why) != 0) {
-        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: %s%sallowed: %s", where, key->name,
-                 quoted, why, why[0] == '\0' ? "" : "; ",
-                 config_key_allowed(key, allowed));
+        bool from_kafka = strcmp(key->name, "listeners") == 0 && strstr(value, "://") != NULL;
+        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: %s%sallowed: %s%s", where, key->name,
+                 quoted, why, why[0] == '\0' ? "" : "; ", config_key_allowed(key, allowed),
+                 from_kafka ? ". The addresses for Kafka clients belong in kafka.listeners" : "");
         return ERR_CONFIG;
     }
     l->c->origin[at].source = source;
@@ -56,29 +58,18 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     return 0;
 }
 
-/* Some of Kafka's broker settings have another name here. */
-static const char *unknown_advice(const char *name)
-{
-    if (strstr(name, "replica.selector.class") != NULL) {
-        return "remove it: consumers fetch from followers once node.rack is set";
-    }
-    if (strstr(name, "broker.rack") != NULL) {
-        return "use node.rack";
-    }
-    if (strstr(name, "log.dir") != NULL) {
-        return "use data.dir, or log.dirs for several disks";
-    }
-    return "cairnd --help lists all keys";
-}
-
 static int unknown(struct load *l, const char *where, const char *name, const char *value)
 {
+    char bare[QUOTED_SIZE];
     char quoted_name[QUOTED_SIZE];
     char quoted[QUOTED_SIZE];
-    log_quote(quoted_name, sizeof quoted_name, name);
-    log_quote(quoted, sizeof quoted, value);
-    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s", where, quoted_name, quoted,
-             unknown_advice(name));
+    char advice[CONFIG_ADVICE_SIZE];
+
+    snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name, "="), name); /* a flag comes with its value */
+    log_quote(quoted_name, sizeof quoted_name, bare);
+    log_quote(quoted, sizeof quoted, config_kafka_is_secret(bare) ? "(not shown)" : value);
+    (void)config_kafka_advice(name, advice);
+    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s", where, quoted_name, quoted, advice);
     return ERR_CONFIG;
 }
 

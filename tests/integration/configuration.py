@@ -29,7 +29,21 @@ def refused(env, what, arguments, words, environment=None, log_lines=False, expe
         check(word in complaints[0], "%s: the line does not name %s: %s" % (what, word, complaints[0]))
 
 
+def image_warns_of_kafka_variables(env):
+    """The image's command goes on to run cairnd, which here ends at a file that does not exist."""
+    variables = {"KAFKA_ADVERTISED_LISTENERS": "A://broker:1", "KAFKA_CFG_NUM_PARTITIONS": "3", "KAFKA_ODD": "1",
+                 "KAFKA_PORT": "9092", "KAFKA_SSL_KEY_PASSWORD": "swordfish", "KAFKA_SERVICE_HOST": "127.0.0.1",
+                 "KAFKA_UI_PORT": "tcp://127.0.0.1:1", "KAFKA_PORT_9092_TCP_ADDR": "127.0.0.1",
+                 "CAIRND_CONFIG": "/absent", "PATH": os.path.dirname(os.path.abspath(env.cairnd)) + ":/usr/bin:/bin"}
+    script = os.path.join(os.path.dirname(__file__), "../../deploy/container-start")
+    said = subprocess.run(["bash", script], capture_output=True, text=True, timeout=30, env=variables).stderr
+    check(set(re.findall(r"\bKAFKA_\w+", said)) == set(list(variables)[:5]) and "swordfish" not in said, said)
+    for words in "CAIRND_ADVERTISED_LISTENERS", "CAIRND_TOPIC_DEFAULT_PARTITIONS", "CAIRND_TLS_DIR", "cairnd: /absent":
+        check(words in said, "%s is missing: %s" % (words, said))
+
+
 def config_errors(env):
+    image_warns_of_kafka_variables(env)
     with Cluster(env.cairnd) as cluster:
         node = cluster.nodes[1]
         base = node.command()[1:]

@@ -14,6 +14,8 @@
 #include <cmocka.h>
 
 #include "node/config/config_internal.h"
+#include "node/config/config_kafka.h"
+#include "node/fsm/metadata/cluster_config.h"
 
 #define NODE "--node.id=1"
 #define SEEDS "--cluster.seeds=1@127.0.0.1:7500"
@@ -243,6 +245,57 @@ static void an_unknown_key_is_an_error_wherever_it_stands(void **state)
     assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "unknown key", "data.dir", "log.dirs");
     write_text(f, "config = /etc/passwd\n");
     assert_fails(f, FLAGS(SEEDS), NULL, "cairnd.conf:1: ", "config", "unknown key");
+}
+
+static void kafkas_keys_lead_to_their_equivalents(void **state)
+{
+    struct fixture *f = *state;
+    static const char *const cases[][2] = {
+        {"--log.retention.hours=1", "cairn config alter log.retention.ms=VALUE"},
+        {"--message.max.bytes=1", "use the cluster config message.max.bytes"},
+        {"--log.cleaner.min.cleanable.ratio=1", "use the cluster config log.cleaner.min.cleanable.ratio"},
+        {"--group.share.session.timeout.ms=1", "use the cluster config group.share.session.timeout.ms"},
+        {"--retention.ms=1", "cairn topic alter"},
+        {"--num.io.threads=8", "use io.threads and shards"},
+        {"--listener.name.a.ssl.keystore.password=swordfish", "tls.dir"},
+        {"--sasl.jaas.config=swordfish", "cairn user create"},
+        {"--listeners=PLAINTEXT://:9092", "kafka.listeners"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_fails(f, FLAGS(NODE, SEEDS, cases[i][0]), NULL, cases[i][1]);
+        assert_null(strstr(f->errmsg, "swordfish"));
+    }
+    assert_fails(f, FLAGS(NODE, SEEDS), ENVIRONMENT("CAIRND_BROKER_RACK=a"), "use CAIRND_NODE_RACK");
+}
+
+/* kafka_keys.txt has the broker keys of Kafka 4.4, and in its last line some older ones and Confluent's. */
+static void every_key_of_kafka_has_advice_that_names_real_keys(void **state)
+{
+    static const char *const templates[] = {
+#define X(keys, advice) advice,
+#include "node/config/kafka_keys.def"
+#undef X
+    };
+    FILE *keys = fopen(CAIRN_SOURCE_DIR "/tests/unit/node/config/kafka_keys.txt", "r");
+    char advice[CONFIG_ADVICE_SIZE];
+    char key[128];
+    unsigned n = 0;
+
+    for (; fscanf(keys, "%127s", key) == 1; n++) {
+        if (!config_kafka_advice(key, advice)) {
+            fail_msg("no advice for %s", key);
+        }
+    }
+    fclose(keys);
+    assert_true(n > 400);
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
+        for (const char *at = strpbrk(templates[i], "{["); at != NULL; at = strpbrk(at + 1, "{[")) {
+            snprintf(key, sizeof key, "%.*s", (int)strcspn(at + 1, "}]"), at + 1);
+            if (*at == '{' ? config_key_find(key, strlen(key)) == NULL : cluster_config_find(key, NULL) == CLUSTER_CONFIGS) {
+                fail_msg("there is no key %s", key);
+            }
+        }
+    }
 }
 
 static void what_kubernetes_injects_is_ignored_with_a_warning(void **state)
@@ -900,6 +953,8 @@ int main(void)
         TEST(help_and_version_work_whatever_else_is_wrong),
         TEST(an_unknown_key_is_an_error_wherever_it_stands),
         TEST(what_kubernetes_injects_is_ignored_with_a_warning),
+        TEST(kafkas_keys_lead_to_their_equivalents),
+        TEST(every_key_of_kafka_has_advice_that_names_real_keys),
         TEST(a_key_given_twice_is_an_error),
         TEST(lines_and_arguments_that_are_no_settings_are_errors),
         TEST(a_file_that_is_named_must_be_there_and_be_text),

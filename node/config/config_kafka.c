@@ -1,0 +1,158 @@
+/* Advice for people who bring the settings of a Kafka broker: what takes the place of each key. */
+#include "node/config/config_kafka.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/config/config_internal.h"
+#include "node/fsm/metadata/cluster_config.h"
+
+#define KEY_SIZE 160
+
+static const struct {
+    const char *keys;
+    const char *advice;
+} rows[] = {
+#define X(keys, advice) {keys, advice},
+#include "node/config/kafka_keys.def"
+#undef X
+};
+
+static const char *find_row(const char *key, bool by_pattern)
+{
+    char word[KEY_SIZE];
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        for (const char *at = rows[i].keys; *at != '\0'; at += strspn(at, " ")) {
+            at += snprintf(word, sizeof word, "%.*s", (int)strcspn(at, " "), at);
+            if ((by_pattern ? fnmatch(word, key, 0) : strcmp(word, key)) == 0) {
+                return rows[i].advice;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Advice in the form of kafka_keys.def, perhaps in @room. NULL: there is none. */
+static const char *find_advice(const char *key, char room[CONFIG_ADVICE_SIZE])
+{
+    const char *advice = find_row(key, false);
+
+    if (advice != NULL) {
+        return advice;
+    }
+    if (config_key_find(key, strlen(key)) != NULL) {
+        (void)snprintf(room, CONFIG_ADVICE_SIZE, "use {%s}", key);
+        return room;
+    }
+    if (cluster_config_find(key, NULL) != CLUSTER_CONFIGS) {
+        (void)snprintf(room, CONFIG_ADVICE_SIZE, "use [%s]", key);
+        return room;
+    }
+    if (topic_config_find(key) != NULL) {
+        return "it is a topic config: set it with \"cairn topic alter\"";
+    }
+    return find_row(key, true);
+}
+
+/* Gives the key that @name stands for, and returns whether @name is an environment variable. */
+static bool key_of(const char *name, char key[KEY_SIZE])
+{
+    static const char *const prefixes[] = {"KAFKA_CFG_", "KAFKA_", CONFIG_VARIABLE_PREFIX, "--", ""};
+    size_t i = 0;
+
+    while (strncmp(name, prefixes[i], strlen(prefixes[i])) != 0) {
+        i++;
+    }
+    bool is_variable = isupper((unsigned char)prefixes[i][0]) != 0;
+    name += strlen(prefixes[i]);
+    (void)snprintf(key, KEY_SIZE, "%.*s", (int)strcspn(name, "="), name);
+    for (char *p = key; is_variable && *p != '\0'; p++) {
+        *p = (char)(*p == '_' ? '.' : tolower((unsigned char)*p));
+    }
+    return is_variable;
+}
+
+static void render(const char *advice, bool as_variables, char out[CONFIG_ADVICE_SIZE])
+{
+    const char *cluster = strchr(advice, '[');
+    char variable[CONFIG_VARIABLE_MAX];
+
+    out[0] = '\0';
+    for (const char *at = advice; *at != '\0';) {
+        bool marked = *at == '{' || *at == '[';
+        size_t n = strcspn(at + marked, marked ? "}]" : "{[");
+        size_t used = strlen(out);
+        const struct config_key *key = *at == '{' && as_variables ? config_key_find(at + 1, n) : NULL;
+        if (key != NULL) {
+            config_key_variable(key, variable);
+            (void)snprintf(out + used, CONFIG_ADVICE_SIZE - used, "%s", variable);
+        } else {
+            (void)snprintf(out + used, CONFIG_ADVICE_SIZE - used, "%s%.*s", *at == '[' ? "the cluster config " : "",
+                           (int)n, at + marked);
+        }
+        at += n + (marked ? 2 : 0);
+    }
+    if (cluster != NULL) {
+        (void)snprintf(out + strlen(out), CONFIG_ADVICE_SIZE - strlen(out), " (cairn config alter %.*s=VALUE)",
+                       (int)strcspn(cluster + 1, "]"), cluster + 1);
+    }
+}
+
+bool config_kafka_advice(const char *name, char out[CONFIG_ADVICE_SIZE])
+{
+    char key[KEY_SIZE];
+    char room[CONFIG_ADVICE_SIZE];
+    bool is_variable = key_of(name, key);
+    bool is_plain = key[strspn(key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] == '\0';
+    const char *advice = is_plain ? find_advice(key, room) : NULL;
+
+    /* listener.name.NAME.KEY is KEY for one listener, and may have a SASL mechanism before KEY. */
+    const char *rest = is_plain && strncmp(key, "listener.name.", strlen("listener.name.")) == 0
+                           ? strchr(key + strlen("listener.name."), '.')
+                           : NULL;
+    for (; advice == NULL && rest != NULL; rest = strchr(rest + 1, '.')) {
+        advice = find_advice(rest + 1, room);
+    }
+    render(advice != NULL ? advice : "cairnd --help lists all keys", is_variable, out);
+    return advice != NULL;
+}
+
+bool config_kafka_is_secret(const char *name)
+{
+    static const char *const words[] = {"pass",  "secret", "jaas", "credential", "key",
+                                        "token", "licen",  "user", "opts"};
+
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (strcasestr(name, words[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int config_explain_main(int argc, char **argv)
+{
+    char advice[CONFIG_ADVICE_SIZE];
+    char name[KEY_SIZE];
+    char quoted[2 * KEY_SIZE];
+    int status = EXIT_SUCCESS;
+
+    if (argc == 0 || strcmp(argv[0], "--help") == 0) {
+        (void)fputs(
+            "usage: cairnd explain NAME...\nSays what takes the place of each key of Kafka's server.properties, or "
+            "of each KAFKA_ variable.\nThe exit status is 1 if a name is not known.\n",
+            argc == 0 ? stderr : stdout);
+        return argc == 0 ? 2 : EXIT_SUCCESS;
+    }
+    for (int i = 0; i < argc; i++) {
+        bool known = config_kafka_advice(argv[i], advice);
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(argv[i], "="), argv[i]);
+        printf("%s: %s%s\n", log_quote(quoted, sizeof quoted, name), known ? "" : "no equivalent is known; ", advice);
+        status = known ? status : EXIT_FAILURE;
+    }
+    return fflush(stdout) == 0 ? status : EXIT_FAILURE;
+}
