@@ -1,5 +1,6 @@
 /* Changes to the configs of groups and brokers, which are stored as configs of the cluster. */
 #include <stdio.h>
+#include <string.h>
 #include <strings.h>
 
 #include "node/kafka/kafka_alter.h"
@@ -28,6 +29,7 @@ struct stored_configs {
     uint32_t n;
     enum kafka_config_source source; /* of those that are set */
     const char *hint;                /* for a request that names another config */
+    bool retries;                    /* it is a group with retries, which always has a topic for dead letters */
 };
 
 /* Kafka takes booleans in any case. */
@@ -37,6 +39,21 @@ static const char *in_lower_case(const char *boolean)
         return "true";
     }
     return strcasecmp(boolean, "false") == 0 ? "false" : boolean;
+}
+
+/* An empty value cannot be stored. Where the config is empty by default, a reset has the same result. */
+static const char *empty_value(struct kafka_alteration *a, const struct stored_configs *stored,
+                               const struct kafka_config *config, const char *reset)
+{
+    if (a->type != KAFKA_RESOURCE_GROUP || config->value_default[0] != '\0') {
+        kafka_alter_refuse(a, invalid_config(a),
+                           "an empty value is not supported; to go back to the default, delete the config");
+    } else if (stored->retries && strcmp(config->name, "errors.deadletterqueue.topic.name") == 0) {
+        kafka_alter_refuse(a, invalid_config(a),
+                           "errors.deadletterqueue.topic.name cannot be empty while the group has retries.enable=true. "
+                           "Switch retries off first, or delete the config to use the default topic");
+    }
+    return reset;
 }
 
 /* The value that the request gives to @config; "" resets it. NULL: it stays, or the request is refused. Sets *@failed
@@ -59,8 +76,7 @@ static const char *stored_value(struct kafka_alteration *a, const struct stored_
         value = kafka_alter_value(a, topic_key != NULL ? topic_key : config->name, config->value, c);
         *failed = value == NULL && a->error_code == 0;
         if (value != NULL && value[0] == '\0') {
-            kafka_alter_refuse(a, invalid_config(a),
-                               "an empty value is not supported; to go back to the default, delete the config");
+            return empty_value(a, stored, config, reset);
         }
         return value != NULL && config->type == TOPIC_CONFIG_BOOLEAN ? in_lower_case(value) : value;
     }
@@ -121,6 +137,9 @@ bool kafka_alter_group(struct kafka_alteration *a)
     }
     stored.prefix = name != NULL ? kafka_format(r, "group.%s.", name).data : NULL;
     stored.configs = kafka_group_configs(r, a->name, &stored.n);
+    stored.retries =
+        name != NULL &&
+        strcmp(cluster_config_for(service_metadata(r->service), CLUSTER_CONFIG_QUEUE_RETRIES, name), "true") == 0;
     return prepare_cluster(a, &stored);
 }
 

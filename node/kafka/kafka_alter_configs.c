@@ -142,7 +142,8 @@ const char *kafka_alter_value(struct kafka_alteration *a, const char *key, const
         strstr(key, ".throttled.replicas") != NULL) {
         return "*"; /* Kafka's tool lists each replica that moves. The throttle covers all of them anyway */
     }
-    if (c->operation != KAFKA_CONFIG_SET && (k == NULL || k->type != TOPIC_CONFIG_LIST)) {
+    bool is_list = k != NULL ? k->type == TOPIC_CONFIG_LIST : strcmp(key, "streams.rack.aware.assignment.tags") == 0;
+    if (c->operation != KAFKA_CONFIG_SET && !is_list) {
         kafka_alter_refuse(a, KAFKA_ERROR_INVALID_CONFIG, "only lists can be appended to and subtracted from");
         return NULL;
     }

@@ -103,6 +103,16 @@ static void append(struct builder *l, const char **list, struct kafka_string ite
     *list = longer;
 }
 
+static void add_cluster_setting(struct builder *l, enum cluster_config id, enum topic_config_type type)
+{
+    const struct metadata_fsm *m = service_metadata(l->r->service);
+    const char *value = kafka_text(l->r, kafka_string(cluster_config_text(m, id)));
+
+    l->failed = l->failed || value == NULL;
+    add(l, cluster_config_rows[id].rule.key, type,
+        cluster_config_if_set(m, id) != NULL ? KAFKA_SOURCE_STATIC_BROKER : KAFKA_SOURCE_DEFAULT, value);
+}
+
 /* Cluster configs that Kafka has under the same name. They are read-only here; "cairn config set" changes them. */
 static void add_cluster_settings(struct builder *l)
 {
@@ -116,14 +126,12 @@ static void add_cluster_settings(struct builder *l)
         {CLUSTER_CONFIG_GROUPS_MIGRATION, TOPIC_CONFIG_STRING},
         {CLUSTER_CONFIG_REAUTH_MS, TOPIC_CONFIG_LONG},
     };
-    const struct metadata_fsm *m = service_metadata(l->r->service);
 
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
-        enum cluster_config id = settings[i].id;
-        const char *value = kafka_text(l->r, kafka_string(cluster_config_text(m, id)));
-        l->failed = l->failed || value == NULL;
-        add(l, cluster_config_rows[id].rule.key, settings[i].type,
-            cluster_config_if_set(m, id) != NULL ? KAFKA_SOURCE_STATIC_BROKER : KAFKA_SOURCE_DEFAULT, value);
+        add_cluster_setting(l, settings[i].id, settings[i].type);
+    }
+    for (enum cluster_config id = CLUSTER_CONFIG_ALL_STREAMS_SESSION_MS; id <= CLUSTER_CONFIG_ALL_QUEUE_LOCK_MS; id++) {
+        add_cluster_setting(l, id, TOPIC_CONFIG_INT);
     }
 }
 

@@ -15,25 +15,16 @@ static bool describe(struct kafka_request *r, enum cluster_config id, const char
 {
     const struct metadata_fsm *m = service_metadata(r->service);
     const struct topic_config_key *rule = &cluster_config_rows[id].rule;
-    const char *own = cluster_config_named(m, id, group);
+    enum cluster_config general = cluster_config_general(id);
     char room[CLUSTER_CONFIG_KEY_SIZE];
+    const char *value = queue_is_config(id) ? queue_config(m, id, group, room) : cluster_config_for(m, id, group);
 
     out->name = rule->key + strlen(PREFIX);
-    out->source = own != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT;
-    out->type = rule->type == TOPIC_CONFIG_LONG ? TOPIC_CONFIG_INT : rule->type;
-    if (queue_is_config(id)) {
-        out->value_default = rule->value_default;
-        out->value = kafka_text(r, kafka_string(queue_config(m, id, group, room)));
-    } else if (id != CLUSTER_CONFIG_GROUP_SESSION_MS && id != CLUSTER_CONFIG_GROUP_HEARTBEAT_MS) {
-        out->value_default = rule->value_default;
-        out->value = own != NULL ? own : out->value_default;
-    } else {
-        enum cluster_config fallback = id == CLUSTER_CONFIG_GROUP_SESSION_MS ? CLUSTER_CONFIG_GROUPS_SESSION_MS
-                                                                             : CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS;
-        out->broker_name = cluster_config_rows[fallback].rule.key;
-        out->value_default = cluster_config_text(m, fallback);
-        out->value = own != NULL ? own : out->value_default;
-    }
+    out->source = cluster_config_named(m, id, group) != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT;
+    out->type = rule->type == TOPIC_CONFIG_LONG && rule->max <= INT32_MAX ? TOPIC_CONFIG_INT : rule->type;
+    out->broker_name = general != CLUSTER_CONFIGS ? cluster_config_rows[general].rule.key : NULL;
+    out->value_default = cluster_config_default(m, id);
+    out->value = kafka_text(r, kafka_string(value));
     return out->value != NULL;
 }
 

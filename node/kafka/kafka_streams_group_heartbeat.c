@@ -1,17 +1,16 @@
 /* StreamsGroupHeartbeat (KIP-1071). The coordinator says which internal topics are missing, and this handler creates
  * them with the client's rights and quota. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/fsm/coordinator/streams_beat.h"
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/kafka/kafka_batch.h"
 #include "node/kafka/kafka_group.h"
 #include "node/service/schema/service_schema.h"
 #include "node/service/service_audit.h"
 
-/* Kafka's defaults. Members use them only for warm-up tasks, which they never get. */
-#define TASK_OFFSET_INTERVAL_MS 60000
-#define ACCEPTABLE_RECOVERY_LAG 10000
 #define STATUSES_MAX 4
 
 typedef struct kafka_streams_group_heartbeat_response streams_response;
@@ -145,6 +144,11 @@ static void fill_statuses(struct kafka_request *r, const struct heartbeat *h, st
     }
 }
 
+static int64_t config_number(const struct kafka_request *r, const struct heartbeat *h, enum cluster_config id)
+{
+    return strtoll(cluster_config_for(service_metadata(r->service), id, h->beat->group), NULL, 10);
+}
+
 static bool fill_member(struct kafka_request *r, const struct heartbeat *h, streams_response *out)
 {
     const struct streams_beat *s = &h->streams;
@@ -152,8 +156,8 @@ static bool fill_member(struct kafka_request *r, const struct heartbeat *h, stre
 
     out->heartbeat_interval_ms =
         created ? MIN(h->beat->interval_ms, CONSUMER_WAITING_INTERVAL_MS) : h->beat->interval_ms;
-    out->task_offset_interval_ms = TASK_OFFSET_INTERVAL_MS;
-    out->acceptable_recovery_lag = ACCEPTABLE_RECOVERY_LAG;
+    out->task_offset_interval_ms = (int32_t)config_number(r, h, CLUSTER_CONFIG_STREAMS_OFFSETS_MS);
+    out->acceptable_recovery_lag = config_number(r, h, CLUSTER_CONFIG_STREAMS_RECOVERY_LAG);
     out->endpoint_information_epoch = s->endpoint_epoch;
     fill_statuses(r, h, out);
     if (s->hosts != NULL && !fill_hosts(r, s, out)) {

@@ -81,14 +81,15 @@ static int authorize(struct service *s, struct config_request *r, const Cairn__N
 /* ---- the list ---- */
 
 /* @set NULL: the row with its default. */
-static void describe(struct listed *listed, enum cluster_config id, const struct metadata_setting *set)
+static void describe(const struct metadata_fsm *m, struct listed *listed, enum cluster_config id,
+                     const struct metadata_setting *set)
 {
     const struct cluster_config_row *row = &cluster_config_rows[id];
     Cairn__Native__ClusterConfig *out = &listed->config;
 
     listed->id = id;
     cairn__native__cluster_config__init(out);
-    out->value_default = (char *)(uintptr_t)row->rule.value_default;
+    out->value_default = (char *)(uintptr_t)(row->rule.value_default[0] != '\0' ? cluster_config_default(m, id) : "");
     out->help = (char *)(uintptr_t)row->help;
     out->is_set = set != NULL;
     out->key = set != NULL ? set->key : (char *)(uintptr_t)row->rule.key;
@@ -119,13 +120,13 @@ static size_t list_configs(const struct config_request *r, struct listed *listed
     size_t n = 0;
 
     for (enum cluster_config id = 0; id < CLUSTER_CONFIGS; id++) {
-        describe(&listed[n++], id, NULL);
+        describe(m, &listed[n++], id, NULL);
     }
     cluster_config_for_each (set, m) {
         char name[CLUSTER_CONFIG_KEY_SIZE];
         enum cluster_config id = cluster_config_find(set->key, name);
         if (id < CLUSTER_CONFIGS) {
-            describe(&listed[name[0] == '\0' ? id : n++], id, set);
+            describe(m, &listed[name[0] == '\0' ? id : n++], id, set);
         }
     }
     size_t n_visible = 0;
@@ -177,19 +178,32 @@ static void answer_list(struct config_request *r, Cairn__Native__ClusterConfigRe
 }
 
 /* The change may have been made, so a lack of memory only loses the warning. */
-static void warn_without_logins(const struct service_config *c, Cairn__Native__ClusterConfigResponse *response)
+static void add_warning(Cairn__Native__ClusterConfigResponse *response, const char *warning)
 {
-    struct not_enforced found;
-
-    if (!rules_lack_logins(c->service, c->changes, c->n_changes, &found)) {
-        return;
-    }
     if (response->review == NULL) {
         response->review = message_new(&cairn__native__change_review__descriptor);
     }
-    if (response->review != NULL && !review_warn(response->review, found.warning)) {
+    if (response->review != NULL && !review_warn(response->review, warning)) {
         message_free(response->review);
         response->review = NULL;
+    }
+}
+
+static void warn_without_effect(const struct service_config *c, Cairn__Native__ClusterConfigResponse *response)
+{
+    struct not_enforced found;
+    char text[2 * ERRMSG_SIZE];
+
+    if (rules_lack_logins(c->service, c->changes, c->n_changes, &found)) {
+        add_warning(response, found.warning);
+    }
+    for (uint32_t i = 0; i < c->n_changes; i++) {
+        enum cluster_config id = cluster_config_find(c->changes[i].key, NULL);
+        if (cluster_config_has_no_effect(id) && c->changes[i].value[0] != '\0') {
+            (void)snprintf(text, sizeof text, "%s is stored for Kafka's tools. %s", c->changes[i].key,
+                           cluster_config_rows[id].help);
+            add_warning(response, text);
+        }
     }
 }
 
@@ -205,7 +219,7 @@ static void configured(struct service_config *c)
     }
     /* The HTTP API asks for long answers, and would show a review instead of the result of a change. */
     if (c->error == 0 && c->n_changes > 0 && (c->validate_only || !r->request.long_answer)) {
-        warn_without_logins(c, &response);
+        warn_without_effect(c, &response);
     }
     if (c->error != 0) {
         native_fail(&r->request, c->error, c->text);

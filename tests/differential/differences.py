@@ -81,9 +81,6 @@ DELIBERATE = {
     "`remote.storage.enable` has a default for all topics": [
         "describing_configs: DescribeConfigs all of a topic/*/remote.storage.enable/synonyms: *"
     ],
-    "Share group configs have no broker-level defaults": [
-        "describing_configs: DescribeConfigs of a group/*/share.record.lock.duration.ms/synonyms: *"
-    ],
     "can be used and closed only by the user who opened it": [
         "fetch_sessions: Fetch session of another user */error_code: 0 -> 70"
     ],

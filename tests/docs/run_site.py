@@ -46,7 +46,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "transaction.version", "transactional.id", "auto.offset.reset", "client.id", "fetch.min.bytes",
           "linger.ms", "max.request.size", "max.partition.fetch.bytes", "max.poll.records", "use.latest.version", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
-          "consumer.assignment.interval.ms", "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
+          "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
           "iceberg.control.topic",  # of Iceberg's sink
           "encrypt.dek.expiry.days",  # of Confluent's serializers
           "batch.size", "config.shards",  # of the producer, and of the Helm chart

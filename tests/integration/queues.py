@@ -249,6 +249,68 @@ def only_committed(s):
     equal([r["key"] for r in s.read("dlq.@", 1) + s.read("@.retry", 1)], ["a", "c"])
 
 
+def level_changes(s):
+    """Records that were released under read_uncommitted wait for their transaction, and are dropped if it aborts."""
+    s.write("a")
+    s.begin(s.name)
+    s.write("b")
+    m = Member(s)
+    m.gets({0: 1, 1: 1, 2: 1})
+    s.set("share.isolation.level=read_committed")
+    m.says(0, RELEASE, RELEASE, RELEASE)
+    m.gets({0: 2})
+    m.gets({})
+    equal(max(s.ask("describe_producers", name=s.name, partition_indexes=0).all("coordinator_epoch")), -1)
+    s.begin(s.name)
+    m.gets({2: 2})
+    m.gets({})
+    s.await_count("unfinished", 2)
+    s.await_count("lost", 0)
+    check(max(s.ask("describe_producers", name=s.name, partition_indexes=0).all("coordinator_epoch")) >= 0, "no epoch")
+
+
+def rewind(s):
+    s.set("share.session.timeout.ms=1800000")
+    s.write("abc")
+    wait_until("a member joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
+    m = Member(s)
+    m.gets({0: 1, 1: 1, 2: 1})
+    m.says(0, ACCEPT, ACCEPT, ACCEPT)
+    m.close()
+    s.cairn("group reset-offsets @ --topic @ --to-earliest --no-dry-run --yes", 1, "the group has members")
+    equal(s.ask("share_group_heartbeat", member_epoch=-1).errors(), [])
+    for options in "", "--no-dry-run --yes":
+        plan = json.loads(s.cairn("group reset-offsets @ --all-topics --shift-by -2 --json " + options))
+        equal(plan["offsets"], [{"topic": s.name, "partition": 0, "committed": 3, "new": 1}])
+    Member(s).gets({1: 1, 2: 1})
+
+
+def group_configs(s):
+    def alter(name, value, operation=0):
+        return s.ask("incremental_alter_configs", resource_type=32, resource_name=s.name, config_operation=operation,
+                     name=name, value=value).errors()
+
+    def described(name):
+        return s.ask("describe_configs", resource_type=32, resource_name=s.name, configuration_keys=name).all("value")
+    dead, tags = "errors.deadletterqueue.topic.name", "streams.rack.aware.assignment.tags"
+    equal(alter(dead, "dlq.x") + alter(dead, "") + alter(tags, "a") + alter(tags, "B", 2), [])
+    equal(described(dead) + described(tags), [b"", b"a,B"])
+    equal([alter("share.isolation.level", ""), alter("streams.assignor.name", "other")], [[40], [40]])
+    s.cairn("config set group.@.share.assignment.interval.ms=5", says="Has no effect")
+    s.cairn("config set group.share.isolation.level=read_committed", 1, "group.NAME.share.isolation.level")
+    s.write("a")
+    m = Member(s)
+    m.gets({0: 1})
+    s.cairn("config set group.share.delivery.count.limit=1 group.share.record.lock.duration.ms=1000")
+    equal(described("share.delivery.count.limit") + described("share.record.lock.duration.ms"), [b"1", b"3600000"])
+    equal(json.loads(s.cairn("config get group.@.share.delivery.count.limit --json"))[0]["effective"], "1")
+    m.says(0, RELEASE)
+    s.await_count("start_offset", 1)
+    s.set("retries.enable=true")
+    equal((described("share.delivery.count.limit"), alter(dead, "")), ([b"24"], [40]))
+    s.cairn("config set group.share.delivery.count.limit= group.share.record.lock.duration.ms=")
+
+
 def too_many_failures(s):
     s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
     s.set("share.partition.max.unfinished.records=2")
@@ -293,7 +355,8 @@ def queues(env):
         cluster.shards, cluster.config["retention.check.interval.ms"] = 2, 1000
         cluster.begin()
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
-                     redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, order_and_limits):
+                     redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
+                     group_configs, order_and_limits):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

@@ -62,6 +62,9 @@ def tools(east):
     east.run("topic create orders --partitions 2")
     east.run("produce orders --partition 0", stdin="order\n" * 5)
     member.run()
+    east.run("config set group.streams.heartbeat.interval.ms=7000 group.streams.task.offset.interval.ms=1")
+    east.run("config set group.app.streams.task.offset.interval.ms=20000")
+    same("the intervals", member.beat().all("heartbeat_interval_ms", "task_offset_interval_ms"), [7000, 20000])
     east.run(f"topic describe {CHANGELOG}", says="compact")
     offset = {"name": "orders", "committed_offset": 2, "generation_id_or_member_epoch": member.epoch}
     same("the commit", member.kafka.ask("offset_commit", 9, group_id="app", member_id="m", **offset).errors(), [])

@@ -95,6 +95,26 @@ static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, co
                                          id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
 }
 
+static int refuse_unknown(const char *key, char *text)
+{
+    const char *own = strncmp(key, "group.", strlen("group.")) == 0 ? key + strlen("group.") : "";
+    char of_group[CLUSTER_CONFIG_KEY_SIZE];
+    char name[CLUSTER_CONFIG_KEY_SIZE];
+
+    (void)snprintf(of_group, sizeof of_group, "group.NAME.%.100s", own);
+    enum cluster_config id = cluster_config_find(of_group, name);
+    if (id != CLUSTER_CONFIGS && strcmp(name, "NAME") == 0) {
+        (void)snprintf(text, ERRMSG_SIZE, "the cluster has no config \"%.64s\", but each group has %.100s. %s", key,
+                       of_group, cluster_config_has_no_effect(id) ? cluster_config_rows[id].help : "Set that instead");
+    } else {
+        (void)snprintf(text, ERRMSG_SIZE,
+                       "the cluster has no config \"%.64s\": \"cairn config get\" lists them. The settings of a node are "
+                       "in its cairnd.conf",
+                       key);
+    }
+    return ERR_INVALID_CONFIG;
+}
+
 int cluster_config_check(const struct metadata_fsm *m, const char *key, const char *value, char *text)
 {
     enum cluster_config id = cluster_config_find(key, NULL);
@@ -106,11 +126,7 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return ERR_INVALID_CONFIG;
     }
     if (id == CLUSTER_CONFIGS) {
-        snprintf(text, ERRMSG_SIZE,
-                 "the cluster has no config \"%.64s\": \"cairn config get\" lists them. The settings of a node are in "
-                 "its cairnd.conf",
-                 key);
-        return ERR_INVALID_CONFIG;
+        return refuse_unknown(key, text);
     }
     const char *star = strchr(key, '*');
     bool mutes_prefix = id == CLUSTER_CONFIG_GROUP_LAG_MUTED && star != NULL && star > key + strlen("group.") &&
@@ -175,6 +191,49 @@ const char *cluster_config_of(const struct metadata_fsm *m, enum cluster_config 
 {
     const char *value = cluster_config_named(m, own, name);
     return value != NULL ? value : cluster_config_text(m, all);
+}
+
+enum cluster_config cluster_config_general(enum cluster_config id)
+{
+    static const enum cluster_config pairs[][2] = {
+        {CLUSTER_CONFIG_LISTENER_TLS, CLUSTER_CONFIG_TLS},
+        {CLUSTER_CONFIG_LISTENER_AUTHENTICATION, CLUSTER_CONFIG_AUTHENTICATION},
+        {CLUSTER_CONFIG_LISTENER_AUTHORIZATION, CLUSTER_CONFIG_AUTHORIZATION},
+        {CLUSTER_CONFIG_LEADER_RATE, CLUSTER_CONFIG_COPY_RATE},
+        {CLUSTER_CONFIG_GROUP_SESSION_MS, CLUSTER_CONFIG_GROUPS_SESSION_MS},
+        {CLUSTER_CONFIG_GROUP_HEARTBEAT_MS, CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS},
+        {CLUSTER_CONFIG_STREAMS_SESSION_MS, CLUSTER_CONFIG_ALL_STREAMS_SESSION_MS},
+        {CLUSTER_CONFIG_STREAMS_HEARTBEAT_MS, CLUSTER_CONFIG_ALL_STREAMS_HEARTBEAT_MS},
+        {CLUSTER_CONFIG_STREAMS_STANDBYS, CLUSTER_CONFIG_ALL_STREAMS_STANDBYS},
+        {CLUSTER_CONFIG_STREAMS_DELAY_MS, CLUSTER_CONFIG_ALL_STREAMS_DELAY_MS},
+        {CLUSTER_CONFIG_STREAMS_OFFSETS_MS, CLUSTER_CONFIG_ALL_STREAMS_OFFSETS_MS},
+        {CLUSTER_CONFIG_QUEUE_SESSION_MS, CLUSTER_CONFIG_ALL_QUEUE_SESSION_MS},
+        {CLUSTER_CONFIG_QUEUE_HEARTBEAT_MS, CLUSTER_CONFIG_ALL_QUEUE_HEARTBEAT_MS},
+        {CLUSTER_CONFIG_QUEUE_ATTEMPTS, CLUSTER_CONFIG_ALL_QUEUE_ATTEMPTS},
+        {CLUSTER_CONFIG_QUEUE_LOCKS, CLUSTER_CONFIG_ALL_QUEUE_LOCKS},
+        {CLUSTER_CONFIG_QUEUE_LOCK_MS, CLUSTER_CONFIG_ALL_QUEUE_LOCK_MS},
+    };
+
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        if (pairs[i][0] == id) {
+            return pairs[i][1];
+        }
+    }
+    return CLUSTER_CONFIGS;
+}
+
+const char *cluster_config_default(const struct metadata_fsm *m, enum cluster_config id)
+{
+    enum cluster_config general = cluster_config_general(id);
+
+    return general != CLUSTER_CONFIGS ? cluster_config_text(m, general) : cluster_config_rows[id].rule.value_default;
+}
+
+const char *cluster_config_for(const struct metadata_fsm *m, enum cluster_config id, const char *name)
+{
+    const char *value = cluster_config_named(m, id, name);
+
+    return value != NULL ? value : cluster_config_default(m, id);
 }
 
 int64_t cluster_config_number(const struct metadata_fsm *m, enum cluster_config id)

@@ -146,7 +146,7 @@ static const char *text_of(const struct metadata_fsm *m, const struct own *own, 
     }
     return retries && id == CLUSTER_CONFIG_QUEUE_ATTEMPTS     ? "24"
            : retries && id == CLUSTER_CONFIG_QUEUE_BACKOFF_MS ? "1000"
-                                                              : cluster_config_rows[id].rule.value_default;
+                                                              : cluster_config_default(m, id);
 }
 
 const char *queue_config(const struct metadata_fsm *m, enum cluster_config id, const char *group,
@@ -298,6 +298,16 @@ static int by_text(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+static bool affects_all(enum cluster_config changed)
+{
+    bool all = changed == CLUSTER_CONFIG_DEAD_PREFIX;
+
+    for (enum cluster_config id = CLUSTER_CONFIG_QUEUE_RETRIES; changed != CLUSTER_CONFIGS && queue_is_config(id); id++) {
+        all = all || cluster_config_general(id) == changed;
+    }
+    return all;
+}
+
 /* The groups whose configs have changed since *@old, sorted. If that is not known, or if all are affected, it lists all
  * and sets *@old to NULL. False: out of memory. */
 static bool list_changed(const struct metadata_fsm *m, const struct queue_book **old, struct group_names *groups)
@@ -308,7 +318,7 @@ static bool list_changed(const struct metadata_fsm *m, const struct queue_book *
     bool ok;
 
     for (uint32_t i = 0; known && i < n; i++) {
-        known = cluster_config_find(keys[i], NULL) != CLUSTER_CONFIG_DEAD_PREFIX;
+        known = !affects_all(cluster_config_find(keys[i], NULL));
     }
     groups->names = calloc(1 + (size_t)(known ? n : cluster_config_count(m)), sizeof *groups->names);
     ok = groups->names != NULL && add_name(groups, "");

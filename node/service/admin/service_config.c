@@ -190,6 +190,8 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
     case CLUSTER_CONFIG_STREAMS_HEARTBEAT_MS:
     case CLUSTER_CONFIG_STREAMS_STANDBYS:
     case CLUSTER_CONFIG_STREAMS_DELAY_MS:
+    case CLUSTER_CONFIG_STREAMS_OFFSETS_MS:
+    case CLUSTER_CONFIG_STREAMS_ASSIGNOR:
         return veto_group(c, change, name);
     case CLUSTER_CONFIG_BUCKET_KEY:
         return veto_bucket_key(c, change->value);
@@ -202,7 +204,7 @@ static int veto(struct service_config *c, const struct metadata_setting *change)
             return mirror_check_new_default(service_metadata(c->service), cluster_config_rows[id].topic_key,
                                             change->value, c->text);
         }
-        return 0;
+        return cluster_config_has_no_effect(id) ? veto_group(c, change, name) : 0;
     }
 }
 
@@ -382,19 +384,8 @@ void service_set_topic_defaults(struct service *s, uint32_t partitions, uint32_t
 
 const char *service_config_inherited(const struct service *s, enum cluster_config id)
 {
-    static const enum cluster_config general[][2] = {
-        {CLUSTER_CONFIG_LISTENER_TLS, CLUSTER_CONFIG_TLS},
-        {CLUSTER_CONFIG_LISTENER_AUTHENTICATION, CLUSTER_CONFIG_AUTHENTICATION},
-        {CLUSTER_CONFIG_LISTENER_AUTHORIZATION, CLUSTER_CONFIG_AUTHORIZATION},
-        {CLUSTER_CONFIG_LEADER_RATE, CLUSTER_CONFIG_COPY_RATE},
-        {CLUSTER_CONFIG_GROUP_SESSION_MS, CLUSTER_CONFIG_GROUPS_SESSION_MS},
-        {CLUSTER_CONFIG_GROUP_HEARTBEAT_MS, CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS},
-    };
-
-    for (size_t i = 0; i < sizeof general / sizeof general[0]; i++) {
-        if (general[i][0] == id) {
-            return cluster_config_text(service_metadata(s), general[i][1]);
-        }
+    if (cluster_config_general(id) != CLUSTER_CONFIGS) {
+        return cluster_config_default(service_metadata(s), id);
     }
     switch (id) {
     case CLUSTER_CONFIG_NUM_PARTITIONS:

@@ -52,8 +52,7 @@ static int check_ids(const struct service *s, struct coordinator_op *op)
 
 static int32_t streams_config(const struct metadata_fsm *m, enum cluster_config id, const char *group)
 {
-    const char *own = cluster_config_named(m, id, group);
-    return (int32_t)strtol(own != NULL ? own : cluster_config_rows[id].rule.value_default, NULL, 10);
+    return (int32_t)strtol(cluster_config_for(m, id, group), NULL, 10);
 }
 
 /* A member that joins needs Describe on each topic of its topology. */

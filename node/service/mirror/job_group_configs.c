@@ -287,7 +287,16 @@ static void take_config(struct mirror_round *round, const char *group,
     if (metadata_mirror_config_is_local(round_mirror(round)->spec, name)) {
         return;
     }
-    if (id == CLUSTER_CONFIGS || strcmp(owner, group) != 0) {
+    char *value = is_set ? round_text(round, from->value) : NULL;
+    bool has_names = id == CLUSTER_CONFIG_QUEUE_DEAD_TOPIC || id == CLUSTER_CONFIG_STREAMS_RACK_TAGS;
+    for (char *p = value; p != NULL && *p != '\0' && *p != ':' && !has_names; p++) {
+        *p = (char)tolower((unsigned char)*p); /* Kafka takes its words in any case */
+    }
+    /* These only tune assignments, so a value that cannot be copied must not hold up a promotion. */
+    bool is_optional = cluster_config_has_no_effect(id) || id == CLUSTER_CONFIG_STREAMS_OFFSETS_MS ||
+                       id == CLUSTER_CONFIG_STREAMS_ASSIGNOR;
+    if (id == CLUSTER_CONFIGS || strcmp(owner, group) != 0 ||
+        (is_optional && value != NULL && check_value(m, key, group, value, why) != 0)) {
         if (is_set) {
             round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
                        "the group config %.100s of \"%.200s\" is not copied: Cairn does not support it", name, group);
@@ -295,10 +304,6 @@ static void take_config(struct mirror_round *round, const char *group,
         return;
     }
     const char *here = cluster_config_named(m, id, group);
-    char *value = is_set ? round_text(round, from->value) : NULL;
-    for (char *p = value; p != NULL && *p != '\0' && *p != ':' && id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC; p++) {
-        *p = (char)tolower((unsigned char)*p); /* Kafka takes its words in any case */
-    }
     bool differs = value != NULL ? here == NULL || strcmp(here, value) != 0 : here != NULL && resets;
     if (differs && value != NULL && check_value(m, key, group, value, why) != 0) {
         round_wait(
