@@ -312,6 +312,13 @@ class Tour:
         self.judge("backup")
         s.run("config set --force bucket.url=")
 
+    def erasure(self):
+        self.s.run("config set erase.deadline.ms=30d")
+        self.b.visit("erasure")
+        self.b.shows("30 days", "on time", "Waiting for")
+        self.judge("erasure")
+        self.s.run("config set erase.deadline.ms=0")
+
     def column(self, index):
         return self.b.js("[...document.querySelectorAll('tbody tr')].map(row => row.cells[arguments[0]].innerText)", index)
 
@@ -723,7 +730,7 @@ def served_bytes(s, files):
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting schedule create_with_configs schemas lag_between_samples changes
-               commands_in_findings undelete settings share_group backup produce resend transactions mirrors nodes log_dirs dead_letters
+               commands_in_findings undelete settings share_group backup erasure produce resend transactions mirrors nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1]), str(Path(__file__).resolve().parents[1] / "integration")]
 
-from cairntest import Cairn, Cluster, check, wait_until
+from cairntest import Cairn, Cluster, check, say, wait_until
 from exactly_once import PROGRAMS, Java
 
 BUILD = Path(sys.argv[1]).resolve()
@@ -58,3 +58,4 @@ with Cluster.started(BUILD, nodes=1) as source, Cluster.started(BUILD, nodes=1) 
         Cairn(late).run(f"mirror create late --from {source.kafka_bootstrap()} --topics orders")
         Cairn(late).until("consume orders", says=str(end))
         check(kcat(late) == kept, f"a new mirror has {kcat(late)}")
+say("ok")
