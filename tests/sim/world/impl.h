@@ -101,6 +101,7 @@ struct sim_node {
     struct logger logger;
 
     bool powered;
+    bool ends_without_resets;
     bool running;
     bool paused;
     uint64_t starved_max_ns; /* see sim_node_starve() */

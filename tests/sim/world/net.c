@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/crc32c.h"
+#include "tests/sim/world/kill.h"
 
 #define SEGMENTS_MAX 4096 /* of one stream; further bytes join the last one */
 #define RETRANSMIT_MAX_NS (200 * SIM_MS)
@@ -498,7 +499,8 @@ static void point_abandon(struct sim_point *point, enum sim_end how)
 
     cut_the_future(point);
     if (!was_gone && how != SIM_END_POWER && point->error == 0) {
-        enum sim_segment_end kind = sim_rng_next(&world->rng) & 1 ? SIM_SEGMENT_FIN : SIM_SEGMENT_RST;
+        bool is_orderly = point->node->ends_without_resets || (sim_rng_next(&world->rng) & 1);
+        enum sim_segment_end kind = is_orderly ? SIM_SEGMENT_FIN : SIM_SEGMENT_RST;
         if (kind == SIM_SEGMENT_RST && (sim_rng_next(&world->rng) & 1)) {
             stream_clear(point); /* and the bytes under way are lost */
         }
@@ -529,6 +531,13 @@ void sim_net_node_ends(struct sim_node *node, enum sim_end how)
             }
         }
     }
+}
+
+void sim_node_kill_without_resets(struct sim_node *node)
+{
+    node->ends_without_resets = true;
+    sim_node_kill(node, SIM_END_KILL);
+    node->ends_without_resets = false;
 }
 
 void sim_net_loop_ends(struct sim_loop *loop)

@@ -9,6 +9,7 @@
 
 #include "node/service/service_internal.h"
 #include "proto/native/operate.pb-c.h"
+#include "tests/sim/world/kill.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define RECOVER "partition recover"
@@ -54,12 +55,12 @@ static void no_recovery_is_advised_while_a_majority_is_slow(void **state)
     assert_int_equal(door_create_topic(&d, "wide", 6, 3, &id), 0);
     door_run(&d, 5000);
     set_sync_time(2, 60000);
-    door_kill(&d, 3);
+    sim_node_kill_without_resets(d.nodes[2].machine);
     door_run(&d, 5000);
     assert_false(advises_recovery("leaderless"));
     assert_false(advises_recovery("metadata_no_quorum"));
     assert_false(advises_recovery("node_down"));
-    door_kill(&d, 2);
+    sim_node_kill_without_resets(d.nodes[1].machine);
     door_run(&d, 5000);
     assert_true(advises_recovery("leaderless"));
     assert_true(advises_recovery("metadata_no_quorum"));
