@@ -11,6 +11,7 @@
 
 #include "node/control/control_import.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/fsm/metadata/producer_ids.h"
@@ -362,7 +363,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
            a->retention.bytes == b->retention.bytes && once_rule_equal(&a->once, &b->once) &&
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
            a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
-           schedule_rules_equal(&a->schedule, &b->schedule) &&
+           schedule_rules_equal(&a->schedule, &b->schedule) && a->producer_expiry_ms == b->producer_expiry_ms &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -382,6 +383,9 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .reversal = t->mirroring.reversal,
         .own_ids = producer_ids_issued(c->metadata),
         .keeps_aborted = metadata_fsm_version(c->metadata) >= MIRROR_ABORTED_VERSION,
+        .producer_expiry_ms = metadata_fsm_version(c->metadata) >= ID_EXPIRY_VERSION
+                                  ? cluster_config_number(c->metadata, CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS)
+                                  : 0,
     };
 }
 

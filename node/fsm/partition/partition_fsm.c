@@ -178,6 +178,22 @@ int partition_take_marks(struct partition_fsm *p, const Cairn__Command__Partitio
     return 0;
 }
 
+/* A batch that came before the command must not get the age of the quiet time before it (I3). */
+static int apply_producer_age(struct partition_fsm *p, const Cairn__Command__PartitionProducerAge *c)
+{
+    struct age *age = producers_age(p->applied);
+
+    if (c->expiry_ms <= 0 || c->age_ms > INT64_MAX / 2) {
+        return ERR_MALFORMED;
+    }
+    if (c->age_ms > age->ms && (c->end == p->high_watermark || MUTANT(QUIET_TIME_AGES_NEW_BATCH))) {
+        age->ms = c->age_ms;
+    }
+    producers_set_expiry(p->applied, c->expiry_ms);
+    producers_expire(p->applied, PARTITION_PRODUCERS_MAX, p->transactions);
+    return 0;
+}
+
 static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCommand *c, const struct entry *entry)
 {
     switch (c->kind_case) {
@@ -200,6 +216,8 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
         return erasure_apply(p, c->erase, entry->index);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS:
         return erasure_take_keys(p, c->erase_keys, true);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_PRODUCER_AGE:
+        return apply_producer_age(p, c->producer_age);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW:
         return follow_apply(p, c->follow);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_RESTORED:
@@ -269,6 +287,25 @@ struct entry *partition_fsm_begin_entry(const struct transaction *begun)
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN;
     c.begin = &begin;
     return partition_command_entry(&c);
+}
+
+struct entry *producers_age_entry(int64_t expiry_ms, int64_t age_ms, int64_t end)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionProducerAge age = CAIRN__COMMAND__PARTITION_PRODUCER_AGE__INIT;
+
+    age.expiry_ms = expiry_ms;
+    age.age_ms = age_ms;
+    age.end = end;
+    c.version = 7;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_PRODUCER_AGE;
+    c.producer_age = &age;
+    return partition_command_entry(&c);
+}
+
+struct producers *partition_fsm_producer_table(const struct partition_fsm *p)
+{
+    return p->applied;
 }
 
 struct queues *partition_fsm_queues(struct partition_fsm *p)
@@ -360,7 +397,7 @@ int partition_fsm_apply(struct partition_fsm *p, const struct entry *entry)
     /* A copy can bring thousands of producers within one millisecond. */
     if (entry->time_ms > p->time_ms || follow_is_following(p)) {
         p->time_ms = entry->time_ms > p->time_ms ? entry->time_ms : p->time_ms;
-        producers_expire(p->applied, PARTITION_PRODUCER_EXPIRY_MS, PARTITION_PRODUCERS_MAX, p->transactions);
+        producers_expire(p->applied, PARTITION_PRODUCERS_MAX, p->transactions);
     }
     return 0;
 }

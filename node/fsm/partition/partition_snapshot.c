@@ -33,6 +33,9 @@ static int put_head(const struct partition_fsm *p, struct snapshot *s)
         head.bytes = p->bytes;
         head.time_ms = p->time_ms;
         head.age_ms = producers_age(p->applied)->ms;
+        if (producers_expiry_ms(p->applied) != PARTITION_PRODUCER_EXPIRY_MS) {
+            head.producer_expiry_ms = producers_expiry_ms(p->applied);
+        }
         head.compact = p->marks.end > 0 ? &compact : NULL;
         head.follow = p->follow.mode != FOLLOW_NEVER ? &follow : NULL;
         head.erase = erase.round != 0 || erase.id != 0 ? &erase : NULL;
@@ -242,6 +245,7 @@ static int take_head(struct partition_fsm *p, const Cairn__State__PartitionHead 
     p->tier.local_start = head->local_start;
     p->time_ms = head->time_ms;
     *producers_age(p->applied) = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
+    producers_set_expiry(p->applied, head->producer_expiry_ms > 0 ? head->producer_expiry_ms : 0);
     int status = head->follow != NULL ? follow_restore(p, head->follow) : 0;
     if (status == 0 && head->erase != NULL) {
         status = erasure_restore(p, head->erase);
@@ -254,8 +258,7 @@ static int take_producer(struct partition_fsm *p, const Cairn__State__Producer *
     struct producer producer = {.id = from->id, .began = from->began, .time_ms = from->time_ms, .heard_ms = from->heard_ms};
 
     if (from->id < 0 || from->epoch < INT16_MIN || from->epoch > INT16_MAX || from->n_batches == 0 ||
-        from->n_batches > PARTITION_PRODUCER_BATCHES || producers_count(p->applied) == PARTITION_PRODUCERS_MAX ||
-        producers_find(p->applied, from->id) != NULL) {
+        from->n_batches > PARTITION_PRODUCER_BATCHES || producers_find(p->applied, from->id) != NULL) {
         return ERR_MALFORMED;
     }
     producer.epoch = (int16_t)from->epoch;

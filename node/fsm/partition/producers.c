@@ -10,6 +10,7 @@
 #include "proto/base/mutant.h"
 
 #define SLOTS_MIN 8
+#define EXPIRY_STEPS_MIN 24 /* so many jumps of the clock would be needed to make a producer expire */
 
 struct slot {
     int64_t id;
@@ -25,6 +26,7 @@ struct producers {
     struct producer *oldest;
     struct producer *newest;
     struct age age;
+    int64_t expiry_ms; /* 0: the default */
 };
 
 static uint32_t first_slot(const struct producers *t, int64_t id)
@@ -96,7 +98,7 @@ void producers_clear(struct producers *t)
         p = newer;
     }
     block_free(t->slots, t->n_slots * sizeof *t->slots);
-    *t = (struct producers){.age = t->age};
+    *t = (struct producers){.age = t->age, .expiry_ms = t->expiry_ms};
 }
 
 const struct producer *producers_oldest(const struct producers *t)
@@ -240,21 +242,45 @@ struct age *producers_age(struct producers *t)
     return &t->age;
 }
 
-void producers_advance(struct producers *t, int64_t entry_ms)
+int64_t producers_expiry_ms(const struct producers *t)
 {
-    age_advance(&t->age, entry_ms);
+    return t->expiry_ms != 0 ? t->expiry_ms : PARTITION_PRODUCER_EXPIRY_MS;
 }
 
-void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max, const struct transactions *open)
+int64_t producers_step_max_ms(const struct producers *t)
+{
+    int64_t step_ms = producers_expiry_ms(t) / EXPIRY_STEPS_MIN;
+
+    return step_ms < AGE_STEP_MAX_MS && !MUTANT(SHORT_EXPIRY_BY_A_JUMP) ? step_ms : AGE_STEP_MAX_MS;
+}
+
+void producers_set_expiry(struct producers *t, int64_t expiry_ms)
+{
+    /* The age so far may include a jump of the clock that is longer than the new value. */
+    for (struct producer *p = t->oldest; p != NULL && expiry_ms < producers_expiry_ms(t); p = p->newer) {
+        p->heard_ms = t->age.ms;
+    }
+    t->expiry_ms = expiry_ms;
+}
+
+void producers_advance(struct producers *t, int64_t entry_ms)
+{
+    age_advance_at_most(&t->age, entry_ms, producers_step_max_ms(t));
+}
+
+void producers_expire(struct producers *t, uint32_t count_max, const struct transactions *open)
 {
     struct producer *p = t->oldest;
 
-    while (p != NULL && (t->age.ms - p->heard_ms > silent_max_ms || producers_count(t) > count_max)) {
+    while (p != NULL && (t->age.ms - p->heard_ms > producers_expiry_ms(t) || producers_count(t) > count_max)) {
         struct producer *newer = p->newer;
         if (transactions_offset(open, p->id) < 0) {
             producers_remove(t, p);
         }
         p = newer;
+    }
+    if (t->n_slots > SLOTS_MIN * 8 && t->count < t->n_slots / 16) {
+        (void)resize(t, t->n_slots / 8); /* without memory, it stays as it is */
     }
 }
 
@@ -265,6 +291,9 @@ uint32_t producers_count(const struct producers *t)
 
 uint32_t producers_digest(const struct producers *t, uint32_t crc)
 {
+    if (producers_expiry_ms(t) != PARTITION_PRODUCER_EXPIRY_MS) { /* otherwise, the digest of older programs */
+        crc = crc32c(crc, &t->expiry_ms, sizeof t->expiry_ms);
+    }
     for (const struct producer *p = t->oldest; p != NULL; p = p->newer) {
         int64_t words[6] = {p->id, p->epoch, p->n, p->began, p->time_ms, p->heard_ms};
         crc = crc32c(crc, words, sizeof words);

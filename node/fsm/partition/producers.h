@@ -61,12 +61,12 @@ int64_t producers_step_max_ms(const struct producers *t); /* the most that one e
 void producers_set_expiry(struct producers *t, int64_t expiry_ms);
 /* Call it for each applied entry, before its batch is noted. @entry_ms is the entry's time (node/fsm/age.h). */
 void producers_advance(struct producers *t, int64_t entry_ms);
+struct producers *partition_fsm_producer_table(const struct partition_fsm *p); /* the applied one */
 /* Make the command PartitionProducerAge. NULL: out of memory. */
 struct entry *producers_age_entry(int64_t expiry_ms, int64_t age_ms, int64_t end);
-/* Forget producers that were silent for longer than @silent_max_ms. If more than @count_max are left, forget those that were
- * silent longest.
- * Those with an @open transaction stay, or a retry would write its batch twice. */
-void producers_expire(struct producers *t, int64_t silent_max_ms, uint32_t count_max, const struct transactions *open);
+/* Forget producers that were silent for longer than their expiry. If more than @count_max are left, forget those that
+ * were silent longest. Those with an @open transaction stay, or a retry would write its batch twice. */
+void producers_expire(struct producers *t, uint32_t count_max, const struct transactions *open);
 /* The producer that was silent longest; follow ->newer for the others. NULL: there is none. */
 const struct producer *producers_oldest(const struct producers *t);
 uint32_t producers_count(const struct producers *t);

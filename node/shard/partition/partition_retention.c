@@ -4,12 +4,15 @@
  *
  * In the same way the leader says how far a partition is compacted. Such partitions are checked 16 times as often.
  *
+ * It also tells a partition without traffic how much time has passed, so that its producers expire.
+ *
  * While the shard log is nearly full, the same timer makes all groups free what they can. */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "node/fsm/partition/partition_tier.h"
+#include "node/fsm/partition/producers.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 
@@ -108,6 +111,34 @@ static struct entry *recovery_entry(struct partition *p)
     return local_start < partition_fsm_stored_end(p->fsm) ? partition_fsm_stored_entry(tier->epoch, NULL, start) : NULL;
 }
 
+/* The age that the producers' table would have if entries had told it the time since the last batch. The leader
+ * measures this with its monotonic clock, so neither a jump of the wall clock nor an outage counts (I3). */
+static int64_t quiet_age_ms(struct partition *p)
+{
+    struct partition_quiet *quiet = &p->quiet;
+    uint64_t now_ms = env_now_ms(p->replica.shard->env);
+    int64_t end = partition_fsm_high_watermark(p->fsm);
+
+    if (quiet->term != p->replica.term || (quiet->end != end && !MUTANT(QUIET_TIME_AGES_NEW_BATCH))) {
+        int64_t age_ms = producers_age(partition_fsm_producer_table(p->fsm))->ms;
+        *quiet = (struct partition_quiet){.term = p->replica.term, .end = end, .since_ms = now_ms, .age_ms = age_ms};
+    }
+    return quiet->age_ms + (int64_t)(now_ms - quiet->since_ms);
+}
+
+static bool producer_age_is_due(struct partition *p)
+{
+    struct producers *producers = partition_fsm_producer_table(p->fsm);
+
+    if (p->settings.producer_expiry_ms == 0 || !p->replica.ready) {
+        return false;
+    }
+    int64_t missed_ms = quiet_age_ms(p) - producers_age(producers)->ms;
+    return p->settings.producer_expiry_ms != producers_expiry_ms(producers) ||
+           (producers_count(producers) > 0 && missed_ms >= producers_step_max_ms(producers) &&
+            !MUTANT(QUIET_KEEPS_PRODUCERS));
+}
+
 static void check(struct partition *p)
 {
     struct retention_limits limits = p->settings.retention;
@@ -138,6 +169,9 @@ static void check(struct partition *p)
     trims = start > partition_fsm_log_start(p->fsm);
     entry = trims && p->compacted_last ? NULL : compaction_entry(p, now_ms);
     p->compacted_last = entry != NULL;
+    if (entry == NULL && !trims && producer_age_is_due(p)) {
+        entry = producers_age_entry(p->settings.producer_expiry_ms, quiet_age_ms(p), p->quiet.end);
+    }
     propose(p, entry == NULL && trims ? partition_fsm_trim_entry(start) : entry);
 }
 
@@ -185,10 +219,10 @@ static void check_replica(struct replica *r)
     }
 }
 
-static void check_compacted(struct partition *p)
+static void check_often(struct partition *p)
 {
     p->compaction_pause -= p->compaction_pause > 0;
-    if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0) {
+    if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0 || producer_age_is_due(p)) {
         partition_retention_due(p);
     }
 }
@@ -208,7 +242,7 @@ static void on_timer(struct timer *timer)
             check_replica(r);
         }
         if (r->kind == &partition_kind) {
-            check_compacted(container_of(r, struct partition, replica));
+            check_often(container_of(r, struct partition, replica));
         }
     }
     start_timer(shard);

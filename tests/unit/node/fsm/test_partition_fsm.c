@@ -11,6 +11,7 @@
 #include "node/fsm/age.h"
 #include "node/fsm/partition/batch_index.h"
 #include "node/fsm/partition/partition_fsm.h"
+#include "node/fsm/partition/producers.h"
 #include "node/fsm/partition/transactions.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_marker.h"
@@ -249,6 +250,38 @@ static void producers_expire_by_entry_time_alone(void **state)
     assert_int_equal(partition_fsm_producers(log->fsm), 1);
     assert_int_equal(judge(log, 9, 0, 5, 1, &offset), PARTITION_EARLIER_MISSING);
     assert_int_equal(judge(log, 9, 0, 0, 1, &offset), PARTITION_APPEND); /* begins anew */
+}
+
+/* Returns the number of producers that are left. The state goes through a snapshot. */
+static uint32_t pass_quietly(struct log *log, int64_t expiry_ms, int64_t ms, int64_t end)
+{
+    int64_t age_ms = producers_age(partition_fsm_producer_table(log->fsm))->ms;
+    struct entry *entry = producers_age_entry(expiry_ms, age_ms + ms, end);
+
+    entry->index = ++log->index;
+    entry->term = 1;
+    entry->time_ms = log->time_ms;
+    assert_int_equal(apply(log, entry), 0);
+    entry_release(entry);
+    partition_fsm_free(check_snapshot(&partition_fsm_kind, log->fsm));
+    return partition_fsm_producers(log->fsm);
+}
+
+static void producers_expire_by_the_configured_quiet_time(void **state)
+{
+    const int64_t day_ms = PARTITION_PRODUCER_EXPIRY_MS;
+    struct log *log = *state;
+
+    for (int64_t i = 0; i < 1000; i++) {
+        assert_int_equal(apply_batch(log, i, i, 0, 0, 1), 0);
+    }
+    assert_int_equal(pass_quietly(log, day_ms, 9 * day_ms, 999), 1000); /* a batch came first */
+    assert_int_equal(pass_quietly(log, 3 * day_ms, 2 * day_ms, 1000), 1000);
+    assert_int_equal(pass_quietly(log, 600000, 0, 1000), 1000); /* a lower value counts from now */
+    assert_int_equal(pass_quietly(log, 600000, 600000, 1000), 1000);
+    assert_int_equal(apply_batch(log, 1000, 7, 0, 1, 1), 0);
+    assert_int_equal(pass_quietly(log, 600000, 1, 1001), 1);
+    assert_true(partition_fsm_knows_producer(log->fsm, 7));
 }
 
 static void a_producer_with_an_open_transaction_does_not_expire(void **state)
@@ -840,6 +873,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_in_flight_is_judged_against_and_dies_at_step_down, setup, teardown),
         cmocka_unit_test_setup_teardown(a_producer_with_an_open_transaction_does_not_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(producers_expire_by_entry_time_alone, setup, teardown),
+        cmocka_unit_test_setup_teardown(producers_expire_by_the_configured_quiet_time, setup, teardown),
         cmocka_unit_test_setup_teardown(a_gap_behind_a_refused_batch_is_not_the_producers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_holds_no_gap_against_anybody, setup, teardown),
         cmocka_unit_test_setup_teardown(a_forgotten_producer_goes_on_where_it_was, setup, teardown),
