@@ -121,6 +121,8 @@ static void add_cluster_settings(struct builder *l)
         enum topic_config_type type;
     } settings[] = {
         {CLUSTER_CONFIG_TRANSACTION_TIMEOUT_MAX_MS, TOPIC_CONFIG_INT},
+        {CLUSTER_CONFIG_TRANSACTIONAL_ID_EXPIRY_MS, TOPIC_CONFIG_INT},
+        {CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS, TOPIC_CONFIG_INT},
         {CLUSTER_CONFIG_GROUPS_SESSION_MS, TOPIC_CONFIG_INT},
         {CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS, TOPIC_CONFIG_INT},
         {CLUSTER_CONFIG_GROUPS_MIGRATION, TOPIC_CONFIG_STRING},
@@ -144,8 +146,6 @@ static void add_coordinators(struct builder *l)
     add_number(l, "offset.metadata.max.bytes", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, CONSUMER_COMMIT_METADATA_MAX);
     add_number(l, "offsets.retention.check.interval.ms", TOPIC_CONFIG_LONG, KAFKA_SOURCE_DEFAULT,
                CONSUMER_EXPIRE_EVERY_MS);
-    add_number(l, "producer.id.expiration.ms", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, PARTITION_PRODUCER_EXPIRY_MS);
-    add_number(l, "transactional.id.expiration.ms", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, TXN_EXPIRY_MS);
     if (first == NULL) {
         return;
     }

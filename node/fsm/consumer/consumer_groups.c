@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/consumer/consumer_state.h"
 #include "proto/base/crc32c.h"
@@ -421,6 +422,9 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
         return txns_save(f->txns, c->save_transaction, entry->time_ms, f->age.ms);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION:
         txns_forget(f->txns, c->forget_transaction->id);
+        if (c->forget_transaction->early_ms > 0) {
+            txns_note_eviction(f->txns, f->age.ms + MIN(c->forget_transaction->early_ms, INT32_MAX));
+        }
         return 0;
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_ENABLE_OFFSETS_LOG:
         offsets_log_enable(f);
@@ -501,6 +505,10 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
          command->save_transaction->n_reserved_partitions + command->save_transaction->n_reserved_groups > 0)) {
         command->version = 10;
     }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION &&
+        command->forget_transaction->early_ms != 0) {
+        command->version = 10;
+    }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;
@@ -549,6 +557,12 @@ const struct list *consumer_groups_groups(const struct consumer_groups *f)
 uint32_t consumer_groups_count(const struct consumer_groups *f)
 {
     return (uint32_t)HASH_COUNT(f->table);
+}
+
+bool consumer_groups_can_expire(const struct consumer_groups *f)
+{
+    return f->table != NULL || !list_empty(&f->log.tombstones) ||
+           ((txns_count(f->txns) > 0 || txns_evicted_until(f->txns) > f->age.ms) && !MUTANT(QUIET_KEEPS_TXN_IDS));
 }
 
 static uint32_t digest_blob(uint32_t crc, const struct blob *blob)

@@ -34,6 +34,7 @@ static int put_head(const struct consumer_groups *f, struct snapshot *s)
     head.erase_round = f->erase_round;
     head.time_ms = f->age.entry_ms;
     head.age_ms = f->age.ms;
+    head.evicted_until_ms = txns_evicted_until(f->txns);
     head.offsets_log = f->log.enabled;
     head.offsets_log_end = f->log.end;
     head.offsets_log_names_index = f->log.names_index;
@@ -301,6 +302,7 @@ static int take_head(struct consumer_groups *f, const Cairn__State__ConsumerGrou
     f->index = head->index;
     f->erase_round = head->erase_round;
     f->age = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
+    txns_note_eviction(f->txns, head->evicted_until_ms);
     f->log.enabled = head->offsets_log;
     f->log.end = head->offsets_log_end;
     f->log.names_index = head->offsets_log_names_index;

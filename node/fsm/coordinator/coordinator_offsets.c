@@ -458,7 +458,7 @@ void coordinator_expire(struct coordinator *c)
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ConsumerGroupExpire expire = CAIRN__COMMAND__CONSUMER_GROUP_EXPIRE__INIT;
     char **spared;
-    if (consumer_groups_count(c->fsm) == 0) {
+    if (!consumer_groups_can_expire(c->fsm)) { /* without traffic, only this command tells it the time */
         return;
     }
     spared = calloc(CONSUMER_EXPIRE_SPARED_MAX, sizeof spared[0]);

@@ -68,6 +68,7 @@ static const char *check_txn(const struct txn *t, bool open)
 const char *txns_check(const struct txns *txns)
 {
     uint32_t n_open = 0;
+    uint32_t n_listed = 0;
 
     for (const struct txn *t = txns_next(txns, NULL); t != NULL; t = txns_next(txns, t)) {
         bool open = t->state == TXN_ONGOING || txn_is_decided(t);
@@ -79,13 +80,17 @@ const char *txns_check(const struct txns *txns)
             return "a transactional id cannot be found";
         }
         /* Partitions know only the producer id, so the markers of one would end the transaction of the other. */
-        for (const struct txn *other = txns_next(txns, t); other != NULL; other = txns_next(txns, other)) {
-            if (other->producer_id == t->producer_id) {
-                return "two transactional ids have the same producer id";
-            }
+        if (txns_find_producer(txns, t->producer_id) != t) {
+            return "two transactional ids have the same producer id";
+        }
+        if (txn_has_rolled(t) && txns_find_producer(txns, t->previous_id) != t) {
+            return "a transactional id cannot be found by its previous producer id";
         }
         n_open += open;
     }
+    for (const struct txn *t = txns_next_open(txns, NULL); t != NULL; t = txns_next_open(txns, t)) {
+        n_listed++;
+    }
     /* While it is 0, nobody looks for timeouts or missing markers. */
-    return n_open == txns_open(txns) ? NULL : "the count of open transactions is wrong";
+    return n_open == txns_open(txns) && n_open == n_listed ? NULL : "the count of open transactions is wrong";
 }

@@ -113,6 +113,11 @@ static void judge_init(const struct txn *now, const struct txn_request *r, struc
 {
     bool names_epoch = r->producer_id >= 0;
 
+    /* Only the evicted state could tell whether another producer has fenced this one. */
+    if (now == NULL && names_epoch && r->maybe_evicted && !MUTANT(EVICTION_UNFENCES)) {
+        v->error = ERR_PRODUCER_FENCED;
+        return;
+    }
     if (now == NULL) {
         init_new(r, v);
         return;
@@ -393,8 +398,9 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
     case TXN_EXPIRED:
         judge_expired(now, r, v);
         return;
-    case TXN_FORGET:
-        v->forget = now != NULL && now->state != TXN_ONGOING && !txn_is_decided(now);
+    case TXN_FORGET: /* unless it was used after the sweep */
+        v->forget = now != NULL && now->state != TXN_ONGOING && !txn_is_decided(now) &&
+                    ((has_present_epoch(now, r) && now->number == r->number) || MUTANT(TXN_ID_FORGOTTEN_EARLY));
         return;
     case TXN_DESCRIBE:
         v->error = now == NULL ? ERR_NOT_FOUND : 0;

@@ -8,15 +8,22 @@
 #include <uthash.h>
 
 #include "proto/base/crc32c.h"
+#include "proto/base/list.h"
 
 struct item {
     struct txn txn;
+    struct list link; /* in txns.opened or txns.rolled, or in neither */
     UT_hash_handle hh;
+    UT_hash_handle by_producer;
 };
 
 struct txns {
     struct item *table;
+    struct item *by_producer;
+    struct list opened; /* ongoing or decided */
+    struct list rolled; /* the others with txn_has_rolled() */
     uint32_t open;
+    int64_t evicted_until_ms;
 };
 
 const char *txn_state_name(enum txn_state state)
@@ -205,14 +212,39 @@ void txn_command(const struct txn *t, Cairn__Command__TransactionSave *c)
 
 struct txns *txns_new(void)
 {
-    return calloc(1, sizeof(struct txns));
+    struct txns *t = calloc(1, sizeof *t);
+
+    if (t != NULL) {
+        list_init(&t->opened);
+        list_init(&t->rolled);
+    }
+    return t;
+}
+
+static void unindex_item(struct txns *t, struct item *item)
+{
+    assert(t->open > 0 || !is_open(&item->txn));
+    t->open -= is_open(&item->txn);
+    list_remove(&item->link);
+    if (item->by_producer.tbl != NULL) {
+        HASH_DELETE(by_producer, t->by_producer, item);
+    }
+}
+
+static int index_item(struct txns *t, struct item *item)
+{
+    t->open += is_open(&item->txn);
+    if (is_open(&item->txn) || txn_has_rolled(&item->txn)) {
+        list_push_back(is_open(&item->txn) ? &t->opened : &t->rolled, &item->link);
+    }
+    HASH_ADD(by_producer, t->by_producer, txn.producer_id, sizeof item->txn.producer_id, item);
+    return item->by_producer.tbl == NULL ? ERR_NOMEM : 0;
 }
 
 static void remove_item(struct txns *t, struct item *item)
 {
-    assert(t->open > 0 || !is_open(&item->txn));
+    unindex_item(t, item);
     HASH_DEL(t->table, item);
-    t->open -= is_open(&item->txn);
     clear_parts(&item->txn);
     free(item->txn.id);
     free(item);
@@ -251,6 +283,42 @@ const struct txn *txns_next(const struct txns *t, const struct txn *before)
     return item == NULL ? NULL : &item->txn;
 }
 
+const struct txn *txns_next_open(const struct txns *t, const struct txn *before)
+{
+    struct list *next = before == NULL ? t->opened.next : ((const struct item *)(const void *)before)->link.next;
+    return next == &t->opened ? NULL : &list_entry(next, struct item, link)->txn;
+}
+
+static const struct txn *find_previous(const struct list *items, int64_t producer_id)
+{
+    list_for_each (pos, items) {
+        const struct txn *txn = &list_entry(pos, struct item, link)->txn;
+        if (txn_has_rolled(txn) && txn->previous_id == producer_id) {
+            return txn;
+        }
+    }
+    return NULL;
+}
+
+const struct txn *txns_find_producer(const struct txns *t, int64_t producer_id)
+{
+    struct item *item;
+
+    HASH_FIND(by_producer, t->by_producer, &producer_id, sizeof producer_id, item);
+    const struct txn *txn = item != NULL ? &item->txn : find_previous(&t->opened, producer_id);
+    return txn != NULL ? txn : find_previous(&t->rolled, producer_id);
+}
+
+int64_t txns_evicted_until(const struct txns *t)
+{
+    return t->evicted_until_ms;
+}
+
+void txns_note_eviction(struct txns *t, int64_t until_ms)
+{
+    t->evicted_until_ms = until_ms > t->evicted_until_ms ? until_ms : t->evicted_until_ms;
+}
+
 uint32_t txns_count(const struct txns *t)
 {
     return (uint32_t)HASH_COUNT(t->table);
@@ -284,7 +352,7 @@ static uint32_t digest_one(const struct txn *t)
 
 uint32_t txns_digest(const struct txns *t)
 {
-    uint32_t sum = 0;
+    uint32_t sum = (uint32_t)t->evicted_until_ms;
     for (const struct txn *txn = txns_next(t, NULL); txn != NULL; txn = txns_next(t, txn)) {
         sum += digest_one(txn);
     }
@@ -308,6 +376,7 @@ static int add(struct txns *t, const char *id, struct item **out)
         free(item);
         return ERR_NOMEM;
     }
+    list_init(&item->link);
     *out = item;
     return 0;
 }
@@ -337,7 +406,7 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         return rv;
     }
     txn = &item->txn;
-    t->open -= is_open(txn);
+    unindex_item(t, item);
     clear_parts(txn);
     *txn = (struct txn){
         .id = txn->id,
@@ -358,9 +427,7 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         .groups = parts.groups,
         .reserved = parts.reserved,
     };
-    t->open += is_open(txn);
-    assert(t->open <= txns_count(t));
-    return 0;
+    return index_item(t, item);
 }
 
 int txns_save(struct txns *t, const Cairn__Command__TransactionSave *c, int64_t time_ms, int64_t age_ms)

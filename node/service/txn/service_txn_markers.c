@@ -1,6 +1,8 @@
 /* Writes the markers of decided transactions, until every partition and consumer group has them. */
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/service_internal.h"
 #include "node/service/txn/service_txn.h"
 #include "node/service/txn/service_txn_client.h"
@@ -207,7 +209,7 @@ static void probe(struct task *parent, struct txn *txn)
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
 
-/* A transaction that is marked or was open for too long, or an id that was not used for a week. */
+/* A transaction that is marked or was open for too long, or an id that has expired or is evicted. */
 struct due {
     struct service_txn txn;
     struct txn *of;
@@ -235,6 +237,7 @@ void service_txn_end_due(struct service *s, struct txn *txn)
     due->txn.op.request.producer_id = txn->producer_id;
     due->txn.op.request.epoch = txn->epoch;
     due->txn.op.request.number = txn->number;
+    due->txn.op.request.early_ms = txn->early_ms;
     due->txn.done = due_done;
     service_txn(s, &ctx, &due->txn);
 }
@@ -252,9 +255,16 @@ static void release_sweep(void *data)
 void txn_read_coordinator(struct task *t, uint64_t group, bool all, task_cb *cb)
 {
     struct txn_sweep *sweep = task_own(t, task_alloc(t, 1, sizeof *sweep), release_sweep);
+    const struct metadata_fsm *m = service_metadata(t->service);
 
     if (sweep != NULL) {
         *sweep = (struct txn_sweep){.op.run = txn_sweep_run, .group = group, .all = all};
+        sweep->expiry_ms = cluster_config_number(m, CLUSTER_CONFIG_TRANSACTIONAL_ID_EXPIRY_MS);
+        /* A producer may repeat its commit for as long as its transaction could have stayed open. */
+        if (metadata_fsm_version(m) >= ID_EXPIRY_VERSION) {
+            sweep->evict_after_ms =
+                MAX(TXN_EVICT_AFTER_MS, cluster_config_number(m, CLUSTER_CONFIG_TRANSACTION_TIMEOUT_MAX_MS));
+        }
         task_on_shard(t, group, &sweep->op, cb);
     }
 }

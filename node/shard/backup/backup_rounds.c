@@ -103,7 +103,7 @@ static void list_commits(struct backup_rounds *r, const struct replica *replica)
         return;
     }
     r->commits = commits;
-    for (const struct txn *txn = txns_next(txns, NULL); txn != NULL; txn = txns_next(txns, txn)) {
+    for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
         if (txn->state == TXN_PREPARE_COMMIT) {
             commits[r->n_commits++] = (struct point_commit){txn->producer_id, txn->number};
         }

@@ -4,13 +4,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "node/fsm/age.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 
 #define MARKERS_AGAIN_MS 30000 /* after this time somebody else may write the markers */
-#define FORGET_EVERY_MS 600000
+#define SCAN_EVERY_MS 600000   /* for unused ids; more often with a short expiry, ... */
+#define SCAN_CROWDED_MS 5000   /* ... and while ids are evicted */
+#define FORGET_MAX 1000u       /* ids in one sweep */
+#define OFFSETS_LIVE_MS 86400000 /* no request is under way for so long */
 
 /* What a leader remembers of a transactional id, or of a producer's offsets for a consumer group. */
 struct live {
@@ -20,6 +25,7 @@ struct live {
     uint64_t seen_ms;    /* ... since then; its timeout begins here */
     uint64_t writing_ms; /* when the markers were given to somebody; 0: not yet */
     int64_t marked;      /* the number of the last transaction whose markers are all written */
+    uint64_t used_ms;    /* when its producer was last heard of */
     /* Reserved parts (node/fsm/txn/README.md) */
     bool exact;           /* no earlier leader can have added parts that this one does not know */
     struct txn *unsaved;  /* the open transaction, if it has parts that are stored only as reserved ones */
@@ -43,8 +49,9 @@ struct txn_coordinator {
     struct list held;      /* struct txn_op: wait for a change of their id */
     struct list savings;   /* struct saving */
     uint64_t age_min;      /* older connections were made before this leadership */
-    uint64_t lead_ms;      /* when it began */
-    uint64_t forget_at_ms; /* when to look for unused ids */
+    uint64_t lead_ms;      /* when this leadership began */
+    uint64_t scanned_ms;   /* when the unused ids were last looked at, ... */
+    bool scans_again;      /* ... and that found more than one sweep takes */
     bool holds_commits;    /* because the shard is paused */
 };
 
@@ -175,6 +182,7 @@ static bool is_newest(const struct txn_coordinator *c, struct live *l, uint64_t 
         return false;
     }
     l->age = age > l->age ? age : l->age;
+    l->used_ms = now_ms(c);
     return true;
 }
 
@@ -201,6 +209,7 @@ void txn_coordinator_renew(struct txn_coordinator *c, const char *group, int64_t
     l = live_of(c, key);
     if (l != NULL) {
         l->age = shards_next_age(c->replica->shard->set);
+        l->used_ms = now_ms(c);
     }
 }
 
@@ -291,6 +300,7 @@ static void saved(struct group_proposal *proposal, int status)
         l->exact = status == 0;
         txn_free(l->unsaved);
         l->unsaved = NULL;
+        l->used_ms = now_ms(c);
     }
     if (status != 0 || c == NULL) {
         /* It may have been saved nevertheless. The client asks the next coordinator, and gets the true answer. */
@@ -330,6 +340,7 @@ static int propose(struct txn_coordinator *c, struct txn_op *op, struct txn_verd
 
     if (v->forget) {
         forget.id = (char *)(uintptr_t)op->request.id;
+        forget.early_ms = op->request.early_ms;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION;
         command.forget_transaction = &forget;
     } else {
@@ -438,6 +449,7 @@ static void act(struct txn_coordinator *c, struct txn_op *op, const struct list 
         room = state_for(c, txn, &op->request);
         txn = &room;
     }
+    op->request.maybe_evicted = txns_evicted_until(txns_of(c)) > consumer_groups_time(c->replica->fsm);
     txn_judge(txn, &op->request, &v);
     if (v.save && txn != NULL && l != NULL && !l->busy && !txn_reserves(txn, &op->request)) {
         list_for_each (pos, behind) {
@@ -539,14 +551,10 @@ static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struc
     return now_ms(c) - l->seen_ms > (uint64_t)txn->timeout_ms;
 }
 
-static bool is_due(struct txn_coordinator *c, const struct txn *txn, bool unused)
+static bool is_due(struct txn_coordinator *c, const struct txn *txn)
 {
-    struct live *l;
+    struct live *l = live_of(c, txn->id);
 
-    if (txn->state != TXN_ONGOING && !txn_is_decided(txn)) {
-        return unused && consumer_groups_time(c->replica->fsm) - txn->changed_ms > TXN_EXPIRY_MS;
-    }
-    l = live_of(c, txn->id);
     if (l == NULL || l->busy) {
         return false;
     }
@@ -571,13 +579,14 @@ static void end_holds(struct txn_coordinator *c)
     }
 }
 
-static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked)
+static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int64_t early_ms)
 {
     sweep->txns[sweep->n] = txn_copy(txn);
     if (sweep->txns[sweep->n] == NULL) {
         sweep->error = ERR_NOMEM;
         return;
     }
+    sweep->txns[sweep->n]->early_ms = early_ms;
     sweep->txns[sweep->n++]->marked = marked;
 }
 
@@ -588,15 +597,16 @@ static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, con
     struct live *l = find_live(c, stored->id);
     struct txn most = state_after(c, stored, true);
 
-    most.presumed = consumer_groups_time(c->replica->fsm) - stored->changed_ms <= TXN_EXPIRY_MS;
+    most.presumed =
+        consumer_groups_time(c->replica->fsm) - stored->changed_ms <= MAX(sweep->expiry_ms, most.timeout_ms);
     if (l->busy || (most.presumed && (now_ms(c) < l->probe_at_ms || MUTANT(RESERVED_NOT_PROBED)))) {
         return;
     }
     l->probe_at_ms = now_ms(c) + (now_ms(c) - c->lead_ms);
-    add(sweep, &most, false);
+    add(sweep, &most, false, 0);
 }
 
-static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored, bool unused)
+static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
 {
     const struct live *l = find_live(c, stored->id);
     struct txn txn = txn_coordinator_state(c, stored, false);
@@ -605,11 +615,102 @@ static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const
     if (marked && is_inherited(c, stored) && txn.state != TXN_ONGOING) {
         add_presumed(c, sweep, stored);
     } else if (marked && !is_inherited(c, stored)) {
-        if (is_due(c, stored, unused)) {
-            add(sweep, stored, true);
+        if (is_due(c, stored)) {
+            add(sweep, stored, true, 0);
         }
-    } else if (is_due(c, &txn, unused)) {
-        add(sweep, &txn, false);
+    } else if (is_due(c, &txn)) {
+        add(sweep, &txn, false, 0);
+    }
+}
+
+/* For how long the id has certainly not been used. The replicated age also covers earlier leaderships, but one of its
+ * steps may be a jump of the clock. */
+static int64_t unused_ms(const struct txn_coordinator *c, const struct txn *txn)
+{
+    const struct live *l = find_live(c, txn->id);
+    uint64_t since_ms = MAX(c->lead_ms, l != NULL ? l->used_ms : 0);
+    int64_t age_ms = consumer_groups_time(c->replica->fsm) - txn->changed_ms;
+
+    return MAX((int64_t)(now_ms(c) - since_ms), age_ms - (MUTANT(TXN_ID_FORGOTTEN_EARLY) ? 0 : AGE_STEP_MAX_MS));
+}
+
+struct unused {
+    const struct txn *txn;
+    int64_t ms;
+    int rank; /* 0: it has expired; 1: it had at most one transaction; 2: its producer is more likely to return */
+};
+
+static int by_rank_and_age(const void *a, const void *b)
+{
+    const struct unused *x = a;
+    const struct unused *y = b;
+
+    if (x->rank != y->rank) {
+        return x->rank - y->rank;
+    }
+    if (x->ms != y->ms) {
+        return x->ms > y->ms ? -1 : 1;
+    }
+    return (x->txn->producer_id > y->txn->producer_id) - (x->txn->producer_id < y->txn->producer_id);
+}
+
+/* Add the ids that have expired. While the table is nearly full, add the oldest finished ones too. */
+static void add_unused(struct txn_coordinator *c, struct txn_sweep *sweep, bool crowded)
+{
+    struct unused *all = malloc((txns_count(txns_of(c)) + 1) * sizeof *all);
+    uint32_t n = 0;
+
+    if (all == NULL) {
+        sweep->error = ERR_NOMEM;
+        return;
+    }
+    for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
+        int64_t ms = txn->state == TXN_ONGOING || txn_is_decided(txn) ? 0 : unused_ms(c, txn);
+        if (ms > sweep->expiry_ms) {
+            all[n++] = (struct unused){txn, ms, 0};
+        } else if (crowded && ms > sweep->evict_after_ms) {
+            all[n++] = (struct unused){txn, ms, txn->number <= 1 ? 1 : 2};
+        }
+    }
+    qsort(all, n, sizeof *all, by_rank_and_age);
+    for (uint32_t i = 0; i < MIN(n, FORGET_MAX); i++) {
+        add(sweep, all[i].txn, false, all[i].rank == 0 ? 0 : sweep->expiry_ms - all[i].ms + 1);
+    }
+    if (n > 0 && all[MIN(n, FORGET_MAX) - 1].rank != 0) {
+        log_event(c->replica->shard->env->logger, LOG_WARN, "transactional_ids_evicted",
+                  "group=%llu ids=%u text=\"the coordinator is nearly full: lower transactional.id.expiration.ms\"",
+                  (unsigned long long)c->replica->id, MIN(n, FORGET_MAX));
+    }
+    c->scans_again = n > FORGET_MAX;
+    free(all);
+}
+
+static void forget_old_offsets_keys(struct txn_coordinator *c)
+{
+    struct live *l;
+    struct live *next;
+
+    HASH_ITER (hh, c->table, l, next) {
+        if (l->key[0] == '\n' && now_ms(c) - l->used_ms > OFFSETS_LIVE_MS) {
+            HASH_DEL(c->table, l);
+            free(l);
+        }
+    }
+}
+
+static void add_due(struct txn_coordinator *c, struct txn_sweep *sweep)
+{
+    const struct txns *txns = txns_of(c);
+    bool crowded = sweep->evict_after_ms != 0 && txns_count(txns) >= TXNS_EVICT_FROM;
+    uint64_t pause_ms = MIN((uint64_t)sweep->expiry_ms / 16, crowded ? SCAN_CROWDED_MS : SCAN_EVERY_MS);
+
+    for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
+        add_if_due(c, sweep, txn);
+    }
+    if (c->scans_again || now_ms(c) - c->scanned_ms >= pause_ms) {
+        c->scanned_ms = now_ms(c);
+        add_unused(c, sweep, crowded);
+        forget_old_offsets_keys(c);
     }
 }
 
@@ -618,7 +719,6 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     struct txn_sweep *sweep = container_of(op, struct txn_sweep, op);
     struct coordinator_replica *r = coordinator_replica_find(shard, sweep->group);
     struct txn_coordinator *c;
-    bool unused;
 
     sweep->txns = NULL;
     sweep->n = 0;
@@ -632,22 +732,17 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     sweep->term = c->replica->term;
     sweep->age_min = c->age_min;
     end_holds(c);
-    unused = now_ms(c) >= c->forget_at_ms;
-    if (sweep->all || unused || txns_open(txns_of(c)) > 0) {
-        sweep->txns = malloc((txns_count(txns_of(c)) + 1) * sizeof *sweep->txns);
-        sweep->error = sweep->txns == NULL ? ERR_NOMEM : 0;
-    }
-    for (const struct txn *txn = txns_next(txns_of(c), NULL); sweep->txns != NULL && txn != NULL;
-         txn = txns_next(txns_of(c), txn)) {
-        if (sweep->all) {
+    size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : txns_open(txns_of(c)) + FORGET_MAX;
+    sweep->txns = malloc(n_max * sizeof *sweep->txns);
+    if (sweep->txns == NULL) {
+        sweep->error = ERR_NOMEM;
+    } else if (!sweep->all) {
+        add_due(c, sweep);
+    } else {
+        for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
             struct txn present = txn_coordinator_state(c, txn, false);
-            add(sweep, &present, false);
-        } else {
-            add_if_due(c, sweep, txn, unused);
+            add(sweep, &present, false, 0);
         }
-    }
-    if (unused && !sweep->all) {
-        c->forget_at_ms = now_ms(c) + FORGET_EVERY_MS;
     }
     shard_op_complete(op);
 }
@@ -678,8 +773,7 @@ void txn_coordinator_free(struct txn_coordinator *c)
 void txn_coordinator_lead(struct txn_coordinator *c)
 {
     c->age_min = shards_next_age(c->replica->shard->set);
-    c->lead_ms = now_ms(c);
-    c->forget_at_ms = now_ms(c) + FORGET_EVERY_MS;
+    c->lead_ms = c->scanned_ms = now_ms(c);
 }
 
 void txn_coordinator_step_down(struct txn_coordinator *c)

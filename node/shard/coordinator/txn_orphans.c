@@ -60,16 +60,6 @@ void txn_lookup_run(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
-static const struct txn *find_producer(const struct txns *all, int64_t producer_id)
-{
-    for (const struct txn *t = txns_next(all, NULL); t != NULL; t = txns_next(all, t)) {
-        if (t->producer_id == producer_id || (txn_has_rolled(t) && t->previous_id == producer_id)) {
-            return t;
-        }
-    }
-    return NULL;
-}
-
 /* In a chain, a partition opens the next transaction while the coordinator still has the decided one. */
 static enum txn_fate fate_of(const struct txn *t, const struct txn_inquiry *q)
 {
@@ -92,7 +82,7 @@ static void confirmed(struct group_barrier *barrier, int status)
     q->error = status != 0 ? status : coordinator_replica_check(coordinator_replica_find(q->op.shard, q->group));
     if (q->error == 0) {
         struct coordinator_replica *r = coordinator_replica_find(q->op.shard, q->group);
-        const struct txn *t = find_producer(consumer_groups_txns(coordinator_replica_state(r)), q->producer_id);
+        const struct txn *t = txns_find_producer(consumer_groups_txns(coordinator_replica_state(r)), q->producer_id);
         struct txn present;
         if (t != NULL) {
             present = txn_coordinator_state(coordinator_replica_txns(r), t, q->number > t->number);

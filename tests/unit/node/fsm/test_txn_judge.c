@@ -147,6 +147,18 @@ static void a_producer_that_timed_out_is_fenced_by_its_successor(void **state)
     assert_int_equal(ask(TXN_INIT, OLD_ID, 5, false, 0), ERR_PRODUCER_FENCED);
 }
 
+static void an_id_that_was_used_after_the_sweep_is_not_forgotten(void **state)
+{
+    struct txn_request r = {.verb = TXN_FORGET, .id = "a", .producer_id = OLD_ID, .epoch = 5};
+    struct txn_verdict v;
+
+    for (int16_t epoch = 5; epoch <= 6; epoch++) {
+        given(TXN_EMPTY, epoch);
+        txn_judge(now(), &r, &v);
+        assert_int_equal(v.forget, epoch == 5);
+    }
+}
+
 #define EXPECT_BROKEN(field, value, words) EXPECT_BROKEN_IN(txns_check(txns), field, value, words)
 
 static void broken_transactions_are_found(void **state)
@@ -182,6 +194,7 @@ int main(void)
         cmocka_unit_test(a_chained_commit_begins_the_next_transaction),
         cmocka_unit_test(a_producer_goes_on_after_a_timeout),
         cmocka_unit_test(a_producer_that_timed_out_is_fenced_by_its_successor),
+        cmocka_unit_test(an_id_that_was_used_after_the_sweep_is_not_forgotten),
         cmocka_unit_test(broken_transactions_are_found),
     };
     int failed;
