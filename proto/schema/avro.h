@@ -100,7 +100,7 @@ int avro_decode(const struct avro *a, const void *bytes, size_t size, enum schem
 bool avro_reads_both_ways(const struct avro *a, const void *bytes, size_t size, enum schema_view view);
 int avro_encode(const struct avro *a, const char *text, size_t size, enum schema_view view, char **out,
                 size_t *out_size, size_t *steps, char *errmsg) MUST_USE; /* adds its work to *@steps */
-bool avro_check(const struct avro *a, const uint8_t *bytes, size_t size, struct schema_fault *fault);
+bool avro_check(const struct avro *a, const struct schema_record *record, struct schema_fault *fault);
 /* Whether avro_encode() would take @text, the JSON of a value in @branch of the union @t, for another value unless it
  * is wrapped in the name of its type. Adds its work to *@steps, and is true once that exceeds the limit. */
 bool avro_needs_wrapping(const struct avro_type *t, uint32_t branch, const char *text, size_t size, size_t *steps);

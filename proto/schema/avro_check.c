@@ -1,6 +1,7 @@
 /* Checks an Avro record against its schema, without building anything. */
 #include "proto/schema/avro.h"
 #include "proto/base/utf8.h"
+#include "proto/schema/record_limits.h"
 
 /* Values can take no bytes at all. So the work is limited by the record's size. */
 #define STEPS_MIN 256u
@@ -9,6 +10,7 @@
 struct walk {
     struct cursor from;
     size_t steps_left;
+    struct record_budget *budget;
     struct schema_fault *fault;
 };
 
@@ -96,18 +98,19 @@ static bool check_kind(struct walk *w, const struct avro_type *t, unsigned depth
 
 static bool check_value(struct walk *w, const struct avro_type *t, unsigned depth)
 {
-    if (depth == AVRO_RECORD_DEPTH_MAX || w->steps_left-- == 0) {
+    if (depth == AVRO_RECORD_DEPTH_MAX || w->steps_left-- == 0 ||
+        (w->steps_left % AVRO_VALUES_PER_STEP == 0 && !record_budget_spend(w->budget, 1))) {
         return fail(w, "values are nested too deep, or too many of them are empty");
     }
     return check_kind(w, t, depth + 1) && (!cursor_failed(&w->from) || fail(w, "the record ends too early"));
 }
 
-bool avro_check(const struct avro *a, const uint8_t *bytes, size_t size, struct schema_fault *fault)
+bool avro_check(const struct avro *a, const struct schema_record *record, struct schema_fault *fault)
 {
-    struct walk w = {.steps_left = STEPS_MIN + STEPS_PER_BYTE * size, .fault = fault};
+    struct walk w = {.steps_left = STEPS_MIN + STEPS_PER_BYTE * record->size, .budget = record->budget, .fault = fault};
     if (avro_is_bare_bytes(a)) {
         return true;
     }
-    cursor_init(&w.from, bytes, size);
+    cursor_init(&w.from, record->bytes, record->size);
     return check_value(&w, a->root, 0) && (cursor_left(&w.from) == 0 || fail(&w, "bytes follow after the last field"));
 }

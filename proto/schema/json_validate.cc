@@ -628,7 +628,7 @@ size_t json_validate_steps(void)
     return json_adapter::steps_taken;
 }
 
-json_verdict json_validate(const json_validator *v, const char *text, size_t size, char *errmsg)
+json_verdict json_validate(const json_validator *v, const char *text, size_t size, record_budget *budget, char *errmsg)
 {
     constexpr size_t FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
     json_error_t error;
@@ -643,6 +643,9 @@ json_verdict json_validate(const json_validator *v, const char *text, size_t siz
         snprintf(errmsg, ERRMSG_SIZE, "invalid JSON at column %d: %s", error.column, error.text);
         return JSON_INVALID;
     }
+    json_adapter::budget = budget;
+    std::unique_ptr<record_budget, void (*)(record_budget *)> borrowed(
+        budget, [](record_budget *) { json_adapter::budget = nullptr; });
     try {
         return judge(v, value.get(), size, errmsg);
     } catch (const std::bad_alloc &) {

@@ -11,6 +11,7 @@ extern "C" {
 #include "proto/schema/json_schema.h"
 
 struct json_validator;
+struct record_budget;
 
 enum json_verdict { // NOLINT(performance-enum-size): C has no other base types
     JSON_VALID,
@@ -22,8 +23,9 @@ enum json_verdict { // NOLINT(performance-enum-size): C has no other base types
 /* Borrows @schema. @contract may be NULL; see schema_set_contract(). NULL: out of memory. */
 struct json_validator *json_validator_new(const struct json_schema *schema, const json_t *root, const json_t *contract);
 void json_validator_free(struct json_validator *v);
-/* Threads may share @v. @errmsg explains JSON_INVALID and JSON_UNCHECKED. */
-enum json_verdict json_validate(const struct json_validator *v, const char *text, size_t size, char *errmsg);
+/* Threads may share @v. @errmsg explains JSON_INVALID and JSON_UNCHECKED. @budget may be NULL. */
+enum json_verdict json_validate(const struct json_validator *v, const char *text, size_t size,
+                                struct record_budget *budget, char *errmsg);
 size_t json_validate_steps(void); /* that all validations on this thread have taken */
 
 /* In json_schema.c: what a "$ref" in @document stands for; *in becomes the document that has it. NULL: it is neither in

@@ -17,6 +17,7 @@
 extern "C" {
 #include "proto/schema/json_number.h"
 }
+#include "proto/schema/record_limits.h"
 
 namespace json_adapter
 {
@@ -27,10 +28,11 @@ namespace va = valijson::adapters;
  * left. */
 inline thread_local size_t steps_left;
 inline thread_local size_t steps_taken;
+inline thread_local record_budget *budget; /* of the batch; may be null */
 
 inline void spend(size_t steps)
 {
-    if (steps > steps_left) {
+    if (steps > steps_left || !record_budget_spend(budget, JSON_STEP_COST * steps)) {
         throw std::length_error("validating it takes too many steps");
     }
     steps_left -= steps;

@@ -186,16 +186,17 @@ int schema_serialize(enum schema_format format, const char *text, size_t size, c
     return format == SCHEMA_PROTOBUF ? protobuf_serialize(text, size, out, out_size) : ERR_INVALID;
 }
 
-static enum json_verdict validate(const struct schema *s, const char *text, size_t size, char *errmsg)
+static enum json_verdict validate(const struct schema *s, const char *text, size_t size, struct record_budget *budget,
+                                  char *errmsg)
 {
     const struct json_validator *validator = json_schema_validator(s->json);
-    return validator == NULL ? JSON_NO_MEMORY : json_validate(validator, size > 0 ? text : "", size, errmsg);
+    return validator == NULL ? JSON_NO_MEMORY : json_validate(validator, size > 0 ? text : "", size, budget, errmsg);
 }
 
-/* In the unit of schema_steps(). One step of the validator takes about twice as long. */
+/* In the unit of schema_steps(). */
 static size_t json_steps_since(size_t before)
 {
-    return 2 * (json_validate_steps() - before);
+    return JSON_STEP_COST * (json_validate_steps() - before);
 }
 
 int schema_check(const struct schema *s, const struct schema_record *record, struct schema_fault *fault)
@@ -209,14 +210,14 @@ int schema_check(const struct schema *s, const struct schema_record *record, str
         return 0;
     }
     if (s->format == SCHEMA_AVRO) {
-        return avro_check(s->avro, record->bytes, record->size, fault) ? 0 : ERR_MALFORMED;
+        return avro_check(s->avro, record, fault) ? 0 : ERR_MALFORMED;
     }
     if (s->format == SCHEMA_PROTOBUF) {
         return protobuf_check(s->protobuf, record, fault);
     }
     size_t steps_before = json_validate_steps();
 
-    verdict = validate(s, (const char *)record->bytes, record->size, fault->text);
+    verdict = validate(s, (const char *)record->bytes, record->size, record->budget, fault->text);
     fault->steps = json_steps_since(steps_before); /* the other formats need no more than their size allows */
     if (verdict == JSON_VALID || verdict == JSON_NO_MEMORY) {
         return verdict == JSON_VALID ? 0 : ERR_NOMEM;
@@ -300,7 +301,7 @@ int schema_encode_as(struct schema *s, enum schema_view view, const char *text, 
         return protobuf_encode(s->protobuf, text, size, out, out_size, &s->steps, errmsg);
     }
     size_t steps_before = json_validate_steps();
-    enum json_verdict verdict = validate(s, text, size, errmsg);
+    enum json_verdict verdict = validate(s, text, size, NULL, errmsg);
 
     s->steps += json_steps_since(steps_before);
     switch (verdict) {

@@ -151,13 +151,13 @@ static int check_bytes(struct contract_term *term, const struct schema_record *r
     return schema_check(term->parsed, record, fault);
 }
 
-int contract_check(struct contract *c, const struct record *record, bool key, bool full, size_t *steps, char *text,
-                   size_t size)
+int contract_check(struct contract *c, const struct record *record, bool key, bool full, size_t *steps,
+                   struct record_budget *budget, char *text, size_t size)
 {
     const char *side = key ? "key" : "value";
     int32_t length = key ? record->key_length : record->value_length;
     struct schema_fault fault = {0};
-    struct schema_record bytes = {0};
+    struct schema_record bytes = {.budget = budget};
     struct contract_term *term;
     struct cursor payload;
     struct cursor header;

@@ -26,9 +26,9 @@ bool contract_is_current(const struct contract *c, const struct registry *r);
 
 /* Check that the key or the value of @record names one of the schemas. A null passes. With @full, check its bytes too;
  * then call it on a worker, because it may have to parse the schema first. @text (@size bytes, may be 0) gets the
- * reason, and *@steps grows by the work.
+ * reason, and *@steps grows by the work. If @budget runs out, the record counts as invalid.
  * Errors: ERR_NOT_FOUND it names another schema; ERR_INVALID_RECORD; ERR_NOMEM. */
-int contract_check(struct contract *c, const struct record *record, bool key, bool full, size_t *steps, char *text,
-                   size_t size) MUST_USE;
+int contract_check(struct contract *c, const struct record *record, bool key, bool full, size_t *steps,
+                   struct record_budget *budget, char *text, size_t size) MUST_USE;
 
 #endif

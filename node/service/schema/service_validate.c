@@ -17,6 +17,7 @@ enum { KEY, VALUE, TARGET_KEY, TARGET_VALUE, SIDES };
 
 struct service_validation {
     struct record_check check;
+    struct record_budget budget;
     struct service_produce_part *part;
     struct contract *contracts[SIDES]; /* NULL: this side is not checked */
     bool full[SIDES];
@@ -91,12 +92,20 @@ static int check_record(struct service_validation *v, const struct record *recor
 
     for (int side = 0; rv == 0 && side < sides; side++) {
         if (v->contracts[side] != NULL) {
-            rv = contract_check(v->contracts[side], record, is_key(side), v->full[side], steps, fault->text,
-                                sizeof fault->text);
+            rv = contract_check(v->contracts[side], record, is_key(side), v->full[side], steps, &v->budget,
+                                fault->text, sizeof fault->text);
         }
     }
     v->unknown |= rv == ERR_NOT_FOUND;
     return rv;
+}
+
+/* The request has timed out. As for a batch that has waited too long for room, nothing is written then. */
+static bool is_cancelled(const struct record_budget *budget)
+{
+    const struct service_validation *v = container_of((uintptr_t)budget, struct service_validation, budget);
+
+    return v->check.slow && v->part->request->answered;
 }
 
 static int check_records(struct record_check *check, struct record_iter *records, char *text)
@@ -109,13 +118,17 @@ static int check_records(struct record_check *check, struct record_iter *records
     size_t steps = 0;
     bool valid = true;
 
+    /* Compression must not buy work: a batch of a few kilobytes can have 64 MiB of records. */
+    v->budget = (struct record_budget){RECORD_BUDGET_STEPS + RECORD_BATCH_STEPS_PER_BYTE * (size_t)v->part->op.size,
+                                       is_cancelled};
     /* An invalid record must not hide that a batch takes too long: HTTP produce would send each record again alone. */
     while ((valid || check->slow || faults->n < faults->max) && record_iter_next(records, &record)) {
-        if (steps > steps_max) {
+        bool too_slow = steps > steps_max;
+        int rv = too_slow ? 0 : check_record(v, &record, &steps, &fault);
+        if (too_slow || !record_budget_spend(&v->budget, 0)) {
             (void)snprintf(text, ERRMSG_SIZE, CONTRACT_BATCH_TOO_SLOW);
-            return ERR_INVALID_RECORD;
+            return is_cancelled(&v->budget) ? ERR_UNKNOWN_OUTCOME : ERR_INVALID_RECORD;
         }
-        int rv = check_record(v, &record, &steps, &fault);
         if (rv == ERR_NOMEM) {
             return rv;
         }

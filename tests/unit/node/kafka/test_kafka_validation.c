@@ -144,6 +144,21 @@ static void a_header_can_name_the_schema(void **state)
     assert_fault(send_values(&bare, 1), 0, 0, "different headers");
 }
 
+static void validation_ends_with_the_timeout_of_its_request(void **state)
+{
+    uint64_t *work_max_ns = &sim_world_knobs(d.world)->loop.work_max_ns;
+    uint64_t usual_ns = *work_max_ns;
+
+    assert_int_equal(set_config("schema.validation.value", "full", SET), 0);
+    stamp = (struct record_batch_stamp){.producer_id = 1};
+    *work_max_ns = 200 * SIM_S;
+    assert_int_equal(send_values(&good, 1).error_code, KAFKA_ERROR_REQUEST_TIMED_OUT);
+    *work_max_ns = usual_ns;
+    door_run(&d, 400000);
+    assert_int_equal(list_offset(NEWEST, 0, -1).offset, 0);
+    assert_int_equal(send_values(&good, 1).base_offset, 0);
+}
+
 static void hear_late(unsigned node, uint64_t ms)
 {
     for (unsigned i = 0; i < 2; i++) {
@@ -188,6 +203,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_bad_record_is_named, with_schemas, teardown),
         cmocka_unit_test_setup_teardown(an_idempotent_producer_goes_on, with_schemas, teardown),
         cmocka_unit_test_setup_teardown(a_header_can_name_the_schema, with_schemas, teardown),
+        cmocka_unit_test_setup_teardown(validation_ends_with_the_timeout_of_its_request, with_schemas, teardown),
         cmocka_unit_test_teardown(a_schema_of_a_moment_ago_is_no_reason_to_refuse, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/schema/record_limits.h"
 #include "proto/schema/schema.h"
 
 #define R(fields) "{\"type\":\"record\",\"name\":\"R\",\"fields\":[" fields "]}"
@@ -245,6 +246,32 @@ static void references_may_be_percent_encoded(void **state)
     }
 }
 
+static bool goes_on(const struct record_budget *budget)
+{
+    return false;
+}
+
+static void the_budget_of_a_batch_also_ends_a_record(void **state)
+{
+    static const struct sample samples[] = {
+        {SCHEMA_JSON, "{\"items\":{\"type\":\"integer\"}}", NULL, BYTES("[1,2,3,4,5,6,7,8]")},
+        {SCHEMA_AVRO, "{\"type\":\"array\",\"items\":{\"type\":\"array\",\"items\":\"null\"}}", NULL,
+         BYTES("\x06\x7e\0\x7e\0\x7e\0\0")},
+    };
+
+    for (size_t i = 0; i < 2 * sizeof samples / sizeof samples[0]; i++) {
+        const struct sample *sample = &samples[i / 2];
+        struct schema *s = parsed(sample->format, sample->schema);
+        struct record_budget budget = {i % 2 == 0 ? 1000 : 5, goes_on};
+        struct schema_record record = {.bytes = (const uint8_t *)sample->bytes, .size = sample->size, .budget = &budget};
+
+        assert_int_equal(schema_check(s, &record, &(struct schema_fault){0}), i % 2 == 0 ? 0 : ERR_MALFORMED);
+        assert_int_equal(budget.steps_left == 0, i % 2);
+        assert_int_equal(check(s, sample, &(struct schema_fault){0}), 0);
+        schema_free(s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +280,7 @@ int main(void)
         cmocka_unit_test(a_few_bytes_cannot_stand_for_any_amount),
         cmocka_unit_test(a_check_says_what_is_wrong_and_where),
         cmocka_unit_test(protobuf_numbers_are_exact_or_refused),
+        cmocka_unit_test(the_budget_of_a_batch_also_ends_a_record),
         cmocka_unit_test(references_may_be_percent_encoded),
         cmocka_unit_test(a_union_takes_the_first_type_that_fits),
     };
