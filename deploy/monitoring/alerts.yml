@@ -242,8 +242,16 @@ groups:
           summary: "A tiered topic cannot be written or read: {{ $labels.code }}"
           description: "To see the cause: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
+      - alert: CairnLimitNear
+        expr: max by (job, namespace) (cairn_check_finding{code="limit_near", severity="warning"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A limit of the cluster is nearly reached"
+          description: "To see which one, and what to do: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLimitNear"
       - alert: CairnOtherFinding
-        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/health/check_limits.h"
 #include "node/service/health/service_probes.h"
 #include "proto/base/address.h"
 
@@ -101,6 +102,7 @@ void conn_share_sweep(struct conns *c)
 {
     if (!c->on_thread) {
         give_descriptors_back(c);
+        service_note_connections(c->service, c->stats.open, places(c));
     }
     if (!c->on_thread && c->stats.open + CONN_SPARE_PLACES >= places(c)) {
         service_probes_pause(c->service);

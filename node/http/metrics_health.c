@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/http/metrics.h"
-#include "node/service/health/service_check.h"
+#include "node/service/health/check_limits.h"
 #include "node/service/service_joined.h"
 #include "node/service/service_view.h"
 
@@ -76,6 +76,29 @@ static void finding_family(struct metrics *m, bool whole)
     free(c);
 }
 
+static void limit_samples(struct metrics_text *t, const char *name, const struct limit_report *report, bool max)
+{
+    for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {
+        const struct limit_use *use = &report->uses[kind];
+        if (use->max != 0) {
+            metrics_sample(t, name, &(struct metrics_label){"limit", limit_name(kind)}, 1,
+                           (int64_t)(max ? use->max : use->used));
+        }
+    }
+}
+
+static void limit_families(struct metrics *m)
+{
+    struct limit_report report;
+
+    limits_measure(&m->survey, &report);
+    metrics_family(&m->text, "cairn_limit_used", METRICS_GAUGE,
+                   "Use of a limit by the cluster, this node, or the fullest partition or group led here.");
+    limit_samples(&m->text, "cairn_limit_used", &report, false);
+    metrics_family(&m->text, "cairn_limit_max", METRICS_GAUGE, "The limit that belongs to cairn_limit_used.");
+    limit_samples(&m->text, "cairn_limit_max", &report, true);
+}
+
 void metrics_health(struct metrics *m)
 {
     const struct metadata_fsm *metadata = service_metadata(m->service);
@@ -95,6 +118,7 @@ void metrics_health(struct metrics *m)
                   "1 if all nodes know a newer cluster version than the one in use.",
                   metadata_fsm_version(metadata) < metadata_fsm_version_possible(metadata));
     partition_families(m, leads_metadata);
+    limit_families(m);
     /* Without a metadata leader, no other node would report on the cluster. */
     m->survey.stale = service_has_joined(m->service) && service_controller(m->service, NULL) == 0;
     finding_family(m, leads_metadata || m->survey.stale);

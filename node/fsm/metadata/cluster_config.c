@@ -317,10 +317,19 @@ static uint32_t count_max(const struct metadata_fsm *m)
     return m->cluster_version >= CLUSTER_CONFIG_MANY_VERSION ? CLUSTER_CONFIG_SET_MAX : CLUSTER_CONFIG_OLD_SET_MAX;
 }
 
+uint64_t cluster_config_bytes(const struct metadata_fsm *m)
+{
+    return m->configs.size_bytes;
+}
+
+uint32_t cluster_config_group_max(const struct metadata_fsm *m)
+{
+    return count_max(m) - CLUSTER_CONFIG_RESERVE;
+}
+
 bool cluster_config_has_room(const struct metadata_fsm *m)
 {
-    return cluster_config_count(m) < count_max(m) - CLUSTER_CONFIG_RESERVE &&
-           m->configs.size_bytes < CLUSTER_CONFIG_BYTES_MAX;
+    return cluster_config_count(m) < cluster_config_group_max(m) && m->configs.size_bytes < CLUSTER_CONFIG_BYTES_MAX;
 }
 
 bool cluster_config_changed(const struct metadata_fsm *m, uint64_t revision, const char *keys[CLUSTER_CONFIG_RECENT],

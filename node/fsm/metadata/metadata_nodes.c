@@ -88,6 +88,11 @@ int metadata_add_tombstone(struct metadata_fsm *m, uint32_t node, const struct u
     return 0;
 }
 
+uint32_t metadata_fsm_tombstones(const struct metadata_fsm *m)
+{
+    return m->n_tombstones;
+}
+
 int metadata_check_tombstones(const struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id, char *text)
 {
     for (uint32_t i = 0; i < m->n_tombstones; i++) {

@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/service/health/check_erasure.h"
+#include "node/service/health/check_limits.h"
 #include "node/service/health/health_internal.h"
 
 #define NAMED_MAX 5 /* partitions in a finding */
@@ -21,7 +22,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_oidc,
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
-    check_bucket_keys, check_schedules, check_erasure_deadline, check_jobs,
+    check_bucket_keys, check_schedules, check_erasure_deadline, check_jobs, check_limits,
 };
 
 /* ... and these on one. */
@@ -104,6 +105,7 @@ void service_health_tick(struct service *s)
     struct health_feature *h = s->health;
 
     log_rule_warnings(s);
+    log_limits(s);
     if (service_is_current(s) && env_now_ms(s->env) >= h->settle_ms) {
         uint64_t next = metadata_fsm_group_next(service_metadata(s));
 

@@ -47,6 +47,8 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
     part->expiring = queue_list_expiring(shard, &part->n_expiring);
     tier_report(shard, &part->tier);
     schedule_report(shard, &part->schedules);
+    part->limits = (struct limit_report){0};
+    limit_report_shard(shard, &part->limits);
     shard_stats_run(shard, op); /* completes the op */
 }
 

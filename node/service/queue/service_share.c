@@ -584,3 +584,8 @@ void service_share(struct service *s, const struct service_context *ctx, struct 
     }
     release_one(run);
 }
+
+uint32_t service_share_sessions(const struct service *s)
+{
+    return HASH_COUNT(s->queues->sessions);
+}

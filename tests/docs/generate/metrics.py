@@ -25,6 +25,7 @@ LABELS = {
     "build_info": "version",
     "check_finding": "severity code",
     "moves": "state",
+    "limit_.*": "limit",
     "log_dir_info": "shard dir",
     "io_thread_.*": "thread",
     "link_.*": "peer",

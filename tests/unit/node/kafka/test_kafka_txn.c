@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "node/service/consumer/service_group.h"
+#include "node/service/health/service_check.h"
 #include "node/service/task/job.h"
 #include "node/service/txn/service_txn.h"
 #include "proto/kafka/messages/add_offsets_to_txn.h"
@@ -1416,6 +1417,106 @@ static void the_longest_timeout_can_be_raised(void **state)
     door_disconnect(admin);
 }
 
+static struct txns *stored_ids(void)
+{
+    uint64_t group = service_internal_group(k.session.service, ID);
+    struct shard *shard = shards_of_group(cluster_shards(node_cluster(d.nodes[0].node)), group);
+
+    return (struct txns *)(uintptr_t)consumer_groups_txns(
+        coordinator_replica_state(coordinator_replica_find(shard, group)));
+}
+
+static void pass_minutes(unsigned minutes)
+{
+    sim_node_pause(d.nodes[0].machine);
+    door_run(&d, minutes * UINT64_C(60000));
+    sim_node_resume(d.nodes[0].machine);
+    door_run(&d, 2000);
+}
+
+static void an_id_expires_without_traffic_across_a_restart(void **state)
+{
+    struct door_conn *admin = door_connect_admin(&d, 1);
+    struct producer p = {-1, -1, {0, 0}};
+
+    assert_int_equal(access_wait(admin, access_send_config(admin, "transactional.id.expiration.ms", "18000000")), 0);
+    door_disconnect(admin);
+    assert_int_equal(init(&k, 4, &p), 0);
+    for (unsigned hour = 1; hour <= 7; hour++) {
+        assert_true(hour > 5 || txns_find(stored_ids(), ID) != NULL);
+        pass_minutes(59);
+        if (hour == 4) {
+            kafka_door_close(&k);
+            door_kill(&d, 1);
+            door_start(&d, 1);
+            door_run(&d, 5000);
+            kafka_door_open(&k, &d, 1);
+        }
+    }
+    pass_minutes(11);
+    assert_null(txns_find(stored_ids(), ID));
+}
+
+static void surveyed(struct service_survey *survey)
+{
+    survey->done = NULL;
+}
+
+/* The severity of the finding about the transactional ids; 0: there is none. */
+static int limit_finding(void)
+{
+    static const struct service_context ctx = {.who = &service_identity_node, .listener = ""};
+    static struct service_survey survey;
+    static struct check check;
+    int severity = 0;
+
+    survey = (struct service_survey){.done = surveyed};
+    service_survey(k.session.service, &ctx, &survey);
+    door_run(&d, 100);
+    assert_null(survey.done);
+    service_check(&survey, true, &check);
+    for (const struct check_finding *f = check.findings; f < check.findings + check.n; f++) {
+        if (strcmp(f->code, "limit_near") == 0 && strstr(f->text, "transactional ids, and the limit is 100000")) {
+            severity = (int)f->severity;
+        }
+    }
+    service_survey_close(&survey);
+    return severity;
+}
+
+static void a_full_coordinator_evicts_old_ids_and_unfences_nobody(void **state)
+{
+    struct producer zombie = {-1, -1, {0, 0}};
+    struct producer p = {-1, -1, {0, 0}};
+    struct txn other = {.last_epoch = -1, .state = TXN_COMPLETE_COMMIT, .number = 2};
+    uint64_t group = service_internal_group(k.session.service, ID);
+    struct txns *ids = stored_ids();
+    Cairn__Command__TransactionSave save;
+    char id[16];
+
+    assert_int_equal(init(&k, 4, &zombie), 0);
+    assert_int_equal(init(&k, 4, &p), 0);
+    assert_int_equal(limit_finding(), 0);
+    for (other.id = id, other.producer_id = 1000000; txns_count(ids) < TXNS_MAX; other.producer_id++) {
+        (void)snprintf(id, sizeof id, "%lld", (long long)other.producer_id);
+        if (service_internal_group(k.session.service, id) == group) {
+            txn_command(&other, &save);
+            assert_int_equal(txns_save(ids, &save, 0, txns_find(ids, ID)->changed_ms), 0);
+        }
+    }
+    pass_minutes(14); /* a commit could still be repeated */
+    assert_int_equal(txns_count(stored_ids()), TXNS_MAX);
+    assert_int_equal(limit_finding(), CHECK_ERROR);
+    pass_minutes(2);
+    door_run(&d, 10000);
+    assert_int_equal(txns_count(stored_ids()), TXNS_EVICT_FROM - 1000);
+    assert_int_equal(limit_finding(), CHECK_WARNING);
+    assert_null(txns_find(stored_ids(), ID)); /* it is the newest one, but had no second transaction */
+    assert_int_equal(init(&k, 4, &zombie), KAFKA_ERROR_PRODUCER_FENCED);
+    p.id = p.epoch = -1;
+    assert_int_equal(init(&k, 4, &p), 0);
+}
+
 static void unusable_requests_get_errors(void **state)
 {
     struct producer p = {-1, -1, {0, 0}};
@@ -1483,6 +1584,8 @@ int main(void)
         TEST(an_operator_cannot_abort_what_is_committed),
         TEST(partitions_are_added_and_verified_in_batches),
         TEST(the_longest_timeout_can_be_raised),
+        TEST(an_id_expires_without_traffic_across_a_restart),
+        TEST(a_full_coordinator_evicts_old_ids_and_unfences_nobody),
         TEST(unusable_requests_get_errors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
