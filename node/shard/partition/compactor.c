@@ -279,7 +279,8 @@ static void go_on(struct compactor *c)
 
 int64_t compactor_copy_bytes(const struct partition *p, int64_t end)
 {
-    const struct batch_part *part = batch_index_part(&p->index, p->fsm, MAX(end, p->index.extract.end));
+    int64_t least = MAX(p->index.extract.end, partition_fsm_local_start(p->fsm));
+    const struct batch_part *part = batch_index_part(&p->index, p->fsm, MAX(end, least));
 
     return part == NULL ? batch_index_bytes(&p->index) : part->bytes_before - p->index.parts[0].bytes_before;
 }
@@ -304,7 +305,7 @@ void compactor_measure(struct partition *p)
 
 static void keep_room(struct compactor *c)
 {
-    int64_t bytes = copy_bytes(c->largest) - (c->pass != NULL ? c->written_bytes : 0);
+    int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition)) - (c->pass != NULL ? c->written_bytes : 0);
 
     wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
 }
@@ -359,6 +360,10 @@ void compactor_consider(struct partition *p)
     if (p->compaction_pause == 0 && list_empty(&p->compaction_link) && is_due(p)) {
         list_push_back(&shard_partitions(shard)->compactor.waiting, &p->compaction_link);
         env_wake(shard->env);
+    }
+    if (p->plain_end > 0) {
+        compactor_measure(p);
+        keep_room(&shard_partitions(shard)->compactor);
     }
 }
 
