@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define ERASE_KEYS_MAX 10000u          /* in one request */
-#define ERASE_PENDING_KEYS_MAX 200000u /* in a partition, until a round has erased them, ... */
+#define ERASE_KEYS_MAX 10000u            /* in one request */
+#define ERASE_PENDING_KEYS_MAX 200000u   /* in a partition, until a round has erased them, ... */
 #define ERASE_PENDING_REQUESTS_MAX 1000u /* ... and their requests */
 
 struct erase_hash {

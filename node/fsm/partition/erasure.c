@@ -236,7 +236,8 @@ int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase 
 /* The rounds of another cluster mean nothing here, and the log may have been cut elsewhere. */
 void erasure_restored(struct partition_erasure *e)
 {
-    *e = (struct partition_erasure){.id = e->id, .requests = e->requests, .n_requests = e->n_requests, .n_keys = e->n_keys};
+    *e = (struct partition_erasure){
+        .id = e->id, .requests = e->requests, .n_requests = e->n_requests, .n_keys = e->n_keys};
     for (uint32_t i = 0; i < e->n_requests; i++) {
         e->requests[i].round = 0;
     }
@@ -286,10 +287,18 @@ int erasure_restore(struct partition_fsm *p, const Cairn__Command__PartitionEras
 
 uint32_t erasure_digest(const struct partition_erasure *e, uint32_t crc)
 {
-    uint64_t words[] = {e->round,           e->compacts,            e->index,
-                        e->border_index,    (uint64_t)e->border,    e->id,
-                        (uint64_t)e->start, (uint64_t)e->compacted, (uint64_t)e->expired,
-                        e->once_end,        e->once_floor,          (uint64_t)e->once_ms};
+    uint64_t words[] = {e->round,
+                        e->compacts,
+                        e->index,
+                        e->border_index,
+                        (uint64_t)e->border,
+                        e->id,
+                        (uint64_t)e->start,
+                        (uint64_t)e->compacted,
+                        (uint64_t)e->expired,
+                        e->once_end,
+                        e->once_floor,
+                        (uint64_t)e->once_ms};
 
     crc = e->round == 0 ? crc : crc32c(crc, words, sizeof words);
     for (uint32_t i = 0; i < e->n_requests; i++) {

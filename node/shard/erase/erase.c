@@ -46,6 +46,7 @@ const char *erase_reason_text(enum erase_reason reason)
         [ERASE_FULL] = "the log has no room to copy the remaining records",
         [ERASE_FILE_FAILED] = "a file of the log cannot be written or deleted",
         [ERASE_COPY_FAILED] = "copying the remaining records has failed, and will be tried again",
+        [ERASE_CLOCKS] = "compaction waits until the clocks of most nodes agree",
         [ERASE_FROZEN] = "a restore has not finished",
         [ERASE_TRANSACTION] = "a transaction is open",
         [ERASE_MIN_LAG] = "records are younger than min.compaction.lag.ms",

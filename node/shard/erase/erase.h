@@ -15,6 +15,7 @@ enum erase_reason {
     ERASE_FULL,        /* the log has no room for a copy */
     ERASE_FILE_FAILED, /* a file cannot be written or deleted */
     ERASE_COPY_FAILED, /* it will be tried again */
+    ERASE_CLOCKS,      /* compaction needs a time that most nodes agree on */
     ERASE_FROZEN,      /* a restore has not finished */
     ERASE_TRANSACTION, /* one is open */
     ERASE_MIN_LAG,     /* min.compaction.lag.ms */
@@ -60,7 +61,8 @@ struct erase_poll {
     /* results */
     uint64_t clean; /* rounds.newest if no live entry of this shard has anything that it covers; else rounds.clean */
     uint64_t epoch; /* changes whenever the shard may have got or passed on such entries, and at a restart */
-    /* With @clean: once.by has no hashes of records that were deleted before this time. INT64_MAX: it has none at all. */
+    /* With @clean: once.by has no hashes of records that were deleted before this time. INT64_MAX: it has none at all.
+     */
     int64_t once_ms;
     uint64_t done;       /* the newest round whose files are all replaced; it survives restarts */
     uint64_t left_bytes; /* live in the files that are still to be replaced */

@@ -40,9 +40,11 @@ struct entry *erase_partition_command(struct partition *p, const struct erase_ro
     bool compacts = p->settings.compaction.segment_bytes != 0;
     bool is_covered = rounds->newest > rounds->clean && p->replica.id < rounds->group_end;
     bool begins = is_covered && (rounds->newest > e->round || (e->compacts && !compacts));
-    bool forgets = erasure_has_active_keys(e) && (e->requests[0].round <= rounds->clean || MUTANT(ERASE_FORGETS_KEYS_EARLY));
+    bool forgets =
+        erasure_has_active_keys(e) && (e->requests[0].round <= rounds->clean || MUTANT(ERASE_FORGETS_KEYS_EARLY));
 
-    if ((!begins && !forgets) || partition_check_leading(p) != 0 || p->settings.message_max_bytes == 0 || is_frozen(p)) {
+    if ((!begins && !forgets) || partition_check_leading(p) != 0 || p->settings.message_max_bytes == 0 ||
+        is_frozen(p)) {
         return NULL;
     }
     struct erase_order order = {.round = begins ? rounds->newest : e->round,
@@ -87,7 +89,6 @@ static enum erase_reason copy(struct partition *p, int64_t end)
         return ERASE_FULL;
     }
     p->plain_end = MAX(p->plain_end, end);
-    compactor_measure(p);
     compactor_consider(p);
     return pass_reason(p);
 }
@@ -96,6 +97,9 @@ static enum erase_reason compaction_reason(const struct partition *p, int64_t en
 {
     if (partition_fsm_marks(p->fsm)->end >= end) {
         return pass_reason(p);
+    }
+    if (!shard_knows_time(p->replica.shard)) {
+        return ERASE_CLOCKS;
     }
     if (partition_fsm_last_stable(p->fsm) < end) {
         return ERASE_TRANSACTION;
@@ -109,7 +113,8 @@ static bool uploads(const struct partition *p)
            partition_fsm_marks(p->fsm)->end <= partition_fsm_log_start(p->fsm);
 }
 
-/* The offset up to which the records must leave the log, so that it can be cut at the entry @index. 0: they have left. */
+/* The offset up to which the records must leave the log, so that it can be cut at the entry @index. 0: they have left.
+ */
 static int64_t end_to_move(const struct partition *p, uint64_t index)
 {
     const struct batch_index *b = &p->index;
@@ -183,8 +188,10 @@ enum erase_reason erase_partition_step(struct partition *p, const struct erase_r
     if (e->index == e->border_index) {
         group_raise_cleaned(p->replica.group, MIN(x->compacted, e->border));
     }
-    bool has_tombstones = x->passing_end > 0 && x->passing_begin < e->expired && !MUTANT(ERASE_KEEPS_TOMBSTONES);
-    return has_tombstones ? ERASE_TOMBSTONES : ERASE_NOT_HELD;
+    if (x->passing_end > 0 && x->passing_begin < e->expired && !MUTANT(ERASE_KEEPS_TOMBSTONES)) {
+        return shard_knows_time(p->replica.shard) ? ERASE_TOMBSTONES : ERASE_CLOCKS;
+    }
+    return ERASE_NOT_HELD;
 }
 
 /* Its files may begin before the floor, because each replica merges them by itself. */

@@ -336,7 +336,7 @@ void tier_status(const struct partition *p, struct tier_status *out)
             "the partition has compacted records: uploads begin when retention or DeleteRecords has removed them";
     } else if (p->settings.tier.copies && erases_keys(p)) {
         out->overdue = true;
-        out->error = "keys are being erased: uploads begin when that is done; see cairn erase status";
+        out->error = "keys are waiting to be erased: uploads begin after the next round; run cairn erase now";
     } else if (p->settings.tier.copies && has_old_metadata(p)) {
         out->overdue = true;
         out->error = "the leader's metadata lacks the last change of remote.storage.enable";

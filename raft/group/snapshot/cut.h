@@ -1,5 +1,5 @@
-/* Makes a log begin after a given entry, because the entries up to there must leave the disk. See README.md, "Snapshots".
- * Loop thread only. */
+/* Makes a log begin after a given entry, because the entries up to there must leave the disk. See README.md,
+ * "Snapshots". Loop thread only. */
 #ifndef CAIRN_GROUP_CUT_H
 #define CAIRN_GROUP_CUT_H
 
@@ -12,9 +12,9 @@ void group_snapshot_here(struct group *g);
  * at which it can be cut; 0: one is being taken. Call it again until group_is_cut_after(). */
 uint64_t group_cut_after(struct group *g, uint64_t index);
 
-/* Whether the replica has no entry up to @index, no older snapshot, and no other extract than the present one and the one
- * that the owner writes under @ticket (0: none). The shard log may not have flushed that yet. An extract that was left
- * unfinished is given up. */
+/* Whether the replica has no entry up to @index, no older snapshot, and no other extract than the present one and the
+ * one that the owner writes under @ticket (0: none). The shard log may not have flushed that yet. An extract that was
+ * left unfinished is given up. */
 bool group_is_cut_after(struct group *g, uint64_t index, uint64_t ticket);
 
 /* The owner knows that the log is durably cut after this mark, although the extract reaches further: see
