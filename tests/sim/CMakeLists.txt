@@ -56,6 +56,13 @@ foreach(kind "backup_bank;--extra=--backup --bank new" "backup_queues;--extra=--
     sim_test(${name} default --seeds 3 ${kind})
     sim_long(${name} 40 ${kind})
 endforeach()
+foreach(kind "erase_bank;--extra=--erase --bank new" "erase_backup;--extra=--erase --backup --bank new"
+             "erase_tier;--extra=--erase --tier --queues faults" "erase_once;--extra=--erase --once"
+             "erase_moves;--seconds=15;--extra=--erase --light --moves")
+    list(POP_FRONT kind name)
+    sim_test(${name} "" --seeds 2 ${kind})
+    sim_long(${name} 20 ${kind})
+endforeach()
 sim_long(tier 10 --extra=--tier)
 sim_long(backup 10 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 "--extra=--queues libcairn")

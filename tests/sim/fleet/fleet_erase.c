@@ -1,12 +1,13 @@
 #include "tests/sim/fleet/fleet_erase.h"
 
 #include <assert.h>
-#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/shard/erase/erase.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/queue.pb-c.h"
@@ -17,12 +18,11 @@
 #define TICK_MS 20
 #define REQUEST_MS 1000
 #define KEYS 6
-#define BATCH_RECORDS 4
+#define BATCH_RECORDS 3
 #define VALUE_BYTES 64
 #define PURGES_MAX 20
-#define REQUESTS_BEFORE_TIERING 2
 #define WORK_NS (3 * SIM_S) /* at least, also beside a short run */
-#define LIMIT_NS (200 * SIM_S)
+#define LIMIT_NS (150 * SIM_S)
 #define TEXT(text) ((char *)(uintptr_t)(text))
 
 enum topic { LEDGER, JOBS, PROFILES, CHARGES, TEMPORARY, TOPICS };
@@ -37,7 +37,7 @@ static const struct {
     [PROFILES] = {"erase-profiles",
                   {{"cleanup.policy", "compact"}, {"delete.retention.ms", "1500"}, {"segment.bytes", "777"}},
                   3},
-    [CHARGES] = {"erase-charges", {{"retention.ms", "-1"}, {"once.by", "key"}, {"once.window.ms", "1000"}}, 3},
+    [CHARGES] = {"erase-charges", {{"retention.ms", "-1"}, {"once.by", "key"}, {"once.window.ms", "2000"}}, 3},
     [TEMPORARY] = {"erase-temporary", {{"retention.ms", "-1"}}, 1},
 };
 
@@ -55,13 +55,15 @@ struct fleet_erase {
     struct client_net *net;
     struct client_tick tick;
     struct lane lanes[4];
-    bool writes;
+    enum { WITH_OTHERS, WRITING, DELETING, WAITING } phase;
     bool has_deadline;
+    bool has_outage;       /* a node is down for longer than a round takes, and no tombstone waits for it */
     uint64_t wanted_after; /* a round must begin after this entry of the metadata; 0: none */
     uint64_t searched[2];  /* the last rounds, for the disks and for the bucket */
     uint64_t keys[TOPICS][KEYS];
+    char hold[ERRMSG_SIZE]; /* the last one that the status has named */
     unsigned purges;
-    unsigned requests; /* for keys of JOBS */
+    bool has_erased; /* a key of JOBS */
     uint64_t read_group;
     int64_t read_offset;
     int64_t held;        /* the offset that the queue's member has to acknowledge */
@@ -70,13 +72,14 @@ struct fleet_erase {
     struct record_batch_stamp producer; /* producer_id -1: it needs a new epoch, which aborts its transaction */
 };
 
-/* That of the running node which has applied most. NULL: all are down. */
+/* That of a running node which has applied all that is committed. NULL: there is none. */
 static const struct metadata_fsm *metadata_of(const struct fleet *c)
 {
     const struct metadata_fsm *newest = NULL;
 
     for (unsigned i = 0; i < c->n; i++) {
-        const struct metadata_fsm *m = c->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(c->nodes[i].node));
+        const struct metadata_fsm *m =
+            c->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(c->nodes[i].node));
         if (m != NULL && metadata_fsm_index(m) >= oracle_committed(c->oracle, METADATA_GROUP)) {
             newest = m;
         }
@@ -167,11 +170,12 @@ static void produce(struct lane *lane, struct target *t, struct record_batch_sta
 
     record_builder_init(&b, batch, sizeof batch);
     for (unsigned i = 0; i < BATCH_RECORDS; i++) {
-        bool is_null = client_random(e->net, 8) == 0;
+        bool is_null = client_random(e->net, 8) == 0 && !(e->has_outage && t->topic == PROFILES);
         uint64_t value[VALUE_BYTES / sizeof(uint64_t)] = {env_random(e->env)};
         uint8_t key[ERASURE_KEY_SIZE];
         draw_key(e, t->topic, is_null, key);
-        int rv = record_builder_append(&b, key, sizeof key, value, is_null ? -1 : VALUE_BYTES, NULL, 0, env_wall_ms(e->env));
+        int rv =
+            record_builder_append(&b, key, sizeof key, value, is_null ? -1 : VALUE_BYTES, NULL, 0, env_wall_ms(e->env));
         assert(rv == 0);
     }
     stamp.codec = client_random(e->net, 2) == 0 ? CODEC_NONE : (enum codec)client_random(e->net, CODEC_ZSTD + 1);
@@ -202,8 +206,9 @@ static void on_init(struct fleet_erase *e, const struct frame *frame)
     Cairn__Native__InitTransactionsResponse *m =
         cairn__native__init_transactions_response__unpack(NULL, frame->header.message_length, frame->message);
     assert(m != NULL);
-    e->producer = (struct record_batch_stamp){
-        .producer_id = m->producer_id, .producer_epoch = (int16_t)m->producer_epoch, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
+    e->producer = (struct record_batch_stamp){.producer_id = m->producer_id,
+                                              .producer_epoch = (int16_t)m->producer_epoch,
+                                              .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
     cairn__native__init_transactions_response__free_unpacked(m, NULL);
 }
 
@@ -244,7 +249,9 @@ static void transact(struct lane *lane, struct target *t)
 static void on_offset(struct fleet_erase *e, const struct frame *frame)
 {
     Cairn__Native__CommitOffsetsResponse *m =
-        frame == NULL ? NULL : cairn__native__commit_offsets_response__unpack(NULL, frame->header.message_length, frame->message);
+        frame == NULL
+            ? NULL
+            : cairn__native__commit_offsets_response__unpack(NULL, frame->header.message_length, frame->message);
 
     if (m != NULL && m->n_offsets == 1 && m->offsets[0]->error == 0) {
         oracle_erasure_deleted(e->fleet->oracle, e->offsets[0], "the metadata of an old offset");
@@ -286,8 +293,11 @@ static void delete_records(struct lane *lane, struct target *t)
     Cairn__Native__DeleteRecordsPartition part = CAIRN__NATIVE__DELETE_RECORDS_PARTITION__INIT;
 
     part.topic_id = id_of(t);
-    part.offset = t->start + (int64_t)client_random(lane->erase->net, (uint64_t)((t->end - t->start) / 2) + 1);
-    part.offset = lane->erase->fleet->params->tier ? -1 : part.offset; /* a part of a segment would stay */
+    uint64_t most = lane->erase->phase == DELETING ? 2 : (uint64_t)(t->end - t->start) / 2;
+    part.offset = t->start + (int64_t)client_random(lane->erase->net, most + 1);
+    if (lane->erase->fleet->params->tier || (t->topic == CHARGES && lane->erase->phase == DELETING)) {
+        part.offset = -1; /* or a part of a segment would stay; and snapshots have the hashes of the newest records */
+    }
     m.partitions = &(Cairn__Native__DeleteRecordsPartition *){&part};
     m.n_partitions = 1;
     ask(lane, t->leader, CALL_DELETE_RECORDS, &m.base, (struct iovec){0}, NULL);
@@ -295,7 +305,7 @@ static void delete_records(struct lane *lane, struct target *t)
 
 static void on_erased(struct fleet_erase *e, const struct frame *frame)
 {
-    e->requests += frame != NULL;
+    e->has_erased = e->has_erased || frame != NULL;
 }
 
 static void erase_key(struct lane *lane, enum topic topic)
@@ -325,6 +335,19 @@ static void purge(struct lane *lane, struct target *t)
     ask(lane, 0, CALL_DELETE_TOPIC, &m.base, (struct iovec){0}, NULL);
 }
 
+static void on_status(struct fleet_erase *e, const struct frame *frame)
+{
+    Cairn__Native__EraseResponse *m =
+        frame == NULL ? NULL
+                      : cairn__native__erase_response__unpack(NULL, frame->header.message_length, frame->message);
+
+    for (size_t i = 0; m != NULL && i < m->n_holds; i++) {
+        (void)snprintf(e->hold, sizeof e->hold, "n%u %s: %s", m->holds[i]->node, m->holds[i]->name, m->holds[i]->text);
+        oracle_trace(e->fleet->oracle, "erasure: %s", e->hold);
+    }
+    cairn__native__erase_response__free_unpacked(m, NULL);
+}
+
 static void begin_round(struct lane *lane, const struct metadata_fsm *metadata)
 {
     Cairn__Native__ClusterConfigRequest config = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
@@ -349,7 +372,8 @@ static void begin_round(struct lane *lane, const struct metadata_fsm *metadata)
 static void on_fetched(struct fleet_erase *e, const struct frame *frame)
 {
     if (frame != NULL) {
-        oracle_erasure_read(e->fleet->oracle, e->read_group, e->read_offset, frame->payload, frame->header.payload_length);
+        oracle_erasure_read(e->fleet->oracle, e->read_group, e->read_offset, frame->payload,
+                            frame->header.payload_length);
     }
 }
 
@@ -373,7 +397,8 @@ static void fetch(struct lane *lane, struct target *t)
 static void on_taken(struct fleet_erase *e, const struct frame *frame)
 {
     Cairn__Native__QueueFetchResponse *m =
-        frame == NULL ? NULL : cairn__native__queue_fetch_response__unpack(NULL, frame->header.message_length, frame->message);
+        frame == NULL ? NULL
+                      : cairn__native__queue_fetch_response__unpack(NULL, frame->header.message_length, frame->message);
     const ProtobufCBinaryData *records = m != NULL && m->n_partitions == 1 ? &m->partitions[0]->records : NULL;
     struct codec_scratch scratch;
     struct record_iter it;
@@ -414,6 +439,11 @@ static void change(struct lane *lane, struct target *t)
     struct fleet_erase *e = lane->erase;
     uint64_t dice = client_random(e->net, 100);
 
+    if (e->phase == DELETING) { /* without new records, nothing but the round causes a pass */
+        dice = t->topic == JOBS || (t->topic == LEDGER && e->fleet->params->seed % 3 == 0) ? 99 : 0;
+    } else if (e->phase == WAITING) {
+        dice = 20;
+    }
     if (dice < 6 && (t->topic == LEDGER || t->topic == CHARGES)) {
         delete_records(lane, t);
     } else if (dice < 10 && t->topic == TEMPORARY && e->purges < PURGES_MAX) {
@@ -422,9 +452,9 @@ static void change(struct lane *lane, struct target *t)
         erase_key(lane, t->topic);
     } else if (dice < 30 && t->topic == JOBS) {
         take(lane, t);
-    } else if (dice < 30 && t->topic == PROFILES) {
+    } else if (dice < 20 && t->topic == PROFILES) {
         commit_offset(lane, t);
-    } else {
+    } else if (e->phase < DELETING) {
         produce(lane, t, RECORD_BATCH_PLAIN, NULL);
     }
 }
@@ -451,7 +481,7 @@ static void tick(void *data)
     struct fleet_erase *e = data;
     const struct metadata_fsm *m = metadata_of(e->fleet);
     enum topic topic = (enum topic)client_random(e->net, TOPICS);
-    bool writes = e->writes || (!e->fleet->workload.stop && e->wanted_after == 0);
+    bool writes = e->phase == WRITING || (e->phase == WITH_OTHERS && !e->fleet->workload.stop);
     struct lane *lanes = e->lanes;
     struct target t;
 
@@ -466,7 +496,7 @@ static void tick(void *data)
         lanes[0].answered = NULL;
         lanes[0].busy = client_create_topic(e->net, topics[topic].name, 1, topics[topic].settings, topics[topic].n,
                                             on_answer, &lanes[0]) == 0;
-    } else if (!lanes[0].busy && writes && is_found) {
+    } else if (!lanes[0].busy && (writes || e->phase != WITH_OTHERS) && is_found) {
         change(&lanes[0], &t);
     }
     if (!lanes[1].busy && writes && metadata_fsm_coordinators(m) == NULL) {
@@ -481,6 +511,9 @@ static void tick(void *data)
     bool is_due = writes && erasure->clean_round == erasure->newest.id && client_random(e->net, 100) == 0;
     if (!lanes[3].busy && (is_due || erasure->newest.id < e->wanted_after)) {
         begin_round(&lanes[3], m);
+    } else if (!lanes[3].busy && client_random(e->net, 50) == 0) {
+        Cairn__Native__EraseRequest status = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+        ask(&lanes[3], 0, CALL_ERASE, &status.base, (struct iovec){0}, on_status);
     }
 }
 
@@ -502,7 +535,12 @@ static void client_ended(struct sim_node *machine, enum sim_end how, void *data)
 
 bool fleet_erase_keeps_local(const struct fleet *c, const char *topic)
 {
-    return c->erase != NULL && c->erase->requests < REQUESTS_BEFORE_TIERING && strcmp(topic, topics[JOBS].name) == 0;
+    return c->erase != NULL && !c->erase->has_erased && strcmp(topic, topics[JOBS].name) == 0;
+}
+
+bool fleet_erase_is_held(const struct fleet *c)
+{
+    return c->erase != NULL && c->erase->searched[0] < c->erase->wanted_after;
 }
 
 void fleet_erase_start(struct fleet *c)
@@ -512,7 +550,9 @@ void fleet_erase_start(struct fleet *c)
     }
     struct fleet_erase *e = calloc(1, sizeof *e);
     assert(e != NULL);
-    *e = (struct fleet_erase){.fleet = c, .machine = sim_node_new(c->world, "e0"), .held = -1, .producer.producer_id = -1};
+    *e = (struct fleet_erase){
+        .fleet = c, .machine = sim_node_new(c->world, "e0"), .held = -1, .producer.producer_id = -1};
+    e->has_outage = c->params->seed % 3 == 1;
     e->has_deadline = c->params->seed % 4 == 2 && !c->params->backup && !c->params->tier;
     for (size_t i = 0; i < sizeof e->lanes / sizeof *e->lanes; i++) {
         e->lanes[i].erase = e;
@@ -522,7 +562,8 @@ void fleet_erase_start(struct fleet *c)
     sim_node_start(e->machine, &(struct sim_program){client_starts, client_ended, e});
 }
 
-/* A node that is down for good holds up every round, and so does a partition without a majority. */
+/* A node that is down for good holds up every round, and so do a partition without a majority and clocks that differ.
+ */
 static bool can_complete(const struct fleet *c)
 {
     const struct metadata_fsm *m = metadata_of(c);
@@ -531,9 +572,49 @@ static bool can_complete(const struct fleet *c)
         if (!c->nodes[i].removed && (c->nodes[i].wiped || c->nodes[i].refused || c->nodes[i].dead)) {
             return false;
         }
+        if (c->nodes[i].node != NULL && sim_world_now(c->world) > c->nodes[i].begun_ns + WORK_NS &&
+            !shard_knows_time(shards_at(cluster_shards(node_cluster(c->nodes[i].node)), 0))) {
+            return false;
+        }
     }
-    return (m == NULL || metadata_fsm_version(m) >= ERASURE_VERSION) &&
+    return !c->workload.clocks_lie && (m == NULL || metadata_fsm_version(m) >= ERASURE_VERSION) &&
            (c->config.liar == 0 || c->workload.replication >= 3);
+}
+
+static void delete_and_await_round(struct fleet *c, struct fleet_erase *e)
+{
+    /* Retention can stop in the middle of a segment, which then holds up the bucket. */
+    const uint64_t *searched = &e->searched[c->params->backup && !c->params->tier];
+
+    e->phase = DELETING;
+    sim_world_run_for(c->world, SIM_S / 2);
+    e->phase = WAITING;
+    e->wanted_after = oracle_committed(c->oracle, METADATA_GROUP) + 1;
+    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; *searched < e->wanted_after && can_complete(c);) {
+        if (sim_world_now(c->world) > end_ns) {
+            oracle_violation(c->oracle, "erasure: no round completes after the healing: %s", e->hold);
+        }
+        sim_world_run_for(c->world, 100 * SIM_MS);
+    }
+}
+
+static void ignore_poll(struct shard_op *op)
+{
+}
+
+/* Control deletes such replicas so quickly that no round meets one. So the hub's shard is told that it should have
+ * none. */
+static void check_unwanted_replicas_hold(struct env *env, void *data)
+{
+    struct fleet *c = data;
+    struct shard *shard = shards_at(cluster_shards(node_cluster(c->nodes[0].node)), 0);
+    struct erase_poll poll = {.op.done = ignore_poll,
+                              .rounds = {.newest = c->erase->searched[0] + 1, .group_end = UINT64_MAX}};
+
+    shard_run_own(shard, &poll.op, erase_poll_run);
+    if (partition_next(shard, NULL) != NULL && poll.holds[0].reason != ERASE_UNWANTED) {
+        oracle_violation(c->oracle, "erasure: a replica that should be deleted does not hold up the round");
+    }
 }
 
 void fleet_erase_end(struct fleet *c)
@@ -547,21 +628,21 @@ void fleet_erase_end(struct fleet *c)
         c->backup->healed = true;
         c->backup->fault_ns = 0;
     }
-    e->writes = true;
+    e->phase = WRITING;
     sim_world_run_for(c->world, WORK_NS);
-    e->writes = false;
-    e->wanted_after = oracle_committed(c->oracle, METADATA_GROUP) + 1;
-    /* Retention can stop in the middle of a segment, which then holds up the bucket. */
-    const uint64_t *searched = &e->searched[c->params->backup && !c->params->tier];
-    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; *searched < e->wanted_after && can_complete(c);) {
-        if (sim_world_now(c->world) > end_ns) {
-            oracle_violation(c->oracle, "erasure: no round completes after the healing, %s",
-                             e->searched[0] < e->wanted_after ? "on the disks" : "in the bucket");
-        }
-        sim_world_run_for(c->world, 100 * SIM_MS);
+    if (e->has_outage && c->swarm == NULL) {
+        struct fleet_node *away = &c->nodes[c->params->seed / 3 % c->n];
+        sim_node_kill(away->machine, SIM_END_POWER);
+        sim_world_run_for(c->world, 3 * WORK_NS);
+        fleet_node_start(away);
     }
+    delete_and_await_round(c, e);
+    delete_and_await_round(c, e);
     sim_world_run_for(c->world, c->params->tier ? WORK_NS : SIM_S / 2); /* for the last reads */
     sim_node_kill(e->machine, SIM_END_KILL);
+    if (c->swarm == NULL && c->backup == NULL && c->nodes[0].node != NULL) {
+        (void)sim_node_call(c->nodes[0].machine, check_unwanted_replicas_hold, c);
+    }
 }
 
 void fleet_erase_free(struct fleet *c)

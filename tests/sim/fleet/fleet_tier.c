@@ -5,6 +5,7 @@
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/tier/tier.h"
 #include "tests/sim/fleet/fleet_erase.h"
@@ -118,7 +119,7 @@ bool fleet_tier_has_caught_up(const struct fleet_tier *t)
         struct shards *set = n->node == NULL || n->stopping ? NULL : cluster_shards(node_cluster(n->node));
         for (uint32_t k = 0; set != NULL && k < set->count; k++) {
             partitions_for_each (p, shards_at(set, k)) {
-                if (lags(p)) {
+                if (lags(p) && !(fleet_erase_is_held(t->fleet) && partition_fsm_erasure(p->fsm)->n_requests > 0)) {
                     return false;
                 }
             }

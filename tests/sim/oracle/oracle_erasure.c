@@ -10,7 +10,8 @@
 #include "node/fsm/once/once_state.h"
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/queue/queue.h"
-#include "proto/record/record_iter.h"
+#include "node/shard/partition/partition_internal.h"
+#include "raft/wal/wal_internal.h"
 #include "tests/sim/oracle/oracle_internal.h"
 #include "tests/sim/oracle/oracle_restore.h"
 #include "tests/sim/world/bucket.h"
@@ -266,6 +267,19 @@ bool oracle_is_erased(const struct oracle *o, uint64_t group, int64_t offset)
 
 /* ---- judging ----------------------------------------------------------------------------------------------------- */
 
+void oracle_erasure_check_replica(struct oracle *o, const struct partition *p)
+{
+    const struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
+
+    if (p->replica.ready && p->index.extract.end > partition_fsm_last_stable(p->fsm)) {
+        oracle_violation(o, "erasure: the extract of group %" PRIu64 " has an open transaction", p->replica.id);
+    }
+    if (c->partition == p && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0 &&
+        (int64_t)p->replica.shard->wal->announced_bytes < compactor_copy_bytes(p, p->plain_end)) {
+        oracle_violation(o, "erasure: no room is kept for the plain pass of group %" PRIu64, p->replica.id);
+    }
+}
+
 static void check_gap(struct oracle *o, const struct watched *w, int64_t begin, int64_t end)
 {
     for (int64_t at = begin; at < end; at++) {
@@ -290,7 +304,8 @@ void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const
         }
         while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &r)) {
             if (w->records[r.offset].value != (r.value_length < 0 ? 0 : marker_at(r.value))) {
-                oracle_violation(o, "erasure: group %" PRIu64 " has another record at offset %" PRId64, group, r.offset);
+                oracle_violation(o, "erasure: group %" PRIu64 " has another record at offset %" PRId64, group,
+                                 r.offset);
             }
             check_gap(o, w, offset, r.offset);
             offset = r.offset >= offset ? r.offset + 1 : offset;
@@ -313,7 +328,8 @@ static void search_bytes(const struct search *s, const char *name, const uint8_t
 
     for (size_t i = 0; i + sizeof(uint64_t) <= size; i++) {
         unsigned prefix = bytes[i] | (unsigned)bytes[i + 1] << 8;
-        const struct deleted *d = prefix != 0 && prefixes[prefix] ? find_deleted(s->oracle, marker_at(bytes + i)) : NULL;
+        const struct deleted *d =
+            prefix != 0 && prefixes[prefix] ? find_deleted(s->oracle, marker_at(bytes + i)) : NULL;
         if (d != NULL && d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms)) {
             oracle_violation(s->oracle, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
                              s->round->id, s->node == NULL ? "bucket" : sim_node_host(s->node), name, d->what, i);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/transactions.h"
@@ -280,7 +281,9 @@ static void check_deleted_records(struct oracle *o, const struct restored_partit
     if (p->index == row->index && row->log_start > partition_fsm_log_start(fsm)) {
         violation(o, p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start);
     }
-    for (uint64_t index = p->first_index; index <= p->index && partition_fsm_marks(fsm)->end == 0; index++) {
+    /* A restore skips no entry after an extract, which a round of erasure may have made too. */
+    bool may_have_extract = partition_fsm_marks(fsm)->end > 0 || partition_fsm_erasure(fsm)->index > 0;
+    for (uint64_t index = p->first_index; index <= p->index && !may_have_extract; index++) {
         const struct seen_entry *e = g->committed[index].entry;
         struct record_batch_header batch;
         if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&

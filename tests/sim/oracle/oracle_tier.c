@@ -134,10 +134,9 @@ static const char *check_batch(const struct seen_group *g, const struct segment_
     bool is_copied = entry->index >= ENTRY_EXTRACT_INDEX; /* by a plain pass: oracle_erasure.c judges its records */
     struct record_batch_header h;
 
-    if (!is_copied &&
-        (c == NULL || c->term != entry->term ||
-         (c->entry->has_crc &&
-          (c->entry->length != entry->length || memcmp(c->entry->payload, entry->data, entry->length) != 0)))) {
+    if (!is_copied && (c == NULL || c->term != entry->term ||
+                       (c->entry->has_crc && (c->entry->length != entry->length ||
+                                              memcmp(c->entry->payload, entry->data, entry->length) != 0)))) {
         return "it has a batch that was not committed";
     }
     if (record_batch_peek(entry->data, entry->length, &h) != 0 || h.base_offset != *offset) {

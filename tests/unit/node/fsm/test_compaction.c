@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/once/once_rule.h"
 #include "node/fsm/partition/compaction_pass.h"
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/transactions.h"
@@ -369,6 +370,30 @@ static void a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag(v
     assert_string_equal(after(log, 100), "a2");
 }
 
+/* Returns whether the round has the log cut at its own command. */
+static bool round_cuts_all(struct log *log)
+{
+    struct erase_order order = {.round = log->last, .id = 1, .start = partition_fsm_log_start(log->fsm), .index = 1};
+
+    apply(log, erasure_round_entry(&order));
+    return partition_fsm_erasure(log->fsm)->index == log->last;
+}
+
+static void snapshots_go_when_once_by_no_longer_needs_their_hashes(void **state)
+{
+    struct log *log = *state;
+
+    apply(log, once_rule_entry(&(struct once_rule){.as_of = 1, .window_ms = 1, .partitions = 1}, (uint64_t[]){1, 2}, 4));
+    append(log, "ab");
+    apply(log, partition_fsm_trim_entry(1));
+    assert_false(round_cuts_all(log));
+    assert_int_equal(partition_fsm_erasure(log->fsm)->once_ms, 0);
+    apply(log, once_floor_entry(2));
+    assert_true(round_cuts_all(log));
+    assert_int_equal(partition_fsm_erasure(log->fsm)->once_ms, INT64_MAX);
+    assert_false(round_cuts_all(log));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -382,6 +407,7 @@ int main(void)
         TEST(open_and_aborted_transactions_replace_nothing),
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
         TEST(deleted_records_leave_the_extract),
+        TEST(snapshots_go_when_once_by_no_longer_needs_their_hashes),
         TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
         TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
     };
