@@ -85,7 +85,7 @@ static void confirmed(struct group_barrier *barrier, int status)
         const struct txn *t = txns_find_producer(consumer_groups_txns(coordinator_replica_state(r)), q->producer_id);
         struct txn present;
         if (t != NULL) {
-            present = txn_coordinator_state(coordinator_replica_txns(r), t, q->number > t->number);
+            present = txn_coordinator_state(coordinator_replica_txns(r), t, q->number == t->number + 1);
             t = &present;
         }
         q->fate = fate_of(t, q);

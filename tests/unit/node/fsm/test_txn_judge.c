@@ -58,6 +58,49 @@ static int ask(enum txn_verb verb, int64_t producer_id, int32_t epoch, bool comm
     return v.error;
 }
 
+/* Older nodes must never get reserved parts, and an entry has no more than TXN_RESERVED_MAX. */
+static void only_a_commit_of_version_2_reserves_parts(void **state)
+{
+    static const struct {
+        bool cluster_reserves;
+        bool version_2;
+        bool commit;
+        uint32_t own;
+        uint32_t earlier;
+        uint32_t reserved;
+    } rows[] = {
+        {true, true, true, 2, 0, 2},
+        {true, true, true, 2, 5, 5},
+        {true, true, true, TXN_RESERVED_MAX, 0, TXN_RESERVED_MAX},
+        {true, true, true, TXN_RESERVED_MAX + 1, 0, 0},
+        {false, true, true, 2, 0, 0},
+        {true, false, true, 2, 5, 0},
+        {true, true, false, 2, 5, 0},
+    };
+    static char id[] = "a";
+    uint64_t all[TXN_RESERVED_MAX + 1];
+
+    for (uint32_t i = 0; i <= TXN_RESERVED_MAX; i++) {
+        all[i] = partition + i;
+    }
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct txn t = {.id = id, .producer_id = OLD_ID, .last_epoch = -1, .state = TXN_ONGOING, .number = 1};
+        struct txn_request r = {.verb = TXN_END, .id = id, .producer_id = OLD_ID, .commit = rows[i].commit};
+        struct txn_verdict v;
+
+        t.partitions = t.reserved.partitions = all;
+        t.n_partitions = rows[i].own;
+        t.reserved.n_partitions = rows[i].earlier;
+        r.reserves = rows[i].cluster_reserves;
+        r.version_2 = rows[i].version_2;
+        txn_judge(&t, &r, &v);
+        txn_verdict_reserve(&v, &t, &r);
+        save(&v.next);
+        txn_verdict_close(&v);
+        assert_int_equal(now()->reserved.n_partitions, rows[i].reserved);
+    }
+}
+
 static void ends_without_an_open_transaction_follow_kip_890(void **state)
 {
     static const struct {
@@ -190,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ends_without_an_open_transaction_follow_kip_890),
+        cmocka_unit_test(only_a_commit_of_version_2_reserves_parts),
         cmocka_unit_test(after_the_last_epoch_comes_a_new_id_also_if_the_answer_is_lost),
         cmocka_unit_test(a_chained_commit_begins_the_next_transaction),
         cmocka_unit_test(a_producer_goes_on_after_a_timeout),
