@@ -13,7 +13,7 @@
 #define RECORD_BATCH_STEPS 1000000U /* see schema_steps() */
 #define RECORD_BATCH_STEPS_PER_BYTE 64U
 #define RECORD_BUDGET_STEPS 30000000U /* plus RECORD_BATCH_STEPS_PER_BYTE for each byte as it was sent */
-#define JSON_STEP_COST 2U      /* a step of the JSON Schema validator takes about twice as long */
+#define JSON_STEP_COST 2U             /* a step of the JSON Schema validator takes about twice as long */
 #define AVRO_VALUES_PER_STEP 16U
 #define RECORD_TOO_LARGE "it would take too much memory or time"
 
@@ -29,7 +29,8 @@ static inline size_t record_batch_steps_max(size_t size)
     return RECORD_BATCH_STEPS + RECORD_BATCH_STEPS_PER_BYTE * size;
 }
 
-/* The work that is left for validating a batch. It is also spent inside a record, which can be as large as the batch. */
+/* The work that is left for validating a batch. It is also spent inside a record, which can be as large as the batch.
+ */
 struct record_budget {
     size_t steps_left;
     bool (*is_cancelled)(const struct record_budget *budget); /* nobody waits for the result any more */

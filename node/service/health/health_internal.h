@@ -3,7 +3,7 @@
 #define CAIRN_SERVICE_HEALTH_INTERNAL_H
 
 #include "node/service/service_internal.h"
-#include "node/shard/limit_report.h"
+#include "node/shard/limits/limit_report.h"
 
 #define REFUSALS_MAX 16 /* on a node; the oldest makes room */
 

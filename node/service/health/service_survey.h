@@ -4,7 +4,7 @@
 #define CAIRN_SERVICE_SURVEY_H
 
 #include "node/service/service.h"
-#include "node/shard/limit_report.h"
+#include "node/shard/limits/limit_report.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/schedule/schedule_report.h"
 #include "node/shard/tier/tier_report.h"

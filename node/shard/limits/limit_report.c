@@ -1,4 +1,4 @@
-#include "node/shard/limit_report.h"
+#include "node/shard/limits/limit_report.h"
 
 #include <stdio.h>
 #include <sys/param.h>
