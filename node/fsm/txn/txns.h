@@ -19,7 +19,6 @@
 #define TXN_RESERVED_MAX 256u                  /* partitions and groups that an id reserves */
 #define TXNS_MAX 100000u                       /* ids per coordinator */
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
-#define TXN_EXPIRY_MS (7LL * 24 * 3600 * 1000) /* transactional.id.expiration.ms */
 #define TXNS_EVICT_FROM 99000u                 /* with so many ids, finished ones are evicted ... */
 #define TXN_EVICT_AFTER_MS 900000              /* ... if they were unused for this long */
 
