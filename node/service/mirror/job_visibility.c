@@ -2,13 +2,10 @@
  * leaves groups and topics out of its lists, without an error, if the user may not describe them. It checks permissions
  * before it looks for a resource, so a request for a name that nobody uses shows whether the user may describe all. */
 #include "node/service/mirror/mirror_readiness.h"
-#include "proto/api/mirror_merge.h"
+#include "node/service/mirror/source_support.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_groups.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
-#include "proto/kafka/messages/metadata.h"
-
-#define METADATA_VERSION_MIN 4 /* older requests create the topics that they ask for */
 
 /* Older brokers refuse with an empty list. With Describe on the cluster, all groups are listed, and those that cannot
  * be read are reported by name. */
@@ -48,10 +45,7 @@ static void group_received(struct task *task, struct mirror_request *request)
 /* It does not block: a user with permissions for a prefix is common, and the operator sees which topics are copied. */
 static void topic_received(struct task *task, struct mirror_request *request)
 {
-    const struct kafka_metadata_response *m = request->response;
-
-    if (request->error == 0 && m->topics_count > 0 &&
-        m->topics[0].error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED) {
+    if (topic_probe_is_refused(request)) {
         round_note(task->state, "topics_hidden", NULL, -1,
                    "the mirror's user may not describe all topics, so the source may have matching topics that are "
                    "not copied: compare the mirror's topics with the source's");
@@ -64,20 +58,15 @@ void job_check_visibility(struct task *task)
     struct {
         struct source_request group_request, topic_request;
         struct kafka_describe_groups_request groups;
-        struct kafka_metadata_request metadata;
-        struct kafka_metadata_request_topic topic;
+        struct topic_probe topics;
     } *probe = round_alloc(round, 1, sizeof *probe);
 
     if (probe == NULL) {
         return;
     }
-    probe->topic.name = kafka_string(MIRROR_UNUSED_NAME);
-    probe->groups = (struct kafka_describe_groups_request){.groups = &probe->topic.name, .groups_count = 1};
-    probe->metadata = (struct kafka_metadata_request){.topics = &probe->topic, .topics_count = 1};
-    assert(!probe->metadata.allow_auto_topic_creation);
+    topic_probe_prepare(&probe->topics, &probe->topic_request.request);
+    probe->groups = (struct kafka_describe_groups_request){.groups = &probe->topics.topic.name, .groups_count = 1};
     probe->group_request.request = (struct mirror_request){.api = KAFKA_API_DESCRIBE_GROUPS, .body = &probe->groups};
-    probe->topic_request.request = (struct mirror_request){
-        .api = KAFKA_API_METADATA, .version_min = METADATA_VERSION_MIN, .body = &probe->metadata};
     round_send(round, &probe->group_request, group_received);
     round_send(round, &probe->topic_request, topic_received);
 }

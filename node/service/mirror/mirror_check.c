@@ -1,98 +1,15 @@
 /* "cairn mirror check": reads from a source what a mirror would copy, and notes what would not carry over. It sends one
- * request at a time: Metadata; DescribeConfigs for the selected topics; then to each broker ApiVersions,
- * DescribeLogDirs, ListGroups, and DescribeGroups and DescribeConfigs for its groups. So every advertised address is
- * tried too. */
-#include <stdio.h>
+ * request at a time: Metadata, DescribeConfigs for the selected topics, and then those of source_check_brokers.c. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
-#include "node/service/mirror/mirror_admin.h"
-#include "node/service/mirror/mirror_rules.h"
 #include "node/service/mirror/mirror_secrets.h"
-#include "node/service/mirror/mirror_source.h"
-#include "node/service/mirror/source_support.h"
-#include "node/service/service_internal.h"
-#include "proto/api/mirror_merge.h"
+#include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
-#include "proto/kafka/messages/describe_groups.h"
-#include "proto/kafka/messages/describe_log_dirs.h"
-#include "proto/kafka/messages/list_groups.h"
 #include "proto/native/merge.h"
 
-#define CHECKS_MAX 8           /* at the same time, on one node */
-#define BATCH 100              /* topics or groups in one request */
-#define METADATA_VERSION_MIN 4 /* older requests create the topics that they ask for */
-#define RESOURCE_GROUP 32      /* Kafka's number */
-
-typedef Cairn__Native__CheckMirrorResponse Response;
-
-struct source_topic {
-    char name[METADATA_NAME_MAX + 1];
-    const struct kafka_metadata_response_topic *metadata;
-    bool added;    /* the mirror would create it */
-    bool exists;   /* here, outside the mirror. Only the permissions are checked, which a reversal needs */
-    int64_t bytes; /* of its leaders' logs */
-    int32_t sized; /* partitions that count in @bytes */
-};
-
-struct source_check {
-    struct service *service;
-    struct task *task;
-    service_mirror_checked done;
-    void *data;
-    uint64_t mirror; /* its id; 0: it is only planned */
-    Cairn__Native__MirrorSpec *spec;
-    Response *response;
-    bool out_of_memory;
-    struct mirror_client *client;
-
-    struct source_request metadata; /* its response is kept until the end */
-    struct kafka_metadata_request metadata_body;
-    int selection_error;
-    enum mirror_topic_verdict *verdicts;
-    bool matched[MIRROR_PATTERNS_MAX];
-    struct source_topic *topics; /* sorted by name */
-    size_t n_topics;
-
-    size_t next;    /* topic or group */
-    int32_t broker; /* index in the Metadata response */
-    bool cluster_forbidden;
-    bool skips_group_configs; /* the source has none, or there is a note about them */
-    struct source_request request;
-    struct source_request groups; /* ListGroups, whose response is kept while its groups are described */
-    struct kafka_list_groups_request groups_body;
-    union {
-        struct kafka_api_versions_request versions;
-        struct kafka_describe_configs_request configs;
-        struct kafka_describe_log_dirs_request log_dirs;
-        struct kafka_describe_groups_request described;
-        struct kafka_metadata_request metadata;
-    } body;
-    struct kafka_metadata_request_topic unused_topic;
-    struct kafka_describe_configs_request_resource resources[BATCH];
-    struct kafka_string group_ids[BATCH];
-};
-
-#define NOTE(c, severity, code, topic, ...)                                                                            \
-    ((c)->out_of_memory |= (c)->response->n_notes < MIRROR_CHECK_NOTES_MAX &&                                          \
-                           mirror_add_note((c)->response, severity, code, topic, __VA_ARGS__) == NULL)
-
-static const struct kafka_metadata_response *source_of(const struct source_check *c)
-{
-    return c->metadata.request.response;
-}
-
-static bool string_is(struct kafka_string s, const char *text)
-{
-    return kafka_string_equal(s, kafka_string(text));
-}
-
-static const char *text_of(struct kafka_string s, char *out, size_t size)
-{
-    snprintf(out, size, "%.*s", s.length > 0 ? s.length : 0, s.length > 0 ? s.data : "");
-    return out;
-}
+#define CHECKS_MAX 8 /* at the same time, on one node */
 
 /* ---- the end ---- */
 
@@ -136,7 +53,7 @@ static void respond(struct source_check *c, int error, const char *text)
 
 static void list_added_topics(struct source_check *c)
 {
-    Response *r = c->response;
+    Cairn__Native__CheckMirrorResponse *r = c->response;
 
     for (size_t i = 0; i < c->n_topics && !c->out_of_memory; i++) {
         const struct source_topic *t = &c->topics[i];
@@ -171,7 +88,7 @@ static void find_replication(struct source_check *c)
     }
 }
 
-static void conclude(struct source_check *c)
+void source_check_conclude(struct source_check *c)
 {
     bool acls = c->spec->copy_acls || c->spec->sync_acls;
 
@@ -186,16 +103,14 @@ static void conclude(struct source_check *c)
     respond(c, c->out_of_memory ? ERR_NOMEM : 0, NULL);
 }
 
-/* ---- brokers and groups ---- */
-
 /* As each connection does, so that the check judges the versions that the copy will get. */
 static void use_version_0(struct mirror_request *request)
 {
     request->version = 0;
 }
 
-static void send_to(struct source_check *c, struct source_request *r, int16_t api, const void *body,
-                    source_response_cb *cb)
+void source_check_send(struct source_check *c, struct source_request *r, int16_t api, const void *body,
+                       source_response_cb *cb)
 {
     bool any = api == KAFKA_API_METADATA || api == KAFKA_API_DESCRIBE_CONFIGS;
 
@@ -210,248 +125,23 @@ static void send_to(struct source_check *c, struct source_request *r, int16_t ap
     mirror_source_send(c->task, c->client, r, cb);
 }
 
-static void check_broker(struct source_check *c);
-
-static void next_broker(struct source_check *c)
-{
-    c->broker++;
-    check_broker(c);
-}
-
-/* True: the request has failed, and the check goes on with the next broker. */
-static bool broker_failed(struct source_check *c, const struct mirror_request *request)
-{
-    if (request->error == 0) {
-        return false;
-    }
-    NOTE(c, MIRROR_ERROR, "source_unreachable", NULL, "Node %u cannot use broker %d of the source: %s",
-         service_self(c->service), request->broker, request->text);
-    next_broker(c);
-    return true;
-}
-
-static void groups_described(struct task *task, struct mirror_request *request);
-
-static void describe_groups(struct source_check *c)
-{
-    const struct kafka_list_groups_response *listed = c->groups.request.response;
-    struct kafka_describe_groups_request *body = &c->body.described;
-
-    kafka_describe_groups_request_init(body);
-    body->groups = c->group_ids;
-    while (c->next < (size_t)listed->groups_count && body->groups_count < BATCH) {
-        c->group_ids[body->groups_count++] = listed->groups[c->next++].group_id;
-    }
-    if (body->groups_count == 0) {
-        next_broker(c);
-    } else {
-        send_to(c, &c->request, KAFKA_API_DESCRIBE_GROUPS, body, groups_described);
-    }
-}
-
-/* Only a warning, because a promotion needs the permission for share groups alone. */
-static void group_configs_described(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_describe_configs_response *m = request->response;
-    struct source_check *c = task->state;
-    char group[ERRMSG_SIZE];
-
-    for (int32_t i = 0; request->error == 0 && i < m->results_count && !c->skips_group_configs; i++) {
-        int16_t code = m->results[i].error_code;
-        if (code == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED) {
-            NOTE(c, MIRROR_WARNING, "not_authorized", NULL,
-                 "The source's user lacks DescribeConfigs on groups such as \"%s\", so their configs are not copied. "
-                 "For a share group, that stops the promotion",
-                 text_of(m->results[i].resource_name, group, sizeof group));
-        }
-        c->skips_group_configs = code == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED || code == KAFKA_ERROR_INVALID_REQUEST;
-    }
-    describe_groups(c);
-}
-
-static void groups_described(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_describe_groups_response *m = request->response;
-    struct source_check *c = task->state;
-    char group[ERRMSG_SIZE];
-
-    if (broker_failed(c, request)) {
-        return;
-    }
-    for (int32_t i = 0; i < m->groups_count; i++) {
-        if (m->groups[i].error_code == KAFKA_ERROR_GROUP_AUTHORIZATION_FAILED) {
-            NOTE(c, MIRROR_ERROR, "not_authorized", NULL,
-                 "The source's user lacks Describe on group \"%s\", so its offsets cannot be copied",
-                 text_of(m->groups[i].group_id, group, sizeof group));
-        }
-    }
-    if (c->skips_group_configs) {
-        describe_groups(c);
-        return;
-    }
-    int32_t n = c->body.described.groups_count;
-    for (int32_t i = 0; i < n; i++) {
-        c->resources[i] = (struct kafka_describe_configs_request_resource){
-            .resource_type = RESOURCE_GROUP, .resource_name = c->group_ids[i], .configuration_keys_count = -1};
-    }
-    c->body.configs = (struct kafka_describe_configs_request){.resources = c->resources, .resources_count = n};
-    send_to(c, &c->request, KAFKA_API_DESCRIBE_CONFIGS, &c->body.configs, group_configs_described);
-}
-
-static void groups_listed(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_list_groups_response *m = request->response;
-    struct source_check *c = task->state;
-    char group[ERRMSG_SIZE];
-
-    if (broker_failed(c, request)) {
-        return;
-    }
-    if (m->error_code != 0) {
-        NOTE(c, MIRROR_WARNING, "source_error", NULL, "Broker %d of the source does not list its groups: %s",
-             request->broker, kafka_error_name(m->error_code));
-    }
-    for (int32_t i = 0; i < m->groups_count; i++) {
-        text_of(m->groups[i].group_id, group, sizeof group);
-        if (string_is(m->groups[i].group_type, "streams") &&
-            metadata_fsm_version(service_metadata(c->service)) < STREAMS_GROUPS_VERSION) {
-            NOTE(c, MIRROR_WARNING, "streams_protocol", NULL,
-                 "Group \"%s\" uses group.protocol=streams: run \"cairn cluster upgrade --finalize\" before it moves",
-                 group);
-        } else if (string_is(m->groups[i].group_type, "share")) {
-            NOTE(c, MIRROR_NOTE, "share_group", NULL,
-                 "Share group \"%s\" will continue at its oldest unfinished record, so it may get finished records "
-                 "again",
-                 group);
-        }
-    }
-    c->response->groups += m->groups_count;
-    c->next = 0;
-    describe_groups(c);
-}
-
 static int by_name(const void *a, const void *b)
 {
     return strcmp(a, b); /* a source_topic begins with its name */
 }
 
-static struct source_topic *find_topic(const struct source_check *c, struct kafka_string name)
+struct source_topic *source_check_topic(const struct source_check *c, struct kafka_string name)
 {
     char text[METADATA_NAME_MAX + 2];
 
     return bsearch(text_of(name, text, sizeof text), c->topics, c->n_topics, sizeof *c->topics, by_name);
 }
 
-static bool leads(const struct kafka_metadata_response_topic *t, int32_t partition, int32_t broker)
-{
-    for (int32_t i = 0; i < t->partitions_count; i++) {
-        if (t->partitions[i].partition_index == partition) {
-            return t->partitions[i].leader_id == broker;
-        }
-    }
-    return false;
-}
-
-static void add_sizes(struct source_check *c, const struct kafka_describe_log_dirs_response_result *dir, int32_t broker)
-{
-    for (int32_t i = 0; i < dir->topics_count; i++) {
-        struct source_topic *t = find_topic(c, dir->topics[i].name);
-
-        for (int32_t k = 0; t != NULL && k < dir->topics[i].partitions_count; k++) {
-            int64_t size = dir->topics[i].partitions[k].partition_size;
-            if (!dir->topics[i].partitions[k].is_future_key && size >= 0 && size < INT64_MAX >> 20 &&
-                leads(t->metadata, dir->topics[i].partitions[k].partition_index, broker)) {
-                t->bytes += size;
-                t->sized++;
-            }
-        }
-    }
-}
-
-static void log_dirs_described(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_describe_log_dirs_response *m = request->response;
-    struct source_check *c = task->state;
-
-    if (request->error != ERR_VERSION && broker_failed(c, request)) { /* some hosted services lack this API */
-        return;
-    }
-    if (request->error == 0) {
-        c->cluster_forbidden |= m->error_code == KAFKA_ERROR_CLUSTER_AUTHORIZATION_FAILED;
-        for (int32_t i = 0; i < m->results_count; i++) {
-            add_sizes(c, &m->results[i], request->broker);
-        }
-    }
-    kafka_list_groups_request_init(&c->groups_body);
-    send_to(c, &c->groups, KAFKA_API_LIST_GROUPS, &c->groups_body, groups_listed);
-}
-
-static void versions_listed(struct task *task, struct mirror_request *request)
-{
-    struct source_check *c = task->state;
-    char why[ERRMSG_SIZE];
-
-    if (broker_failed(c, request)) {
-        return;
-    }
-    if (mirror_check_versions(request->response, why) != 0) {
-        NOTE(c, MIRROR_ERROR, "source_not_supported", NULL, "Broker %d of the source cannot be copied from: %s",
-             request->broker, why);
-        next_broker(c);
-        return;
-    }
-    if (mirror_needs_cluster_action(request->response)) {
-        NOTE(c, MIRROR_WARNING, "permissions_unknown", NULL,
-             "Broker %d of the source is older than Kafka 2.3, so permissions cannot be checked. If it has ACLs, its "
-             "user needs Read on the topics and ClusterAction on the cluster",
-             request->broker);
-    }
-    kafka_describe_log_dirs_request_init(&c->body.log_dirs);
-    c->body.log_dirs.topics_count = -1; /* all */
-    send_to(c, &c->request, KAFKA_API_DESCRIBE_LOG_DIRS, &c->body.log_dirs, log_dirs_described);
-}
-
-static void unused_topic_described(struct task *task, struct mirror_request *request)
-{
-    const struct kafka_metadata_response *m = request->response;
-    struct source_check *c = task->state;
-
-    if (request->error == 0 && m->topics_count > 0 &&
-        m->topics[0].error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED) {
-        NOTE(c, MIRROR_WARNING, "topics_hidden", NULL,
-             "The source's user may not describe all topics, so there may be matching topics that would not be copied");
-    }
-    conclude(c);
-}
-
-/* As job_visibility.c, which does it for a mirror that exists. */
-static void check_visibility(struct source_check *c)
-{
-    if (c->mirror != 0) {
-        conclude(c);
-        return;
-    }
-    c->unused_topic.name = kafka_string(MIRROR_UNUSED_NAME);
-    c->body.metadata = (struct kafka_metadata_request){.topics = &c->unused_topic, .topics_count = 1};
-    c->request.request.version_min = METADATA_VERSION_MIN;
-    send_to(c, &c->request, KAFKA_API_METADATA, &c->body.metadata, unused_topic_described);
-}
-
-static void check_broker(struct source_check *c)
-{
-    if (c->broker >= source_of(c)->brokers_count) {
-        check_visibility(c);
-        return;
-    }
-    kafka_api_versions_request_init(&c->body.versions);
-    send_to(c, &c->request, KAFKA_API_API_VERSIONS, &c->body.versions, versions_listed);
-}
-
 /* ---- configs ---- */
 
 static void judge_configs(struct source_check *c, const struct kafka_describe_configs_response_result *result)
 {
-    struct source_topic *t = find_topic(c, result->resource_name);
+    struct source_topic *t = source_check_topic(c, result->resource_name);
     uint32_t version = metadata_fsm_version(service_metadata(c->service));
     struct mirror_config config;
 
@@ -500,9 +190,9 @@ static void describe_configs(struct source_check *c)
                                                              .configuration_keys_count = -1};
     }
     if (body->resources_count == 0) {
-        check_broker(c);
+        source_check_broker(c);
     } else {
-        send_to(c, &c->request, KAFKA_API_DESCRIBE_CONFIGS, body, configs_described);
+        source_check_send(c, &c->request, KAFKA_API_DESCRIBE_CONFIGS, body, configs_described);
     }
 }
 
@@ -514,7 +204,7 @@ static void configs_described(struct task *task, struct mirror_request *request)
     if (request->error != 0) {
         NOTE(c, MIRROR_ERROR, "source_unreachable", NULL, "The configs of the topics cannot be read: %s",
              request->text);
-        check_broker(c);
+        source_check_broker(c);
         return;
     }
     for (int32_t i = 0; i < m->results_count; i++) {
@@ -698,5 +388,5 @@ void service_mirror_check(struct service *s, const struct service_context *ctx,
     c->metadata_body.topics_count = -1; /* all */
     c->metadata_body.allow_auto_topic_creation = false;
     c->metadata.request.prepare = request_permissions;
-    send_to(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_received);
+    source_check_send(c, &c->metadata, KAFKA_API_METADATA, &c->metadata_body, metadata_received);
 }

@@ -4,8 +4,9 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/mirror/mirror_client.h"
+#include "proto/api/mirror_merge.h"
 #include "proto/kafka/kafka_api.h"
+#include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/list_groups.h"
 #include "proto/kafka/messages/list_offsets.h"
@@ -74,4 +75,21 @@ int mirror_check_format(const struct kafka_describe_configs_response_result *top
         }
     }
     return 0;
+}
+
+void topic_probe_prepare(struct topic_probe *probe, struct mirror_request *request)
+{
+    probe->topic = (struct kafka_metadata_request_topic){.name = kafka_string(MIRROR_UNUSED_NAME)};
+    probe->body = (struct kafka_metadata_request){.topics = &probe->topic, .topics_count = 1};
+    request->api = KAFKA_API_METADATA;
+    request->version_min = 4; /* older requests create the topics that they ask for */
+    request->body = &probe->body;
+}
+
+bool topic_probe_is_refused(const struct mirror_request *request)
+{
+    const struct kafka_metadata_response *m = request->response;
+
+    return request->error == 0 && m->topics_count > 0 &&
+           m->topics[0].error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED;
 }
