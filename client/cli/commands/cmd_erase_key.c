@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/mirror/range_reader.h"
 #include "client/cli/output/json.h"
+#include "client/cli/records/range_reader.h"
 #include "client/cli/schedules/key_forms.h"
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"

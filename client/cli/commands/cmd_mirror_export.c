@@ -122,8 +122,7 @@ static int open_source(struct cli *source, const MirrorStatus *m)
         return rv;
     }
     if (strcmp(id, m->source_cluster) != 0) {
-        fprintf(stderr, "cairn: %s is not the source of mirror \"%s\"\n", escaped(source->bootstrap), m->name);
-        return EXIT_FAILED;
+        return mirrors_fail("%s is not the source of mirror \"%s\"", escaped(source->bootstrap), m->name);
     }
     return EXIT_OK;
 }

@@ -156,23 +156,18 @@ static int await_promotion(struct promotion *p)
             return EXIT_OK;
         }
         if (is_cancelled(p)) {
-            fprintf(stderr, "cairn: the promotion was cancelled\n");
-            return EXIT_FAILED;
+            return mirrors_fail("the promotion was cancelled");
         }
         if (p->args->wait_ms != WAIT_FOREVER_MS && clock_ns() / 1000000 - begin_ms >= p->args->wait_ms) {
             (void)print_obstacles(p);
-            fprintf(stderr,
-                    "cairn: the promotion is not finished, and continues in the cluster: cairn mirror describe %s\n",
-                    p->name);
-            return EXIT_FAILED;
+            return mirrors_fail("the promotion is not finished, and continues in the cluster: cairn mirror describe %s",
+                                p->name);
         }
         if (p->args->wait_ms == WAIT_FOREVER_MS && !p->args->force &&
             readiness_is_newer(p->now->mirrors[0]->readiness, begin_ns) && print_obstacles(p)) {
-            fprintf(stderr,
-                    "cairn: the promotion is blocked. It waits in the cluster, and continues when that is fixed; "
-                    "to take it back: cairn mirror promote %s --cancel\n",
-                    p->name);
-            return EXIT_FAILED;
+            return mirrors_fail("the promotion is blocked. It waits in the cluster, and continues when that is fixed; "
+                                "to take it back: cairn mirror promote %s --cancel",
+                                p->name);
         }
         usleep(POLL_US);
     }
@@ -417,8 +412,7 @@ static int cancel(struct promotion *p)
     }
     late = count_topics(p, p->now, PROMOTION_DONE) + count_topics(p, p->now, PROMOTION_FORCED);
     if (late > 0 && count_topics(p, p->now, PROMOTION_NONE) == 0) {
-        fprintf(stderr, "cairn: the topics are promoted already, which cannot be undone. " MIRRORS_STANDBY_AGAIN "\n");
-        return EXIT_FAILED;
+        return mirrors_fail("the topics are promoted already, which cannot be undone. " MIRRORS_STANDBY_AGAIN);
     }
     waited = count_topics(p, p->before, PROMOTION_WAITING) > 0 ||
              (p->chosen == NULL && mirror_promotion_of(p->before->mirrors[0]->promotion) == PROMOTION_WAITING);
@@ -444,8 +438,7 @@ static int keep_as_it_is(struct promotion *p, const MirrorTopic *topic)
     struct cairn_error error;
 
     if (!reversal_is_fenced(topic)) { /* with a new id, an open transaction could never end */
-        fprintf(stderr, "cairn: %s lacks a leader, or has an open transaction: see \"cairn txn list\"\n", topic->name);
-        return EXIT_FAILED;
+        return mirrors_fail("%s lacks a leader, or has an open transaction: see \"cairn txn list\"", topic->name);
     }
     if (cairn_admin_describe_topic(p->cli->client, topic->name, p->cli->timeout_ms, &info, &error) != 0) {
         return cli_fail(&error);

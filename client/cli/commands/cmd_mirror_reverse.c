@@ -34,12 +34,12 @@ static int find_old_mirror(struct reversal *r)
         return reversal_check_source(r, reversal_mirror(r)->source_cluster);
     }
     if (r->old == NULL) {
-        fprintf(stderr, "cairn: %s has no %s\n", escaped(r->source.bootstrap),
-                found == 0 ? "mirror of this cluster: run the command on the old primary, and name the promoted "
-                             "cluster with --source"
-                           : "mirror of this cluster whose partitions are all promoted and have leaders. If a node "
-                             "has just failed there, try again in a few seconds");
-        return EXIT_FAILED;
+        return mirrors_fail(
+            "%s has no %s", escaped(r->source.bootstrap),
+            found == 0 ? "mirror of this cluster: run the command on the old primary, and name the promoted "
+                         "cluster with --source"
+                       : "mirror of this cluster whose partitions are all promoted and have leaders. If a node "
+                         "has just failed there, try again in a few seconds");
     }
     return EXIT_OK;
 }

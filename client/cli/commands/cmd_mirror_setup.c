@@ -88,10 +88,8 @@ static int import_schemas(struct setup *s)
     }
     rv = registry_import(s->cli, s->schemas, &result);
     if (rv == EXIT_OK && result.n_refused > 0) {
-        fprintf(stderr,
-                "cairn: %zu of the source's schemas and settings could not be imported, so the mirror was not %s\n",
-                result.n_refused, mirror_action_of(s->request) == MIRROR_CREATE ? "created" : "changed");
-        return EXIT_FAILED;
+        return mirrors_fail("%zu of the source's schemas and settings could not be imported, so the mirror was not %s",
+                            result.n_refused, mirror_action_of(s->request) == MIRROR_CREATE ? "created" : "changed");
     }
     return rv;
 }
@@ -166,9 +164,8 @@ static int send_change(struct setup *s)
     int rv = mirrors_change(s->cli, s->request, &response);
 
     if (rv == EXIT_OK && !response->syncs && changes_sync(s->request)) {
-        fprintf(stderr, "cairn: the mirror was stored without the options for groups, configs, ACLs and quotas: they "
-                        "need cluster version 9\n");
-        rv = EXIT_FAILED;
+        rv = mirrors_fail("the mirror was stored without the options for groups, configs, ACLs and quotas: they "
+                          "need cluster version 9");
     } else if (rv == EXIT_OK && !response->syncs && s->schemas != NULL) {
         fprintf(stderr, "cairn: warning: later schemas are not copied; for that, repeat --registry when the cluster "
                         "has version 9\n");

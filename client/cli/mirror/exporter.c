@@ -4,10 +4,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "client/cli/mirror/range_reader.h"
 #include "client/cli/mirror/replay.h"
 #include "client/cli/output/output.h"
 #include "client/cli/records/coded.h"
+#include "client/cli/records/range_reader.h"
 #include "client/cli/records/record_print.h"
 #include "client/src/admin/admin_answer.h"
 #include "proto/native/native.pb-c.h"
@@ -23,12 +23,6 @@ struct partition_export {
     bool aborted_unknown;        /* any transaction before the copy's end may be one that the promotion aborted */
     int status;                  /* EXIT_OK, or why take_record() has stopped */
 };
-
-static int out_of_memory(void)
-{
-    (void)fprintf(stderr, "cairn: out of memory\n");
-    return EXIT_FAILED;
-}
 
 /* ---- the fields for a replay (replay.h) ---- */
 
@@ -55,7 +49,7 @@ static const char *target_of(struct partition_export *x, const char *topic)
     }
     e->targets = e->targets != NULL ? e->targets : json_object();
     if (json_object_set_new(e->targets, topic, target) != 0) {
-        x->status = out_of_memory();
+        x->status = mirrors_fail("out of memory");
         return NULL;
     }
     return json_string_value(target);
@@ -147,7 +141,7 @@ static json_t *fields_of(struct partition_export *x, const struct cairn_record *
         add_schema(x, record, true, diverged);
         add_schema(x, record, false, diverged);
         if (json_object_set_new(fields, "diverged", diverged) != 0) {
-            x->status = out_of_memory();
+            x->status = mirrors_fail("out of memory");
         }
     }
     return fields;
@@ -165,7 +159,7 @@ static void print_record(struct partition_export *x, const struct cairn_record *
         record_print_json(memory, x->range.topic, x->range.partition, record);
     }
     if (memory == NULL || fclose(memory) != 0 || size < strlen("}\n") || more == NULL) {
-        x->status = out_of_memory();
+        x->status = mirrors_fail("out of memory");
     } else if (x->status == EXIT_OK) { /* one object with the members of both */
         (void)fwrite(line, 1, size - strlen("}\n"), x->exporter->out);
         (void)fprintf(x->exporter->out, "%s%s\n", json_object_size(fields) > 0 ? "," : "", more + strlen("{"));
@@ -239,8 +233,7 @@ int exporter_partition(struct exporter *e, const char *topic, int32_t partition,
         return EXIT_OK;
     }
     if (p != NULL && p->promoted_at < 0) {
-        fprintf(stderr, "cairn: %s/%d has no leader, or is still being promoted: try again\n", topic, partition);
-        return EXIT_FAILED;
+        return mirrors_fail("%s/%d has no leader, or is still being promoted: try again", topic, partition);
     }
     if ((e->consumer == NULL && cairn_consumer_open(e->reader->client, NULL, &e->consumer, &error) != 0) ||
         cairn_admin_offsets(e->reader->client, topic, partition, e->reader->timeout_ms, &offsets, &error) != 0) {

@@ -103,16 +103,13 @@ int field_keys_compare(struct field_keys *k, struct cli *old_primary, struct cli
 int field_keys_check(const struct field_keys *k, bool keep_both)
 {
     if (k->kek_conflict) {
-        (void)fprintf(stderr, "cairn: nothing was changed. This cluster cannot hold both KEKs, so keep it for reading "
-                              "its own records, and mirror the promoted cluster into a new one\n");
-        return EXIT_FAILED;
+        return mirrors_fail("nothing was changed. This cluster cannot hold both KEKs, so keep it for reading "
+                            "its own records, and mirror the promoted cluster into a new one");
     }
     if (json_object_size(k->subjects) > 0 && !keep_both) {
-        (void)fprintf(stderr,
-                      "cairn: nothing was changed, because neither cluster could decrypt the other's records. Add "
-                      "--keep-both-keys to store these keys in both clusters under new subjects, with which the "
-                      "records of both stay readable\n");
-        return EXIT_FAILED;
+        return mirrors_fail("nothing was changed, because neither cluster could decrypt the other's records. Add "
+                            "--keep-both-keys to store these keys in both clusters under new subjects, with which the "
+                            "records of both stay readable");
     }
     return EXIT_OK;
 }

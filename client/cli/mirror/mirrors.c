@@ -1,6 +1,7 @@
 /* Requests about mirrors. */
 #include "client/cli/mirror/mirrors.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,9 +9,15 @@
 #include "proto/base/text.h"
 #include "proto/native/merge.h"
 
-static int out_of_memory(void)
+int mirrors_fail(const char *format, ...)
 {
-    fprintf(stderr, "cairn: out of memory\n");
+    va_list args;
+
+    va_start(args, format);
+    (void)fputs("cairn: ", stderr);
+    (void)vfprintf(stderr, format, args);
+    (void)fputc('\n', stderr);
+    va_end(args);
     return EXIT_FAILED;
 }
 
@@ -31,7 +38,7 @@ int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeM
     }
     free((void *)answers);
     if (*all == NULL) {
-        return out_of_memory();
+        return mirrors_fail("out of memory");
     }
     if (name != NULL && ((*all)->n_mirrors == 0 || name[0] == '\0')) {
         fprintf(stderr, "cairn: mirror \"%s\" does not exist\n", escaped(name));
@@ -52,7 +59,7 @@ MirrorChange *mirrors_request(const char *name, enum mirror_action action)
     }
     if (request == NULL || request->name == NULL || request->action == NULL) {
         message_free(request);
-        out_of_memory();
+        mirrors_fail("out of memory");
         return NULL;
     }
     return request;
@@ -104,7 +111,7 @@ int mirrors_patterns(const struct command *command, const struct arg_list *value
             size_t length = pattern_length(rest);
 
             if (!add_pattern(rest, length, patterns, count)) {
-                return out_of_memory();
+                return mirrors_fail("out of memory");
             }
             if ((*patterns)[*count - 1][0] == '\0') {
                 return cli_usage(command, "\"%s\" has an empty topic pattern or list item", values->items[i]);

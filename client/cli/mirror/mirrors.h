@@ -19,6 +19,9 @@ typedef Cairn__Native__MirrorStatus MirrorStatus;
 typedef Cairn__Native__MirrorTopic MirrorTopic;
 typedef Cairn__Native__MirrorPartition MirrorPartition;
 
+/* Prints an error, and returns EXIT_FAILED. */
+int mirrors_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
 /* The status of the mirror @name, which is then (*@all)->mirrors[0], or with NULL of all mirrors. Free *@all with
  * message_free(). */
 int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);

@@ -104,8 +104,7 @@ int missing_records_find(struct cli *holder, struct cli *other, const char *topi
 
         differs |= other_start > held_start;
         if (other_start != 0 && (held_start < 0 || other_start < 0)) {
-            (void)fprintf(stderr, "cairn: %s/%zu has no leader: try again\n", topic, c.n);
-            rv = EXIT_FAILED;
+            rv = mirrors_fail("%s/%zu has no leader: try again", topic, c.n);
         }
     }
     if (rv == EXIT_OK && differs && !(find_retained(&c) && find_unread(&c))) {

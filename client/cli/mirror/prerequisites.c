@@ -1,6 +1,5 @@
 /* What cairn mirror reverse and cairn mirror switchover check before they change anything. A right that is missed only
  * later would leave the topics read-only, or the new mirror unable to follow. */
-#include <cairn/access.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -29,17 +28,13 @@ static struct rights rights_in(struct cli *cli)
 /* Also true after an error, which is then in @r->status. */
 static bool has_right(struct rights *r, const char *operation, const char *resource, const char *name)
 {
-    const struct cairn_acl asked = {.user = "", .host = "", .operation = operation, .resource = resource, .name = name};
-    struct cairn_access *answer = NULL;
     struct cairn_error error;
+    bool allowed;
 
     if (r->unlimited || r->status != EXIT_OK) {
         return true;
     }
-    int rv = cairn_admin_check_access(r->cli->client, &asked, r->cli->timeout_ms, &answer, &error);
-    bool allowed = rv == 0 && answer->allowed;
-
-    cairn_access_free(answer);
+    int rv = own_right_ask(r->cli, operation, resource, name, &allowed, &error);
     if (rv != 0 && rv != CAIRN_ERR_FORBIDDEN && rv != CAIRN_ERR_TOPIC_FORBIDDEN && rv != CAIRN_ERR_GROUP_FORBIDDEN) {
         r->status = cli_fail(&error);
     }
@@ -117,9 +112,8 @@ int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switc
         return here.status != EXIT_OK ? here.status : there.status;
     }
     if (here.n_missing + there.n_missing > 0) {
-        (void)fprintf(stderr, "cairn: nothing was changed. Missing rights: %zu; see \"cairn acl allow\"\n",
-                      here.n_missing + there.n_missing);
-        return EXIT_FAILED;
+        return mirrors_fail("nothing was changed. Missing rights: %zu; see \"cairn acl allow\"",
+                            here.n_missing + there.n_missing);
     }
     return EXIT_OK;
 }
@@ -145,9 +139,8 @@ int prerequisites_check_diverged(const struct reversal *r)
             continue;
         }
         if (!can_save) {
-            (void)fprintf(stderr, "cairn: cannot save records in %s, and topic %s has diverged: give another --save\n",
-                          escaped(r->path), t->copy->name);
-            return EXIT_FAILED;
+            return mirrors_fail("cannot save records in %s, and topic %s has diverged: give another --save",
+                                escaped(r->path), t->copy->name);
         }
         rv = reversal_refuse_protected(t);
     }

@@ -7,7 +7,8 @@
 #define XXH_INLINE_ALL /* the command does not link the library */
 #include <xxhash.h>
 
-#include "client/cli/mirror/range_reader.h"
+#include "client/cli/mirror/mirrors.h"
+#include "client/cli/records/range_reader.h"
 #include "client/cli/schemas/registry.h"
 #include "client/src/admin/admin_answer.h"
 #include "client/src/producer_replay.h"
@@ -31,12 +32,6 @@ struct replay_item {
     size_t alone_bytes;         /* of a batch with only this record and @codec; 0: it fits into an ordinary batch */
     uint8_t codec;
 };
-
-static int out_of_memory(void)
-{
-    (void)fprintf(stderr, "cairn: out of memory\n");
-    return EXIT_FAILED;
-}
 
 static const char *text_of(const json_t *object, const char *name)
 {
@@ -126,7 +121,7 @@ static int describe(struct replay *r, const char *topic, bool required, const js
     }
     json_t *found = json_object();
     if (json_object_set_new(r->topics, topic, found) != 0) {
-        return out_of_memory();
+        return mirrors_fail("out of memory");
     }
     *configs = found;
     if (cairn_admin_describe_topic(r->cli->client, topic, r->cli->timeout_ms, &info, &error) != 0) {
@@ -223,8 +218,7 @@ static int read_diverged(struct replay *r, const struct record_read *record, con
     if (field != NULL && (json_unpack(field, "{s:I, s?b, s?b, s?o}", "since", &since, "transactional", &transactional,
                                       "offsets_differ", &offsets_differ, "schemas", &schemas) != 0 ||
                           since < 0)) {
-        (void)fprintf(stderr, "cairn: \"diverged\" needs an offset \"since\", and its flags must be true or false\n");
-        return EXIT_FAILED;
+        return mirrors_fail("\"diverged\" needs an offset \"since\", and its flags must be true or false");
     }
     int rv = describe(r, record->topic, r->holds, &configs);
     bool timed = json_object_get(record->object, "timestamp_ms") != NULL && m->timestamp_ms != RECORD_TIMESTAMP_NONE &&
@@ -263,14 +257,13 @@ static int read_schedule(struct replay *r, const struct record_read *record, con
         return EXIT_OK;
     }
     if (json_unpack(field, "{s:s, s:i, s:I}", "topic", &topic, "partition", &partition, "since", &since) != 0) {
-        (void)fprintf(stderr, "cairn: \"schedule\" needs a \"topic\", a \"partition\" and an offset \"since\"\n");
-        return EXIT_FAILED;
+        return mirrors_fail("\"schedule\" needs a \"topic\", a \"partition\" and an offset \"since\"");
     }
     struct replay_match match = {key_hash(topic, partition, m->key, m->key_size), since >= 0 ? since : NEVER};
     line->is_schedule = strcmp(topic, record->topic) == 0;
     *(line->is_schedule ? &line->key : &line->timer) = match;
     json_t *range = extend_range(r, topic, partition, match.since);
-    return json_object_set(range, "schedule", json_true()) == 0 ? EXIT_OK : out_of_memory();
+    return json_object_set(range, "schedule", json_true()) == 0 ? EXIT_OK : mirrors_fail("out of memory");
 }
 
 /* A record that may exceed its topic's limit is compressed, as it probably was at the source. The codec is the topic's
@@ -312,7 +305,7 @@ static int measure(struct replay *r, const char *topic, const struct cairn_messa
     uint8_t *batch;
 
     if (memory == NULL) {
-        return out_of_memory();
+        return mirrors_fail("out of memory");
     }
     record_builder_init(&builder, memory, size);
     codec_scratch_init(&scratch, 0);
@@ -320,7 +313,7 @@ static int measure(struct replay *r, const char *topic, const struct cairn_messa
               record_builder_finish(&builder, &stamp, &scratch, &batch, &item->alone_bytes) == 0;
     codec_scratch_close(&scratch);
     free(memory);
-    return ok ? EXIT_OK : out_of_memory();
+    return ok ? EXIT_OK : mirrors_fail("out of memory");
 }
 
 bool replay_takes(const struct replay *r, const struct record_read *record)
@@ -363,7 +356,7 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
     item.range = extend_range(r, record->topic, record->partition, facts.content.since);
     item.text = item.range != NULL && make_room(r) ? malloc(size) : NULL;
     if (item.text == NULL) {
-        return out_of_memory();
+        return mirrors_fail("out of memory");
     }
     memcpy(item.text, line, size);
     r->lines[r->n] = facts;
@@ -477,7 +470,7 @@ int replay_compare(struct replay *r)
             r->lines[i].verdict = REPLAY_HELD_SIZE;
         }
     }
-    rv = replay_plan_begin(&plan, r->lines, r->n) ? scan_ranges(r, &plan) : out_of_memory();
+    rv = replay_plan_begin(&plan, r->lines, r->n) ? scan_ranges(r, &plan) : mirrors_fail("out of memory");
     replay_plan_end(&plan);
     return rv;
 }

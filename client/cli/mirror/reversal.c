@@ -13,12 +13,6 @@
 #define FIRST_POLL_US 5000
 #define SLOWEST_POLL_US 500000
 
-static int out_of_memory(void)
-{
-    fprintf(stderr, "cairn: out of memory\n");
-    return EXIT_FAILED;
-}
-
 const MirrorStatus *reversal_mirror(const struct reversal *r)
 {
     for (size_t i = 0; i < r->here->n_mirrors; i++) {
@@ -72,9 +66,8 @@ int reversal_check_source(struct reversal *r, const char *found)
     int rv = mirrors_cluster_id(&r->source, id);
 
     if (rv == EXIT_OK && strcmp(id, found) != 0) {
-        fprintf(stderr, "cairn: mirror \"%s\" would follow another cluster than %s\n", escaped(r->name),
-                r->source.bootstrap);
-        return EXIT_FAILED;
+        return mirrors_fail("mirror \"%s\" would follow another cluster than %s", escaped(r->name),
+                            r->source.bootstrap);
     }
     return rv;
 }
@@ -98,10 +91,9 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
     }
     cairn_topic_info_free(info);
     if (partitions > copy->n_partitions) {
-        fprintf(stderr,
-                "cairn: topic %s has %u partitions here, and only %zu in the promoted cluster: add the others there\n",
-                copy->name, partitions, copy->n_partitions);
-        return EXIT_FAILED;
+        return mirrors_fail(
+            "topic %s has %u partitions here, and only %zu in the promoted cluster: add the others there", copy->name,
+            partitions, copy->n_partitions);
     }
     if (cairn_admin_describe_topic(r->source.client, copy->name, r->cli->timeout_ms, &info, &error) != 0) {
         return cli_fail(&error);
@@ -113,7 +105,7 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
     t->recreated = strcmp(id, copy->source_topic_id) != 0;
     t->replaced = calloc(copy->n_partitions, sizeof *t->replaced);
     r->n_topics++;
-    return t->replaced != NULL ? EXIT_OK : out_of_memory();
+    return t->replaced != NULL ? EXIT_OK : mirrors_fail("out of memory");
 }
 
 static bool is_copied_already(const struct reversal *r, const char *name)
@@ -159,7 +151,7 @@ static int list_topics(struct reversal *r)
     free_topics(r);
     r->topics = calloc(r->old->n_topics + 1, sizeof *r->topics);
     if (r->topics == NULL) {
-        return out_of_memory();
+        return mirrors_fail("out of memory");
     }
     for (size_t i = 0; i < r->old->n_topics && rv == EXIT_OK; i++) {
         if (!is_copied_already(r, r->old->topics[i]->name)) {
@@ -308,11 +300,9 @@ static int await_fences(struct reversal *r)
             return rv;
         }
         if (clock_ns() > deadline_ns) {
-            fprintf(stderr,
-                    "cairn: a partition of topic %s has no leader, or an open transaction: see \"cairn txn "
-                    "list\"\n",
-                    find_unfenced(r));
-            return EXIT_FAILED;
+            return mirrors_fail("a partition of topic %s has no leader, or an open transaction: see \"cairn txn "
+                                "list\"",
+                                find_unfenced(r));
         }
         usleep(pause_us);
     }
@@ -343,9 +333,12 @@ static int choose_replaced(struct reversal *r, struct reversed_topic *t)
 {
     const MirrorTopic *here = new_topic(r, t->copy->name);
     bool *lacks = calloc(here->n_partitions + 1, sizeof *lacks);
-    int rv = lacks != NULL ? EXIT_OK : out_of_memory();
+    int rv = EXIT_OK;
 
-    if (rv == EXIT_OK && !t->recreated && !has_own_retention(reversal_mirror(r))) {
+    if (lacks == NULL) {
+        return mirrors_fail("out of memory");
+    }
+    if (!t->recreated && !has_own_retention(reversal_mirror(r))) {
         rv = missing_records_find(&r->source, r->cli, here->name, lacks, here->n_partitions);
     }
     for (uint32_t i = 0; rv == EXIT_OK && i < here->n_partitions; i++) {
@@ -367,11 +360,10 @@ static int choose_replaced(struct reversal *r, struct reversed_topic *t)
 
 int reversal_refuse_protected(const struct reversed_topic *t)
 {
-    fprintf(stderr,
-            "cairn: topic %s has diverged and must be copied again, but it is protected: run \"cairn topic alter %s "
-            "--config deletion.protection=false\" here\n",
-            t->copy->name, t->copy->name);
-    return EXIT_FAILED;
+    return mirrors_fail(
+        "topic %s has diverged and must be copied again, but it is protected: run \"cairn topic alter %s "
+        "--config deletion.protection=false\" here",
+        t->copy->name, t->copy->name);
 }
 
 /* Before the first topic is replaced, while the reversal can still be given up. */
@@ -506,8 +498,7 @@ static int choose_files(struct reversal *r)
     }
     snprintf(r->history_path, sizeof r->history_path, "%s" HISTORY_SUFFIX, r->path);
     if (r->args.save != NULL && reversal_mirror(r) == NULL && access(r->path, F_OK) == 0) {
-        fprintf(stderr, "cairn: %s exists, and no reversal is under way: give another --save FILE\n", escaped(r->path));
-        return EXIT_FAILED;
+        return mirrors_fail("%s exists, and no reversal is under way: give another --save FILE", escaped(r->path));
     }
     return EXIT_OK;
 }

@@ -12,7 +12,7 @@
 #define XXH_INLINE_ALL /* the command does not link the library */
 #include <xxhash.h>
 
-#include "client/cli/mirror/range_reader.h"
+#include "client/cli/records/range_reader.h"
 #include "client/cli/records/record_print.h"
 #include "client/cli/records/record_read.h"
 
@@ -20,8 +20,7 @@
 
 static int cannot_save(const struct save_file *f, const char *why)
 {
-    fprintf(stderr, "cairn: cannot save records in %s: %s\n", escaped(f->path), why);
-    return EXIT_FAILED;
+    return mirrors_fail("cannot save records in %s: %s", escaped(f->path), why);
 }
 
 static const char *key_of(const char *topic, int32_t partition, int64_t offset, const struct cairn_record *r,

@@ -249,8 +249,7 @@ static int copy_all(struct download *d)
     int rv = get_list(d, "/subjects", "", "?deleted=true", &subjects);
 
     if (rv == EXIT_OK && !json_is_array(subjects)) {
-        fprintf(stderr, "cairn: the source's schema registry: GET /subjects: the answer is not a list\n");
-        rv = EXIT_FAILED;
+        rv = mirrors_fail("the source's schema registry: GET /subjects: the answer is not a list");
     }
     for (size_t i = 0; rv == EXIT_OK && i < json_array_size(subjects); i++) {
         const char *subject = json_string_value(json_array_get(subjects, i));

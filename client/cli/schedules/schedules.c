@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/mirror/range_reader.h"
 #include "client/cli/records/coded.h"
+#include "client/cli/records/range_reader.h"
 #include "client/cli/records/record_print.h"
 #include "client/src/admin_call.h"
 #include "proto/native/merge.h"

@@ -1,6 +1,6 @@
 /* Reads the committed records in a range of offsets of one partition. */
-#ifndef CAIRN_CLI_MIRROR_RANGE_READER_H
-#define CAIRN_CLI_MIRROR_RANGE_READER_H
+#ifndef CAIRN_CLI_RECORDS_RANGE_READER_H
+#define CAIRN_CLI_RECORDS_RANGE_READER_H
 
 #include "client/cli/cli.h"
 

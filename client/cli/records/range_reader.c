@@ -1,4 +1,4 @@
-#include "client/cli/mirror/range_reader.h"
+#include "client/cli/records/range_reader.h"
 
 #include "client/src/admin/admin_mirror.h"
 
