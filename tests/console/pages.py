@@ -337,6 +337,28 @@ class Tour:
         wait_until("the second page", lambda: self.column(0) == ["wide/1", "wide/0"], 90, 0.2)
         self.s.api("topics/wide", "DELETE")
 
+    def formats(self):
+        """Keys and values in the chosen format, also where a schema would decode them. Internal topics can be hidden."""
+        b, s = self.b, self.s
+        cases = [("long", "8000000000000001", "-9223372036854775807"), ("integer", "41424344", "1094861636"),
+                 ("short", "fffe", "-2"), ("float", "3dcccccd", "0.1"), ("double", "4004000000000000", "2.5"),
+                 ("UUID", "00112233445566778899aabbccddeeff", "00112233-4455-6677-8899-aabbccddeeff"),
+                 ("long", "ff01", "not a valid long ff 01"), ("JSON", "7b", "not a valid JSON 7b"), ("text", "ff41", "\ufffdA")]
+        s.run("topic create _numbers --partitions 1")
+        s.write("_numbers", [dict.fromkeys(("key_base64", "value_base64"), b64(bytes.fromhex(data))) for _, data, _ in cases])
+        for i, (name, _, text) in enumerate(cases):
+            b.visit("topics/_numbers?oldest_first=true&key_format=%s&value_format=%s" % (name, name))
+            wait_until(text, lambda: self.column(3)[i:i + 1] == self.column(4)[i:i + 1] == [text], 90, 0.2)
+        b.visit("topics/payments")
+        b.fill("Show values as", "hex")
+        wait_until("the stored bytes", lambda: {text[:8] for text in self.column(4)} == {"00 00 00"}, 90, 0.2)
+        self.judge("formats")
+        b.visit("topics")
+        b.shows("_numbers")
+        b.press("Hide internal")
+        wait_until("it is hidden", lambda: "orders" in self.column(0) and "_numbers" not in self.column(0), 90, 0.2)
+        s.run("topic delete _numbers --purge")
+
     def schedule(self):
         self.s.run("schedule create timers --target orders --partitions 2 --config schedule.paused=true")
         self.s.write("timers", [{"key": key, "value": "x"} for key in "abc"], "--deliver-after 1d")
@@ -379,6 +401,9 @@ class Tour:
         b.submit()
         b.shows("2 versions")
         same("the new version", s.api("/subjects/a%2Fb/versions/2")["schema"], '"long"')
+        b.visit("schemas/a%2Fb?base=1")
+        b.shows('- "int" + "long"')
+        self.judge("schema-changes")
         b.press("Compatibility")
         b.fill("Level", Keys.END)
         b.submit()
@@ -729,7 +754,7 @@ def served_bytes(s, files):
 
 
 def main():
-    steps = """empty fill full loading search hostile_records hostile_page sorting schedule create_with_configs schemas lag_between_samples changes
+    steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
                commands_in_findings undelete settings share_group backup erasure produce resend transactions mirrors nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)

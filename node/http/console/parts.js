@@ -10,9 +10,9 @@ export const skipped = () => Math.max(0, parseInt(place().q.skip) || 0)
 export const paging = () => place().q.sort ? 'limit=0' : `skip=${skipped()}&limit=${PAGE}`
 
 // The same for activity/topics and activity/groups, which return at most 1,000 items per request.
-export function useActivity(list, filter) {
+export function useActivity(list, filter, needsAll) {
   const path = `activity/${list}?${filter}&`
-  if (!place().q.sort) return use(path + paging())
+  if (!place().q.sort && !needsAll) return use(path + paging())
   const part = i => use(`${path}limit=1000&skip=${1000 * i}`, 5000), first = part(0)
   const all = Array.from({length: Math.ceil(first.data?.total / 1000)}, (_, i) => part(i))
   return all.find(p => !p.data) ?? {...first, data: first.data && {...first.data, [list]: all.flatMap(p => p.data[list])}}

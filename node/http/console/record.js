@@ -1,11 +1,13 @@
 // One record: its readable form, and beside it the bytes as they are.
 import {bones, button, bytes, bytesOf, count, exactTime, facts, go, hex, html, keep, none, note, pretty, redraw, search, textOf, toast, toggle, zone}
   from './common.js'
+import {FORMATS} from './decode.js'
 import {resend} from './produce.js'
 import {save} from './search.js'
 import {needs} from './rights.js'
 
 const TEXT_BYTES = 32768 // of a longer value, the page shows so much
+const CELL_BYTES = 256
 const DUMP_BYTES = 1024
 const HEADERS_MAX = 100
 
@@ -26,6 +28,26 @@ async function read({topic, partition, offset, avro_bytes}, how) {
   return {...JSON.parse(line), warnings}
 }
 
+function decoded(raw, name, format) {
+  const all = bytesOf(raw, name)
+  if (!all?.length) return brief(raw, name)
+  return FORMATS.get(format)(all, raw.cut?.[name + '_bytes'] > all.length) ?? html`${none('not a valid ' + format)} ${FORMATS.get('hex')(all.slice(0, 64))}`
+}
+
+let isReading = false
+
+// A key or value in a table. If the node may have decoded it with a schema, its stored bytes are fetched, for one row at a time.
+export function cell(row, name, format) {
+  if (!FORMATS.has(format)) return brief(row, name)
+  if (row.raw || !row[name] || row[name].includes('\0')) return decoded(row.raw ?? row, name, format)
+  if (!row.error && !isReading) {
+    isReading = true
+    read(row, {cut_bytes: CELL_BYTES, uncommitted: true}).then(raw => { row.raw = raw }, error => { row.error = error })
+      .finally(() => redraw(isReading = false))
+  }
+  return none(row.error?.message ?? '…')
+}
+
 function dump(all) {
   const lines = []
   for (let at = 0; at < Math.min(all.length, DUMP_BYTES); at += 8) {
@@ -35,12 +57,14 @@ function dump(all) {
   return lines.join('\n')
 }
 
-function side(title, name, {raw, readable}) {
+function side(title, name, {raw, readable}, format) {
   const all = bytesOf(raw, name), size = raw.cut?.[name + '_bytes'] ?? all?.length
   if (!all?.length) return html`<h3>${title}</h3><p class="mono">${brief(raw, name)}</p>`
-  const remarks = [bytes(size), readable[name] == null ? 'not UTF-8' : readable[name] !== raw[name] && 'decoded with its schema',
+  const isChosen = FORMATS.has(format)
+  const remarks = [bytes(size), isChosen ? 'as ' + format : readable[name] == null ? 'not UTF-8' : readable[name] !== raw[name] && 'decoded with its schema',
     readable.cut?.[name + '_bytes'] > TEXT_BYTES && `the first ${bytes(TEXT_BYTES)} are shown`]
-  return html`<h3>${title} ${none(remarks.filter(Boolean).join(', '))}</h3><pre tabindex="0">${pretty(textOf(readable, name))}</pre>
+  return html`<h3>${title} ${none(remarks.filter(Boolean).join(', '))}</h3><pre tabindex="0">${
+    isChosen ? decoded(raw, name, format) : pretty(textOf(readable, name))}</pre>
     <details ${name === 'value' && 'open'}><summary>${size > DUMP_BYTES ? `Hex, first ${count(DUMP_BYTES)} bytes` : 'Hex'}</summary>
     <pre tabindex="0" class="soft">${dump(all)}</pre></details>`
 }
@@ -67,7 +91,7 @@ function load(row) {
   return state
 }
 
-export function record(row, close) {
+export function record(row, q, close) {
   const state = keep(`record ${row.topic} ${row.partition} ${row.offset} ${row.avro_bytes}`, () => load(row))
   const attempt = action => () => action(row).catch(error => toast(error.message + '.'))
   return html`<section class="panel pad" tabindex="-1" aria-label="Record"><h2>Partition ${row.partition}, offset ${row.offset}</h2>
@@ -75,5 +99,6 @@ export function record(row, close) {
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', needs('write', 'topic', '', attempt(again)))}${button('Close', close, 'sp')}</div>
     ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}
-    ${state.raw ? [side('Key', 'key', state), headers(state.raw), side('Value', 'value', state)] : state.loading && bones}</section>`
+    ${state.raw ? [side('Key', 'key', state, q.key_format), headers(state.raw), side('Value', 'value', state, q.value_format)]
+      : state.loading && bones}</section>`
 }

@@ -1,7 +1,8 @@
 // The records of a topic. The conditions stand in the address, so a search can be sent to somebody.
-import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, table, time,
-  toggle, word, zone} from './common.js'
-import {avroBytes, brief, record} from './record.js'
+import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, select, table,
+  time, toggle, word, zone} from './common.js'
+import {FORMATS} from './decode.js'
+import {avroBytes, cell, record} from './record.js'
 import {Export, Search} from './search.js'
 
 // [field of the request, label, option of the command, attributes]. The first three are always in sight.
@@ -33,6 +34,9 @@ function form(q, {hasHidden, hasGuessed}, exportAll) {
       ${avroBytes(q, hasGuessed)}${button('Export', exportAll, 'sp')}</div></form>`
 }
 
+const formats = q => html`<form class="fields" data-input="${on(go)}">${['key', 'value'].map(name =>
+  select(`Show ${name}s as`, name + '_format', q[name + '_format'], [['', 'automatic'], ...[...FORMATS.keys()].map(format => [format])]))}</form>`
+
 function howFar({progress: p, request, running, found, rows}, verb) {
   if (!p) return running ? 'Searching…' : 'No records scanned.'
   const reach = p.time_ms == null ? '' : `, ${request.oldest_first || request.follow ? 'up' : 'back'} to ${time(p.time_ms)}`
@@ -58,7 +62,7 @@ function choose(search, row) {
   ;(row ? document.querySelector('.two > section') : from)?.focus()
 }
 
-function results(search, name, readOnly) {
+function results(search, name, q, readOnly) {
   const {shown, chosen, progress} = search
   if (!shown.length) {
     return search.loading ? bones : progress?.done && (search.hasConditions || progress.warnings.length
@@ -69,15 +73,15 @@ function results(search, name, readOnly) {
     [`Timestamp, ${zone}`, 'mono', r => html`<button type="button" class="plain">${exactTime(r.timestamp_ms)}</button>`, 'timestamp_ms'],
     column('Partition', 'n mono', 'partition'),
     column('Offset', 'n mono', 'offset'),
-    ['Key', 'mono key', r => brief(r, 'key'), 'key'],
-    ['Value', 'mono rest', r => brief(r, 'value')],
+    ['Key', 'mono key', r => cell(r, 'key', q.key_format), 'key'],
+    ['Value', 'mono rest', r => cell(r, 'value', q.value_format)],
   ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
-  ${chosen && record({...chosen, avro_bytes: search.request.avro_bytes}, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
+  ${chosen && record({...chosen, avro_bytes: search.request.avro_bytes}, q, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
 
 export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
-  const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null})} ${round}`
+  const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
   const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
@@ -86,6 +90,6 @@ export function records({id, name, q, readOnly}) {
   })
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
   const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
-  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
-    ${status(search, 'found')}<div>${results(search, name, readOnly)}</div>${same(command(name, q))}`
+  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}${formats(q)}<div>${saving && status(saving, 'exported')}</div>
+    ${status(search, 'found')}<div>${results(search, name, q, readOnly)}</div>${same(command(name, q))}`
 }

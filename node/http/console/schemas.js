@@ -1,6 +1,7 @@
 // The subjects of the schema registry, their versions, and the changes to them.
-import {button, change, commas, empty, erase, facts, field, get, go, head, html, listPage, loaded, many, on, plain, post, pretty, same,
-  select, send, textarea, topicLink, use, word} from './common.js'
+import {button, change, commas, empty, erase, facts, field, get, go, head, html, listPage, loaded, many, note, on, plain, post, pretty,
+  same, select, send, textarea, topicLink, use, word} from './common.js'
+import {diff} from './diff.js'
 import {needs} from './rights.js'
 
 const SELDOM_MS = 60000 // a version never changes
@@ -47,15 +48,31 @@ export function schemas() {
   ], 'schema list')
 }
 
+// Versions can also differ in their references, rules or metadata alone.
+function comparable({schema, schemaType, references, ruleSet, metadata}) {
+  const rest = JSON.stringify({schemaType, references, ruleSet, metadata})
+  return pretty(schema) + (rest === '{}' ? '' : '\n' + pretty(rest))
+}
+
+function changes(old, next) {
+  const lines = diff(comparable(old), comparable(next))
+  return html`${note(lines.every(([mark]) => mark === ' ') && 'These versions have the same content.', 'info')}<pre tabindex="0">${lines.map(
+    ([mark, line]) => mark === '+' ? html`<ins>+ ${line}</ins>\n` : mark === '-' ? html`<del>- ${line}</del>\n` : `  ${line}\n`)}</pre>`
+}
+
 function version(at, versions) {
   const number = versions.includes(+at.q.version) ? +at.q.version : versions.at(-1)
   const level = use(`registry/config/${at.id}?defaultToGlobal=true`).data?.compatibilityLevel
   const answer = use(`registry/subjects/${at.id}/versions/${number}`, SELDOM_MS)
-  return html`<div class="row apart"><form data-input="${on(go)}"><select name="version" aria-label="Version">${
-    versions.map(v => html`<option value="${v}" ${v === number && 'selected'}>Version ${v}</option>`)}</select></form>
+  const others = versions.filter(v => v !== number)
+  const base = others.includes(+at.q.base) && use(`registry/subjects/${at.id}/versions/${+at.q.base}`, SELDOM_MS)
+  return html`<div class="row apart"><form class="row" data-input="${on(go)}"><select name="version" aria-label="Version">${
+    versions.map(v => html`<option value="${v}" ${v === number && 'selected'}>Version ${v}</option>`)}</select>
+    ${others.length > 0 && html`<select name="base" aria-label="Compare with"><option value="">No comparison</option>${
+      others.map(v => html`<option value="${v}" ${v === +at.q.base && 'selected'}>Changes from version ${v}</option>`)}</select>`}</form>
     ${answer.data && button('Edit…', needs('write', 'subject', at.name, () => register(at.name, answer.data)), 'sp')}${level && button('Compatibility…', needs('alter-configs', 'subject', at.name, () => setLevel(at, level)))}
     ${button('Delete…', needs('delete', 'subject', at.name, () => deleteSubject(at)))}</div>
-    ${loaded(answer, s => html`<div class="panel pad"><pre tabindex="0">${pretty(s.schema)}</pre>
+    ${loaded(answer, s => html`<div class="panel pad">${base ? loaded(base, old => changes(old, s)) : html`<pre tabindex="0">${pretty(s.schema)}</pre>`}
       ${facts([['Type', s.schemaType ?? 'AVRO'], ['ID', s.id], ['Compatibility', plain(level)],
         s.references?.length && ['References', commas(s.references.map(r => link(r.subject)))]])}</div>`)}`
 }

@@ -1,6 +1,6 @@
 // The list of topics.
-import {atLeast, button, bytes, change, chart, column, count, empty, field, filter, head, html, loaded, many, none, note, onPage, pager,
-  perSecond, post, query, rate, same, seconds, select, sentences, table, time, topicLink, unknown, use, useActivity, word, zone} from './common.js'
+import {atLeast, button, bytes, change, chart, column, count, empty, field, filter, go, head, html, loaded, many, none, note, onPage, pager,
+  perSecond, post, query, rate, same, seconds, select, sentences, table, time, toggle, topicLink, unknown, use, useActivity, word, zone} from './common.js'
 import {deletedTopics} from './deleted.js'
 import {needs, needsOnCluster} from './rights.js'
 
@@ -55,13 +55,22 @@ function list({topics, total: matching}) {
   return [table('Topics', columns, rows), pager(matching)]
 }
 
+// The topics of the cluster, of other tools such as a registry, and of Kafka Streams.
+const isInternal = ({name}) => /^_|-(changelog|repartition)$/.test(name)
+
+function withoutInternal(answer) {
+  const topics = answer.data?.topics.filter(t => !isInternal(t))
+  return {...answer, data: topics && {topics, total: topics.length, hidden: answer.data.topics.length - topics.length}}
+}
+
 export function topics({q}) {
-  const answer = useActivity('topics', query({contains: q.find}))
-  const offline = answer.data?.topics.filter(t => t.measured < t.partitions).length
-  return html`${head('Topics', answer, data => many(data.total, q.find ? 'matching topic' : 'topic') + '.', button('Create…', needsOnCluster('create', create).denied ? needs('create', 'topic', '', create) : create))}
-    ${filter('Name contains')}
+  const all = useActivity('topics', query({contains: q.find}), q.hide_internal), answer = q.hide_internal ? withoutInternal(all) : all
+  const offline = all.data?.topics.filter(t => t.measured < t.partitions).length
+  return html`${head('Topics', answer, data => many(data.total, q.find ? 'matching topic' : 'topic') + (data.hidden ? `, and ${count(data.hidden)} hidden.` : '.'), button('Create…', needsOnCluster('create', create).denied ? needs('create', 'topic', '', create) : create))}
+    <div class="row">${filter('Name contains')}<div class="apart">${
+      toggle('Hide internal topics', q.hide_internal, () => go({hide_internal: q.hide_internal ? null : true, skip: null}))}</div></div>
     ${note(offline > 0 && html`Partitions of ${many(offline, 'topic')} have no reachable leader. See the <a href="#/">overview</a>.`, 'bad')}
-    ${loaded(answer, data => data.total ? list(data) : q.find ? empty('No matching topics')
+    ${loaded(answer, data => data.total ? list(data) : q.find || data.hidden ? empty('No matching topics')
       : empty('No topics yet', 'Create one here, or with the CLI:', 'cairn topic create orders --partitions 6'))}
     ${deletedTopics(name => name.toLowerCase().includes(q.find?.toLowerCase() ?? ''))}${same('cairn topic list')}`
 }
