@@ -46,7 +46,8 @@ int cli_begin_parsed(struct cli *cli, const struct command *command, int count, 
             return cli_usage(command, "which %s? NAME is missing", what);
         }
         if (count != 1) {
-            return cli_usage(command, "one %s at a time", what);
+            bool is_json = strcmp(words[0], "json") == 0 || strcmp(words[1], "json") == 0; /* after another -o */
+            return cli_usage(command, "one %s at a time%s", what, is_json ? "; for JSON, write --json" : "");
         }
         *operand = words[0];
     }

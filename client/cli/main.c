@@ -148,6 +148,17 @@ static bool has_option(const char *option, int argc, char **argv)
     return false;
 }
 
+static bool asks_for_json(int argc, char **argv)
+{
+    for (int i = 2; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        if (strcmp(argv[i], "json") == 0 && (strcmp(argv[i - 1], "-o") == 0 || strcmp(argv[i - 1], "--output") == 0)) {
+            return true;
+        }
+    }
+    return has_option("--json", argc, argv) || has_option("-ojson", argc, argv) ||
+           has_option("--output=json", argc, argv);
+}
+
 static const struct arg help_table[] = {
     {"all", 'a', ARG_FLAG, 0, NULL, "list every command, the global options and the exit statuses"},
     {0},
@@ -244,7 +255,7 @@ int main(int argc, char **argv)
 {
     /* Static, because a signal may come after main() has returned. */
     static struct cli cli = {.commands = commands, .stop_fd = -1, .result = -1};
-    bool json_given = has_option("--json", argc, argv);
+    bool json_given = asks_for_json(argc, argv);
     int rv;
 
     output_init();

@@ -61,7 +61,12 @@ GUESSES = {
     "redpanda admin config log-level set": "? cairn node log-level",
     "topic consume t -o 1": "? --from",
     "topic consume t --offset=1": "? --from",
-    "topic produce t -k a": "? --key-delimiter",
+    "topic produce t -k a": "produce",
+    "security role list": "? cairn role list",
+    "security role assign r": "? cairn role add",
+    "cluster config export": "? cairn export",
+    "redpanda admin brokers recommission 1": "? cairn node decommission NODE --cancel",
+    "shadow failover": "? cairn mirror promote",
     "consume t --property print.key=true": "? --format",
     "consume t --isolation-level read_uncommitted": "? --uncommitted",
     "produce t --property parse.key=true": "? --key-delimiter",
@@ -164,6 +169,21 @@ def guesses(cairn):
             check(re.search("did you mean:? " + re.escape(wanted[2:]), said), f"{line}: {said}")
         else:
             cairn.resolves(line, wanted)
+    for line in "transform list", "cluster license info", "registry mode get", "redpanda tune", "profile set a=1":
+        check("has no equivalent: " in cairn.run(line, 2).stderr, f"{line} must say that there is no equivalent")
+
+
+def output_json(cairn):
+    for line in "help -o json", "help -ojson", "help --output=json", "--output json help", "-o json help":
+        check(json.loads(cairn.run(line).stdout)["commands"] == cairn.table, line)
+    for command in cairn.table:
+        own = {spelling for o in command["options"] for spelling in (o["name"], o["letter"])}
+        for option in {"-o", "--output"} - {"-o" * ("o" in own), "--output" * ("output" in own)}:
+            said = cairn.run(f"{command['name']} {option} yaml", 2).stderr
+            check("only json" in said, f"{command['name']} {option}: {said}")
+    for line in "topic describe t -o", "cluster report -o FILE", "rebalance plan --output FILE":
+        cairn.run(line + " --help")
+    check(json.loads(cairn.run("topic list --nonsense -o json", 2).stderr.splitlines()[-1])["error"] == "USAGE", "-o")
 
 
 def no_dangerous_suggestions(cairn):
@@ -259,7 +279,8 @@ def json_errors(cairn):
 def main(build):
     with tempfile.TemporaryDirectory() as home:
         cairn = Command(build, home)
-        for case in names, other_spellings, guesses, no_dangerous_suggestions, abbreviations, help_texts, json_errors:
+        cases = names, other_spellings, guesses, no_dangerous_suggestions, abbreviations, help_texts
+        for case in *cases, output_json, json_errors:
             case(cairn)
             say(case.__name__)
 

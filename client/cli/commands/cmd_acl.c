@@ -544,8 +544,8 @@ const struct command command_acl_deny = {
     .operands = "USER",
     .examples = "  cairn acl deny billing --all payments-cards\n"
                 "  cairn acl deny --role contractors --read 'payments-*'\n",
-    .notes = RESOURCES " Rules do not apply to administrators. But a role makes nobody an administrator who is denied "
-                       "alter or all on the cluster.",
+    .notes = RESOURCES " Rules do not apply to administrators. However, a user who is an administrator only "
+                       "through a role loses that status if you deny them --alter or --all on the cluster.",
     .args = rule_table + 2,
     .run = run_change,
 };

@@ -29,6 +29,7 @@
 
 struct produce_args {
     const char *topic;
+    const char *fixed_key;
     const char *delimiter;
     bool key_optional;
     bool replay;
@@ -50,6 +51,8 @@ static const struct arg produce_table[] = {
     {"topic", 't', ARG_TEXT, offsetof(struct produce_args, topic), "NAME", "the topic to write to (required)"},
     {"replay", 0, ARG_FLAG, offsetof(struct produce_args, replay), NULL,
      "instead of --topic: each line is a JSON record, and goes to the topic and the partition that it names"},
+    {"fixed-key", 'k', ARG_TEXT, offsetof(struct produce_args, fixed_key), "KEY",
+     "the key of every record that does not get one from its line"},
     {"key-delimiter", 'K', ARG_TEXT, offsetof(struct produce_args, delimiter), "TEXT",
      "each line is KEY, then this text, then VALUE; \\t is a tab (records have no keys)"},
     {"key-optional", 0, ARG_FLAG, offsetof(struct produce_args, key_optional), NULL,
@@ -234,6 +237,10 @@ static bool message_send(struct produce *p, struct cairn_message *m)
 
     if (p->is_refused) {
         return line_refuse(p, "the cluster refuses the login, so the rest of the input was not sent");
+    }
+    if (m->key == NULL && p->args->fixed_key != NULL) {
+        m->key = p->args->fixed_key;
+        m->key_size = strlen(p->args->fixed_key);
     }
     if (p->coded != NULL && ((m->key != NULL && !coded_allows(p->coded, CODED_KEY, m->topic)) ||
                              (m->value != NULL && !coded_allows(p->coded, CODED_VALUE, m->topic)))) {
@@ -608,6 +615,22 @@ static int produce_end(struct produce *p, bool ok)
     return p->acknowledged == p->records ? rv : EXIT_FAILED;
 }
 
+static bool has_keys(const struct produce *p)
+{
+    return p->args->delimiter != NULL || p->args->fixed_key != NULL || p->json;
+}
+
+/* --key has been an abbreviation of --key-delimiter since the first release, but in other tools it sets the key. */
+static void warn_of_key(int operands, char **argv)
+{
+    for (int i = 1; i < operands; i++) {
+        if (strcmp(argv[i], "--key") == 0 || strncmp(argv[i], "--key=", strlen("--key=")) == 0) {
+            fprintf(stderr, "cairn: warning: --key is short for --key-delimiter; to set the key, write -k KEY\n");
+            return;
+        }
+    }
+}
+
 /* Finds out whether the lines are text or JSON, and how a key ends. Returns EXIT_OK, or EXIT_USAGE after it has printed
  * the error. */
 static int input_parse(struct produce *p, const struct command *command)
@@ -622,8 +645,8 @@ static int input_parse(struct produce *p, const struct command *command)
     if (a->input != NULL && !p->json && !p->exact && strcmp(a->input, "text") != 0) {
         return cli_usage(command, "--input: \"%s\" is not allowed, only text, json, raw or file", a->input);
     }
-    if (a->key_schema != NULL && a->delimiter == NULL && !p->json) {
-        return cli_usage(command, "--key-schema needs keys: add --key-delimiter or --input json");
+    if (a->key_schema != NULL && !has_keys(p)) {
+        return cli_usage(command, "--key-schema needs keys: add --key-delimiter, --fixed-key or --input json");
     }
     if (a->delimiter == NULL) {
         return EXIT_OK;
@@ -653,8 +676,8 @@ static int due_parse(struct produce *p, const struct command *command)
     if (a->deliver_after != NULL && a->deliver_at != NULL) {
         return cli_usage(command, "give either --deliver-after or --deliver-at");
     }
-    if (a->delimiter == NULL && !p->json) {
-        return cli_usage(command, "scheduled records need keys: add --key-delimiter or --input json");
+    if (!has_keys(p)) {
+        return cli_usage(command, "scheduled records need keys: add --key-delimiter, --fixed-key or --input json");
     }
     return a->deliver_at != NULL ? cli_time(command, "deliver-at", a->deliver_at, &p->due_ms)
                                  : cli_duration(command, "deliver-after", a->deliver_after, DELAY_MAX_MS, &p->due_ms);
@@ -746,6 +769,10 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return cli_usage(command, "--replay takes the topic and the partition from each JSON record, so it allows no "
                                   "--topic, --partition or other --input");
     }
+    if (a.replay && a.fixed_key != NULL) {
+        return cli_usage(command, "--replay keeps the key of each record, so it allows no --fixed-key");
+    }
+    warn_of_key(operands, argv);
     a.input = a.replay ? "json" : a.input;
     if (a.topic == NULL && !a.replay) {
         return cli_usage(command, "--topic is missing: which topic?");
@@ -779,6 +806,7 @@ const struct command command_produce = {
     .summary = "Write a record for each line of files or standard input",
     .operands = "[TOPIC] [FILE...]",
     .examples = "  echo hello | cairn produce --topic greetings\n"
+                "  echo '2 cups' | cairn produce --topic orders -k ann\n"
                 "  cairn produce --topic orders --key-delimiter : orders.txt\n"
                 "  cairn produce --topic orders --schema orders-value orders.jsonl\n"
                 "  cairn produce --topic orders --header source=import --input file order.bin\n"

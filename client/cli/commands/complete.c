@@ -68,7 +68,7 @@ static const char *option_with_value(const struct line *l, const char *word)
             }
         }
     }
-    return NULL;
+    return strcmp(word, "-o") == 0 || is_named(word, "output") ? "output" : NULL;
 }
 
 static void offer_options(const struct line *l)

@@ -43,7 +43,8 @@ const struct arg cli_args[] = {
     {"profile", 0, ARG_TEXT, offsetof(struct cli, profile), "NAME|FILE",
      "the cluster, credentials and TLS settings (CAIRN_PROFILE, else the current profile)"},
     {"json", 0, ARG_FLAG, offsetof(struct cli, json), NULL,
-     "write JSON, also for errors; a value X that is not UTF-8 is written as X_base64"},
+     "write JSON, also for errors; a value X that is not UTF-8 is written as X_base64. Also -o json or --output json, "
+     "unless the command has its own option of that name"},
     {"timeout", 0, ARG_DURATION_MS, offsetof(struct cli, timeout_ms), "TIME",
      "give up when the cluster has not answered for this long (10s)"},
     {0},
@@ -57,6 +58,10 @@ const struct arg confirm_args[] = {
 /* `topic describe --topic orders`, as in Kafka's tools. The value stands for the operand. */
 static const struct arg operand_args[][2] = {{{"topic", 0, ARG_TEXT, 0, "NAME", ""}},
                                              {{"group", 0, ARG_TEXT, 0, "NAME", ""}}};
+
+/* `-o json`, as in kubectl. The second row is for commands that have their own -o. */
+static const struct arg output_args[][2] = {{{"output", 'o', ARG_TEXT, 0, "json", ""}},
+                                            {{"output", 0, ARG_TEXT, 0, "json", ""}}};
 
 /* Options that share their first letters with an option of an earlier release, which keeps its abbreviations.
  * tests/integration/command_pattern.py names the rows that are missing. */
@@ -81,7 +86,7 @@ static const struct {
     {"apply", 4, " adopt authoritative "},
     {"mirror", 4, " role-acls "},
     {"user", 4, " require-all "},
-    {"", 5, " avro-bytes "},
+    {"", 5, " avro-bytes output "},
     {"cluster check", 5, " no-probes require-listener "},
     {"mirror switchover", 5, " max-pause strict "},
     {"partition move", 5, " dir from-dir node shard "},
@@ -117,6 +122,18 @@ static int number_set(const struct command *command, const struct arg *arg, cons
     return EXIT_OK;
 }
 
+static int output_set(const struct command *command, const char *value, struct cli *cli)
+{
+    const char *meant = suggest_translation(command, "-o");
+
+    if (strcmp(value, "json") != 0) {
+        return cli_usage(command, "--output: \"%s\" is not allowed, only json%s%s%s", value,
+                         meant != NULL ? "; did you mean " : "", meant != NULL ? meant : "", meant != NULL ? "?" : "");
+    }
+    cli->json = true;
+    return EXIT_OK;
+}
+
 /* Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
 static int slot_set(const struct command *command, const struct slot *slot, const char *value)
 {
@@ -125,6 +142,9 @@ static int slot_set(const struct command *command, const struct slot *slot, cons
     struct arg_list *list = target;
     int64_t ms = WAIT_FOREVER_MS;
 
+    if (arg == output_args[0] || arg == output_args[1]) {
+        return output_set(command, value, target);
+    }
     switch (arg->kind) {
     case ARG_FLAG:
     case ARG_FLAG_OFF:
@@ -523,6 +543,9 @@ enum args_result args_parse(struct cli *cli, const struct command *command, int 
     slots_add(slots, &count, command->args, target);
     slots_add(slots, &count, command->confirm != NULL ? confirm_args : NULL, cli);
     slots_add(slots, &count, cli_args, cli);
+    if (slot_named(slots, count, "output") == NULL) {
+        slots_add(slots, &count, output_args[slot_find(slots, count, 'o') != NULL], cli);
+    }
     topic = slot_named(slots, count, "topic");
     for (size_t i = 0; i < sizeof operand_args / sizeof operand_args[0] && command->operands != NULL; i++) {
         const char *name = operand_args[i][0].name;
@@ -558,6 +581,7 @@ enum args_result args_parse_first(struct cli *cli, int argc, char **argv, int *w
     enum args_result result;
 
     slots_add(slots, &count, cli_args, cli);
+    slots_add(slots, &count, output_args[0], cli);
     result = slots_parse(NULL, slots, count, argc, argv, true);
     *words = optind;
     return result;
