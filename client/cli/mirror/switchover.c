@@ -189,9 +189,11 @@ static int check_log_starts(struct reversal *r, const Cairn__Native__MirrorNote 
     const MirrorTopic *copy = mirrors_find_topic(r->old, note->topic);
     size_t n = copy != NULL ? copy->n_partitions : 0;
     bool *missing = calloc(n + 1, sizeof *missing);
-    int rv = missing != NULL ? missing_records_find(r->cli, &r->source, note->topic, missing, n)
-                             : mirrors_fail("out of memory");
 
+    if (missing == NULL) {
+        return mirrors_fail("out of memory");
+    }
+    int rv = missing_records_find(r->cli, &r->source, note->topic, missing, n);
     for (size_t i = 0; rv == EXIT_OK && i < n; i++) {
         if (missing[i]) {
             rv =
