@@ -2,7 +2,7 @@
 """Turns the results of `run.py --versus` into Markdown or a chart, on the standard output.
 
     tests/bench/report.py tables build/versus.json     all figures, for benchmarks.md
-    tests/bench/report.py summary build/versus.json    the main figure of each workload, for the README
+    tests/bench/report.py summary build/versus.json    the main figure of each workload; the README has some
     tests/bench/report.py chart build/versus.json > deploy/site/images/versus.svg
 
 The exit status is 1 if a measurement is invalid. No output shows its figures.
