@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/kafka/kafka_internal.h"
+#include "node/kafka/kafka_parts.h"
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/fetch/fetch_session.h"
 #include "node/service/service_read_replica.h"
@@ -146,7 +146,7 @@ static int16_t error_of(const struct kafka_request *r, const struct service_fetc
     if (c->error == ERR_UNKNOWN_TOPIC && part->topic_unknown && r->version >= IDS_VERSION_MIN) {
         return KAFKA_ERROR_UNKNOWN_TOPIC_ID;
     }
-    return kafka_error_from_err(c->error, KAFKA_PARTITION);
+    return kafka_error_from_err(kafka_partition_error(r, &part->topic_id, part->partition, c->error), KAFKA_PARTITION);
 }
 
 static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *response, const struct service_fetch *f,

@@ -154,13 +154,28 @@ static bool add_named(struct kafka_parts *p, const struct layout *l, const struc
 
 /* ---- answering -------------------------------------------------------------------------------------------------- */
 
+int kafka_partition_error(const struct kafka_request *r, const struct uuid *topic_id, uint32_t partition, int error)
+{
+    if (error != ERR_UNKNOWN_TOPIC) {
+        return error;
+    }
+    const struct metadata_partition *p =
+        metadata_topic_partition(metadata_fsm_topic(service_metadata(r->service), topic_id), partition);
+    return p != NULL && metadata_replica_on(p, service_self(r->service)) == NULL ? ERR_NOT_LEADER : error;
+}
+
 static void answered(struct service_parts *parts)
 {
     struct kafka_parts *p = parts->data;
     struct kafka_request *r = p->r;
 
     for (uint32_t i = 0; i < p->n; i++) {
-        if (!p->api->fill(p, p->places[i].in, p->places[i].out, &parts->parts[i])) {
+        struct service_part *part = &parts->parts[i];
+
+        if (p->api->verb != SERVICE_ELECT_LEADER) { /* which clients send to the controller */
+            part->error = kafka_partition_error(r, &part->topic_id, part->partition, part->error);
+        }
+        if (!p->api->fill(p, p->places[i].in, p->places[i].out, part)) {
             kafka_drop(r);
             return;
         }

@@ -42,4 +42,8 @@ struct kafka_parts_api {
 /* Handles @r. Errors: as those of handlers. */
 int kafka_parts(struct kafka_request *r, const struct kafka_parts_api *api) MUST_USE;
 
+/* A shard calls a partition unknown if it has no replica of it. Kafka's clients must hear that the partition exists
+ * and has another leader. Returns ERR_NOT_LEADER in that case, and otherwise @error. */
+int kafka_partition_error(const struct kafka_request *r, const struct uuid *topic_id, uint32_t partition, int error);
+
 #endif

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/offsets_topic.h"
-#include "node/kafka/kafka_internal.h"
+#include "node/kafka/kafka_parts.h"
 #include "node/kafka/kafka_txn.h"
 #include "node/service/health/service_check.h"
 #include "node/service/txn/service_txn.h"
@@ -113,7 +113,7 @@ static bool name_faults(struct kafka_request *r, const struct service_produce_pa
 static bool fill_part(struct kafka_request *r, struct state *s, const struct service_produce_part *part,
                       struct kafka_produce_response_partition *out)
 {
-    int error = service_produce_error(part);
+    int error = kafka_partition_error(r, &part->topic_id, part->partition, service_produce_error(part));
 
     if (error == 0) {
         out->base_offset = part->op.base_offset;

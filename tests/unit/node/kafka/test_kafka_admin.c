@@ -246,9 +246,8 @@ static void epochs_end_where_the_next_begins(void **state)
     assert_int_equal(epoch_end(first, second + 1).error_code, KAFKA_ERROR_UNKNOWN_LEADER_EPOCH);
 }
 
-static void who_is_asked_in_error_names_the_leader(void **state)
+static void assert_other_node_names(unsigned leader)
 {
-    unsigned leader = k.at;
     uint8_t batch[BATCH_ROOM];
     size_t length = door_batch(batch, sizeof batch, -1, 0, 0, 10, 1000);
     struct kafka_produce_response_partition p;
@@ -269,6 +268,26 @@ static void who_is_asked_in_error_names_the_leader(void **state)
     }
     assert_int_equal(list_offset(NEWEST, 0, -1).error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
     assert_int_equal(epoch_end(1, -1).error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void who_is_asked_in_error_names_the_leader(void **state)
+{
+    assert_other_node_names(k.at);
+}
+
+static int setup_one_replica(void **state)
+{
+    door_defaults(&d);
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
+    kafka_door_open(&k, &d, door_leader(&d, &topic, 0));
+    return 0;
+}
+
+static void a_node_without_a_replica_names_the_leader(void **state)
+{
+    door_run(&d, 3000);
+    assert_other_node_names(k.at);
 }
 
 static void a_refusal_waits_for_the_successor(void **state)
@@ -616,6 +635,7 @@ int main(void)
         TEST(offsets_by_time_end_start_and_newest),
         cmocka_unit_test_setup_teardown(epochs_end_where_the_next_begins, setup_three, teardown),
         cmocka_unit_test_setup_teardown(who_is_asked_in_error_names_the_leader, setup_three, teardown),
+        cmocka_unit_test_setup_teardown(a_node_without_a_replica_names_the_leader, setup_one_replica, teardown),
         cmocka_unit_test_setup_teardown(a_refusal_waits_for_the_successor, setup_three, teardown),
         cmocka_unit_test_setup_teardown(metadata_waits_for_the_news_of_a_death, setup_three, teardown),
         TEST(deleted_records_are_gone_also_after_a_restart),
