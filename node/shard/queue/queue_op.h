@@ -102,6 +102,7 @@ struct queue_op {
     /* the shard's */
     struct list link;
     int64_t offered_bytes; /* what it has subtracted from @missing_bytes */
+    int64_t awaited_end;   /* it waits until the queue has admitted the records before this offset. 0: not decided */
     bool hurried;
     bool dropped;
     struct shard_op hurry; /* with queue_hurry_run(). Keep the op until both have ended */

@@ -210,6 +210,19 @@ static bool has_minimum(struct queue_desk *d, struct queue_op *op, uint32_t room
     return a->missing_bytes <= 0;
 }
 
+/* The queue admits records only while members ask for more. So after a pause, a fetch may find few records ready and
+ * many more in the log. It then waits for those that were there when it arrived. */
+static bool awaits_admission(const struct queue_desk *d, struct queue_op *op, uint32_t room)
+{
+    uint32_t ready = d->queue->counts[QUEUE_READY];
+
+    if (op->awaited_end == 0) {
+        op->awaited_end = ready > 0 && !d->busy[JOB_ADMIT] ? queue_readable_end(d) : -1;
+    }
+    return !op->hurried && d->queue->next < op->awaited_end && queue_can_admit(d) &&
+           ready < MIN(room, MIN(op->allowance->records_max, window_for(d, op->allowance)));
+}
+
 static bool has_readable(const struct queue_desk *d)
 {
     const struct queue *q = d->queue;
@@ -224,7 +237,7 @@ int queue_take(struct queue_desk *d, struct queue_op *op)
     uint32_t most = has_readable(d) ? MIN(room, counts[QUEUE_READY]) : 0;
     int rv;
 
-    if (most > 0 && !has_minimum(d, op, room)) {
+    if (awaits_admission(d, op, room) || (most > 0 && !has_minimum(d, op, room))) {
         d->hungry = true;
         return op->wait || queue_can_admit(d) ? QUEUE_LATER : 0;
     }

@@ -71,6 +71,15 @@ static void a_small_backlog_comes_in_one_poll(void **state)
     }
 }
 
+static void records_written_one_by_one_come_in_one_poll(void **state)
+{
+    assert_int_equal(member_poll(&m), 0);
+    for (int i = 0; i < 10; i++) {
+        write_records(&topic, 0, 1);
+    }
+    assert_int_equal(member_poll(&m), 10);
+}
+
 static void a_slow_worker_does_not_get_the_end_of_a_backlog_at_once(void **state)
 {
     write_records(&topic, 0, 101);
@@ -349,6 +358,7 @@ int main(void)
         TEST(a_slow_worker_gets_each_record_once),
         TEST(three_nodes_each_begin_a_large_backlog_with_one_record),
         TEST(a_small_backlog_comes_in_one_poll),
+        TEST(records_written_one_by_one_come_in_one_poll),
         TEST(a_slow_worker_does_not_get_the_end_of_a_backlog_at_once),
         TEST(a_small_backlog_costs_a_slow_worker_one_attempt),
         cmocka_unit_test(a_small_backlog_depends_on_the_lock_and_the_partitions),
