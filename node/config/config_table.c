@@ -64,7 +64,7 @@ const char *config_key_allowed(const struct config_key *key, char out[CONFIG_WHY
         snprintf(out, CONFIG_WHY_SIZE, "true or false");
         break;
     case CONFIG_NAME:
-        snprintf(out, CONFIG_WHY_SIZE, "at most %" PRIu64 " letters, digits and . _ -", key->max);
+        snprintf(out, CONFIG_WHY_SIZE, "at most %" PRIu64 " letters, digits and . _ - /", key->max);
         break;
     case CONFIG_TEXT:
         snprintf(out, CONFIG_WHY_SIZE, "a text of at most %" PRIu64 " bytes", key->max);

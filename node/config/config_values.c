@@ -10,6 +10,7 @@
 #define DIGITS "0123456789"
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define NAME_BYTES (DIGITS LETTERS "._-")
+#define RACK_BYTES (DIGITS LETTERS "._-/")
 
 /* ---- numbers ---- */
 
@@ -236,7 +237,7 @@ static bool text_parse(const struct config_key *key, const char *text, char *fie
 {
     bool ok = key->type == CONFIG_PATH || key->type == CONFIG_TEXT ? path_valid(text, key->max)
               : key->type == CONFIG_ADDRESS                        ? config_address_valid(text, (uint32_t)key->min)
-                                            : strlen(text) <= key->max && strspn(text, NAME_BYTES) == strlen(text);
+                                            : strlen(text) <= key->max && strspn(text, RACK_BYTES) == strlen(text);
     if (ok) {
         memcpy(field, text, strlen(text) + 1);
     }
