@@ -29,6 +29,23 @@ static bool fill_set(struct kafka_request *r, const struct blob *set,
     return true;
 }
 
+/* A member holds the partitions that it must give up until it says that it has. */
+static bool fill_held(struct kafka_request *r, const struct managed_member *m,
+                      struct kafka_consumer_group_describe_response_assignment *out)
+{
+    uint32_t kept = part_set_count(m->assigned);
+    uint32_t n = kept + part_set_count(m->revoking);
+    struct part *parts = kafka_alloc(r, n, sizeof *parts);
+    struct blob *held = NULL;
+
+    for (uint32_t i = 0; parts != NULL && i < n; i++) {
+        parts[i] = *(i < kept ? part_set_at(m->assigned, i) : part_set_at(m->revoking, i - kept));
+    }
+    bool ok = parts != NULL && part_set_new(parts, n, &held) == 0 && fill_set(r, held, out);
+    blob_release(held);
+    return ok;
+}
+
 static bool fill_member(struct kafka_request *r, const struct coordinator_described *from,
                         struct kafka_consumer_group_describe_response_member *to)
 {
@@ -37,7 +54,7 @@ static bool fill_member(struct kafka_request *r, const struct coordinator_descri
     struct kafka_consumer_subscription subscription;
 
     if (kafka_consumer_subscription_parse(kafka_group_bytes(from->metadata), &r->answer_arena, &subscription) != 0 ||
-        !fill_set(r, m->assigned, &to->assignment) || !fill_set(r, m->target, &target)) {
+        !fill_held(r, m, &to->assignment) || !fill_set(r, m->target, &target)) {
         return false;
     }
     to->member_id = kafka_group_string(from->info.id);
@@ -94,26 +111,26 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *d,
                  struct kafka_consumer_group_describe_response_group *out)
 {
     bool share = consumer_is_share(d->managed, d->protocol_type);
+    bool wants_share = r->header.key == KAFKA_API_SHARE_GROUP_DESCRIBE;
     int error = d->request.error;
     bool ok;
 
     kafka_consumer_group_describe_response_group_init(out);
     out->group_id = kafka_string(d->group);
-    if (error == 0 && consumer_is_streams(d->managed, d->protocol_type)) {
+    if (error == 0 && (!d->managed || consumer_is_streams(d->managed, d->protocol_type) || share != wants_share)) {
         out->error_code = KAFKA_ERROR_GROUP_ID_NOT_FOUND;
-        out->error_message = kafka_string("this is a streams group: use kafka-streams-groups");
+        out->error_message =
+            kafka_format(r, "Group %.255s is not a %s group.", d->group, wants_share ? "share" : "consumer");
         return true;
     }
     for (uint32_t i = 0; error == 0 && i < d->n_members; i++) {
         const struct managed_member *m = &d->members[i].info.managed;
-        error = sees_topics(r, m->assigned) && sees_topics(r, m->target) ? 0 : ERR_TOPIC_FORBIDDEN;
+        bool allowed = sees_topics(r, m->assigned) && sees_topics(r, m->revoking) && sees_topics(r, m->target);
+        error = allowed ? 0 : ERR_TOPIC_FORBIDDEN;
     }
-    if (error != 0 || !d->managed || share != (r->header.key == KAFKA_API_SHARE_GROUP_DESCRIBE)) {
-        out->error_code = kafka_group_error(error != 0 ? error : ERR_GROUP_NOT_FOUND);
-        out->error_message = kafka_string(error != 0   ? err_text(error)
-                                          : share      ? "this is a share group: ask ShareGroupDescribe"
-                                          : d->managed ? "this is a consumer group: ask ConsumerGroupDescribe"
-                                                       : "this is a classic group: ask DescribeGroups");
+    if (error != 0) {
+        out->error_code = kafka_group_error(error);
+        out->error_message = kafka_group_message(r, d->group, error, NULL);
         return true;
     }
     out->group_state = kafka_string(coordinator_state_name(d->state));

@@ -31,7 +31,11 @@ static void beaten(struct service_groups *g)
     kafka_consumer_group_heartbeat_response_init(&response);
     if (beat->request.error != 0) {
         response.error_code = kafka_group_error(beat->request.error);
-        response.error_message = kafka_string(beat->text != NULL ? beat->text : err_text(beat->request.error));
+        response.error_message = kafka_group_message(r, beat->group, beat->request.error, beat->text);
+        if (beat->request.error == ERR_UNSUPPORTED_ASSIGNOR) {
+            response.error_message = kafka_format(
+                r, "ServerAssignor %.100s is not supported. Supported assignors: uniform, range.", beat->assignor);
+        }
         kafka_answer(r, &response);
         return;
     }

@@ -42,6 +42,17 @@ int16_t kafka_group_member_error(int error)
     return code == KAFKA_ERROR_COORDINATOR_LOAD_IN_PROGRESS ? KAFKA_ERROR_COORDINATOR_NOT_AVAILABLE : code;
 }
 
+struct kafka_string kafka_group_message(struct kafka_request *r, const char *group, int error, const char *text)
+{
+    if (text != NULL || error == ERR_NOT_COORDINATOR) {
+        return kafka_string(text);
+    }
+    if (error == ERR_GROUP_NOT_FOUND) {
+        return kafka_format(r, "Group %.255s not found.", group);
+    }
+    return kafka_format(r, "Group %.255s: %s", group, err_text(error));
+}
+
 const char *kafka_group_text(struct kafka_request *r, struct kafka_string s, bool *ok)
 {
     const char *text = kafka_text(r, s);

@@ -21,6 +21,8 @@ int16_t kafka_group_error(int error);
 /* The same, for APIs where Kafka's coordinator never returns "loading" (14) and clients stop on it: returns "not
  * available" (15) instead, after which clients look for the coordinator again. */
 int16_t kafka_group_member_error(int error);
+/* The message for an @error of @group: @text if there is one. Null where clients know what the error means. */
+struct kafka_string kafka_group_message(struct kafka_request *r, const char *group, int error, const char *text);
 
 /* Like kafka_text(), but returns NULL for null. Sets *@ok to false if there is no memory. */
 const char *kafka_group_text(struct kafka_request *r, struct kafka_string s, bool *ok);

@@ -16,9 +16,11 @@ static void deleted(struct service_groups *g)
     response.results_count = (int32_t)g->n;
     for (uint32_t i = 0; i < g->n; i++) {
         int error = service_group_error(&g->calls[i]);
+        /* Kafka has no message for these errors, and clients supply their own. */
+        bool plain = error == 0 || error == ERR_GROUP_NOT_FOUND || error == ERR_NON_EMPTY_GROUP;
         response.results[i].group_id = kafka_string(g->calls[i].op.u.del.group);
         response.results[i].error_code = kafka_group_error(error);
-        response.results[i].error_message = kafka_string(error != 0 ? err_text(error) : NULL);
+        response.results[i].error_message = kafka_string(plain ? NULL : err_text(error));
     }
     kafka_answer(r, &response);
 }

@@ -67,7 +67,9 @@ static bool fill(struct kafka_request *r, const struct coordinator_describe *des
     if (error == ERR_GROUP_NOT_FOUND && r->version < 6) {
         out->error_code = 0; /* before KIP-1043, an unknown group is reported as dead, without an error */
     } else if (r->version >= 6) {
-        out->error_message = kafka_string(err_text(error));
+        out->error_message = describe->request.error != 0
+                                 ? kafka_group_message(r, describe->group, error, NULL)
+                                 : kafka_format(r, "Group %.255s is not a classic group.", describe->group);
     }
     return true;
 }

@@ -281,7 +281,8 @@ static void confirmed(struct service_groups *g)
     int error = beat->request.error;
 
     if (error != 0) {
-        kafka_refuse(c->request, kafka_group_error(error), beat->text != NULL ? beat->text : err_text(error));
+        kafka_refuse(c->request, kafka_group_error(error),
+                     kafka_group_message(c->request, beat->group, error, beat->text).data);
     } else {
         service_change_queues(g->service, beat->group, c->verb, c->places, c->n, changed, c);
     }

@@ -167,7 +167,8 @@ static bool fill_group(struct kafka_request *r, const struct coordinator_describ
     if (error != 0) {
         bool other_type = group->request.error == 0 && group->topology == NULL;
         out->error_code = kafka_group_error(error);
-        out->error_message = kafka_string(other_type ? "this is not a streams group" : err_text(error));
+        out->error_message = other_type ? kafka_format(r, "Group %.255s is not a streams group.", group->group)
+                                        : kafka_group_message(r, group->group, error, NULL);
         return true;
     }
     out->group_state = kafka_string(coordinator_state_name(group->state));

@@ -273,7 +273,7 @@ static void heartbeat_done(struct service_groups *g)
         error = service_authorize(r->service, &r->ctx, ACL_TOPIC, t->topics[i].name);
     }
     if (error != 0) {
-        refuse(r, kafka_group_error(error), h->beat->text != NULL ? h->beat->text : err_text(error));
+        refuse(r, kafka_group_error(error), kafka_group_message(r, h->beat->group, error, h->beat->text).data);
     } else if (h->streams.creates && !service_is_ending(r->service)) {
         create_topics(r, h);
     } else {

@@ -429,7 +429,7 @@ void coordinator_forget(struct coordinator *c, uint64_t now_ms, struct coordinat
     if (!coordinator_begin(c, now_ms, &r->request, COORDINATOR_FORGET)) {
         return;
     }
-    rv = coordinator_find(c, r->group, &g);
+    rv = r->group[0] == '\0' ? ERR_INVALID_GROUP : coordinator_find(c, r->group, &g);
     if (rv == 0 && g == NULL && consumer_groups_find(c->fsm, r->group) == NULL) {
         rv = ERR_GROUP_NOT_FOUND;
     } else if (rv == 0 && g != NULL && g->n_members > 0 && !reads_topics(g->managed, g->protocol_type)) {

@@ -186,7 +186,7 @@ void coordinator_leave(struct coordinator *c, uint64_t now_ms, struct coordinato
     if (!coordinator_begin(c, now_ms, &l->request, COORDINATOR_LEAVE)) {
         return;
     }
-    rv = coordinator_find(c, l->group, &g);
+    rv = l->group[0] == '\0' ? ERR_INVALID_GROUP : coordinator_find(c, l->group, &g);
     for (uint32_t i = 0; i < l->n_members; i++) {
         l->members[i].error = g == NULL ? ERR_UNKNOWN_MEMBER : leave_one(c, g, &l->members[i], &left);
     }

@@ -29,6 +29,9 @@ static int check_fields(struct coordinator_beat *b)
 {
     bool subscribes = b->names != NULL || b->regex != NULL || (b->streams != NULL && b->streams->topology != NULL);
 
+    if (b->group[0] == '\0') {
+        return refuse(b, ERR_INVALID, "GroupId can't be empty.");
+    }
     if (is_bad_name(b->group) || is_bad_name(b->instance) || is_bad_name(b->rack)) {
         return refuse(b, ERR_INVALID, "a group id, an instance id and a rack id have 1 to 32767 bytes");
     }

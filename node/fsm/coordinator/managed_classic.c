@@ -125,6 +125,9 @@ int managed_prepare_join(struct live_group *g, struct coordinator_join *j)
         g->streams.topology != NULL) {
         return ERR_INCONSISTENT_PROTOCOL;
     }
+    if (j->member[0] == '\0' && j->instance == NULL && j->id_required) {
+        return 0; /* it only gets a member id, so its subscription does not matter yet */
+    }
     names = blob_new(j->protocols[0].metadata, j->protocols[0].size);
     if (names == NULL) {
         return ERR_NOMEM;

@@ -149,8 +149,8 @@ static void report_missing(const struct streams_topology *t, const uint32_t *exi
         (void)snprintf(names + size, sizeof names - size, " and %u more", n - NAMES_SHOWN);
     }
     if (n > 0) {
-        report(l, internal ? STREAMS_MISSING_INTERNAL_TOPICS : STREAMS_MISSING_SOURCE_TOPICS, "Missing %s topics: %s.",
-               internal ? "internal" : "source", names);
+        report(l, internal ? STREAMS_MISSING_INTERNAL_TOPICS : STREAMS_MISSING_SOURCE_TOPICS,
+               "%s topics %s are missing.", internal ? "Internal" : "Source", names);
     }
 }
 

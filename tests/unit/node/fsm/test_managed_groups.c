@@ -79,16 +79,16 @@ static void a_partition_moves_after_it_was_released(void **state)
     struct player *p = s->players;
     start(s, 1);
     assert_int_equal(scene_beat(s, &p[1]), 0);
-    assert_int_equal(p[1].epoch, 2);
+    assert_int_equal(p[1].epoch, 3); /* as in Kafka, the first assignment had epoch 2 */
     assert_int_equal(scene_beat(s, &p[0]), 0);
     assert_int_equal(part_set_count(p[0].holds), 2);
-    assert_int_equal(scene_commit(s, &p[0], 1), 0); /* it still has its epoch */
+    assert_int_equal(scene_commit(s, &p[0], 2), 0); /* it still has its epoch */
     assert_int_equal(scene_beat(s, &p[1]), 0);
     assert_null(p[1].holds);
     consumer_groups_free(check_snapshot(&consumer_groups_kind, s->w.fsm));
     assert_int_equal(scene_beat(s, &p[0]), 0);
-    assert_int_equal(commit_partition(s, &p[0], 1, partition_where(&p[0], false)), ERR_STALE_MEMBER_EPOCH);
-    assert_int_equal(scene_commit(s, &p[0], 2), 0);
+    assert_int_equal(commit_partition(s, &p[0], 2, partition_where(&p[0], false)), ERR_STALE_MEMBER_EPOCH);
+    assert_int_equal(scene_commit(s, &p[0], 3), 0);
     assert_int_equal(scene_beat(s, &p[1]), 0);
     assert_int_equal(part_set_count(p[1].holds), 2);
     scene_free(s);
@@ -101,11 +101,11 @@ static void a_member_that_lags_commits_only_what_it_holds(void **state)
     struct coordinator_part part = {.topic = topic_uuid(1), .offset = 1};
 
     start(s, 1);
-    send_commit(&s->w, &s->call, p[0].id, 1, &part); /* as in Kafka, it need not hold the partition ... */
+    send_commit(&s->w, &s->call, p[0].id, 2, &part); /* as in Kafka, it need not hold the partition ... */
     world_commit(&s->w);
     assert_int_equal(part.error, 0);
     assert_int_equal(scene_beat(s, &p[1]), 0);
-    send_commit(&s->w, &s->call, p[0].id, 1, &part); /* ... until another member may have it */
+    send_commit(&s->w, &s->call, p[0].id, 2, &part); /* ... until another member may have it */
     world_commit(&s->w);
     assert_int_equal(part.error, ERR_STALE_MEMBER_EPOCH);
     scene_free(s);
@@ -200,14 +200,14 @@ static void an_earlier_epoch_counts_for_partitions_that_were_kept(void **state)
     regained = partition_where(&p[0], false);
     assert_int_equal(scene_leave(s, &p[1], -1), 0);
     scene_settle(s);
-    assert_int_equal(p[0].epoch, 3);
-    for (int32_t epoch = 0; epoch <= 4; epoch++) {
-        assert_int_equal(commit_partition(s, &p[0], epoch, kept), epoch % 4 != 0 ? 0 : ERR_STALE_MEMBER_EPOCH);
-        assert_int_equal(commit_partition(s, &p[0], epoch, regained), epoch == 3 ? 0 : ERR_STALE_MEMBER_EPOCH);
+    assert_int_equal(p[0].epoch, 4);
+    for (int32_t epoch = 1; epoch <= 5; epoch++) {
+        assert_int_equal(commit_partition(s, &p[0], epoch, kept), epoch % 4 != 1 ? 0 : ERR_STALE_MEMBER_EPOCH);
+        assert_int_equal(commit_partition(s, &p[0], epoch, regained), epoch == 4 ? 0 : ERR_STALE_MEMBER_EPOCH);
     }
     world_change_leader(&s->w, 0); /* the next coordinator does not know what was kept */
-    assert_int_equal(commit_partition(s, &p[0], 2, regained), ERR_STALE_MEMBER_EPOCH);
-    assert_int_equal(commit_partition(s, &p[0], 3, regained), 0);
+    assert_int_equal(commit_partition(s, &p[0], 3, regained), ERR_STALE_MEMBER_EPOCH);
+    assert_int_equal(commit_partition(s, &p[0], 4, regained), 0);
     scene_free(s);
 }
 
@@ -221,10 +221,10 @@ static void only_the_epoch_before_is_forgiven(void **state)
     assert_int_equal(scene_beat(s, &p[0]), 0);
     p[0].deaf = false;
     assert_int_equal(scene_beat(s, &p[0]), 0);
-    assert_int_equal(p[0].epoch, 2);
-    p[0].epoch = 3;
+    assert_int_equal(p[0].epoch, 3);
+    p[0].epoch = 4;
     assert_int_equal(scene_beat(s, &p[0]), ERR_FENCED_MEMBER_EPOCH);
-    p[1].epoch = 1;
+    p[1].epoch = 2;
     assert_int_equal(scene_beat(s, &p[1]), ERR_FENCED_MEMBER_EPOCH);
     scene_settle(s);
     p[1].assignor = "roundrobin";
@@ -262,7 +262,7 @@ static void a_static_member_finds_its_partitions_again(void **state)
     world_change_leader(&s->w, 0);
     scene_settle(s);
     assert_moved(s, 3, 0);
-    assert_int_equal(scene_saved(s)->generation, 2);
+    assert_int_equal(scene_saved(s)->generation, 3);
     assert_int_equal(scene_leave(s, &p[1], -1), ERR_FENCED_INSTANCE);
     assert_int_equal(scene_leave(s, &p[2], CONSUMER_EPOCH_AWAY), 0);
     scene_settle(s); /* its session ends */
@@ -341,6 +341,16 @@ static void one_death_among_a_thousand_moves_one_partition(void **state)
     world_pass(&s->w, SCENE_SESSION_MS - 1500);
     scene_settle(s);
     assert_moved(s, 1, 0);
+    scene_free(s);
+}
+
+static void a_disabled_migration_keeps_classic_members_out(void **state)
+{
+    struct scene *s = scene_new(2, 6);
+
+    s->migration = COORDINATOR_NO_UPGRADE | COORDINATOR_NO_DOWNGRADE;
+    assert_int_equal(scene_beat(s, &s->players[1]), 0);
+    assert_int_equal(scene_classic(s, &s->players[0]), ERR_INCONSISTENT_PROTOCOL);
     scene_free(s);
 }
 
@@ -480,6 +490,7 @@ int main(void)
         cmocka_unit_test(range_keeps_equal_numbers_together),
         cmocka_unit_test(one_death_among_a_thousand_moves_one_partition),
         cmocka_unit_test(a_group_changes_its_type_in_both_directions),
+        cmocka_unit_test(a_disabled_migration_keeps_classic_members_out),
         cmocka_unit_test(a_static_member_comes_back_with_the_other_protocol),
         cmocka_unit_test(random_runs),
         cmocka_unit_test(a_member_joins_again_if_its_group_became_classic_before_its_sync),
