@@ -23,7 +23,7 @@ void kafka_alter_refuse(struct kafka_alteration *a, int16_t code, const char *te
 {
     if (a->error_code == 0) {
         a->error_code = code;
-        a->error_message = kafka_format(a->r, "%s", text);
+        a->error_message = text == NULL ? kafka_string(NULL) : kafka_format(a->r, "%s", text);
     }
 }
 
@@ -144,7 +144,9 @@ const char *kafka_alter_value(struct kafka_alteration *a, const char *key, const
     }
     bool is_list = k != NULL ? k->type == TOPIC_CONFIG_LIST : strcmp(key, "streams.rack.aware.assignment.tags") == 0;
     if (c->operation != KAFKA_CONFIG_SET && !is_list) {
-        kafka_alter_refuse(a, KAFKA_ERROR_INVALID_CONFIG, "only lists can be appended to and subtracted from");
+        const char *verb = c->operation == KAFKA_CONFIG_SUBTRACT ? "SUBTRACT" : "APPEND";
+        kafka_alter_refuse(a, KAFKA_ERROR_INVALID_CONFIG,
+                           kafka_format(r, "Can't %s to key %.100s because its type is not LIST.", verb, key).data);
         return NULL;
     }
     value = kafka_text(r, c->value);
@@ -260,11 +262,14 @@ static bool check_changes(struct kafka_alteration *a)
     }
     for (const struct kafka_change *c = a->changes; c < a->changes + a->n_changes; c++) {
         if (kafka_names_add(&keys, c->name)->count > 1) {
-            kafka_alter_refuse(a, KAFKA_ERROR_INVALID_REQUEST, "a config is named twice");
+            kafka_alter_refuse(a, KAFKA_ERROR_INVALID_REQUEST, "Error due to duplicate config keys");
         } else if (c->operation < KAFKA_CONFIG_SET || c->operation > KAFKA_CONFIG_SUBTRACT) {
             kafka_alter_refuse(a, KAFKA_ERROR_INVALID_REQUEST, "operations are set, delete, append and subtract");
         } else if (c->operation != KAFKA_CONFIG_DELETE && c->value.length < 0) {
-            kafka_alter_refuse(a, KAFKA_ERROR_INVALID_REQUEST, "a config without a value");
+            struct kafka_string text =
+                kafka_format(a->r, "Null value not supported for : %.*s", c->name.length, c->name.data);
+            kafka_alter_refuse(a, KAFKA_ERROR_INVALID_REQUEST, text.data);
+            return true;
         }
     }
     return true;

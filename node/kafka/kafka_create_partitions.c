@@ -65,7 +65,9 @@ static int set_assignments(struct creation *c, const struct kafka_create_partiti
         return 0; /* service_create_partitions() reports this error */
     }
     if ((int64_t)in->assignments_count != (int64_t)in->count - t->n_partitions) {
-        refuse(c, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT, "there must be one assignment for each new partition");
+        refuse(c, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT, "");
+        c->out->error_message = kafka_format(c->r, "topic \"%s\" gets %u new partitions, but there are %d assignments",
+                                             t->name, (uint32_t)in->count - t->n_partitions, in->assignments_count);
         return 0;
     }
     nodes = kafka_alloc(c->r, (size_t)in->assignments_count * t->replication, sizeof *nodes);
@@ -74,8 +76,9 @@ static int set_assignments(struct creation *c, const struct kafka_create_partiti
     }
     for (int32_t i = 0; i < in->assignments_count; i++) {
         if ((uint32_t)in->assignments[i].broker_ids_count != t->replication) {
-            refuse(c, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT,
-                   "each assignment must have as many nodes as the topic has replicas");
+            refuse(c, KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT, "");
+            c->out->error_message = kafka_format(c->r, "topic \"%s\" has %u replicas, but an assignment has %d nodes",
+                                                 t->name, t->replication, in->assignments[i].broker_ids_count);
             return 0;
         }
         for (uint32_t k = 0; k < t->replication; k++) {

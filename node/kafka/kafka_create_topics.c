@@ -149,7 +149,9 @@ static int set_configs(struct creation *c, const struct kafka_create_topics_requ
     }
     for (int32_t i = 0; i < in->configs_count; i++) {
         if (in->configs[i].value.length < 0) {
-            refuse(c->r, c->out, KAFKA_ERROR_INVALID_CONFIG, "a config without a value");
+            refuse(c->r, c->out, KAFKA_ERROR_INVALID_CONFIG, "");
+            c->out->error_message = kafka_format(c->r, "Null value not supported for topic configs: %.*s",
+                                                 in->configs[i].name.length, in->configs[i].name.data);
             return 0;
         }
         configs[i].key = kafka_text(c->r, in->configs[i].name);

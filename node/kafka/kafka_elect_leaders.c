@@ -53,9 +53,21 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
 
     out->error_code = code_of(part->error);
     if (part->error != 0) {
-        out->error_message = kafka_string(kafka_error_name(out->error_code));
+        bool away = out->error_code == KAFKA_ERROR_PREFERRED_LEADER_NOT_AVAILABLE;
+        out->error_message =
+            kafka_string(away ? "The preferred leader was not available." : kafka_error_name(out->error_code));
     }
     return true;
+}
+
+static struct kafka_string no_such(struct kafka_request *r, struct kafka_string topic, int32_t partition)
+{
+    int length = topic.length < METADATA_NAME_MAX ? topic.length : METADATA_NAME_MAX;
+
+    if (kafka_find_readable_topic(r, topic) == NULL) {
+        return kafka_format(r, "No such topic as %.*s", length, topic.data);
+    }
+    return kafka_format(r, "No such partition as %.*s-%d", length, topic.data, partition);
 }
 
 /* If the request was for all partitions, the response has only those where an election was tried. */
@@ -75,6 +87,9 @@ static void finish(const struct kafka_parts *p)
             if (!known_type) {
                 out->error_code = KAFKA_ERROR_INVALID_REQUEST;
                 out->error_message = kafka_string("the election type is 0 (preferred) or 1 (unclean)");
+            }
+            if (out->error_code == KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION) {
+                out->error_message = no_such(p->r, t->topic, out->partition_id);
             }
             if (out->error_message.length == 0) {
                 out->error_message = kafka_string(NULL);

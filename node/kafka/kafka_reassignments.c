@@ -17,9 +17,14 @@ struct alter {
     struct service_move move; /* one for each partition of the request, in its order */
 };
 
+/* No move ends with this error otherwise. */
+#define FACTOR_CHANGES ERR_INVALID_PARTITIONS
+
 static int16_t code_of(int error)
 {
     switch (error) {
+    case FACTOR_CHANGES:
+        return KAFKA_ERROR_INVALID_REPLICATION_FACTOR;
     case ERR_NOT_FOUND:
         return KAFKA_ERROR_NO_REASSIGNMENT_IN_PROGRESS;
     case ERR_INVALID_REPLICAS:
@@ -63,37 +68,38 @@ static void altered(struct service_move *move)
     kafka_answer(a->r, &response);
 }
 
-/* What the rest of the node cannot judge, because only Kafka's protocol can say it. Returns NULL if it is right. */
-static const char *refusal(const struct alter *a, const struct metadata_topic *t,
-                           const struct kafka_alter_partition_reassignments_request_partition *in)
+/* Checks what the rest of the node cannot judge, because only Kafka's protocol can say it. */
+static int check_count(const struct alter *a, const struct metadata_topic *t,
+                       const struct kafka_alter_partition_reassignments_request_partition *in, struct control_move *m)
 {
     const struct metadata_partition *p = metadata_topic_partition(t, in->partition_index);
     uint32_t wanted = 0;
 
     if (in->replicas_count == 0 || in->replicas_count > METADATA_REPLICAS_MAX) {
-        return "a partition has 1 to 7 replicas";
+        snprintf(m->text, sizeof m->text, "a partition has 1 to 7 replicas");
+        return ERR_INVALID_REPLICAS;
     }
     for (uint32_t i = 0; p != NULL && i < p->n_replicas; i++) {
         wanted += !p->replicas[i].removing;
     }
     if (p != NULL && in->replicas_count > 0 && !a->m.allow_replication_factor_change &&
         (uint32_t)in->replicas_count != wanted) {
-        return "the number of replicas would change, which the request does not allow";
+        snprintf(m->text, sizeof m->text, "The replication factor is changed from %u to %d", wanted,
+                 in->replicas_count);
+        return FACTOR_CHANGES;
     }
-    return NULL;
+    return 0;
 }
 
 static void take(struct alter *a, const struct kafka_alter_partition_reassignments_request_topic *topic,
                  const char *name, const struct kafka_alter_partition_reassignments_request_partition *in)
 {
     struct control_move *m = &a->move.moves[a->move.n++];
-    const char *text = refusal(a, kafka_find_readable_topic(a->r, topic->name), in);
 
     m->topic = name;
     m->partition = (uint32_t)in->partition_index;
-    if (text != NULL) {
-        m->error = ERR_INVALID_REPLICAS;
-        snprintf(m->text, sizeof m->text, "%s", text);
+    m->error = check_count(a, kafka_find_readable_topic(a->r, topic->name), in, m);
+    if (m->error != 0) {
         return;
     }
     for (int32_t i = 0; i < in->replicas_count; i++) { /* none (null) cancels */

@@ -23,7 +23,7 @@ static void describe_user(struct kafka_access *k, const char *user, Described *o
     }
     if (out->credential_infos_count == 0) {
         out->error_code = KAFKA_ERROR_RESOURCE_NOT_FOUND;
-        out->error_message = kafka_string("this user has no SCRAM credentials");
+        out->error_message = kafka_format(k->r, "Attempt to describe a user credential that does not exist: %s", user);
     }
 }
 
@@ -52,9 +52,11 @@ static void describe(struct kafka_access *k)
             user->data = &response->results[response->results_count++];
             describe_user(k, kafka_access_text(k, user->name), user->data);
         } else {
-            *(Described *)user->data = (Described){.user = user->name,
-                                                   .error_code = KAFKA_ERROR_DUPLICATE_RESOURCE,
-                                                   .error_message = kafka_string("the user is named twice")};
+            struct kafka_string text =
+                kafka_format(k->r, "Cannot describe SCRAM credentials for the same user twice in a single request: %s",
+                             kafka_access_text(k, user->name));
+            *(Described *)user->data =
+                (Described){.user = user->name, .error_code = KAFKA_ERROR_DUPLICATE_RESOURCE, .error_message = text};
         }
     }
 }
@@ -112,8 +114,7 @@ static bool refuse(struct kafka_access *k, Altered *out, int16_t code, const cha
 static bool check_mechanism(struct kafka_access *k, Altered *out, int8_t mechanism, unsigned *seen)
 {
     if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512) {
-        return refuse(k, out, KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM,
-                      "the mechanism is SCRAM-SHA-256 or SCRAM-SHA-512");
+        return refuse(k, out, KAFKA_ERROR_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
     }
     if ((*seen & 1u << mechanism) != 0) {
         return refuse(k, out, KAFKA_ERROR_DUPLICATE_RESOURCE, "the request changes this credential twice");
@@ -142,6 +143,10 @@ static bool put_credential(struct kafka_access *k, Altered *out,
     char text[ERRMSG_SIZE];
     Credential c;
 
+    if (in->iterations < SCRAM_ITERATIONS_MIN || in->iterations > SCRAM_ITERATIONS_MAX) {
+        return refuse(k, out, KAFKA_ERROR_UNACCEPTABLE_CREDENTIAL,
+                      in->iterations < SCRAM_ITERATIONS_MIN ? "Too few iterations" : "Too many iterations");
+    }
     if (v == NULL || (size_t)in->salted_password.length != scram_key_size(in->mechanism)) {
         return refuse(k, out, KAFKA_ERROR_UNACCEPTABLE_CREDENTIAL,
                       "the salted password does not have the size of the hash");
@@ -169,7 +174,9 @@ static void alter_user(struct kafka_access *k, Altered *out, int32_t change)
     bool ok = true;
 
     do {
-        if (change < m->deletions_count) {
+        if (out->user.length == 0) {
+            ok = refuse(k, out, KAFKA_ERROR_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
+        } else if (change < m->deletions_count) {
             int8_t mechanism = m->deletions[change].mechanism;
             ok = check_mechanism(k, out, mechanism, &seen) && remove_credential(k, out, mechanism);
         } else {
