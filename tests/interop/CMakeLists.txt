@@ -78,3 +78,6 @@ foreach(name erase topic_lifecycle_java once_long security_all queues exactly_on
     cairn_label(full interop_${name})
     set_tests_properties(interop_${name} PROPERTIES RUN_SERIAL ON TIMEOUT 3600)
 endforeach()
+
+add_test(NAME kafka_suite COMMAND Python3::Interpreter -B ${here}/kafka_suite/run.py ${CMAKE_BINARY_DIR})
+set_tests_properties(kafka_suite PROPERTIES LABELS "interop;slow;full" TIMEOUT 3600 RUN_SERIAL ON)

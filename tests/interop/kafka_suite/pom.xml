@@ -1,0 +1,31 @@
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>io.cairn</groupId>
+  <artifactId>kafka-suite</artifactId>
+  <version>1</version>
+  <properties><k>org.apache.kafka</k><v>4.4.0</v></properties>
+  <dependencies>
+    <dependency><groupId>${k}</groupId><artifactId>kafka_2.13</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka_2.13</artifactId><version>${v}</version><classifier>test</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-tools</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-tools</artifactId><version>${v}</version><classifier>test</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-streams</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-group-coordinator</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-group-coordinator</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-test-common-runtime</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-test-common-internal-api</artifactId><version>${v}</version></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-clients</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-metadata</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-server</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-server-common</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-storage</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>${k}</groupId><artifactId>kafka-streams</artifactId><version>${v}</version><classifier>test-fixtures</classifier></dependency>
+    <dependency><groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.20.0</version></dependency>
+    <dependency><groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.80</version></dependency>
+    <dependency><groupId>org.ow2.asm</groupId><artifactId>asm-commons</artifactId><version>9.8</version></dependency>
+    <dependency><groupId>junit</groupId><artifactId>junit</artifactId><version>4.13.2</version></dependency>
+    <!-- Without it, the methods of ClientOAuthIntegrationTest cannot be listed. -->
+    <dependency><groupId>no.nav.security</groupId><artifactId>mock-oauth2-server</artifactId><version>2.2.1</version>
+      <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
+  </dependencies>
+</project>
