@@ -19,9 +19,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1]))
+sys.path[:0] = str(HERE.parents[1]), str(HERE.parents[1] / "integration")
 
 from cairntest import check, cluster, say  # noqa: E402
+from locksmith import own_network  # noqa: E402
 
 CACHE = os.environ.get("CAIRN_INTEROP_CACHE") or Path.home() / ".cache/cairn-interop"
 PAGE = HERE.parents[2] / "deploy/site/reference/kafka-compatibility.md"
@@ -172,6 +173,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
     java, found = prepare(args.build.resolve())
+    check(own_network(), "this needs a network namespace, because some of Kafka's tests name other machines")
     tests = {".".join(test.split(".")[-2:]): test for test in found}
     check(len(tests) == len(set(found)), "two tests have the same name")
     listed = read_list(tests)
