@@ -105,7 +105,11 @@ const char *kafka_config_documentation(const char *name)
             return docs[i].text;
         }
     }
-    /* The other configs of a group have their text in cluster_config.def. */
+    /* The other configs of the cluster and of a group have their text in cluster_config.def. */
+    id = cluster_config_find(name, NULL);
+    if (id < CLUSTER_CONFIGS) {
+        return cluster_config_rows[id].help;
+    }
     snprintf(key, sizeof key, "group.g.%s", name);
     id = cluster_config_find(key, group);
     return id < CLUSTER_CONFIGS && strcmp(group, "g") == 0 ? cluster_config_rows[id].help : NULL;
