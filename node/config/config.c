@@ -15,6 +15,7 @@
 
 #define WHERE_SIZE (ENV_PATH_MAX + 128)
 #define QUOTED_SIZE 160 /* text from the user in an error line, escaped and cut */
+#define EXPLAIN_HINT ". For a whole server.properties, run cairnd explain FILE"
 
 struct load {
     struct config *c;
@@ -48,9 +49,9 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     }
     if (config_value_parse(key, value, l->c, why) != 0) {
         bool from_kafka = strcmp(key->name, "listeners") == 0 && strstr(value, "://") != NULL;
-        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: %s%sallowed: %s%s", where, key->name,
-                 quoted, why, why[0] == '\0' ? "" : "; ", config_key_allowed(key, allowed),
-                 from_kafka ? ". The addresses for Kafka clients belong in kafka.listeners" : "");
+        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: %s%sallowed: %s%s", where, key->name, quoted, why,
+                 why[0] == '\0' ? "" : "; ", config_key_allowed(key, allowed),
+                 from_kafka ? ". The addresses for Kafka clients belong in kafka.listeners" EXPLAIN_HINT : "");
         return ERR_CONFIG;
     }
     l->c->origin[at].source = source;
@@ -58,6 +59,7 @@ static int set(struct load *l, const char *where, const struct config_key *key, 
     return 0;
 }
 
+/* @value NULL: it must not be shown. */
 static int unknown(struct load *l, const char *where, const char *name, const char *value)
 {
     char bare[QUOTED_SIZE];
@@ -65,11 +67,14 @@ static int unknown(struct load *l, const char *where, const char *name, const ch
     char quoted[QUOTED_SIZE];
     char advice[CONFIG_ADVICE_SIZE];
 
-    snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name, "="), name); /* a flag comes with its value */
+    snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name, CONFIG_NAME_ENDS), name); /* a flag comes with its value */
     log_quote(quoted_name, sizeof quoted_name, bare);
-    log_quote(quoted, sizeof quoted, config_kafka_is_secret(bare) ? "(not shown)" : value);
-    (void)config_kafka_advice(name, advice);
-    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s", where, quoted_name, quoted, advice);
+    bool hidden =
+        value == NULL || config_kafka_is_secret(bare) || config_kafka_is_secret(value) || strchr(value, '@') != NULL;
+    log_quote(quoted, sizeof quoted, hidden ? "(not shown)" : value);
+    bool of_kafka = config_kafka_advice(name, advice);
+    snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s = %s: unknown key; %s%s", where, quoted_name, quoted, advice,
+             of_kafka ? EXPLAIN_HINT : "");
     return ERR_CONFIG;
 }
 
@@ -112,9 +117,15 @@ static int set_line(struct load *l, char *text, uint32_t line)
     if (*text == '\0') {
         return 0;
     }
-    char *equals = strchr(text, '=');
-    if (equals == NULL) {
-        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s: not a setting; allowed: key = value", where,
+    char *end = text + strcspn(text, CONFIG_NAME_ENDS);
+    char *equals = end + strspn(end, " \t\f\r");
+    if (*equals != '=' || *text == '!') { /* as in a .properties file. What follows the name may be a secret */
+        char advice[CONFIG_ADVICE_SIZE];
+        *(*text == '!' ? text + 1 : end) = '\0';
+        if (config_key_find(text, strlen(text)) == NULL && config_kafka_advice(text, advice)) {
+            return unknown(l, where, text, NULL);
+        }
+        snprintf(l->errmsg, CONFIG_ERRMSG_SIZE, "%s%s: not a setting; allowed: key = value" EXPLAIN_HINT, where,
                  log_quote(quoted, sizeof quoted, text));
         return ERR_CONFIG;
     }

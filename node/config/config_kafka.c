@@ -6,11 +6,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "node/config/config_internal.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "proto/base/properties.h"
 
 #define KEY_SIZE 160
+#define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 static const struct {
     const char *keys;
@@ -67,9 +70,10 @@ static bool key_of(const char *name, char key[KEY_SIZE])
     while (strncmp(name, prefixes[i], strlen(prefixes[i])) != 0) {
         i++;
     }
-    bool is_variable = isupper((unsigned char)prefixes[i][0]) != 0;
+    bool is_variable = isupper((unsigned char)prefixes[i][0]) != 0 ||
+                       strspn(name, CAPITALS "_") == strcspn(name, CONFIG_NAME_ENDS); /* such as CLUSTER_ID */
     name += strlen(prefixes[i]);
-    (void)snprintf(key, KEY_SIZE, "%.*s", (int)strcspn(name, "="), name);
+    (void)snprintf(key, KEY_SIZE, "%.*s", (int)strcspn(name, CONFIG_NAME_ENDS), name);
     for (char *p = key; is_variable && *p != '\0'; p++) {
         *p = (char)(*p == '_' ? '.' : tolower((unsigned char)*p));
     }
@@ -107,7 +111,7 @@ bool config_kafka_advice(const char *name, char out[CONFIG_ADVICE_SIZE])
     char key[KEY_SIZE];
     char room[CONFIG_ADVICE_SIZE];
     bool is_variable = key_of(name, key);
-    bool is_plain = key[strspn(key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] == '\0';
+    bool is_plain = key[strspn(key, CAPITALS "abcdefghijklmnopqrstuvwxyz0123456789._-")] == '\0';
     const char *advice = is_plain ? find_advice(key, room) : NULL;
 
     /* listener.name.NAME.KEY is KEY for one listener, and may have a SASL mechanism before KEY. */
@@ -134,25 +138,68 @@ bool config_kafka_is_secret(const char *name)
     return false;
 }
 
-int config_explain_main(int argc, char **argv)
+/* @setting may have a value, which is never printed. Returns whether its name is known. */
+static bool explain(const char *setting)
 {
     char advice[CONFIG_ADVICE_SIZE];
     char name[KEY_SIZE];
     char quoted[2 * KEY_SIZE];
-    int status = EXIT_SUCCESS;
+
+    setting += strspn(setting, " \t");
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(setting, CONFIG_NAME_ENDS), setting);
+    bool known = config_kafka_advice(name, advice);
+    printf("%s: %s%s\n", log_quote(quoted, sizeof quoted, name), known ? "" : "no equivalent is known; ", advice);
+    return known;
+}
+
+static bool explain_file(const char *path)
+{
+    struct properties file;
+    char errmsg[ERRMSG_SIZE];
+    char advice[CONFIG_ADVICE_SIZE];
+    bool is_read = properties_read(strcmp(path, "-") == 0 ? "/dev/stdin" : path, &file, errmsg) == 0;
+    bool known = is_read;
+
+    if (!is_read) {
+        (void)fprintf(stderr, "cairnd: %s: %s\n", log_quote(advice, sizeof advice, path), errmsg);
+    }
+    for (size_t i = 0; is_read && i < file.count; i++) {
+        const struct property *p = &file.items[i];
+        if (config_kafka_advice(p->key, advice) || (strpbrk(p->key, "._") != NULL && p->value[0] != '\0')) {
+            known &= explain(p->key);
+        } else { /* it may be the rest of a secret, after a line that lacks its backslash */
+            printf("line %u: no equivalent is known\n", p->line);
+            known = false;
+        }
+    }
+    properties_close(&file);
+    return known;
+}
+
+/* A file that is missing counts too, so that it is not taken for an unknown key. */
+static bool is_file(const char *argument)
+{
+    struct stat status;
+
+    return strcmp(argument, "-") == 0 || (stat(argument, &status) == 0 && !S_ISDIR(status.st_mode)) ||
+           (strpbrk(argument, CONFIG_NAME_ENDS) == NULL &&
+            (strchr(argument, '/') != NULL || fnmatch("*.properties", argument, 0) == 0));
+}
+
+int config_explain_main(int argc, char **argv)
+{
+    bool known = true;
 
     if (argc == 0 || strcmp(argv[0], "--help") == 0) {
-        (void)fputs(
-            "usage: cairnd explain NAME...\nSays what takes the place of each key of Kafka's server.properties, or "
-            "of each KAFKA_ variable.\nThe exit status is 1 if a name is not known.\n",
-            argc == 0 ? stderr : stdout);
+        (void)fputs("usage: cairnd explain NAME|FILE...\nSays what takes the place of each key of Kafka's "
+                    "server.properties, or of each KAFKA_ variable.\nFILE is a .properties file, or - for standard "
+                    "input. Values are never printed.\nThe exit status is 1 if a name is not known, or a file cannot "
+                    "be read.\n",
+                    argc == 0 ? stderr : stdout);
         return argc == 0 ? 2 : EXIT_SUCCESS;
     }
     for (int i = 0; i < argc; i++) {
-        bool known = config_kafka_advice(argv[i], advice);
-        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(argv[i], "="), argv[i]);
-        printf("%s: %s%s\n", log_quote(quoted, sizeof quoted, name), known ? "" : "no equivalent is known; ", advice);
-        status = known ? status : EXIT_FAILURE;
+        known &= is_file(argv[i]) ? explain_file(argv[i]) : explain(argv[i]);
     }
-    return fflush(stdout) == 0 ? status : EXIT_FAILURE;
+    return fflush(stdout) == 0 && known ? EXIT_SUCCESS : EXIT_FAILURE;
 }

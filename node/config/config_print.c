@@ -83,7 +83,7 @@ void config_help(FILE *out)
         "       cairnd fsck DIR [--json]    check the data directory of a stopped node\n"
         "       cairnd bucket verify URL    check a backup; see cairnd bucket --help\n"
         "       cairnd key new NAME         print a new key for encrypted backups\n"
-        "       cairnd explain NAME...      name the equivalents of Kafka's broker settings or KAFKA_ variables\n"
+        "       cairnd explain NAME|FILE... name the equivalents of Kafka's broker settings or KAFKA_ variables\n"
         "       cairnd --check-config ...   check the configuration and print ok or the error; do not start the node\n"
         "       cairnd --print-config ...   print a configuration file with all keys, their values and their "
         "documentation\n"

@@ -42,7 +42,18 @@ def image_warns_of_kafka_variables(env):
         check(words in said, "%s is missing: %s" % (words, said))
 
 
+def explain_reads_properties(env):
+    text = "! a\r\nssl.key.password: swordfish\r\nsasl.jaas.config a \\\r\n  swordfish\r\nswordfish==\r\n"
+    done = subprocess.run([env.cairnd, "explain", "-", " num.partitions = 3", "CLUSTER_ID\r", "ssl.key.password swordfish"],
+                          input=text, capture_output=True, text=True, timeout=30)
+    lines = done.stdout.splitlines()
+    words = "tls.dir", "cairn user create", "line 5", "topic.default.partitions", "its own id", "tls.dir"
+    check(len(lines) == len(words) and all(word in line for word, line in zip(words, lines)), done.stdout)
+    check(done.returncode == 1 and "swordfish" not in done.stdout + done.stderr, done.stdout + done.stderr)
+
+
 def config_errors(env):
+    explain_reads_properties(env)
     image_warns_of_kafka_variables(env)
     with Cluster(env.cairnd) as cluster:
         node = cluster.nodes[1]

@@ -4,7 +4,7 @@
 #define CAIRN_CLI_MIRROR_CONNECTION_READER_H
 
 #include "client/cli/mirror/connection.h"
-#include "client/cli/mirror/properties.h"
+#include "proto/base/properties.h"
 
 struct reader {
     const struct command *command;

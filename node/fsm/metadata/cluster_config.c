@@ -100,17 +100,25 @@ static int refuse_unknown(const char *key, char *text)
     const char *own = strncmp(key, "group.", strlen("group.")) == 0 ? key + strlen("group.") : "";
     char of_group[CLUSTER_CONFIG_KEY_SIZE];
     char name[CLUSTER_CONFIG_KEY_SIZE];
+    char in_ms[CLUSTER_CONFIG_KEY_SIZE];
+    const char *unit = strrchr(key, '.');
 
+    (void)snprintf(in_ms, sizeof in_ms, "%.*s.ms", (int)(unit != NULL ? unit - key : 0), key);
     (void)snprintf(of_group, sizeof of_group, "group.NAME.%.100s", own);
     enum cluster_config id = cluster_config_find(of_group, name);
     if (id != CLUSTER_CONFIGS && strcmp(name, "NAME") == 0) {
         (void)snprintf(text, ERRMSG_SIZE, "the cluster has no config \"%.64s\", but each group has %.100s. %s", key,
                        of_group, cluster_config_has_no_effect(id) ? cluster_config_rows[id].help : "Set that instead");
+    } else if (unit != NULL && (strcmp(unit, ".hours") == 0 || strcmp(unit, ".minutes") == 0) &&
+               cluster_config_find(in_ms, NULL) != CLUSTER_CONFIGS) {
+        (void)snprintf(text, ERRMSG_SIZE, "the cluster has no config \"%.64s\": use %.64s, in milliseconds", key,
+                       in_ms);
     } else {
-        (void)snprintf(text, ERRMSG_SIZE,
-                       "the cluster has no config \"%.64s\": \"cairn config get\" lists them. The settings of a node are "
-                       "in its cairnd.conf",
-                       key);
+        (void)snprintf(
+            text, ERRMSG_SIZE,
+            "the cluster has no config \"%.64s\": \"cairn config get\" lists them. The settings of a node are "
+            "in its cairnd.conf. For a key of Kafka, run \"cairnd explain KEY\"",
+            key);
     }
     return ERR_INVALID_CONFIG;
 }

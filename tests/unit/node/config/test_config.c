@@ -265,6 +265,17 @@ static void kafkas_keys_lead_to_their_equivalents(void **state)
         assert_fails(f, FLAGS(NODE, SEEDS, cases[i][0]), NULL, cases[i][1]);
         assert_null(strstr(f->errmsg, "swordfish"));
     }
+    static const char *const lines[][2] = {
+        {"ssl.key.password: swordfish", "tls.dir"},  {"ssl.key.password swordfish", "cairnd explain FILE"},
+        {"ssl.key.password:swordfish==", "tls.dir"}, {"node.id swordfish", "key = value"},
+        {"!swordfish = swordfish", "not a setting"}, {"odd.url = https://a:swordfish@b", "unknown key"},
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        write_text(f, lines[i][0]);
+        assert_fails(f, FLAGS(SEEDS), NULL, lines[i][1]);
+        assert_null(strstr(f->errmsg, "swordfish"));
+    }
+    write_text(f, "");
     assert_fails(f, FLAGS(NODE, SEEDS), ENVIRONMENT("CAIRND_BROKER_RACK=a"), "use CAIRND_NODE_RACK");
 }
 

@@ -1,13 +1,13 @@
 /* The syntax is that of java.util.Properties.load(), and of the StreamTokenizer in Kafka's JaasConfig. */
-#include "client/cli/mirror/properties.h"
+#include "proto/base/properties.h"
 
-#include <jansson.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/text.h"
+#include "proto/base/utf8.h"
 
 #define FILE_MAX_BYTES (4u << 20)
 #define BLANKS " \t\f"
@@ -152,18 +152,10 @@ static int parse(const char *in, struct properties *p, char *errmsg)
     return 0;
 }
 
-static bool is_utf8(const char *text)
-{
-    json_t *string = json_string(text);
-
-    json_decref(string);
-    return string != NULL;
-}
-
 /* Java's own encoding for these files is Latin-1. NULL: out of memory. */
 static char *to_utf8(const char *text)
 {
-    bool convert = !is_utf8(text);
+    bool convert = !utf8_is_valid((const uint8_t *)text, strlen(text));
     char *copy = malloc(2 * strlen(text) + 1);
     char *out = copy;
 

@@ -1,7 +1,7 @@
 /* Reads a Java .properties file, and the JAAS line that Kafka's clients have in it. Messages never quote a value,
  * because it may be a password. */
-#ifndef CAIRN_CLI_MIRROR_PROPERTIES_H
-#define CAIRN_CLI_MIRROR_PROPERTIES_H
+#ifndef CAIRN_BASE_PROPERTIES_H
+#define CAIRN_BASE_PROPERTIES_H
 
 #include <stdbool.h>
 #include <stddef.h>
