@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -251,7 +252,7 @@ static void fill_params(struct program *p)
         .session_timeout_max_ms = (int32_t)c->group_session_timeout_max_ms,
         .initial_delay_ms = (int32_t)c->group_initial_delay_ms,
         .offset_retention_ms = (int64_t)c->offsets_retention_minutes * 60000,
-        .expire_every_ms = CONSUMER_EXPIRE_EVERY_MS,
+        .expire_every_ms = (uint32_t)MIN(CONSUMER_EXPIRE_EVERY_MS, (uint64_t)c->offsets_retention_minutes * 60000 / 4),
         .members_max = c->group_members_max,
         .topology_bytes_max = c->memory_max_bytes / STREAMS_MEMORY_DIVISOR,
     };

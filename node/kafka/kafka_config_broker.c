@@ -144,8 +144,6 @@ static void add_coordinators(struct builder *l)
     const struct metadata_partition *first = metadata_topic_partition(t, 0);
 
     add_number(l, "offset.metadata.max.bytes", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, CONSUMER_COMMIT_METADATA_MAX);
-    add_number(l, "offsets.retention.check.interval.ms", TOPIC_CONFIG_LONG, KAFKA_SOURCE_DEFAULT,
-               CONSUMER_EXPIRE_EVERY_MS);
     if (first == NULL) {
         return;
     }
@@ -314,6 +312,8 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n)
     add_number(&l, "socket.request.max.bytes", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, KAFKA_REQUEST_MAX_BYTES);
     add_number(&l, "offsets.retention.minutes", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER,
                settings->groups.offset_retention_ms / 60000);
+    add_number(&l, "offsets.retention.check.interval.ms", TOPIC_CONFIG_LONG, KAFKA_SOURCE_DEFAULT,
+               settings->groups.expire_every_ms);
     add_cluster_settings(&l);
     add_coordinators(&l);
     add_storage(&l);
