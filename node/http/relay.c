@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/http/http.h"
+#include "node/service/health/check_limits.h"
 #include "node/service/service_quota.h"
 #include "raft/env/env_uv.h"
 
@@ -424,7 +425,7 @@ enum admission {
 };
 
 /* Find a place for a new connection from @host, if necessary by closing another. */
-static enum admission admit(struct relays *all, uint32_t host)
+static enum admission admit(struct relays *all, uint32_t host, const char *peer)
 {
     uint32_t with_descriptors = all->places != NULL ? all->places(all->places_data) : UINT32_MAX;
     uint32_t places = MIN(with_descriptors, HTTP_CONNECTIONS_MAX);
@@ -442,6 +443,8 @@ static enum admission admit(struct relays *all, uint32_t host)
         admitted += !r->refused;
         of_host += !r->refused && r->host == host;
     }
+    service_note_http(all->service, admitted, places, NULL);
+    service_note_http(all->service, of_host, host_places, peer);
     if (admitted < places && of_host < host_places) {
         return ADMITTED;
     }
@@ -459,7 +462,7 @@ void relays_accept(struct env_listener *listener, void *data, struct env_conn *s
     struct relays *all = data;
     const char *peer = env_conn_peer(all->env, socket);
     uint32_t host = (uint32_t)(service_hash_client(peer) >> 32);
-    enum admission admission = admit(all, host);
+    enum admission admission = admit(all, host, peer);
     struct relay *r = admission != DROPPED ? calloc(1, sizeof *r) : NULL;
 
     if (r == NULL) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/coordinator/coordinator_hosts.h"
 #include "node/fsm/coordinator/streams.h"
 #include "proto/base/mutant.h"
 
@@ -213,18 +214,29 @@ int coordinator_find(struct coordinator *c, const char *id, struct live_group **
     return saved != NULL && saved->n_members > 0 ? load_group(c, saved, out) : 0;
 }
 
+static bool is_crowded(const struct coordinator *c)
+{
+    return HASH_COUNT(c->groups) >= CONSUMER_GROUPS_CROWDED || consumer_groups_count(c->fsm) >= CONSUMER_GROUPS_CROWDED;
+}
+
+uint64_t coordinator_new_groups(const struct coordinator *c, uint32_t counter, uint64_t now_ms)
+{
+    uint64_t until_ms = c->new_until_ms[counter];
+
+    return is_crowded(c) && until_ms > now_ms ? (until_ms - now_ms) / CONSUMER_NEW_GROUP_EVERY_MS : 0;
+}
+
 int coordinator_check_new(struct coordinator *c, uint32_t host)
 {
     uint64_t *until_ms = &c->new_until_ms[host % CONSUMER_HOSTS];
 
-    if (host == 0 ||
-        (HASH_COUNT(c->groups) < CONSUMER_GROUPS_CROWDED && consumer_groups_count(c->fsm) < CONSUMER_GROUPS_CROWDED)) {
+    if (host == 0 || !is_crowded(c)) {
         return 0;
     }
     if (*until_ms < c->now_ms) {
         *until_ms = c->now_ms;
     }
-    if (*until_ms - c->now_ms >= (uint64_t)CONSUMER_NEW_GROUPS_MAX * CONSUMER_NEW_GROUP_EVERY_MS) {
+    if (coordinator_new_groups(c, host % CONSUMER_HOSTS, c->now_ms) >= CONSUMER_NEW_GROUPS_MAX) {
         return ERR_BUSY;
     }
     *until_ms += CONSUMER_NEW_GROUP_EVERY_MS;

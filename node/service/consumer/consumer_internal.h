@@ -6,6 +6,8 @@
 #include "node/service/service_internal.h"
 
 struct consumer_feature {
+    /* The last client that was refused, for each counter of new groups. A coordinator knows only a hash of its host. */
+    char busy_clients[CONSUMER_HOSTS][SERVICE_PEER_SIZE];
     struct service *service;
     uint64_t coordinators_again_ms;
     struct list lags; /* struct service_lag: they wait for the one that runs */

@@ -324,6 +324,10 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
 {
     struct service *s = g->service;
 
+    if (op->u.request.error == ERR_BUSY && op->u.request.host != 0 && !s->ending) {
+        (void)snprintf(s->consumer->busy_clients[op->u.request.host % CONSUMER_HOSTS], SERVICE_PEER_SIZE, "%s",
+                       g->ctx->address);
+    }
     switch (op->verb) {
     case COORDINATOR_JOIN: /* every member joins again in each rebalance, so this is too much for the usual level */
         if (op->u.request.error == 0) {

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/control/control_limits.h"
@@ -9,14 +10,16 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/schema/registry.h"
+#include "node/service/consumer/consumer_internal.h"
 #include "node/service/health/health_internal.h"
 #include "node/service/queue/service_queue.h"
 #include "node/service/task/task.h"
 
 #define LOG_EVERY_MS 10000 /* between two measurements for the log */
+#define HTTP_KEPT_MS 60000 /* how long the fullest measurement of HTTP connections counts */
 
 enum limit_level { LIMIT_FAR, LIMIT_NEAR, LIMIT_REACHED };
-enum limit_owner { OF_CLUSTER, OF_NODE, OF_PARTITION, OF_COORDINATOR, OF_GROUP, OF_SUBJECT, OF_ACCESS };
+enum limit_owner { OF_CLUSTER, OF_NODE, OF_HOST, OF_PARTITION, OF_COORDINATOR, OF_GROUP, OF_SUBJECT, OF_ACCESS };
 
 static const struct limit_row {
     const char *name;
@@ -37,9 +40,9 @@ static const struct limit_row {
     [LIMIT_DELETED_PARTITIONS] = {"deleted_partitions", OF_CLUSTER, CHECK_NOTE, "partitions that can be undeleted",
                                   "undelete what you need: beyond the limit, the oldest deletions become final"},
     [LIMIT_GROUP_CONFIGS] = {"group_configs", OF_CLUSTER, CHECK_WARNING, "group and cluster configs",
-                             "reset the configs of unused groups: cairn config list"},
+                             "reset the configs of unused groups: cairn config describe"},
     [LIMIT_GROUP_CONFIG_BYTES] = {"group_config_bytes", OF_CLUSTER, CHECK_WARNING, "bytes of group and cluster configs",
-                                  "reset the configs of unused groups: cairn config list"},
+                                  "reset the configs of unused groups: cairn config describe"},
     [LIMIT_SCHEMA_BYTES] = {"schema_bytes", OF_CLUSTER, CHECK_WARNING, "bytes of schemas",
                             "delete unused subjects permanently: cairn schema delete"},
     [LIMIT_SUBJECT_VERSIONS] = {"subject_versions", OF_SUBJECT, CHECK_WARNING, "versions",
@@ -55,11 +58,13 @@ static const struct limit_row {
     [LIMIT_CONNECTIONS] =
         {"connections", OF_NODE, CHECK_WARNING, "client connections",
          "find their clients with cairn client list, or raise connections.max and the open-files limit"},
+    [LIMIT_HTTP_CONNECTIONS] = {"http_connections", OF_NODE, CHECK_WARNING, "HTTP connections",
+                                "reuse connections, spread them over more nodes, or raise the open-files limit"},
     [LIMIT_SHARE_SESSIONS] = {"share_sessions", OF_NODE, CHECK_ERROR, "share sessions",
                               "run fewer share consumers, or add nodes"},
     [LIMIT_PRODUCERS] = {"producers", OF_PARTITION, CHECK_WARNING, "idempotent producers",
                          "reuse producers, or lower the cluster config producer.id.expiration.ms"},
-    [LIMIT_SHARE_GROUPS] = {"share_groups", OF_PARTITION, CHECK_WARNING, "share groups",
+    [LIMIT_SHARE_GROUPS] = {"share_groups", OF_PARTITION, CHECK_ERROR, "share groups",
                             "delete unused groups: cairn group list"},
     [LIMIT_UNFINISHED_RECORDS] =
         {"unfinished_records", OF_GROUP, CHECK_NOTE, "unfinished records in one partition",
@@ -68,6 +73,8 @@ static const struct limit_row {
                                  "reuse ids, or lower the cluster config transactional.id.expiration.ms"},
     [LIMIT_GROUPS] = {"groups", OF_COORDINATOR, CHECK_ERROR, "groups",
                       "delete unused groups, or lower offsets.retention.minutes"},
+    [LIMIT_NEW_GROUPS] = {"new_groups", OF_HOST, CHECK_ERROR, "new groups in a coordinator that is half full",
+                          "reuse group ids, and delete unused groups or lower offsets.retention.minutes"},
     [LIMIT_GROUP_MEMBERS] = {"group_members", OF_GROUP, CHECK_NOTE, "members",
                              "run fewer consumers, or raise group.max.size if it is set"},
     [LIMIT_GROUP_OFFSETS] = {"group_offsets", OF_GROUP, CHECK_ERROR, "committed offsets",
@@ -86,6 +93,19 @@ void service_note_connections(struct service *s, uint32_t open, uint32_t max)
 {
     s->health->connections = open;
     s->health->connections_max = max;
+}
+
+void service_note_http(struct service *s, uint32_t open, uint32_t max, const char *address)
+{
+    struct limit_use *use = &s->health->http;
+
+    if (env_now_ms(s->env) >= s->health->http_until_ms || open * use->max >= use->used * max) {
+        *use = (struct limit_use){.used = open, .max = max};
+        if (address != NULL) {
+            (void)snprintf(use->name, sizeof use->name, "%s", address);
+        }
+        s->health->http_until_ms = env_now_ms(s->env) + HTTP_KEPT_MS;
+    }
 }
 
 static void note_hub(const struct service *s, struct limit_report *report)
@@ -114,6 +134,8 @@ static void note_hub(const struct service *s, struct limit_report *report)
     for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {
         limit_note(report, kind, uses[kind][0], uses[kind][1], 0, NULL);
     }
+    limit_note(report, LIMIT_HTTP_CONNECTIONS, env_now_ms(s->env) < s->health->http_until_ms ? s->health->http.used : 0,
+               s->health->http.max, 0, s->health->http.name);
     for (const struct registry_subject *subject = registry->subjects; subject != NULL; subject = subject->hh.next) {
         limit_note(report, LIMIT_SUBJECT_VERSIONS, subject->n, REGISTRY_VERSIONS_MAX, 0, subject->name);
     }
@@ -143,15 +165,31 @@ static enum limit_level level_of(const struct limit_use *use)
     return use->used < use->max ? LIMIT_NEAR : LIMIT_REACHED;
 }
 
+/* The address of a client, if the limit is that of its host and one is known. Otherwise "". */
+static const char *client_of(const struct service *s, const struct limit_row *row, const struct limit_use *use)
+{
+    if (row->owner == OF_HOST) {
+        return s->consumer->busy_clients[use->partition];
+    }
+    return row->owner == OF_NODE ? use->name : "";
+}
+
 /* A sentence without its full stop. @text has 2 * ERRMSG_SIZE bytes. */
 static void describe(const struct service *s, const struct limit_row *row, const struct limit_use *use, char *text)
 {
     static const char *const named[] = {[OF_GROUP] = "Group", [OF_SUBJECT] = "Subject", [OF_ACCESS] = "The list of"};
     const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), use->partition);
+    const char *client = client_of(s, row, use);
+    const char *port = strrchr(client, ':');
     char owner[LIMIT_NAME_SIZE + 32] = "The cluster";
     char name[LIMIT_NAME_SIZE];
 
-    if (row->owner == OF_NODE) {
+    if (port != NULL) {
+        (void)snprintf(owner, sizeof owner, "On node %u, the client host %.*s", service_self(s), (int)(port - client),
+                       client);
+    } else if (row->owner == OF_HOST || client[0] != '\0') {
+        (void)snprintf(owner, sizeof owner, "On node %u, one client host", service_self(s));
+    } else if (row->owner == OF_NODE) {
         (void)snprintf(owner, sizeof owner, "Node %u", service_self(s));
     } else if (row->owner == OF_COORDINATOR) {
         (void)snprintf(owner, sizeof owner, "Coordinator %" PRIu64, use->partition - METADATA_COORDINATOR_GROUP_FIRST);
@@ -197,7 +235,7 @@ static void measure_shard(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
-/* Each change of a level is logged once. */
+/* Each change of a level is logged once, and again when the host becomes known. */
 static void measured(struct task *t, void *op)
 {
     static const char *const events[] = {"limit_cleared", "limit_near", "limit_reached"};
@@ -210,10 +248,12 @@ static void measured(struct task *t, void *op)
     for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {
         const struct limit_row *row = &rows[kind];
         enum limit_level level = level_of(&report->uses[kind]);
-        if (level == s->health->limits_logged[kind]) {
+        bool is_named = level != LIMIT_FAR && client_of(s, row, &report->uses[kind])[0] != '\0';
+        uint8_t logged = (uint8_t)(2 * level + is_named);
+        if (logged == s->health->limits_logged[kind]) {
             continue;
         }
-        s->health->limits_logged[kind] = (uint8_t)level;
+        s->health->limits_logged[kind] = logged;
         if (level == LIMIT_FAR) {
             log_event(s->env->logger, LOG_INFO, events[level], "limit=%s", row->name);
             continue;

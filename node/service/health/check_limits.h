@@ -13,5 +13,8 @@ void limits_measure(const struct service_survey *survey, struct limit_report *re
 void check_limits(struct check *c);
 void log_limits(struct service *s); /* call it on each tick */
 void service_note_connections(struct service *s, uint32_t open, uint32_t max);
+/* An HTTP connection arrives, and finds @open of @max places taken. @address NULL: those of the node, not of its host.
+ */
+void service_note_http(struct service *s, uint32_t open, uint32_t max, const char *address);
 
 #endif

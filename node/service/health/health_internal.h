@@ -36,11 +36,13 @@ struct health_feature {
     uint64_t next_new_group;  /* replaces it at @settle_ms */
     uint64_t settle_ms;
     bool probes_listeners;
-    uint32_t connections;              /* see service_note_connections() */
+    uint32_t connections; /* see service_note_connections() */
     uint32_t connections_max;
-    uint64_t limits_due_ms;            /* when the limits are measured for the log again */
-    uint8_t limits_logged[LIMIT_KINDS]; /* enum limit_level */
-    uint64_t refusal_logged_ms[16]; /* when a client may be named again, by a hash of its connection */
+    struct limit_use http; /* see service_note_http() */
+    uint64_t http_until_ms;
+    uint64_t limits_due_ms;             /* when the limits are measured for the log again */
+    uint8_t limits_logged[LIMIT_KINDS]; /* see measured() */
+    uint64_t refusal_logged_ms[16];     /* when a client may be named again, by a hash of its connection */
 };
 
 struct check;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "node/fsm/coordinator/coordinator_hosts.h"
 #include "node/fsm/txn/txns.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/queue/queue_office.h"
@@ -39,9 +40,15 @@ static void note_coordinator(const struct replica *r, struct limit_report *repor
     const struct coordinator *groups = coordinator_replica_groups(coordinator_replica_find(r->shard, r->id));
     const struct coordinator_config *config = &r->shard->set->groups;
     const struct consumer_groups *f = r->fsm;
+    struct coordinator_stats live;
 
+    coordinator_stats(groups, &live);
     limit_note(report, LIMIT_TRANSACTIONAL_IDS, txns_count(consumer_groups_txns(f)), TXNS_MAX, r->id, NULL);
-    limit_note(report, LIMIT_GROUPS, consumer_groups_count(f), CONSUMER_GROUPS_MAX, r->id, NULL);
+    limit_note(report, LIMIT_GROUPS, MAX(consumer_groups_count(f), live.groups), CONSUMER_GROUPS_MAX, r->id, NULL);
+    for (uint32_t i = 0; i < CONSUMER_HOSTS; i++) {
+        limit_note(report, LIMIT_NEW_GROUPS, coordinator_new_groups(groups, i, env_now_ms(r->shard->env)),
+                   CONSUMER_NEW_GROUPS_MAX, i, NULL);
+    }
     limit_note(report, LIMIT_STREAMS_TOPOLOGY_BYTES, coordinator_topology_bytes(groups),
                MIN(config->topology_bytes_max, INT64_MAX / 100), r->id, NULL);
     list_for_each (pos, consumer_groups_groups(f)) {

@@ -22,6 +22,7 @@ enum limit_kind {
     LIMIT_ACCESS_ITEMS,
     LIMIT_MIRRORS,
     LIMIT_CONNECTIONS,
+    LIMIT_HTTP_CONNECTIONS,
     LIMIT_SHARE_SESSIONS,
     /* of the fullest partition, coordinator or group that this node leads */
     LIMIT_PRODUCERS,
@@ -29,6 +30,7 @@ enum limit_kind {
     LIMIT_UNFINISHED_RECORDS,
     LIMIT_TRANSACTIONAL_IDS,
     LIMIT_GROUPS,
+    LIMIT_NEW_GROUPS,
     LIMIT_GROUP_MEMBERS,
     LIMIT_GROUP_OFFSETS,
     LIMIT_STREAMS_TOPOLOGY_BYTES,
@@ -40,7 +42,7 @@ enum limit_kind {
 struct limit_use {
     uint64_t used;
     uint64_t max;               /* 0: nothing was measured */
-    uint64_t partition;         /* the Raft group of the partition or coordinator; 0: none */
+    uint64_t partition;         /* the Raft group of the partition or coordinator, or the counter of a host */
     char name[LIMIT_NAME_SIZE]; /* the beginning of the name of the group or subject; empty: none */
 };
 

@@ -1,4 +1,5 @@
 /* The coordinator, request by request: Kafka's classic group protocol. */
+#include "node/fsm/coordinator/coordinator_hosts.h"
 #include "tests/unit/node/fsm/group_world.h"
 
 struct member {
@@ -982,6 +983,8 @@ static void one_host_cannot_use_up_all_groups(void **state)
     assert_int_equal(join_new_groups(w, 7, "first", CONSUMER_GROUPS_CROWDED), CONSUMER_GROUPS_CROWDED);
     assert_int_equal(join_new_groups(w, 7, "a", CONSUMER_NEW_GROUPS_MAX + 100), CONSUMER_NEW_GROUPS_MAX);
     assert_int_equal(join_new_groups(w, 8, "b", 10), 10); /* others may go on */
+    assert_int_equal(coordinator_new_groups(w->c, 7, w->now_ms), CONSUMER_NEW_GROUPS_MAX);
+    assert_int_equal(coordinator_new_groups(w->c, 8, w->now_ms), 10);
     world_pass(w, 5 * CONSUMER_NEW_GROUP_EVERY_MS);
     assert_int_equal(join_new_groups(w, 0, "others", CONSUMER_GROUPS_CROWDED), CONSUMER_GROUPS_CROWDED);
     assert_int_equal(join_new_groups(w, 7, "c", 100), 5);
