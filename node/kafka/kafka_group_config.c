@@ -23,9 +23,16 @@ static bool describe(struct kafka_request *r, enum cluster_config id, const char
     out->source = cluster_config_named(m, id, group) != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT;
     out->type = rule->type == TOPIC_CONFIG_LONG && rule->max <= INT32_MAX ? TOPIC_CONFIG_INT : rule->type;
     out->broker_name = general != CLUSTER_CONFIGS ? cluster_config_rows[general].rule.key : NULL;
-    out->value_default = cluster_config_default(m, id);
+    out->value_default = cluster_config_rows[general != CLUSTER_CONFIGS ? general : id].rule.value_default;
     out->value = kafka_text(r, kafka_string(value));
-    return out->value != NULL;
+    const char *for_all = general != CLUSTER_CONFIGS ? cluster_config_if_set(m, general) : NULL;
+    if (for_all != NULL) { /* the same source as among the broker's configs */
+        out->value_static = kafka_text(r, kafka_string(for_all));
+        if (out->source == KAFKA_SOURCE_DEFAULT && strcmp(value, for_all) == 0) {
+            out->source = KAFKA_SOURCE_STATIC_BROKER;
+        }
+    }
+    return out->value != NULL && (for_all == NULL || out->value_static != NULL);
 }
 
 static size_t count_group_configs(void)
