@@ -114,7 +114,7 @@ int cairn_admin_list_transactions(struct cairn_client *client, const char *id, u
     rv = admin_ask_nodes(client, &m, timeout_ms, what, &parts, &count, error);
     if (rv != 0) {
         return rv == ERR_NOT_FOUND && id != NULL
-                   ? error_set(error, rv, "no producer has used the transactional id %.100s", id)
+                   ? error_set(error, rv, "no producer has used the transactional id %.100s, or it has expired", id)
                    : rv;
     }
     *list = list_build(parts, count);
