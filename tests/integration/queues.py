@@ -283,6 +283,7 @@ def rewind(s):
         plan = json.loads(s.cairn("group reset-offsets @ --all-topics --shift-by -2 --json " + options))
         equal(plan["offsets"], [{"topic": s.name, "partition": 0, "committed": 3, "new": 1}])
     Member(s).gets({1: 1, 2: 1})
+    s.cairn("group reset-offsets @.new --topic @ --to-earliest", says="creates a consumer group")
 
 
 def group_configs(s):

@@ -8,9 +8,11 @@
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
 #include "client/src/admin/admin_answer.h"
+#include "client/src/admin/admin_reset.h"
 #include "client/src/queue_describe.h"
 
 #define KIND_SHARE 0 /* QueueStatus.kind */
+#define NO_RESULT (-1)
 
 struct reset_args {
     struct arg_list topics;
@@ -66,6 +68,7 @@ struct reset {
     struct reset_args args;
     const char *group;
     bool share; /* a share group has start offsets in place of committed ones */
+    bool is_new;
     enum reset_kind kind;
     int64_t number; /* an offset, a number of records, or a time in ms */
     struct plan_item *items;
@@ -232,9 +235,12 @@ static int items_collect(struct reset *r)
 
     if (cairn_admin_describe_group(r->cli->client, r->group, cli_left_ms(r->cli), &d, &r->error) == 0) {
         r->share = strcmp(d->protocol_type, "share") == 0;
+        r->is_new = strcmp(d->state, "Dead") == 0;
         cairn_group_description_free(d);
     } else if (r->error.code == CAIRN_ERR_TIMEOUT) {
         return cli_fail(&r->error);
+    } else {
+        r->is_new = r->error.code == CAIRN_ERR_GROUP_NOT_FOUND;
     }
     r->index = json_object();
     for (size_t i = 0; i < r->args.topics.count && rv == EXIT_OK; i++) {
@@ -313,19 +319,40 @@ static void plan_json(const struct reset *r)
     json_print(out);
 }
 
+static void tell_results(const struct reset *r, const int *codes)
+{
+    if (codes[0] == NO_RESULT && (r->error.code == CAIRN_ERR_TIMEOUT || r->error.code == CAIRN_ERR_UNKNOWN_OUTCOME)) {
+        (void)fprintf(stderr, "cairn: some offsets may be set. Without --no-dry-run, the command shows them\n");
+    }
+    for (size_t i = 0; i < r->count && codes[i] != NO_RESULT; i++) {
+        (void)fprintf(stderr, "cairn: %s:%d %s to %lld%s%s\n", escaped(r->items[i].topic), r->items[i].partition,
+                      codes[i] == 0                                                ? "is set"
+                      : err_retriable(codes[i]) || codes[i] == ERR_UNKNOWN_OUTCOME ? "may not be set"
+                                                                                   : "is not set",
+                      (long long)r->items[i].after, codes[i] == 0 ? "" : ": ", codes[i] == 0 ? "" : err_text(codes[i]));
+    }
+}
+
 static int plan_execute(struct reset *r)
 {
     struct cairn_topic_partition *offsets = calloc(r->count + 1, sizeof *offsets);
+    int *codes = calloc(r->count + 1, sizeof *codes);
     int rv = EXIT_FAILED;
 
-    for (size_t i = 0; offsets != NULL && i < r->count; i++) {
+    for (size_t i = 0; offsets != NULL && codes != NULL && i < r->count; i++) {
+        codes[i] = NO_RESULT;
         offsets[i] = (struct cairn_topic_partition){
             .topic = r->items[i].topic, .partition = r->items[i].partition, .offset = r->items[i].after};
     }
-    if (offsets != NULL) {
-        rv = admin_reset_offsets(r->cli->client, r->group, r->share, offsets, r->count, cli_left_ms(r->cli), &r->error);
-        rv = rv == 0 ? EXIT_OK : cli_fail(&r->error);
+    if (offsets != NULL && codes != NULL) {
+        rv = admin_reset_partitions(r->cli->client, r->group, r->share, offsets, r->count, codes, cli_left_ms(r->cli),
+                                    &r->error);
+        if (rv != 0) {
+            rv = cli_fail(&r->error);
+            tell_results(r, codes);
+        }
     }
+    free(codes);
     free(offsets);
     return rv;
 }
@@ -342,6 +369,12 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
     rv = rv == EXIT_OK ? items_collect(&r) : rv;
     for (size_t i = 0; i < r.count && rv == EXIT_OK; i++) {
         rv = item_plan(&r, &r.items[i]);
+    }
+    if (rv == EXIT_OK && r.is_new && r.count > 0) {
+        (void)fprintf(stderr,
+                      "Group %s does not exist. Setting offsets creates a consumer group, which share consumers cannot "
+                      "join. For a new share group, use the config group.NAME.share.auto.offset.reset.\n",
+                      escaped(r.group));
     }
     if (rv == EXIT_OK && r.args.execute && r.count > 0) {
         rv = cli_confirm_if_wanted(cli, r.args.yes, "Reset the offsets of group", r.group);

@@ -6,6 +6,7 @@
 
 #include "client/src/admin/admin_answer.h"
 #include "client/src/admin/admin_lag.h"
+#include "client/src/admin/admin_reset.h"
 #include "client/src/admin/admin_result.h"
 #include "client/src/engine/membership_wire.h"
 #include "proto/native/merge.h"
@@ -166,8 +167,8 @@ static struct cairn_group_description *description_build(Cairn__Native__Describe
     return d;
 }
 
-/* A call about one group. Its answer is in *@answer, unless it has an error for this group or for one of its offsets.
- * The call is repeated as long as this error may pass. */
+/* A call about one group. It is repeated as long as the error of this group, or of one of its offsets, may pass. Free
+ * *@answer also after an error. */
 static int group_run(struct cairn_client *client, const void *request, uint32_t timeout_ms, const char *what,
                      ProtobufCMessage **answer, struct cairn_error *error)
 {
@@ -184,12 +185,12 @@ static int group_run(struct cairn_client *client, const void *request, uint32_t 
         if (rv == 0) {
             return 0;
         }
-        message_free(*answer);
-        *answer = NULL;
         if (!err_retriable(rv) || driver_now_ns() >= deadline_ns) {
             return rv == ERR_MALFORMED ? answer_malformed(what, error)
                                        : error_set(error, rv, "%s: %s", what, err_text(rv));
         }
+        message_free(*answer);
+        *answer = NULL;
         nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000}, NULL);
     }
 }
@@ -199,7 +200,7 @@ int cairn_admin_describe_group(struct cairn_client *client, const char *group, u
 {
     Cairn__Native__DescribeGroupsRequest m = CAIRN__NATIVE__DESCRIBE_GROUPS_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
-    ProtobufCMessage *answer;
+    ProtobufCMessage *answer = NULL;
     char what[160];
     int rv = ARGUMENTS("describe group", error, {"group", group}, {"description", description});
 
@@ -212,6 +213,7 @@ int cairn_admin_describe_group(struct cairn_client *client, const char *group, u
     m.n_groups = 1;
     rv = group_run(client, &m, timeout_ms, what, &answer, error);
     if (rv != 0) {
+        message_free(answer);
         return rv;
     }
     *description = description_build((void *)answer);
@@ -225,7 +227,7 @@ int cairn_admin_delete_group(struct cairn_client *client, const char *group, uin
 {
     Cairn__Native__DeleteGroupsRequest m = CAIRN__NATIVE__DELETE_GROUPS_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
-    ProtobufCMessage *answer;
+    ProtobufCMessage *answer = NULL;
     char what[160];
     int rv = ARGUMENTS("delete group", error, {"group", group});
 
@@ -279,7 +281,7 @@ int admin_group_lag(struct cairn_client *client, const char *group, bool acknowl
 {
     Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
     char *names[1] = {admin_borrow(group)};
-    ProtobufCMessage *answer;
+    ProtobufCMessage *answer = NULL;
     char what[160];
     int rv = ARGUMENTS("lag of a group", error, {"group", group}, {"lag", lag});
 
@@ -293,9 +295,11 @@ int admin_group_lag(struct cairn_client *client, const char *group, bool acknowl
     m.acknowledge = acknowledge;
     rv = group_run(client, &m, timeout_ms, what, &answer, error);
     if (rv == 0 && acknowledge && ((Cairn__Native__GroupLagResponse *)answer)->groups[0]->status == NULL) {
-        message_free(answer); /* an older node ignores the request to acknowledge, and sends no status */
-        *lag = NULL;
+        *lag = NULL; /* an older node ignores the request to acknowledge, and sends no status */
         rv = ERR_VERSION;
+    }
+    if (rv != 0) {
+        message_free(answer);
     }
     if (rv == ERR_VERSION && acknowledge) {
         return error_set(error, rv, "%s: acknowledging needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"",
@@ -397,9 +401,9 @@ static int commit_topic(struct cairn_client *client, const struct cairn_topic_pa
     return rv;
 }
 
-int admin_reset_offsets(struct cairn_client *client, const char *group, bool share,
-                        const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
-                        struct cairn_error *error)
+int admin_reset_partitions(struct cairn_client *client, const char *group, bool share,
+                           const struct cairn_topic_partition *offsets, size_t count, int *codes, uint32_t timeout_ms,
+                           struct cairn_error *error)
 {
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     ProtobufCMessage *answer = NULL;
@@ -438,6 +442,10 @@ int admin_reset_offsets(struct cairn_client *client, const char *group, bool sha
     m.offsets = pointers;
     m.n_offsets = count;
     rv = rv == 0 ? group_run(client, &m, timeout_ms, what, &answer, error) : rv;
+    const Cairn__Native__CommitOffsetsResponse *results = (void *)answer;
+    for (size_t i = 0; codes != NULL && results != NULL && i < count && i < results->n_offsets; i++) {
+        codes[i] = (int)results->offsets[i]->error;
+    }
     message_free(answer);
     if (share && (rv == ERR_UNKNOWN_MEMBER || rv == ERR_GROUP_NOT_FOUND)) {
         error_set(error, rv,
@@ -451,6 +459,13 @@ int admin_reset_offsets(struct cairn_client *client, const char *group, bool sha
     free(pointers);
     free(ids);
     return rv;
+}
+
+int admin_reset_offsets(struct cairn_client *client, const char *group, bool share,
+                        const struct cairn_topic_partition *offsets, size_t count, uint32_t timeout_ms,
+                        struct cairn_error *error)
+{
+    return admin_reset_partitions(client, group, share, offsets, count, NULL, timeout_ms, error);
 }
 
 int cairn_admin_commit_group(struct cairn_client *client, const char *group,
