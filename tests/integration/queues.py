@@ -286,6 +286,18 @@ def rewind(s):
     s.cairn("group reset-offsets @.new --topic @ --to-earliest", says="creates a consumer group")
 
 
+def full_partition(s):
+    s.cairn("topic create @.open --partitions 1")
+    for i in range(256):
+        equal(s.ask("alter_share_group_offsets", group_id=f"{s.name}{i}", start_offset=0).errors(), [])
+    wait_until("a member joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
+    s.cairn("group describe @", says="without a known start offset: full_partition:0.")
+    equal(s.ask("share_group_heartbeat", member_epoch=-1).errors(), [])
+    for result in "full_partition:0 is not set to 0: the partition has 256", "full_partition.open:0 is set to 0":
+        s.cairn("group reset-offsets @ -t @ -t @.open --to-earliest --no-dry-run --yes", 1, result)
+    s.cairn("cluster check", 1, "full_partition/0 has 256 share groups")
+
+
 def group_configs(s):
     def alter(name, value, operation=0):
         return s.ask("incremental_alter_configs", resource_type=32, resource_name=s.name, config_operation=operation,
@@ -304,6 +316,9 @@ def group_configs(s):
     m.gets({0: 1})
     s.cairn("config set group.share.delivery.count.limit=1 group.share.record.lock.duration.ms=1000")
     equal(described("share.delivery.count.limit") + described("share.record.lock.duration.ms"), [b"1", b"3600000"])
+    equal(s.ask("describe_configs", resource_type=32, resource_name=s.name,
+                configuration_keys="share.delivery.count.limit").all("config_source"), [4])
+    s.cairn("config set log.retention.hours=1", 1, "use log.retention.ms")
     equal(json.loads(s.cairn("config get group.@.share.delivery.count.limit --json"))[0]["effective"], "1")
     m.says(0, RELEASE)
     s.await_count("start_offset", 1)
@@ -357,7 +372,7 @@ def queues(env):
         cluster.begin()
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
                      redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
-                     group_configs, order_and_limits):
+                     group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

@@ -210,6 +210,32 @@ static void tasks_print(struct cli *cli, const Cairn__Native__DescribeGroupsResp
     table_free(t);
 }
 
+/* A partition that refuses a share group stores nothing about it, so only the assignments show that it is missing. */
+static void missing_queues_print(const struct cairn_group_description *d,
+                                 const Cairn__Native__DescribeQueuesResponse *queues)
+{
+    json_t *seen = json_object();
+    size_t n = 0;
+
+    for (size_t i = 0; i < queues->n_queues; i++) {
+        partition_map_set(seen, queues->queues[i]->topic, (int32_t)queues->queues[i]->partition, i);
+    }
+    for (size_t i = 0; i < d->member_count; i++) {
+        for (size_t k = 0; k < d->members[i].partition_count; k++) {
+            const struct cairn_topic_partition *p = &d->members[i].partitions[k];
+            if (partition_map_get(seen, p->topic, p->partition) == SIZE_MAX) {
+                partition_map_set(seen, p->topic, p->partition, i);
+                printf("%s %s:%d", n++ == 0 ? "\nAssigned, but without a known start offset:" : ",", escaped(p->topic),
+                       p->partition);
+            }
+        }
+    }
+    if (n > 0) {
+        printf(". If that lasts, run cairn cluster check: a partition may be down, or have too many share groups.\n");
+    }
+    json_decref(seen);
+}
+
 static int run_describe(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     Cairn__Native__DescribeQueuesResponse *queues = NULL;
@@ -242,6 +268,9 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
             describe_text(cli, d, lag);
             lag_status_print(lag);
             queues_print(cli, queues);
+            if (queues != NULL && d->managed && strcmp(d->protocol_type, "share") == 0) {
+                missing_queues_print(d, queues);
+            }
             tasks_print(cli, admin_answer_of(d));
         }
         rv = lag_end(lag);

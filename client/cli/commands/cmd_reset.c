@@ -370,7 +370,7 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
     for (size_t i = 0; i < r.count && rv == EXIT_OK; i++) {
         rv = item_plan(&r, &r.items[i]);
     }
-    if (rv == EXIT_OK && r.is_new && r.count > 0) {
+    if (rv == EXIT_OK && r.is_new && r.count > 0 && !cli->json) {
         (void)fprintf(stderr,
                       "Group %s does not exist. Setting offsets creates a consumer group, which share consumers cannot "
                       "join. For a new share group, use the config group.NAME.share.auto.offset.reset.\n",
