@@ -21,10 +21,12 @@ struct cost {
 };
 
 /* A bin in the search. One more node stands for the change of load: a path from it takes an item out of its first bin,
- * and a path to it leaves an item in its last bin. */
+ * and a path to it leaves an item in its last bin. Stateless items move between further nodes, one for each bin, so
+ * that a step between such a node and its bin changes how many of them the bin has. */
 struct node {
     int64_t next_load; /* load_cost() of one more item */
     int64_t spread_unit;
+    uint32_t n_stateless;
     struct cost distance;
     uint32_t parent;
     uint32_t item;  /* that moves here from the parent */
@@ -35,8 +37,10 @@ struct node {
 struct solver {
     const struct placement *p;
     struct node *nodes;
+    uint32_t n_stores;
     struct placement_price *prices; /* of the item that is lifted */
     uint16_t *counts;               /* for each group, its items in each bin */
+    int64_t level; /* load_cost() of the last standby, if all stateless items are where they make room */
     uint64_t work;
 };
 
@@ -74,6 +78,7 @@ static void put(struct solver *s, uint32_t item, uint32_t bin)
             struct placement_bin *b = &s->p->bins[bins[i]];
             b->load += i == 0 ? -1 : 1;
             *count_of(s, item, bins[i]) += i == 0 ? -1 : 1;
+            s->nodes[bins[i]].n_stateless += s->p->items[item].stateless * (i == 0 ? -1 : 1);
             s->nodes[bins[i]].next_load = load_cost(b, b->load);
         }
     }
@@ -176,6 +181,16 @@ static bool relax(struct solver *s, uint32_t from, uint32_t to, struct cost step
     return true;
 }
 
+/* Of adding (@sign 1) or removing (-1) a stateless item. Room that no standby needs is worth nothing. */
+static struct cost stateless_cost(const struct solver *s, uint32_t bin, int64_t sign)
+{
+    uint32_t others = s->nodes[bin].n_stateless - (sign < 0);
+    int64_t room = MIN(load_cost(&s->p->bins[bin], s->n_stores + others), s->level + 1);
+
+    return (struct cost){
+        {0, s->level > 0 ? sign * room : 0, others < s->p->bins[bin].share ? -sign * PLACEMENT_SHARE_DISCOUNT : 0}};
+}
+
 /* One round of Bellman-Ford. Returns whether a distance has fallen. */
 static bool relax_all(struct solver *s, uint32_t round)
 {
@@ -183,7 +198,8 @@ static bool relax_all(struct solver *s, uint32_t round)
     bool fallen = false;
 
     for (uint32_t item = 0; item < p->n_items && s->work < SEARCH_BUDGET; item++) {
-        if (s->nodes[p->items[item].bin].round + 1 < round) {
+        uint32_t first = p->items[item].stateless ? p->n_bins + 1 : 0;
+        if (s->nodes[first + p->items[item].bin].round + 1 < round) {
             continue;
         }
         uint32_t from = lift(s, item);
@@ -191,8 +207,8 @@ static bool relax_all(struct solver *s, uint32_t round)
         for (uint32_t bin = p->items[item].begin; bin < p->items[item].end; bin++) {
             if (s->prices[bin].amount != PLACEMENT_FORBIDDEN) {
                 struct cost there = cost_in(s, item, bin);
-                struct cost step = {{0, there.terms[1] - here.terms[1], there.terms[2] - here.terms[2]}};
-                fallen |= relax(s, from, bin, step, item, round);
+                struct cost step = {{0, 0, there.terms[1] - here.terms[1], there.terms[2] - here.terms[2]}};
+                fallen |= relax(s, first + from, first + bin, step, item, round);
             }
         }
         put(s, item, from);
@@ -200,6 +216,10 @@ static bool relax_all(struct solver *s, uint32_t round)
     for (uint32_t bin = 0; bin < p->n_bins; bin++) {
         const struct placement_bin *b = &p->bins[bin];
         fallen |= relax(s, bin, p->n_bins, (struct cost){{s->nodes[bin].next_load}}, PLACEMENT_NONE, round);
+        fallen |= relax(s, p->n_bins + 1 + bin, bin, stateless_cost(s, bin, 1), PLACEMENT_NONE, round);
+        if (s->nodes[bin].n_stateless > 0) {
+            fallen |= relax(s, bin, p->n_bins + 1 + bin, stateless_cost(s, bin, -1), PLACEMENT_NONE, round);
+        }
         if (b->load > 0) {
             fallen |= relax(s, p->n_bins, bin, (struct cost){{-load_cost(b, b->load - 1)}}, PLACEMENT_NONE, round);
         }
@@ -213,19 +233,19 @@ static bool cancel_cycles(struct solver *s)
 {
     bool found = false;
 
-    for (uint32_t i = 0; i <= s->p->n_bins; i++) {
+    for (uint32_t i = 0; i <= 2 * s->p->n_bins; i++) {
         s->nodes[i].walk = PLACEMENT_NONE;
     }
-    for (uint32_t walk = 0; walk <= s->p->n_bins; walk++) {
+    for (uint32_t walk = 0; walk <= 2 * s->p->n_bins; walk++) {
         uint32_t at = walk;
         for (; at != PLACEMENT_NONE && s->nodes[at].walk == PLACEMENT_NONE; at = s->nodes[at].parent) {
             s->nodes[at].walk = walk;
         }
         for (; at != PLACEMENT_NONE && s->nodes[at].walk == walk; at = s->nodes[at].parent) {
-            s->nodes[at].walk = s->p->n_bins + 1;
+            s->nodes[at].walk = PLACEMENT_NONE - 1;
             found = true;
             if (s->nodes[at].item != PLACEMENT_NONE) {
-                put(s, s->nodes[at].item, at);
+                put(s, s->nodes[at].item, at % (s->p->n_bins + 1));
             }
         }
     }
@@ -235,7 +255,7 @@ static bool cancel_cycles(struct solver *s)
 static void search(struct solver *s)
 {
     for (uint32_t round = 1; s->work < SEARCH_BUDGET; round++) {
-        for (uint32_t i = 0; round == 1 && i <= s->p->n_bins; i++) {
+        for (uint32_t i = 0; round == 1 && i <= 2 * s->p->n_bins; i++) {
             s->nodes[i].distance = (struct cost){{0}};
             s->nodes[i].parent = PLACEMENT_NONE;
             s->nodes[i].round = 0;
@@ -249,15 +269,41 @@ static void search(struct solver *s)
     }
 }
 
+/* The highest load_cost() that a balanced placement of the items and the standbys reaches. */
+static int64_t find_level(const struct placement *p, uint32_t n_stores)
+{
+    int64_t threads = 0;
+    int64_t level = 0;
+
+    for (uint32_t bin = 0; bin < p->n_bins; bin++) {
+        threads += p->bins[bin].threads;
+    }
+    for (int64_t step = (int64_t)1 << (FRACTION_BITS + 16); step > 0; step /= 2) {
+        int64_t copies = 0;
+        int64_t stateless = 0;
+        for (const struct placement_bin *b = p->bins; b < p->bins + p->n_bins; b++) {
+            int64_t load = howmany((level + step) * b->threads, 1 << FRACTION_BITS);
+            copies += MIN(load, n_stores);
+            stateless += MIN(MAX(load - n_stores, 0), howmany((int64_t)p->n_items * b->threads, threads));
+        }
+        level += copies + MIN(stateless, p->n_items - n_stores) < p->n_items + p->n_standbys ? step : 0;
+    }
+    return level << THREADS_BITS;
+}
+
 int placement_solve(const struct placement *p, uint64_t *work)
 {
     static const int64_t surcharges[] = {0, 1 << 12, 1 << 24, 2 * PLACEMENT_PRICE_MAX};
     struct solver s = {.p = p,
-                       .nodes = calloc(p->n_bins + 1, sizeof *s.nodes),
+                       .nodes = calloc((2 * p->n_bins) + 1, sizeof *s.nodes),
                        .prices = calloc(p->n_bins, sizeof *s.prices),
                        .counts = calloc(((size_t)p->n_groups * p->n_bins) + 1, sizeof *s.counts)};
     int rv = s.nodes == NULL || s.prices == NULL || s.counts == NULL ? ERR_NOMEM : 0;
 
+    for (uint32_t item = 0; item < p->n_items; item++) {
+        s.n_stores += !p->items[item].stateless;
+    }
+    s.level = p->n_standbys > 0 ? find_level(p, s.n_stores) : 0;
     for (uint32_t bin = 0; rv == 0 && bin < p->n_bins; bin++) {
         assert(p->bins[bin].threads < 1u << THREADS_BITS);
         s.nodes[bin].next_load = load_cost(&p->bins[bin], p->bins[bin].load);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #define OFFSET_LATEST (-2) /* Kafka Streams' value for a task that is up to date */
+#define FIXED_ONE ((int64_t)1 << 22)
 
 /* An item of a member's task_offsets and task_ends. */
 struct task_offset {
@@ -193,23 +194,41 @@ static void read_member(struct streams_copies *k, uint32_t member)
     read_offsets(k, live->task_ends, true);
 }
 
-/* Stateless tasks move for free, so a new process would get only those, and the old ones would keep all the state.
- * Instead, a process keeps its share of the stateless ones, evenly chosen. Its copies are [@begin, k->n_copies). */
-static void keep_stateless(struct streams_copies *k, uint32_t begin, uint32_t threads)
+uint32_t streams_stateless_share(const struct streams_copies *k, uint32_t process)
 {
-    uint32_t share = k->n_stateless * threads / k->n_members;
-    uint32_t n = 0;
+    return (uint32_t)howmany(k->stateless_per_thread * (k->first_members[process + 1] - k->first_members[process]),
+                             FIXED_ONE);
+}
 
-    for (uint32_t i = begin; i < k->n_copies; i++) {
-        if ((k->copies[i].flags & COPY_ACTIVE_TARGET) != 0 && !k->tasks[k->copies[i].task].stateful) {
-            k->copies[i].flags |= COPY_KEPT;
-            n++;
-        }
+/* Stateless tasks move for free, so a new process would get only those, and the old ones would keep all the state.
+ * Instead, a process keeps its share of the stateless ones, evenly chosen. */
+static void keep_stateless(struct streams_copies *k)
+{
+    bool running = false;
+
+    for (uint32_t i = 0; i < k->n_copies; i++) {
+        struct task_copy *c = &k->copies[i];
+        c->flags |= (c->flags & COPY_ACTIVE_TARGET) != 0 && !k->tasks[c->task].stateful ? COPY_KEPT : 0;
+        running |= (c->flags & (COPY_KEPT | COPY_ACTIVE)) == (COPY_KEPT | COPY_ACTIVE);
     }
-    for (uint32_t i = begin, seen = 0; i < k->n_copies && n > share; i++) {
-        if ((k->copies[i].flags & COPY_KEPT) != 0) {
-            k->copies[i].flags &= seen * share % n < share ? ~0u : ~(unsigned)COPY_KEPT;
-            seen++;
+    for (int64_t step = FIXED_ONE << 14; running && step > 0; step /= 2) {
+        uint64_t sum = 0;
+        k->stateless_per_thread += step;
+        for (uint32_t process = 0; process < k->n_processes; process++) {
+            sum += streams_stateless_share(k, process);
+        }
+        k->stateless_per_thread -= sum > k->n_stateless ? step : 0;
+    }
+    for (uint32_t i = 0, end = 0; i < k->n_copies;) {
+        uint32_t share = streams_stateless_share(k, k->copies[i].process);
+        uint32_t n = 0;
+        for (; end < k->n_copies && k->copies[end].process == k->copies[i].process; end++) {
+            n += (k->copies[end].flags & COPY_KEPT) != 0;
+        }
+        for (uint32_t seen = 0; i < end; i++) {
+            if ((k->copies[i].flags & COPY_KEPT) != 0 && n > share && seen++ * share % n >= share) {
+                k->copies[i].flags &= ~(unsigned)COPY_KEPT;
+            }
         }
     }
 }
@@ -319,13 +338,12 @@ int streams_copies_open(struct streams_copies *k, struct live_group *g, uint64_t
     streams_forget_departures(s, now_ms);
     for (uint32_t end = 0; end < k->n_members; k->first_members[++k->n_processes] = end) {
         const struct blob *process = process_of(&k->members[end]);
-        uint32_t first_copy = k->n_copies;
         for (; end < k->n_members && blob_equal(process_of(&k->members[end]), process); end++) {
             read_member(k, end);
         }
-        keep_stateless(k, first_copy, end - k->first_members[k->n_processes]);
         read_departure(k, find_departure(s, process), end - k->first_members[k->n_processes]);
     }
+    keep_stateless(k);
     estimate_sizes(k);
     return k->error;
 }

@@ -48,6 +48,7 @@ struct streams_copies {
     struct known_task *tasks; /* in the order of a set. A group that is not ready has none */
     uint32_t n_tasks;
     uint32_t n_stateless;
+    int64_t stateless_per_thread; /* in fixed point; 0: no process runs a stateless task yet */
     int64_t largest_size;
     uint32_t *first_tasks; /* of each subtopology, and then n_tasks */
     uint32_t n_subtopologies;
@@ -60,6 +61,8 @@ struct streams_copies {
 /* The caller closes @k, also after an error. Errors: ERR_NOMEM. */
 int streams_copies_open(struct streams_copies *k, struct live_group *g, uint64_t now_ms) MUST_USE;
 void streams_copies_close(struct streams_copies *k);
+/* The stateless tasks that @process has in any balanced placement of these. */
+uint32_t streams_stateless_share(const struct streams_copies *k, uint32_t process);
 /* The records that the process of @copy must restore before it can run @task. */
 int64_t streams_copy_lag(const struct known_task *task, const struct task_copy *copy);
 

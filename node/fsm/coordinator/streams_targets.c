@@ -8,8 +8,7 @@
 
 #define STANDBYS_MAX 2 /* of a task: streams.num.standby.replicas */
 #define MOVE_DIVISOR 8
-/* Both outweigh any number of records. */
-#define KEPT_DISCOUNT (2 * STREAMS_RECORDS_MAX)
+/* It outweighs PLACEMENT_SHARE_DISCOUNT, and that outweighs any number of records. */
 #define RESTART_DISCOUNT (4 * STREAMS_RECORDS_MAX)
 
 /* The active tasks, or the standbys. */
@@ -45,7 +44,7 @@ static void price_active(const void *data, uint32_t item, struct placement_price
         if ((copy->flags & COPY_BEFORE_RESTART) != 0) {
             amount -= RESTART_DISCOUNT;
         } else if ((copy->flags & COPY_KEPT) != 0) {
-            amount -= KEPT_DISCOUNT;
+            amount -= PLACEMENT_SHARE_DISCOUNT;
         }
         prices[copy->process] = (struct placement_price){amount, (copy->flags & COPY_ACTIVE_TARGET) != 0};
     }
@@ -104,7 +103,7 @@ static void price_thread(const void *data, uint32_t item, struct placement_price
 
 /* Active tasks are spread by subtopology, because these differ in cost. Standbys are spread by the process of their
  * active task, so that all others share its work if it fails. @bins has the processes, and then the threads. */
-static int place(struct role *r, struct placement_bin *bins, uint64_t *work)
+static int place(struct role *r, struct placement_bin *bins, uint32_t n_standbys, uint64_t *work)
 {
     const struct streams_copies *k = r->known;
     bool standby = r->actives != NULL;
@@ -121,7 +120,7 @@ static int place(struct role *r, struct placement_bin *bins, uint64_t *work)
         uint32_t group = standby ? r->actives->in_process[i].bin : task->subtopology;
         for (uint32_t copy = 0; copy < r->per_task && (task->stateful || !standby); copy++) {
             r->tasks[r->n] = i;
-            r->in_process[r->n++] = (struct placement_item){0, k->n_processes, group, PLACEMENT_NONE};
+            r->in_process[r->n++] = (struct placement_item){0, k->n_processes, group, PLACEMENT_NONE, !task->stateful};
         }
     }
     struct placement processes = {.bins = bins,
@@ -129,6 +128,7 @@ static int place(struct role *r, struct placement_bin *bins, uint64_t *work)
                                   .items = r->in_process,
                                   .n_items = r->n,
                                   .n_groups = standby ? k->n_processes : k->n_subtopologies,
+                                  .n_standbys = n_standbys,
                                   .spread_first = standby,
                                   .price = standby ? price_standby : price_active,
                                   .data = r};
@@ -138,11 +138,12 @@ static int place(struct role *r, struct placement_bin *bins, uint64_t *work)
     }
     for (uint32_t i = 0; i < r->n; i++) {
         const uint32_t *first = &k->first_members[r->in_process[i].bin];
-        r->in_thread[i] = (struct placement_item){first[0], first[1], r->in_process[i].group, PLACEMENT_NONE};
+        r->in_thread[i] = (struct placement_item){first[0], first[1], r->in_process[i].group, PLACEMENT_NONE, false};
     }
     struct placement threads = processes;
     threads.bins = bins + k->n_processes;
     threads.n_bins = k->n_members;
+    threads.n_standbys = 0;
     threads.items = r->in_thread;
     threads.price = price_thread;
     return placement_solve(&threads, work);
@@ -179,9 +180,13 @@ static int assign(struct live_group *g, const struct streams_copies *k, struct t
 
     for (uint32_t i = 0; rv == 0 && i < k->n_processes + k->n_members; i++) {
         bins[i].threads = i < k->n_processes ? k->first_members[i + 1] - k->first_members[i] : 1;
+        bins[i].share = i < k->n_processes ? streams_stateless_share(k, i) : 0;
     }
-    rv = rv == 0 ? place(&actives, bins, work) : rv;
-    rv = rv == 0 ? place(&standbys, bins, work) : rv;
+    for (uint32_t i = 0; rv == 0 && i < k->n_copies; i++) { /* only for new processes: the others have COPY_KEPT */
+        bins[k->copies[i].process].share *= (k->copies[i].flags & COPY_ACTIVE) == 0;
+    }
+    rv = rv == 0 ? place(&actives, bins, standbys.per_task * (k->n_tasks - k->n_stateless), work) : rv;
+    rv = rv == 0 ? place(&standbys, bins, 0, work) : rv;
     for (uint32_t i = 0; rv == 0 && i < k->n_members; i++) {
         rv = collect(&actives, i, scratch, &targets[k->members[i].position].after);
         rv = rv == 0 ? collect(&standbys, i, scratch, &sets[i]) : rv;
