@@ -29,6 +29,9 @@ int wal_write_whole(const struct wal *wal, const char *path, void *data, size_t 
         rv = env_file_write(wal->env, file, &iov, 1, copy_at, ENV_SYNC_DATA);
     }
     env_file_close(wal->env, file);
+    if (rv != 0) {
+        (void)env_path_unlink(wal->env, path); /* a part of it would look like damage */
+    }
     return rv != 0 ? rv : env_dir_sync(wal->env, wal->dir);
 }
 

@@ -53,13 +53,18 @@ static void check_side_file(void *data, const char *name)
     struct wal_image image = {0};
     struct wal_disk_index index;
     struct wal_toc_view toc;
+    uint64_t size;
 
     if (!is_toc && !is_index && strncmp(name, "pages-", 6) != 0) {
         return;
     }
     snprintf(path, sizeof(path), "%s/%s", f->wal->dir, name);
+    /* An empty table of contents was never written, because the disk was full or the node ended. */
     if (wal_image_open(&image, f->wal->env, path, &f->bytes_read) != 0 ||
-        (is_toc ? wal_toc_check(&image, &toc) != 0 : is_index ? wal_saved_check(&image, &index) != 0 : halves_differ(&image))) {
+        env_file_size(f->wal->env, image.file, &size) != 0 ||
+        (is_toc     ? size > 0 && wal_toc_check(&image, &toc) != 0
+         : is_index ? wal_saved_check(&image, &index) != 0
+                    : halves_differ(&image))) {
         f->found(f->data, &damage);
     }
     wal_image_close(&image);
