@@ -90,7 +90,8 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, inline_flushes, "log_inline_flushes_total",
             "Writes of the shard log that were done on the event loop, because it was idle."),
     ROW(wal_stats, disk_wait_ns, "cairn_log_disk_wait_seconds_total", METRICS_COUNTER, METRICS_NANOSECONDS_U64,
-        "Time during which records waited for the next write of the shard log. At a rate near 1, the disk is the limit."),
+        "Time spent in writes of the shard log that took over 10 ms. The disk is the limit if the rates of its shards "
+        "add up to more than 0.5."),
     COUNTER(wal_stats, delayed_flushes, "log_delayed_flushes_total",
             "Writes of the shard log that waited, so that the shards of a disk need fewer requests."),
     COUNTER(wal_stats, zero_bytes, "log_zeroed_bytes_total",

@@ -12,7 +12,7 @@ struct recovery {
     char errmsgs[SHARDS_MAX][ERRMSG_SIZE];
 };
 
-static int open_log(const struct shards_params *params, struct shard *shard, char *errmsg)
+static int open_log(const struct shards_params *params, struct shard *shard, uint32_t n_shards, char *errmsg)
 {
     const char *path = params->logs[shard->id].path;
     struct wal_params wal_params = {
@@ -38,7 +38,13 @@ static int open_log(const struct shards_params *params, struct shard *shard, cha
         return rv;
     }
     rv = wal_open(&wal_params, &shard->wal, &shard->recovery, cause);
-    if (rv != 0) {
+    if (rv == ERR_NO_SPACE) {
+        snprintf(
+            errmsg, ERRMSG_SIZE,
+            "open the shard log in %.100s: the file system is full; free %llu MiB and a few inodes there, or enlarge "
+            "it, but delete none of the node's files",
+            path, (unsigned long long)((n_shards * params->log_file_bytes) >> 20) + 1);
+    } else if (rv != 0) {
         snprintf(errmsg, ERRMSG_SIZE, "open the shard log in %.100s: %.120s", path, cause);
     }
     return rv;
@@ -48,12 +54,22 @@ static void recover_one(void *data, uint32_t i)
 {
     struct recovery *r = data;
 
-    r->errors[i] = open_log(r->params, r->set->shards[i], r->errmsgs[i]);
+    r->errors[i] = open_log(r->params, r->set->shards[i], r->set->count, r->errmsgs[i]);
+}
+
+/* On a full disk a log frees space for its fresh file. Another log that starts at the same time could take it. */
+static bool is_short_of_space(const struct shards_params *params, const struct shards *set, uint32_t i)
+{
+    uint64_t free_bytes;
+
+    return env_disk_free(set->shards[i]->env, params->logs[i].path, &free_bytes) == 0 &&
+           free_bytes < 2 * params->log_file_bytes * set->count;
 }
 
 int shards_recover(const struct shards_params *params, struct shards *set, char *errmsg)
 {
     struct recovery r = {.params = params, .set = set};
+    bool is_parallel = params->parallel != NULL;
 
     for (uint32_t i = 0; i < set->count; i++) {
         assert(params->logs[i].disk <= SHARDS_MAX);
@@ -61,12 +77,13 @@ int shards_recover(const struct shards_params *params, struct shards *set, char 
         directory->budget.n_logs++;
         directory->max_bytes += params->logs[i].max_bytes;
         set->shards[i]->directory = directory;
+        is_parallel = is_parallel && !is_short_of_space(params, set, i);
     }
-    if (params->parallel != NULL) {
+    if (is_parallel) {
         params->parallel(set->count, recover_one, &r);
     }
     for (uint32_t i = 0; i < set->count; i++) {
-        if (params->parallel == NULL) {
+        if (!is_parallel) {
             recover_one(&r, i);
         }
         if (r.errors[i] != 0) {

@@ -127,7 +127,6 @@ void wal_enqueue(struct wal *wal, struct wal_write *write, enum wal_op op)
     }
     if (!wal_op_lazy(impl->op)) {
         wal->n_eager++;
-        wal_pace_queued(wal);
         env_wake(wal->env);
     } else if (!timer_active(&wal->closing_timer)) {
         env_timer_start(wal->env, &wal->closing_timer, WAL_CLOSING_DELAY_MS);
@@ -290,13 +289,14 @@ void wal_group_revive(struct wal *wal, struct wal_group *g)
     mark(wal, g, false);
 }
 
-/* The disk's free space, and what this log has allocated but not written. */
+/* The disk's free space if a file fits into it, and what this log has allocated but not written. */
 static uint64_t writable_bytes(const struct wal *wal)
 {
     uint64_t ready = wal->n_ready > WAL_READY_FILES_MIN ? wal->n_ready - WAL_READY_FILES_MIN : 0;
     uint64_t usable = wal_unwritten_bytes(wal) + ready * wal->params.file_size_bytes;
+    uint64_t on_disk = wal->disk_free < wal->params.file_size_bytes ? 0 : wal->disk_free;
 
-    return wal->disk_free < UINT64_MAX - usable ? wal->disk_free + usable : UINT64_MAX;
+    return on_disk < UINT64_MAX - usable ? on_disk + usable : UINT64_MAX;
 }
 
 /* Each log needs @reserve_bytes of the limit to stay free. This one needs @more_bytes too, and with @others_keep each
@@ -376,6 +376,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *stats)
     *stats = wal->stats;
     wal_check_stats(wal, stats);
     stats->queue_bytes = wal->queue_bytes;
+    stats->disk_wait_ns += wal->flush.running ? wal_pace_hanging_ns(wal) : 0;
     stats->files = 0;
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         stats->files += wal->slots[s] != NULL;

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/env/env_write_failed.h"
@@ -192,10 +193,21 @@ static bool too_little_room(const struct wal *wal, uint64_t room)
     return room < WAL_BLOCK_SIZE || (room < tail && wal->queue_bytes + WAL_BLOCK_SIZE > room);
 }
 
+/* I8: if no other file can follow the current one, its end is kept for the fresh files of the next few starts. */
+static uint64_t kept_for_starts(const struct wal *wal)
+{
+    if (wal->next != NULL || wal->n_ready > 0 || wal->disk_free >= wal->params.file_size_bytes) {
+        return 0;
+    }
+    return MIN(4 * wal_start_bytes(wal), MIN(wal->params.file_size_bytes / 8, wal->current->size / 2));
+}
+
 static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
 {
     struct wal_file *file = wal->current;
-    uint64_t room = file->size > file->end ? file->size - file->end : 0;
+    uint64_t kept = kept_for_starts(wal) / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
+    uint64_t room = file->size > file->end + kept ? file->size - file->end - kept : 0;
+    uint64_t limit = kept > 0 ? room / 2 : room; /* a start also copies the last flush */
     bool fresh = file->end == file->fresh_end;
     struct wal_plan plan;
 
@@ -203,7 +215,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
         switch_start(wal);
         return;
     }
-    if (wal_plan(wal, &plan, room < WAL_FLUSH_BYTES_MAX ? room : WAL_FLUSH_BYTES_MAX) != 0) {
+    if (wal_plan(wal, &plan, MIN(limit, WAL_FLUSH_BYTES_MAX)) != 0) {
         wal_fatal_nomem(wal);
     }
     if (plan.bytes > room && !fresh) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_encode.h"
@@ -114,11 +115,17 @@ static void forget_empty(struct recover *r)
 static int open_fresh(struct wal *wal, const char *path, struct wal_file *file)
 {
     int rv = env_file_open(wal->env, path, ENV_OPEN_READ | ENV_OPEN_WRITE | ENV_OPEN_CREATE, &file->file);
+    uint64_t size = 0;
 
     if (rv != 0) {
         return rv;
     }
-    rv = env_file_allocate(wal->env, file->file, file->size, false);
+    rv = env_file_size(wal->env, file->file, &size);
+    rv = rv != 0 ? rv : env_file_allocate(wal->env, file->file, file->size, false);
+    /* A failed allocation keeps what it got, which other logs may need for their start. */
+    if (rv == ERR_NO_SPACE && env_file_truncate(wal->env, file->file, size) != 0) {
+        log_event(wal->env->logger, LOG_WARN, "wal_leftover", "shard=%u name=%s", wal->params.shard, path);
+    }
     if (rv != 0) {
         env_file_close(wal->env, file->file);
         file->file = NULL;
@@ -157,7 +164,7 @@ static bool take_rest(struct recover *r)
 {
     struct wal *wal = r->wal;
     const struct found *f = r->n_found > 0 ? &r->found[r->tail] : NULL;
-    uint64_t needed = WAL_FILE_SIZE_MIN + wal->queue_bytes + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
+    uint64_t needed = wal_start_bytes(wal) + wal->queue_bytes;
     char path[ENV_PATH_MAX];
     struct env_file *file;
     uint64_t size;
@@ -183,6 +190,18 @@ static bool take_rest(struct recover *r)
     return rv == 0;
 }
 
+/* The fresh file gets a part of the disk's free space, and leaves the rest to the other logs. */
+static void take_free(struct wal *wal)
+{
+    uint64_t free_bytes;
+
+    if (env_disk_free(wal->env, wal->dir, &free_bytes) != 0) {
+        free_bytes = 0;
+    }
+    uint64_t size = MIN(free_bytes / 4, wal->current->size);
+    wal->current->size = wal_round_up(MAX(size, wal_start_bytes(wal) + wal->queue_bytes), WAL_BLOCK_SIZE);
+}
+
 static int write_fresh(struct recover *r, struct wal_name prev, const char *path)
 {
     struct wal *wal = r->wal;
@@ -194,6 +213,10 @@ static int write_fresh(struct recover *r, struct wal_name prev, const char *path
         rv = open_fresh(wal, path, file);
     }
     if (rv == ERR_NO_SPACE && take_rest(r)) {
+        rv = open_fresh(wal, path, file);
+    }
+    if (rv == ERR_NO_SPACE) {
+        take_free(wal);
         rv = open_fresh(wal, path, file);
     }
     if (rv == 0) {

@@ -451,6 +451,7 @@ void wal_dropped(struct wal *wal, struct wal_file *file);
 
 /* wal_pool.c */
 uint64_t wal_file_size_due(const struct wal *wal); /* of the next new file */
+uint64_t wal_start_bytes(const struct wal *wal);   /* the smallest fresh file, without the copy of the last flush */
 void wal_prepare_next(struct wal *wal);
 uint32_t wal_ready_max(const struct wal *wal); /* how many files are kept for later */
 void wal_retire(struct wal *wal, struct wal_file *file); /* keep the file for reuse, or delete it */

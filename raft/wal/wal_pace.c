@@ -6,6 +6,9 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
+#define LONG_FLUSH_NS 10000000U      /* ten syncs of a cloud volume: such a flush has waited for the volume's limits */
+#define HANGING_FLUSH_NS 1000000000U /* from then on, its time counts before it has ended */
+
 /* The other logs' threads change these values at any time. A lost update only changes the length of one round. */
 #define LOAD(value) atomic_load_explicit(&(value), memory_order_relaxed)
 #define STORE(value, to) atomic_store_explicit(&(value), to, memory_order_relaxed)
@@ -120,11 +123,11 @@ void wal_pace_tick(struct wal *wal)
     wal->pace.disk_bytes = bytes;
 }
 
-void wal_pace_queued(struct wal *wal)
+uint64_t wal_pace_hanging_ns(const struct wal *wal)
 {
-    if (wal->pace.queued_ns == 0) {
-        wal->pace.queued_ns = env_now_ns(wal->env);
-    }
+    uint64_t ns = env_now_ns(wal->env) - wal->flush.started_ns;
+
+    return ns >= HANGING_FLUSH_NS ? ns : 0;
 }
 
 void wal_pace_begun(struct wal *wal, bool is_inline)
@@ -132,10 +135,6 @@ void wal_pace_begun(struct wal *wal, bool is_inline)
     struct wal_pace *pace = &wal->pace;
     uint64_t now_ns = wal->flush.started_ns;
 
-    if (pace->queued_ns != 0) {
-        wal->stats.disk_wait_ns += now_ns - pace->queued_ns;
-    }
-    pace->queued_ns = wal->n_eager > 0 ? now_ns : 0;
     wal->stats.delayed_flushes += pace->is_delayed;
     pace->is_delayed = false;
     env_timer_stop(wal->env, &pace->timer);
@@ -152,6 +151,7 @@ void wal_pace_ended(struct wal *wal, uint64_t took_ns)
 {
     struct wal_pace *pace = &wal->pace;
 
+    wal->stats.disk_wait_ns += MAX(wal_pace_hanging_ns(wal), took_ns > LONG_FLUSH_NS ? took_ns : 0);
     atomic_fetch_add_explicit(&wal->params.budget->flushed_bytes, wal->flush.size, memory_order_relaxed);
     if (wal->flush.size > WAL_SMALL_FLUSH_BYTES) {
         pace->small_flushes = pace->small_flushes * 3 / 4;

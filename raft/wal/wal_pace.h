@@ -20,13 +20,13 @@ struct wal_pace {
     uint32_t small_flushes; /* rises with each small flush, and falls quickly with large ones */
     uint64_t small_ns;      /* the average time of a small flush; 0: not known yet */
     uint64_t begun_ns;      /* when the last flush began */
-    uint64_t queued_ns;     /* since when a write has waited for its flush to begin; 0: none waits */
     uint64_t disk_bytes;    /* wal_budget.flushed_bytes at the last tick */
 };
 
 void wal_pace_init(struct wal *wal); /* after recovery */
 void wal_pace_tick(struct wal *wal);
-void wal_pace_queued(struct wal *wal); /* a write that somebody waits for */
+/* How long wal->flush has taken so far, once that is a second or more. Otherwise 0. */
+uint64_t wal_pace_hanging_ns(const struct wal *wal);
 /* Whether the queue may be flushed now. If not, wal_flush_start() is called again when the round ends. */
 bool wal_pace_admits(struct wal *wal);
 /* Whether the loop itself should do wal->flush, which has @n_writes. */

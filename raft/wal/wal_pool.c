@@ -243,6 +243,11 @@ uint64_t wal_file_size_due(const struct wal *wal)
     return least > wal->params.file_size_bytes ? least : wal->params.file_size_bytes;
 }
 
+uint64_t wal_start_bytes(const struct wal *wal)
+{
+    return WAL_FILE_SIZE_MIN + 8 * (uint64_t)wal_checkpoint_size(wal->n_slots, wal->n_streamed);
+}
+
 void wal_prepare_next(struct wal *wal)
 {
     struct pool_job *job;

@@ -247,8 +247,18 @@ static void zeros_are_written_while_the_disk_has_bandwidth(void **state)
 
 static void the_wait_shows_when_the_disk_is_the_limit(void **state)
 {
-    assert_in_range(measure((struct load){1, 1000, 0, 100}, 200).disk_wait_ns, 0, 25 * SIM_MS);
-    assert_in_range(measure((struct load){1, 10000, 300, 100}, 500).disk_wait_ns, 450 * SIM_MS, 510 * SIM_MS);
+    assert_int_equal(measure((struct load){4, 1000, 300, 100}, 200).disk_wait_ns, 0); /* always busy, but fast */
+    assert_in_range(measure((struct load){1, 20000, 300, 100}, 500).disk_wait_ns, 450 * SIM_MS, 530 * SIM_MS);
+
+    set_up((struct load){1, 1000, 0, 100}, 1);
+    boot_and_run(200 * SIM_MS);
+    sim_node_disk_knobs(m.fx.node)->sync_min_ns = sim_node_disk_knobs(m.fx.node)->sync_max_ns = 60 * SIM_S;
+    m.logs[0].wal->inline_max_bytes = 0;
+    sim_world_run_for(m.fx.world, 3 * SIM_S);
+    struct wal_stats hanging;
+    wal_stats(m.logs[0].wal, &hanging);
+    assert_in_range(hanging.disk_wait_ns, 2 * SIM_S, 3 * SIM_S);
+    fx_free(&m.fx);
 }
 
 /* log_start() checks what has survived. */

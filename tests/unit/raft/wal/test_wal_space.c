@@ -344,6 +344,43 @@ static void neither_starting_nor_freeing_needs_new_space(void **state)
     fx_free(&fx);
 }
 
+/* Free space that is too small for a file does not help. The owner goes on writing until a write waits for space. */
+static void a_log_that_has_used_up_its_files_still_starts(void **state)
+{
+    char path[ENV_PATH_MAX];
+    struct fx_write *w;
+    uint64_t next = 1;
+    struct fx fx;
+
+    fx_init(&fx, 44);
+    fx.params.file_size_bytes = fx.params.reserve_bytes = 2u << 20;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+    fx_settle(&fx);
+    for (; wal_accepts(fx.wal) == 0; next += 10) {
+        fx_append(&fx, 1, next, 10, 1, 5000);
+    }
+    for (unsigned i = 0; fx_toc(&fx, i, path); i++) {
+        assert_true(sim_node_file_size(fx.node, path) > 0);
+    }
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node) + (15u << 17));
+    fx_settle(&fx);
+    assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+    while ((w = fx_append_start(&fx, 1, next, 10, 1, 5000), fx_settle(&fx), w->done)) {
+        fx_write_free(w);
+        next += 10;
+    }
+    fx_reopen(&fx);
+    fx_write_free(w);
+    fx_reopen(&fx);
+    assert_true(fx_info(&fx, 1).last_index >= next - 1);
+    fx_assert_log(&fx, 1, 1, fx_info(&fx, 1).last_index);
+    fx_free(&fx);
+}
+
 static void a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one(void **state)
 {
     struct fx fx;
@@ -486,6 +523,7 @@ int main(void)
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
+        cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
