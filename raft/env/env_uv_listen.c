@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -340,11 +341,16 @@ static void on_closed(uv_handle_t *handle)
     }
 }
 
-/* Accepted sockets inherit both sizes. */
+/* Accepted sockets inherit the sizes. A buffer that holds only one segment waits for a delayed acknowledgement after
+ * each, and those of loopback have 64 KiB. So small buffers get smaller segments. */
 void env_uv_listener_limit_buffers(struct env_listener *listener, uint32_t bytes)
 {
     int size = (int)bytes;
+    int segment = size < 4 * 1460 ? 1460 : size / 4;
     for (size_t i = 0; i < listener->n_sockets; i++) {
+        if (size < 64 << 10) {
+            (void)setsockopt(listener->sockets[i].fd, IPPROTO_TCP, TCP_MAXSEG, &segment, sizeof segment);
+        }
         (void)setsockopt(listener->sockets[i].fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
         (void)setsockopt(listener->sockets[i].fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
     }
