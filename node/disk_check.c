@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/statvfs.h>
 
 #include "node/service/health/check_disk_move.h"
@@ -31,6 +32,28 @@ static bool disk_stops_records(const struct check *c, const struct disk *d)
     return false;
 }
 
+static bool is_nearly_full(const struct statvfs *fs, const struct config *config)
+{
+    return (uint64_t)fs->f_bavail * fs->f_frsize < 2 * config->log_reserve_bytes &&
+           fs->f_bavail < fs->f_blocks / LOW_DIVISOR;
+}
+
+/* The shards whose file system has no room to spare. Among them are all that share one that is reported. */
+static uint32_t crowded_shards(const struct check *c, const struct config *config)
+{
+    uint64_t least_bytes = MAX(config->log_file_bytes, config->log_reserve_bytes);
+    uint32_t shards = 0;
+    struct statvfs fs;
+
+    for (uint32_t i = 0; i < service_shards(c->service); i++) {
+        if (statvfs(service_log_dir(c->service, i), &fs) != 0 ||
+            (fs.f_blocks > 0 && ((uint64_t)fs.f_bavail * fs.f_frsize < least_bytes || is_nearly_full(&fs, config)))) {
+            shards |= 1U << i;
+        }
+    }
+    return shards;
+}
+
 static void check_bytes(struct check *c, const struct config *config, const struct disk *d)
 {
     const struct statvfs *fs = &d->fs;
@@ -50,13 +73,13 @@ static void check_bytes(struct check *c, const struct config *config, const stru
     } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c, d)) {
         f = check_add(c, CHECK_ERROR, "disk_full", fix,
                       "%s is full: %" PRIu64 " MiB are free, less than log.reserve.bytes", d->name, free_bytes >> 20);
-    } else if (free_bytes < 2 * config->log_reserve_bytes && fs->f_bavail < fs->f_blocks / LOW_DIVISOR) {
+    } else if (is_nearly_full(fs, config)) {
         f = check_add(c, CHECK_WARNING, "disk_filling", fix,
                       "%s is nearly full: %" PRIu64 " MiB are free, and log.reserve.bytes is %" PRIu64 " MiB", d->name,
                       free_bytes >> 20, config->log_reserve_bytes >> 20);
     }
     if (f != NULL) {
-        check_advise_disk_move(c, d->shards, f);
+        check_advise_disk_move(c, d->shards, crowded_shards(c, config), f);
     }
 }
 

@@ -24,7 +24,7 @@ static int64_t helpful_bytes(const struct check *c, uint32_t shards)
     return (int64_t)((live > limit ? live - limit : 0) + (limit / 100 * (100 - LOG_SPACE_AGAIN_PERCENT)));
 }
 
-void check_advise_disk_move(const struct check *c, uint32_t shards, struct check_finding *f)
+void check_advise_disk_move(const struct check *c, uint32_t shards, uint32_t crowded, struct check_finding *f)
 {
     struct disk_plan_shard measured[SHARDS_MAX];
     struct disk_plan plan;
@@ -38,6 +38,11 @@ void check_advise_disk_move(const struct check *c, uint32_t shards, struct check
     }
     if (c->survey->n_shards != service_shards(c->service) || disk_plan_open(&plan, c->service, measured) != 0) {
         return;
+    }
+    for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        if ((crowded >> i & 1) != 0 || measured[i].stats->log_full) {
+            plan.room_bytes[plan.disk[i]] = 0;
+        }
     }
     if (disk_plan_advise(&plan, shards, helpful_bytes(c, shards), command, sizeof command) &&
         (size_t)snprintf(fix, sizeof fix, "another disk has room: %s; or: %s", command, f->fix) < sizeof fix) {

@@ -127,15 +127,17 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     uint64_t log_bytes = 0;
     uint32_t worst = (uint32_t)__builtin_ctz(shards);
     uint32_t n_full = 0;
+    uint32_t limited_by_disk = 0; /* these may be on the same file system, which only the finding disk_full knows */
     bool named = service_has_log_dirs(c->service);
     char log[ENV_PATH_MAX + 96];
     struct check_finding *f = NULL;
 
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
+        const struct shard_stats *s = &c->survey->shards[i].stats.stats;
+        limited_by_disk |= s->log_max_by_disk ? 1U << i : 0;
         if ((shards >> i & 1) == 0) {
             continue;
         }
-        const struct shard_stats *s = &c->survey->shards[i].stats.stats;
         log_bytes += s->log_bytes;
         n_full += s->log_full != 0;
         worst = is_fuller(s, &c->survey->shards[worst].stats.stats) ? i : worst;
@@ -165,7 +167,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
         if (n_full > 0) {
             advise_start(c, f);
         }
-        check_advise_disk_move(c, shards, f);
+        check_advise_disk_move(c, shards, n_full > 0 && fullest->log_max_by_disk ? limited_by_disk : 0, f);
     }
 }
 
