@@ -321,7 +321,8 @@ static void call_explain_timeout(struct engine_call *c)
                  c->row.route == CALL_ROUTE_TRANSACTION ? "transaction" : "group");
     } else if (ready != NULL && c->sent > 0) {
         snprintf(c->text, sizeof c->text,
-                 "a node got the request, but has not completed it; there may be no quorum: run \"cairn cluster check\"");
+                 "a node got the request, but has not completed it; there may be no quorum: %s",
+                 c->row.call == CALL_SURVEY ? "ask another node (cairn -b ADDRESS)" : "run \"cairn cluster check\"");
     } else if (only != NULL && !is_about(engine->trouble, only->address)) {
         snprintf(c->text, sizeof c->text, "the node at %.100s did not answer", only->address);
     } else {

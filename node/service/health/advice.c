@@ -29,7 +29,7 @@ const char *advice_for_node(const struct service *s, uint32_t node, const char *
         [NODE_STATE_SILENT] = ("does not answer: check that its machine and process run and do not hang, its network "
                                "(firewall, MTU), and its log and certificate"),
         [NODE_STATE_UNREACHABLE] = "is running: repair the network between the nodes (firewall, routes, MTU)",
-        [NODE_STATE_ALIVE] = "is running: check its network and disk, and wait"};
+        [NODE_STATE_ALIVE] = "is running: check its network, and its disk for a limit of MB/s or IOPS; otherwise wait"};
     enum node_state state = advice_node_state(s, node);
 
     if (state == NODE_STATE_STOPPED) {

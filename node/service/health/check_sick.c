@@ -14,6 +14,7 @@
 #define FIX_STUCK "check the MTU of the whole path (ping -M do -s 1472 OTHER_NODE), and firewalls between the nodes"
 #define FIX_LOSSY "check the network card, cable and switch port: ip -s link; ethtool -S DEVICE"
 #define FIX_FLAPPING "check its network link (dmesg; ip -s link), and whether its machine or its process freezes"
+#define FIX_SLOW "check the disk and what else uses it (iostat -x 1), or get a faster volume"
 #define FIX_HANGS "check the disk (dmesg; iostat -x 1); if it does not recover, stop that node with kill -9"
 
 static void check_listeners(struct check *c, uint32_t node)
@@ -176,6 +177,43 @@ static void check_links(struct check *c)
     }
 }
 
+/* One is enough for a finding, although the node counts as faulty only if most peers are faster. */
+static bool has_faster_peer(const struct check *c, uint32_t flush_ms)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+        const struct transport_report *report =
+            transport_peer_report(cluster_transport(service_cluster(c->service)), node);
+        if (report != NULL && report->flush_ms != 0 && report->flush_ms < flush_ms / 4) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Draining helps only if this node may still lead, and the others can commit without it. */
+static void advise_slow_disk(const struct check *c, bool are_most_faster, char fix[ERRMSG_SIZE])
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    uint32_t self = service_self(c->service);
+    const struct metadata_node *own = metadata_fsm_node(m, self);
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        uint32_t node = metadata_fsm_node_at(m, i)->node;
+        if (node != self && !service_node_presumed_alive(c->service, node)) {
+            (void)snprintf(fix, ERRMSG_SIZE, "first start or reconnect node %u; then " FIX_SLOW, node);
+            return;
+        }
+    }
+    if (are_most_faster && own != NULL && !own->drained) {
+        (void)snprintf(fix, ERRMSG_SIZE, FIX_SLOW "; meanwhile: cairn node drain %u", self);
+    } else {
+        (void)snprintf(fix, ERRMSG_SIZE, FIX_SLOW);
+    }
+}
+
 static void check_disks(struct check *c)
 {
     uint32_t self = service_self(c->service);
@@ -187,13 +225,12 @@ static void check_disks(struct check *c)
         if (shard.hangs) {
             check_add(c, CHECK_ERROR, "disk_hangs", FIX_HANGS,
                       "The disk of node %u hangs: a write or read in %s does not end", self, dir);
-        } else if (has_slow_disk && shard.flush_low_ms >= DISK_SLOW_MS) {
+        } else if ((has_slow_disk || has_faster_peer(c, shard.flush_low_ms)) && shard.flush_low_ms >= DISK_SLOW_MS) {
             char fix[ERRMSG_SIZE];
-            (void)snprintf(fix, sizeof fix,
-                           "check the disk and what else uses it (iostat -x 1); meanwhile: cairn node drain %u", self);
+            advise_slow_disk(c, has_slow_disk, fix);
             check_add(c, CHECK_WARNING, "disk_slow", fix,
-                      "The disk of node %u is slow: writes in %s take over %d ms, much longer than on the other nodes",
-                      self, dir, DISK_SLOW_MS);
+                      "The disk of node %u is slow: writes in %s take over %d ms, much longer than on %s", self, dir,
+                      DISK_SLOW_MS, has_slow_disk ? "the other nodes" : "the fastest node");
         }
     }
 }
