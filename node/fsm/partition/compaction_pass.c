@@ -218,9 +218,14 @@ static bool keep_nothing(void *data, const struct record *record)
     return false;
 }
 
+/* Readers of a compacted topic need the tombstone, so the round waits until it expires. Only a round tells whether the
+ * topic is compacted. */
 static bool is_erased(const struct compaction_pass *pass, const struct record *record)
 {
-    return erasure_covers(&pass->erasure, record->offset, record->key, record->key_length);
+    const struct partition_erasure *e = &pass->erasure;
+
+    return (record->value_length >= 0 || (erasure_has_active_keys(e) && !e->compacts)) &&
+           erasure_covers(e, record->offset, record->key, record->key_length);
 }
 
 static bool keep_undeleted(void *data, const struct record *record)

@@ -206,6 +206,9 @@ static void begin_round(struct partition_fsm *p, const Cairn__Command__Partition
         e->border_index = index;
         e->border = p->high_watermark;
     }
+    if (e->compacts && !c->compacts && erasure_has_active_keys(e)) {
+        e->id = c->id; /* the keys' tombstones will not expire any more, so another pass must erase them */
+    }
     e->round = c->round;
     e->compacts = c->compacts;
     e->start = MAX(e->start, c->start);

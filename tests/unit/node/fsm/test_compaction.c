@@ -356,6 +356,25 @@ static void a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_ca
     assert_string_equal(after(log, 0), "b2*5c14A15x16");
 }
 
+static void an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted(void **state)
+{
+    struct log *log = *state;
+    struct erase_order order = {.round = 1, .id = 1, .compacts = true};
+
+    append(log, "xyXa");
+    erase(log, 'x');
+    erase(log, 'y');
+    assert_string_equal(after(log, 0), "X2a3");
+    apply(log, erasure_round_entry(&order));
+    append(log, "b");
+    assert_string_equal(after(log, 0), "X2a3b4");
+
+    apply(log, erasure_round_entry(&(struct erase_order){.round = 1, .id = 3}));
+    assert_int_not_equal(partition_fsm_erasure(log->fsm)->id, log->index.extract.erasure);
+    append(log, "c");
+    assert_string_equal(after_plain_pass(log), "a3b4c5");
+}
+
 static void a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag(void **state)
 {
     struct log *log = *state;
@@ -408,6 +427,7 @@ int main(void)
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
         TEST(deleted_records_leave_the_extract),
         TEST(snapshots_go_when_once_by_no_longer_needs_their_hashes),
+        TEST(an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted),
         TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
         TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
     };
