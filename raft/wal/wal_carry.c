@@ -273,6 +273,7 @@ static void carry_end(struct wal *wal)
         }
     }
     wal->carry.active = false;
+    wal->purge.step_ms = 0; /* the time until the next file is not that of a step */
     wal->reclaim_due = true;
     env_wake(wal->env);
 }

@@ -47,11 +47,12 @@ const char *erase_reason_text(enum erase_reason reason)
         [ERASE_FILE_FAILED] = "a file of the log cannot be written or deleted",
         [ERASE_COPY_FAILED] = "copying the remaining records has failed, and will be tried again",
         [ERASE_CLOCKS] = "compaction waits until the clocks of most nodes agree",
-        [ERASE_FROZEN] = "a restore has not finished",
+        [ERASE_FROZEN] = "a restore has not finished: run \"cairn restore finish\" or \"cairn restore cancel\"",
         [ERASE_TRANSACTION] = "a transaction is open",
         [ERASE_MIN_LAG] = "records are younger than min.compaction.lag.ms",
         [ERASE_TOMBSTONES] = "tombstones are younger than delete.retention.ms",
         [ERASE_UPLOADS] = "records are not in the bucket yet",
+        [ERASE_BACKUP] = "the log keeps its entries for the backup, for a few times backup.interval.ms",
         [ERASE_UNWANTED] = "the replica was purged or moved, but has not been deleted yet",
         [ERASE_BEHIND] = "the replica is catching up, or has no leader",
         [ERASE_RETENTION] = "waiting for retention, which may make copying unnecessary",
@@ -144,7 +145,7 @@ static enum erase_reason cut_at_snapshot(const struct polling *polling, struct g
         return ERASE_NOT_HELD;
     }
     (void)group_cut_after(g, goal->index);
-    return ERASE_CUTTING;
+    return group_cut_awaits_export(g) ? ERASE_BACKUP : ERASE_CUTTING;
 }
 
 static int compare_groups(const void *left, const void *right)

@@ -21,11 +21,12 @@ enum erase_reason {
     ERASE_MIN_LAG,     /* min.compaction.lag.ms */
     ERASE_TOMBSTONES,  /* delete.retention.ms */
     ERASE_UPLOADS,     /* the records of a tiered partition are not in the bucket yet */
+    ERASE_BACKUP,      /* the entries that are to be cut off are kept for the backup */
     ERASE_UNWANTED,    /* its topic was purged or it has moved away, but it is not deleted yet */
     ERASE_BEHIND,      /* it has not applied the round's command: it catches up, or its group has no leader */
     ERASE_RETENTION,   /* retention may still make a copy unnecessary */
     ERASE_COPYING,     /* the surviving records are being copied */
-    ERASE_CUTTING,     /* it waits for a snapshot, a follower, a backup or a flush */
+    ERASE_CUTTING,     /* it waits for a snapshot, a follower or a flush */
     ERASE_REPLACING,   /* old files are being replaced */
     ERASE_REASONS
 };

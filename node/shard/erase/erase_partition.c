@@ -68,8 +68,13 @@ static bool has_room_to_copy(const struct partition *p, int64_t end)
            space.limit_bytes + space.kept_bytes;
 }
 
-static enum erase_reason pass_reason(const struct partition *p)
+/* A pass that was only disturbed, or could not begin, does not wait for the partition's next checks. */
+static enum erase_reason await_pass(struct partition *p)
 {
+    if (p->compaction_error == ERR_BUSY) {
+        p->compaction_pause = 0;
+    }
+    compactor_consider(p);
     if (p->compaction_error == ERR_NO_SPACE) {
         return ERASE_FULL;
     }
@@ -89,14 +94,13 @@ static enum erase_reason copy(struct partition *p, int64_t end)
         return ERASE_FULL;
     }
     p->plain_end = MAX(p->plain_end, end);
-    compactor_consider(p);
-    return pass_reason(p);
+    return await_pass(p);
 }
 
-static enum erase_reason compaction_reason(const struct partition *p, int64_t end)
+static enum erase_reason compaction_reason(struct partition *p, int64_t end)
 {
     if (partition_fsm_marks(p->fsm)->end >= end) {
-        return pass_reason(p);
+        return await_pass(p);
     }
     if (!shard_knows_time(p->replica.shard)) {
         return ERASE_CLOCKS;
@@ -136,7 +140,7 @@ static enum erase_reason cut_log(struct partition *p, const struct erase_rounds 
     int64_t end = end_to_move(p, group_cut_after(p->replica.group, e->index));
 
     if (end == 0) {
-        return ERASE_CUTTING;
+        return group_cut_awaits_export(p->replica.group) ? ERASE_BACKUP : ERASE_CUTTING;
     }
     if (rounds->copy_in_ms > 0 && !erasure_has_active_keys(e)) {
         return ERASE_RETENTION;

@@ -201,6 +201,7 @@ static void begin(struct compactor *c, struct partition *p)
     uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
     c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
     c->paced = p->plain_end > 0 || p->index.extract.compacted < p->overdue_end;
+    c->step_ms = 0; /* the time since the last pass is not that of a step */
     c->partition = p;
     c->status = 0;
     c->singly_end = 0;

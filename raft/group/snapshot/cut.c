@@ -42,6 +42,13 @@ uint64_t group_cut_after(struct group *g, uint64_t index)
     return 0;
 }
 
+bool group_cut_awaits_export(struct group *g)
+{
+    uint32_t end = is_open(g) ? snapshots_find_base(g) : 0;
+
+    return exports_limit_base(g, end) < end;
+}
+
 static bool has_only_own_extract(struct group *g, uint64_t ticket)
 {
     struct group_extracts *x = &g->extracts;

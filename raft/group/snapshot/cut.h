@@ -11,6 +11,7 @@ void group_snapshot_here(struct group *g);
 /* Cut the log after the applied entry @index as soon as the owner's group_trim() allows it. Returns the first snapshot
  * at which it can be cut; 0: one is being taken. Call it again until group_is_cut_after(). */
 uint64_t group_cut_after(struct group *g, uint64_t index);
+bool group_cut_awaits_export(struct group *g); /* the entries are kept for the backup */
 
 /* Whether the replica has no entry up to @index, no older snapshot, and no other extract than the present one and the
  * one that the owner writes under @ticket (0: none). The shard log may not have flushed that yet. An extract that was

@@ -15,6 +15,7 @@
 
 struct purging {
     struct fx fx;
+    uint64_t round; /* for ask_for_next() */
     uint64_t within_ms;
     struct wal_purge_status status;
     uint8_t dead[ENTRIES][ENTRY_HEADER_SIZE];
@@ -114,6 +115,27 @@ static void it_takes_its_time_and_goes_on_after_a_start(void **state)
     assert_purged(p);
 }
 
+static void ask_for_next(struct fx *fx, void *arg)
+{
+    struct purging *p = arg;
+
+    wal_purge(fx->wal, p->round, 0, &p->status);
+}
+
+static void appends_do_not_make_it_pause_for_the_time_since_the_last_round(void **state)
+{
+    struct purging *p = *state;
+
+    for (p->round = 1; p->round <= 3; p->round++) {
+        for (unsigned i = 0; i < 3000 && fx_call(&p->fx, ask_for_next, p) && p->status.done < p->round; i++) {
+            fx_append(&p->fx, LIVE, fx_info(&p->fx, LIVE).last_index + 1, 1, 1, 10);
+            sim_world_run_for(p->fx.world, SIM_S / 100);
+            assert_true(p->fx.wal->carry.active || p->fx.wal->purge.step_ms == 0);
+        }
+        assert_int_equal(p->status.done, p->round);
+    }
+}
+
 static void an_unreadable_entry_holds_it_up(void **state)
 {
     struct purging *p = *state;
@@ -158,6 +180,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(it_takes_its_time_and_goes_on_after_a_start),
+        TEST(appends_do_not_make_it_pause_for_the_time_since_the_last_round),
         TEST(an_unreadable_entry_holds_it_up),
         TEST(a_start_on_a_full_disk_that_reuses_an_old_file_begins_again),
     };
