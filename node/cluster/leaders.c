@@ -7,6 +7,10 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/shard/shard_map.h"
 
+/* How far a promotion or a restore raises a term. Elections raise it less, and a forced recovery more. */
+#define SKIPPED_TERMS_MIN 100
+#define SKIPPED_TERMS_MAX 200000
+
 void leaders_init(struct cluster *c)
 {
     list_init(&c->leaders.announce);
@@ -50,6 +54,13 @@ static void drop(struct cluster *c, struct leader *l)
     free(l);
 }
 
+/* A leader that skips terms may stop before the other replicas hear of that. They then elect one in a far lower term,
+ * and go on from there. */
+static bool is_abandoned(const struct leader *l, uint64_t term)
+{
+    return l->node == 0 && l->term - term >= SKIPPED_TERMS_MIN && l->term - term <= SKIPPED_TERMS_MAX;
+}
+
 void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t node)
 {
     struct leader *l;
@@ -61,7 +72,8 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     l = find_or_make(c, group);
     /* A term has only one leader. If a follower has lost contact with it (node 0), this says nothing about the leader.
      * But if this node itself stops leading, that counts. */
-    if (l == NULL || term < l->term || (term == l->term && node == 0 && l->node != c->node)) {
+    if (l == NULL || (term < l->term && (node == 0 || !is_abandoned(l, term))) ||
+        (term == l->term && node == 0 && l->node != c->node)) {
         return;
     }
     if (l->term == term && l->node == node) {

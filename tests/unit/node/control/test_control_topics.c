@@ -724,6 +724,11 @@ static void newer_terms_win_and_lost_hints_come_again(void **state)
     assert_int_equal(cluster_leader_of(c->cluster, 1u << 20, NULL), 2);
     leaders_note(c->cluster, 1u << 20, 6, 0);
     assert_int_equal(cluster_leader_of(c->cluster, 1u << 20, NULL), 0);
+    leaders_note(c->cluster, 1u << 20, 5, 2);
+    assert_int_equal(cluster_leader_of(c->cluster, 1u << 20, NULL), 0);
+    leaders_note(c->cluster, 1u << 20, 5000, 0); /* a leader has skipped terms, and stopped */
+    leaders_note(c->cluster, 1u << 20, 7, 3);
+    assert_int_equal(cluster_leader_of(c->cluster, 1u << 20, NULL), 3);
     cluster_leader_forget(c->cluster, 1u << 20);
     for (struct leader *l = c->cluster->leaders.table; l != NULL && group == 0; l = l->hh.next) {
         group = l->group != METADATA_GROUP && reconcile_find(c, l->group) == NULL ? l->group : 0;
