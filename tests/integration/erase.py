@@ -184,6 +184,9 @@ def keys(cairn):
         {(c["kind"], c["name"]) for c in plan["copies"]} == {("schedule", "timers"), ("dead_letters", "dlq.billing")},
         plan,
     )
+    file.with_name("odd.txt").write_bytes(b"c-1\n\nZo\xeb\nc-2\xc2\xa0\n")
+    cairn.run("topic create gone -p 1")
+    cairn.run("topic delete gone")
     for line, status, says in (
         ("orders", 2, "give a topic and a key"),
         ("orders payments --keys-file keys.txt", 2, "commas"),
@@ -192,11 +195,21 @@ def keys(cairn):
         ("orders,none c-1", 1, "does not exist"),
         ("orders,safe c-1", 1, "deletion.protection"),
         ("__consumer_offsets c-1", 1, "internal"),
+        ("gone c-1", 1, "topic purge"),
+        ("orders c-1 payments --dry-run", 0, "key number 2: a topic has this name"),
+        ("orders c-1,c-2 --dry-run", 0, "key number 1: a comma"),
+        ("orders --keys-file odd.txt --dry-run", 0, "line 3: not UTF-8"),
+        ("orders --keys-file odd.txt --dry-run", 0, "line 4: a blank or an invisible character"),
+        ("orders --keys-file odd.txt --dry-run", 0, "line 3, 4: no record has the key"),
     ):
         cairn.run("erase key " + line, status, says)
+    cairn.run("topic purge gone")
+    for key in ("c-3", "c-4"):
+        cairn.run("produce timers -K = --deliver-after 1h", stdin=f"{key}=due later\n")
+    cairn.run("erase key timers c-3 --dry-run", says="timers: 1 record")
     check(cairn.json("erase status")["round"] == 0, "a refusal or a dry run has begun a round")
     file.write_text("Zoë\nc-3\n" + "".join(f"absent-{i}\n" for i in range(12000)))
-    cairn.run("erase key -t orders -t payments --keys-file keys.txt", says="dlq.billing")
+    cairn.run("erase key -t orders -t payments -t timers --keys-file keys.txt", says="dlq.billing")
     cairn.run("erase key orders --key-format base64 AP8K")
     cairn.run("produce orders -K =", stdin="c-3=later\n")
     wait_until("a round begins by itself", lambda: not cairn.json("erase status")["keys_pending"], LIMIT_S, 0.2)
@@ -204,18 +217,21 @@ def keys(cairn):
     for topic, later in (("orders", ["c-3"]), ("payments", [])):
         found = cairn.run(f"consume {topic} --format '%k\\n'").split()
         check(sorted(found) == sorted(kept + later), f"{topic} has {found}")
+    check(cairn.run("consume timers --format '%k\\n'").split() == ["c-4"], "the schedule topic has other records")
 
 
 def deadline(cairn):
     """It follows segments(), so there is a bucket."""
     cairn.run("topic create table -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=1h")
     cairn.run("cluster check", None, "erasure_no_deadline")
-    cairn.run("config set erase.deadline.ms=1", 1, "cannot be met")
+    cairn.run("erase key table c-7 --dry-run", says="do not learn of the deletion")
+    cairn.run("config set erase.deadline.ms=1", 1, "cannot be met: set at least 10s")
     cairn.run("config set erase.deadline.ms=7d backup.retention.ms=7d", 1, "backup.retention.ms")
     cairn.run("topic alter table -c delete.retention.ms=20d")
     cairn.run("config set erase.deadline.ms=30d", 1, "delete.retention.ms of topic table")
     cairn.run("topic alter table -c delete.retention.ms=0")
     cairn.run("config set erase.deadline.ms=10s")
+    cairn.run("cluster check", None, "delete.retention.ms are too long in topic timers")
     cairn.run("config set backup.retention.ms=1d", 1, "cannot be met")
     write(cairn, "table", "c-7", marker("old"))
     cairn.run("produce table -K =", stdin="c-7=new\n")
@@ -229,6 +245,8 @@ def deadline(cairn):
     cairn.until("cluster check", None, "deadline: node 1: table/0: records are younger than min.compaction.lag.ms")
     cairn.run("config set erase.deadline.ms=0")
     check("erasure_late" not in cairn.run("cluster check", None), "a cluster without a deadline is late")
+    cairn.run("config set erase.deadline.ms=10s")
+    wait_until("it counts during a round that is held up", lambda: cairn.json("erase status")["due_ms"], LIMIT_S, 0.5)
 
 
 def commands():

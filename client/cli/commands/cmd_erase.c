@@ -5,6 +5,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
+#include "client/cli/groups/group_print.h"
 #include "client/cli/output/json.h"
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"
@@ -26,13 +27,29 @@ static int ask(struct cli *cli, Cairn__Native__EraseAction action, Status **stat
                                                                                                     : cli_fail(&error);
 }
 
-static void print_hold(FILE *out, const char *prefix, const Cairn__Native__ErasureItem *hold)
+static void print_hold(FILE *out, const char *prefix, const Cairn__Native__ErasureItem *hold, size_t n_more)
 {
     (void)fputs(prefix, out);
     if (hold->node != 0) {
         (void)fprintf(out, "node %" PRIu32 ": ", hold->node);
     }
-    (void)fprintf(out, "%s%s%s\n", escaped(hold->name), hold->name[0] != '\0' ? ": " : "", escaped(hold->text));
+    (void)fprintf(out, "%s%s%s", escaped(hold->name), hold->name[0] != '\0' ? ": " : "", escaped(hold->text));
+    if (n_more > 0) {
+        (void)fprintf(out, " (and %zu more like this)", n_more);
+    }
+    (void)fputc('\n', out);
+}
+
+/* How many of the first @n holds have the topic and the reason of @hold. */
+static size_t count_alike(const Status *s, size_t n, const Cairn__Native__ErasureItem *hold)
+{
+    size_t length = strcspn(hold->name, "/");
+    size_t count = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        count += strncmp(s->holds[i]->name, hold->name, length + 1) == 0 && strcmp(s->holds[i]->text, hold->text) == 0;
+    }
+    return count;
 }
 
 static void print_place(const char *place, int64_t time_ms)
@@ -51,8 +68,8 @@ static void print_status(const struct cli *cli, const Status *s)
         json_print(message_json(s));
         return;
     }
-    printf("Deadline  %s\n", s->deadline_ms != 0 ? human_time((double)s->deadline_ms / 1000, text)
-                                                 : "none: erase.deadline.ms is not set");
+    printf("Deadline  %s\n",
+           s->deadline_ms != 0 ? lag_duration(s->deadline_ms, text) : "none: erase.deadline.ms is not set");
     print_place("Disks", s->disks_ms);
     if (s->has_bucket) {
         print_place("Bucket", s->bucket_ms);
@@ -72,7 +89,10 @@ static void print_status(const struct cli *cli, const Status *s)
         printf("Keys      some are waiting to be erased\n");
     }
     for (size_t i = 0; i < s->n_holds; i++) {
-        print_hold(stdout, i == 0 ? "\nWaiting for:\n  " : "  ", s->holds[i]);
+        if (count_alike(s, i, s->holds[i]) == 0) {
+            print_hold(stdout, i == 0 ? "\nWaiting for:\n  " : "  ", s->holds[i],
+                       count_alike(s, s->n_holds, s->holds[i]) - 1);
+        }
     }
     if (s->holds_omitted > 0) {
         printf("  and %" PRIu32 " more\n", s->holds_omitted);
@@ -138,7 +158,7 @@ static int await_round(struct cli *cli, const Status *begun)
             print_status(cli, s);
             if (s->has_bucket && s->bucket_round < begun->round) {
                 (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
-                              human_time((double)s->bucket_wait_ms / 1000, wait));
+                              lag_duration(s->bucket_wait_ms, wait));
             }
             rv = EXIT_OK;
         } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
@@ -147,7 +167,7 @@ static int await_round(struct cli *cli, const Status *begun)
             rv = EXIT_FAILED;
         } else if (polls % REPORT_POLLS == 0 && (polls / REPORT_POLLS & (polls / REPORT_POLLS - 1)) == 0 &&
                    s->n_holds > 0) { /* at doubling intervals */
-            print_hold(stderr, "cairn: waiting: ", s->holds[0]);
+            print_hold(stderr, "cairn: waiting: ", s->holds[0], 0);
         }
         message_free(s);
     }
@@ -182,7 +202,8 @@ const struct command command_erase_now = {
                 "  cairn erase now --wait\n",
     .notes = "Every node rewrites all the data that it keeps, which can take hours. The round still waits for open "
              "transactions, min.compaction.lag.ms, delete.retention.ms and backup.retention.ms. --wait waits for the "
-             "disks, and also for the bucket if that keeps old objects for less than an hour.",
+             "disks, and also for the bucket if that keeps old objects for less than an hour. A new round "
+             "replaces one that is still copying records, so do not repeat the command in a loop.",
     .args = (const struct arg[]){{"wait", 'w', ARG_FLAG, 0, NULL, "wait until the round is complete"},
                                  ARG_DEFAULT_NO_WAIT(0),
                                  {0}},

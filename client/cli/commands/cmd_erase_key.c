@@ -11,12 +11,14 @@
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"
 #include "proto/base/text.h"
+#include "proto/base/utf8.h"
 #include "proto/native/erase.pb-c.h"
 
 #define FILE_MAX_BYTES (64U << 20)
 #define KEYS_MAX 200000 /* a partition keeps no more until a round has erased them */
 #define REQUEST_KEYS_MAX 10000
 #define REQUEST_MAX_BYTES (768U << 10)
+#define PLACES_SHOWN 20
 #define LISTEN_MS 30000 /* a node gives the partitions' leaders time for an election */
 
 struct erase_args {
@@ -38,11 +40,13 @@ struct erasure {
     struct erase_args args;
     char *file_text;
     char *keys[KEYS_MAX];
+    unsigned places[KEYS_MAX]; /* the line in the file, or the number among the keys */
     int n_keys;
     struct form *forms; /* sorted */
     size_t n_forms;
     bool has_records[KEYS_MAX];
-    int64_t n_records; /* in the topic that is being counted */
+    bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
+    int64_t n_records;        /* in the topic that is being counted */
 };
 
 static const struct arg key_table[] = {
@@ -62,12 +66,13 @@ static const struct arg key_table[] = {
 
 /* ---- the keys ---- */
 
-static int add_key(struct erasure *e, char *key)
+static int add_key(struct erasure *e, char *key, unsigned place)
 {
     if (e->n_keys == KEYS_MAX) {
         return cli_usage(e->cli->command, "give at most %d keys, and wait for their round before the next ones",
                          KEYS_MAX);
     }
+    e->places[e->n_keys] = place;
     e->keys[e->n_keys++] = key;
     return EXIT_OK;
 }
@@ -97,7 +102,7 @@ static int read_keys(struct erasure *e)
                           key != line ? "has quotes, which do not count as part of its key"
                                       : "seems to have several columns, but the whole line is one key");
         }
-        rv = key[0] != '\0' ? add_key(e, key) : EXIT_OK;
+        rv = key[0] != '\0' ? add_key(e, key, line_number) : EXIT_OK;
     }
     return rv;
 }
@@ -120,7 +125,7 @@ static int read_operands(struct erasure *e, char **words, int count)
         return cli_usage(command, "give either keys or --keys-file; separate several topics with commas");
     }
     for (int i = has_topic_operand; i < count && rv == EXIT_OK; i++) {
-        rv = add_key(e, words[i]);
+        rv = add_key(e, words[i], (unsigned)e->n_keys + 1);
     }
     if (rv == EXIT_OK && topics->count > 0 && e->args.file != NULL) {
         rv = read_keys(e);
@@ -158,6 +163,91 @@ static int sort_forms(struct erasure *e, const struct key_forms *keys)
     }
     qsort(e->forms, e->n_forms, sizeof *e->forms, by_bytes);
     return EXIT_OK;
+}
+
+/* ---- warnings ---- */
+
+/* Names the marked keys by their places, and clears the marks. */
+static void warn_of_marked(struct erasure *e, const char *problem)
+{
+    int n = 0;
+
+    for (int i = 0; i < e->n_keys; i++) {
+        if (e->is_marked[i] && n++ < PLACES_SHOWN) {
+            const char *first = e->args.file != NULL ? "cairn: warning: line " : "cairn: warning: key number ";
+            (void)fprintf(stderr, "%s%u", n == 1 ? first : ", ", e->places[i]);
+        }
+        e->is_marked[i] = false;
+    }
+    if (n > PLACES_SHOWN) {
+        (void)fprintf(stderr, " and %d more", n - PLACES_SHOWN);
+    }
+    if (n > 0) {
+        (void)fprintf(stderr, ": %s\n", problem);
+    }
+}
+
+static bool has_invisible_character(const char *key)
+{
+    static const char *const characters[] = {"\u00a0", "\u00ad", "\u2007", "\u2009", "\u200b", "\u200e",
+                                             "\u200f", "\u202f", "\u2060", "\u3000", TEXT_BOM};
+    bool found = strchr(" \t\r\n", key[0]) != NULL || strchr(" \t\r\n", key[strlen(key) - 1]) != NULL;
+
+    for (size_t i = 0; i < sizeof characters / sizeof *characters; i++) {
+        found = found || strstr(key, characters[i]) != NULL;
+    }
+    return found;
+}
+
+/* Keys that probably match nothing. A cluster that does not list its topics fails the request itself. */
+static void warn_of_keys(struct erasure *e)
+{
+    const struct key_args *a = &e->args.key;
+    bool is_text = a->schema == NULL && (a->format == NULL || strcmp(a->format, "text") == 0);
+    bool is_operand = is_text && e->args.file == NULL;
+    struct cairn_topic_list *list = NULL;
+    struct cairn_error error;
+
+    for (int i = 0; i < e->n_keys; i++) {
+        e->is_marked[i] = !utf8_is_valid((const uint8_t *)e->keys[i], strlen(e->keys[i]));
+    }
+    warn_of_marked(e, "not UTF-8, so it matches only these very bytes. Save the keys as UTF-8");
+    for (int i = 0; i < e->n_keys; i++) {
+        e->is_marked[i] = is_text && has_invisible_character(e->keys[i]);
+    }
+    warn_of_marked(e, "a blank or an invisible character counts as part of the key");
+    for (int i = 0; i < e->n_keys; i++) {
+        e->is_marked[i] = is_operand && strpbrk(e->keys[i], ",;") != NULL;
+    }
+    warn_of_marked(e, "a comma or semicolon counts as part of the key. Separate several keys with spaces");
+    if (is_operand && cairn_admin_list_topics(e->cli->client, e->cli->timeout_ms, &list, &error) == 0) {
+        for (size_t k = 0; k < list->count; k++) {
+            for (int i = 0; i < e->n_keys; i++) {
+                e->is_marked[i] = e->is_marked[i] || strcmp(e->keys[i], list->topics[k].name) == 0;
+            }
+        }
+    }
+    cairn_topic_list_free(list);
+    warn_of_marked(e, "a topic has this name, but it counts as a key. Separate several topics with commas");
+}
+
+static void warn_if_compacted(const struct erasure *e, const char *topic)
+{
+    struct cairn_topic_info *info = NULL;
+    struct cairn_error error;
+
+    if (cairn_admin_describe_topic(e->cli->client, topic, e->cli->timeout_ms, &info, &error) != 0) {
+        return; /* the request fails too, and says why */
+    }
+    for (size_t i = 0; i < info->config_count; i++) {
+        if (strcmp(info->configs[i].name, "cleanup.policy") == 0 && strstr(info->configs[i].value, "compact") != NULL) {
+            (void)fprintf(stderr,
+                          "cairn: note: %s is compacted. Its readers do not learn of the deletion unless the last "
+                          "record of each key is a tombstone, which stays for delete.retention.ms\n",
+                          escaped(topic));
+        }
+    }
+    cairn_topic_info_free(info);
 }
 
 /* ---- counting ---- */
@@ -228,6 +318,7 @@ static int count_topics(struct erasure *e, json_t *document)
     }
     for (int i = 0; i < e->n_keys; i++) {
         n_absent += !e->has_records[i];
+        e->is_marked[i] = !e->has_records[i];
     }
     json_object_set_new(document, "keys_without_records", json_integer(n_absent));
     if (rv == EXIT_OK && n_absent > 0) {
@@ -235,6 +326,7 @@ static int count_topics(struct erasure *e, json_t *document)
                       "cairn: warning: no record has %d of the %d keys. If the producers serialize keys, see "
                       "--key-format and --key-schema\n",
                       n_absent, e->n_keys);
+        warn_of_marked(e, "no record has the key");
     }
     return rv;
 }
@@ -311,10 +403,12 @@ static int erase(struct erasure *e)
     char action[96];
     char names[300] = "";
 
+    warn_of_keys(e);
     (void)snprintf(action, sizeof action, "Erase all records of %d key%s from", e->n_keys, e->n_keys == 1 ? "" : "s");
     for (size_t i = 0; i < e->args.topics.count; i++) {
         (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", i > 0 ? "," : "",
                        e->args.topics.items[i]);
+        warn_if_compacted(e, e->args.topics.items[i]);
     }
     int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
     if (rv == EXIT_OK) {

@@ -100,9 +100,11 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
         return 0;
     }
     bool can_lower = shortest_ms > DEADLINE_MIN_MS;
-    (void)snprintf(text, ERRMSG_SIZE, "erase.deadline.ms=%" PRId64 " cannot be met: set at least %" PRId64 "%s%s",
-                   deadline_ms, MAX(shortest_ms, DEADLINE_MIN_MS), can_lower ? ", or lower " : "",
-                   can_lower ? reason : "");
+    bool in_days = shortest_ms > DAY_MS;
+    int64_t unit_ms = in_days ? DAY_MS : 1000;
+    (void)snprintf(text, ERRMSG_SIZE, "erase.deadline.ms=%" PRId64 " cannot be met: set at least %" PRId64 "%s%s%s",
+                   deadline_ms, ((MAX(shortest_ms, DEADLINE_MIN_MS) - 1) / unit_ms) + 1, in_days ? "d" : "s",
+                   can_lower ? ", or lower " : "", can_lower ? reason : "");
     return ERR_INVALID_CONFIG;
 }
 

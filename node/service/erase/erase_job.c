@@ -91,6 +91,8 @@ static void begin_round(struct task *t)
     }
     if (is_wanted || (is_idle && deadline_ms != 0 && is_due)) {
         erase_record(t, ERASURE_STEP(BEGIN), 0, 0);
+    } else if (deadline_ms != 0 && e->deadline_since_ms == 0) { /* it must count even if this round never ends */
+        erase_record(t, e->newest.hurried ? ERASURE_STEP(NOW) : ERASURE_STEP(BEGIN), 0, 0);
     } else if (is_idle && deadline_ms == 0 && e->keys_index > e->newest.id) {
         erase_record(t, ERASURE_STEP(NOW), 0, 0);
     }

@@ -15,6 +15,15 @@ int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text
         (void)snprintf(text, ERRMSG_SIZE, "topic \"%.64s\" is internal, and has no records of clients", name);
         return ERR_REFUSED;
     }
+    list_for_each (pos, metadata_fsm_restorable_topics(m)) {
+        if (t == NULL && strcmp(list_entry(pos, struct metadata_topic, link)->name, name) == 0) {
+            (void)snprintf(text, ERRMSG_SIZE,
+                           "topic \"%.100s\" is deleted, but can be undeleted. To erase all its records, run \"cairn "
+                           "topic purge\"",
+                           name);
+            return ERR_UNKNOWN_TOPIC;
+        }
+    }
     if (t == NULL) {
         (void)snprintf(text, ERRMSG_SIZE, "topic \"%.150s\" does not exist: see \"cairn topic list\"", name);
         return ERR_UNKNOWN_TOPIC;
@@ -64,9 +73,10 @@ void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseR
         } else if (queue_usable_topic(m, t->name) == NULL) {
             continue;
         } else if (ends_with(t->name, QUEUE_RETRY_SUFFIX) || ends_with(t->name, QUEUE_FAILED_SUFFIX)) {
-            erase_items_add(copies, "retry", 0, t->name, "it has the records that a group retries");
+            erase_items_add(copies, "retry", 0, t->name, "it has a group's retries, if that has read these topics");
         } else {
-            erase_items_add(copies, "dead_letters", 0, t->name, "it has the dead letters of a group");
+            erase_items_add(copies, "dead_letters", 0, t->name,
+                            "it has a group's dead letters, if that has read these topics");
         }
     }
 }

@@ -7,6 +7,29 @@
 #include "node/service/erase/service_erase.h"
 #include "node/service/service_internal.h"
 
+/* A deletion waits for up to half of the deadline until its round begins. */
+static void check_delays(struct check *c, const Cairn__Native__EraseResponse *status)
+{
+    int64_t allowed_ms = (status->deadline_ms / 2) - status->bucket_wait_ms;
+    const char *first = NULL;
+    unsigned n = 0;
+
+    list_for_each (pos, metadata_fsm_topics(service_metadata(c->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const struct compaction_rules *rules = &t->rules.compaction;
+        if (t->rules.compacts &&
+            (rules->lag_min_ms > allowed_ms || rules->tombstone_ms > allowed_ms - rules->lag_min_ms)) {
+            first = n++ == 0 ? t->name : first;
+        }
+    }
+    if (n > 0) {
+        check_add(c, CHECK_WARNING, "erasure_late", "lower these configs, or raise erase.deadline.ms",
+                  "The erasure of deleted data can miss its deadline, because min.compaction.lag.ms and "
+                  "delete.retention.ms are too long in topic %s%s",
+                  first, n > 1 ? " and others" : "");
+    }
+}
+
 /* Only the metadata leader knows what the round waits for. */
 void check_erasure_deadline(struct check *c)
 {
@@ -15,7 +38,11 @@ void check_erasure_deadline(struct check *c)
     char cause[2 * ERRMSG_SIZE] = "";
     char node[32] = "";
 
-    if (!status.late || service_controller(c->service, NULL) != service_self(c->service)) {
+    if (status.deadline_ms == 0 || service_controller(c->service, NULL) != service_self(c->service)) {
+        return;
+    }
+    if (!status.late) {
+        check_delays(c, &status);
         return;
     }
     if (hold != NULL && hold->node != 0) {
