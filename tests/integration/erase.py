@@ -249,7 +249,24 @@ def deadline(cairn):
     wait_until("it counts during a round that is held up", lambda: cairn.json("erase status")["due_ms"], LIMIT_S, 0.5)
 
 
+def manual(cairn):
+    """The commands of the page "Erase a customer"."""
+    page = (Path(__file__).resolve().parents[2] / "deploy/site/protect/erase.md").read_text()
+    for topic, n in {"orders": 12, "invoices": 3}.items():
+        cairn.run(f"topic create {topic} -p 2")
+        cairn.run(f"produce {topic} -K =", stdin="c-17=his\nc-18=hers\n" * n)
+    setting, counting, status = re.findall(r"(?s)\$ cairn (.*?)\n(.*?)```", page)
+    cairn.run(setting[0])
+    check(counting[1] in cairn.run(counting[0]), "the counts are not those of the page")
+    cairn.run(counting[0].replace("--dry-run", "--yes"))
+    cairn.run("erase now --wait")
+    check(re.search(r"Disks +complete for deletions before", cairn.run(status[0])), "another status than on the page")
+    check(cairn.run("consume orders").count("hers") == 12 and "his" not in cairn.run("consume orders"), "not erased")
+
+
 def commands():
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        manual(Cairn(cluster))
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
         bucket.mkdir()
