@@ -327,7 +327,8 @@ static void leader_call_check(const struct task *t)
     const struct leader_call *call = t->state;
     const struct txn_question *q = &call->execution.request;
 
-    assert(!q->is_marker || call->deadline_ms == 0); /* a decided transaction must reach all its partitions */
+    /* A decided transaction must reach all its partitions. */
+    assert(!q->is_marker || q->probes || call->deadline_ms == 0);
     assert(q->coordinator != 0 || (q->is_marker ? q->partition != 0 || q->group != NULL : q->id != NULL));
 }
 

@@ -63,6 +63,12 @@ static bool is_under_way(const struct service *s, uint64_t internal, const struc
     return false;
 }
 
+/* With groups, the next offsets would wait for a marker that lingers. */
+static bool is_chained(const struct txn *txn)
+{
+    return txn->chained && txn->n_groups == 0;
+}
+
 /* Parts are numbered: first the partitions, then the groups. */
 static struct txn_question marker_for(const struct txn *txn, uint32_t part)
 {
@@ -74,7 +80,7 @@ static struct txn_question marker_for(const struct txn *txn, uint32_t part)
         .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
         .number = txn->number,
         .commit = txn->state == TXN_PREPARE_COMMIT,
-        .chained = txn->chained && txn->n_groups == 0, /* the next offsets would wait for a marker that lingers */
+        .chained = is_chained(txn),
     };
 }
 
@@ -151,7 +157,7 @@ void service_txn_mark_after(struct service *s, struct txn_op *op, bool renew)
     op->txn = NULL;
     /* The markers of a chain wait in their partitions, which do not ask the coordinator. */
     mark(s, (struct marking){.internal = op->group, .txn = txn, .term = op->term, .renew = renew},
-         op->lingers && !marker_for(txn, 0).chained);
+         op->lingers && !is_chained(txn));
 }
 
 /* A marker that leaves just before the verification's result is stored in one flush with what was verified. */
@@ -202,7 +208,7 @@ static void probe(struct task *parent, struct txn *txn)
         *question = marker_for(txn, i);
         question->id = txn->id;
         question->probes = true;
-        txn_call_leader(t, question, 0, probed);
+        txn_call_leader(t, question, SERVICE_TXN_VERIFY_MS, probed); /* the next sweep asks again */
         task_when_idle(t, task_finish);
     }
 }
