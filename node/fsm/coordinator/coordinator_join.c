@@ -264,8 +264,7 @@ static int join_new(struct coordinator *c, struct live_group *g, struct coordina
     struct live_member *m = j->instance != NULL ? group_find_instance(g, j->instance) : NULL;
     struct blob *id;
     int rv;
-    bool mixes = g->managed && g->n_members > 0 && (m == NULL || !consumer_member_is_classic(&m->info));
-    if (!supported(g, j, m) || (mixes && c->migration == (COORDINATOR_NO_UPGRADE | COORDINATOR_NO_DOWNGRADE))) {
+    if (!supported(g, j, m)) {
         return ERR_INCONSISTENT_PROTOCOL;
     }
     id = make_id(j);

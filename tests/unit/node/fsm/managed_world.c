@@ -235,11 +235,7 @@ int scene_classic(struct scene *s, struct player *p)
         .n_protocols = 1,
         .uuid = uuid_from_random(1, s->w.index),
     };
-    int joined = ask(s, COORDINATOR_JOIN);
-    if (joined == ERR_INCONSISTENT_PROTOCOL && s->migration != 0) {
-        return joined;
-    }
-    assert_int_equal(joined, 0);
+    assert_int_equal(ask(s, COORDINATOR_JOIN), 0);
     snprintf(p->id, sizeof p->id, "%s", s->call.join.member_out->data);
     p->epoch = s->call.join.generation;
     classic_sync(s, p);

@@ -344,13 +344,13 @@ static void one_death_among_a_thousand_moves_one_partition(void **state)
     scene_free(s);
 }
 
-static void a_disabled_migration_keeps_classic_members_out(void **state)
+static void a_disabled_migration_still_lets_classic_members_join(void **state)
 {
     struct scene *s = scene_new(2, 6);
 
     s->migration = COORDINATOR_NO_UPGRADE | COORDINATOR_NO_DOWNGRADE;
     assert_int_equal(scene_beat(s, &s->players[1]), 0);
-    assert_int_equal(scene_classic(s, &s->players[0]), ERR_INCONSISTENT_PROTOCOL);
+    assert_int_equal(scene_classic(s, &s->players[0]), 0);
     scene_free(s);
 }
 
@@ -490,7 +490,7 @@ int main(void)
         cmocka_unit_test(range_keeps_equal_numbers_together),
         cmocka_unit_test(one_death_among_a_thousand_moves_one_partition),
         cmocka_unit_test(a_group_changes_its_type_in_both_directions),
-        cmocka_unit_test(a_disabled_migration_keeps_classic_members_out),
+        cmocka_unit_test(a_disabled_migration_still_lets_classic_members_join),
         cmocka_unit_test(a_static_member_comes_back_with_the_other_protocol),
         cmocka_unit_test(random_runs),
         cmocka_unit_test(a_member_joins_again_if_its_group_became_classic_before_its_sync),
