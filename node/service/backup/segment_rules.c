@@ -81,5 +81,11 @@ bool segment_may_be_deleted(const struct point *floor, const struct point *newes
 bool segment_has_deleted_records(const struct point *floor, const struct segment_inventory *now,
                                  const struct segment_name *name)
 {
-    return name->begin < tier_at(floor, now->group).log_start && !is_listed(now, name->end, name->id);
+    struct point_tier then = tier_at(floor, now->group);
+    /* Keys can be erased while tiering is off, which drops all segments. Otherwise, a segment is missing from the list
+     * because retention has passed it, or because it is being uploaded. */
+    bool may_be_dropped =
+        then.epoch != now->state.epoch || (name->end > now->state.log_start && name->begin != now->state.stored_end);
+
+    return (name->begin < then.log_start || may_be_dropped) && !is_listed(now, name->end, name->id);
 }

@@ -16,7 +16,7 @@ bool segments_are_purged(const struct point *floor, uint64_t group);
  * objects of @now, which was taken with INVENTORY_FINDS_UNUSED. No claim lies between @floor and @newest. */
 bool segment_may_be_deleted(const struct point *floor, const struct point *newest, const struct segment_inventory *now,
                             const struct segment_name *name);
-/* Whether it has left the list, and has records that were deleted by the time of @floor. */
+/* Whether it has left the list, and may have records that were deleted by the time of @floor. */
 bool segment_has_deleted_records(const struct point *floor, const struct segment_inventory *now,
                                  const struct segment_name *name);
 

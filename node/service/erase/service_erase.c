@@ -146,7 +146,7 @@ static void partition_responded(struct task *t, struct peer_response *r)
     submit_next(t);
 }
 
-/* No partition gets the keys unless all topics allow it. */
+/* No partition gets the keys unless the configs of all topics allow it. */
 static void submit_keys(struct task *t, void *data)
 {
     const struct metadata_fsm *m = service_metadata(t->service);

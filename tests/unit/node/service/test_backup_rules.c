@@ -182,6 +182,25 @@ static void a_segment_goes_when_the_floor_no_longer_has_it(void **state)
     assert_false(goes(400, 500, 4));
 }
 
+static bool holds_up_erasure(int64_t begin, int64_t end, uint64_t id)
+{
+    struct point floor = {.self.name.point = FLOOR, .tiers = &then, .n_tiers = 1};
+
+    return segment_has_deleted_records(&floor, &now, &(struct segment_name){begin, end, id});
+}
+
+static void a_dropped_segment_may_have_erased_keys(void **state)
+{
+    assert_false(holds_up_erasure(100, 200, 1));
+    assert_false(holds_up_erasure(200, 300, 2));
+    assert_false(holds_up_erasure(500, 600, 9));
+    assert_true(holds_up_erasure(50, 150, 9));
+    assert_true(holds_up_erasure(300, 400, 9));
+    assert_true(holds_up_erasure(600, 700, 9));
+    now.state.epoch += 2;
+    assert_true(holds_up_erasure(500, 600, 9));
+}
+
 /* KAFKA-16511, 17062 and 20732. */
 static void an_upload_that_was_never_committed_goes_once_that_is_certain(void **state)
 {
@@ -258,6 +277,7 @@ int main(void)
         cmocka_unit_test_setup(an_upload_that_was_never_committed_goes_once_that_is_certain, setup_segments),
         cmocka_unit_test_setup(segments_outlive_the_end_of_tiering_until_the_floor_has_passed_it, setup_segments),
         cmocka_unit_test_setup(a_recovery_from_an_older_replica_deletes_nothing, setup_segments),
+        cmocka_unit_test_setup(a_dropped_segment_may_have_erased_keys, setup_segments),
         cmocka_unit_test_setup(a_stale_row_keeps_its_segments, setup_segments),
         cmocka_unit_test_setup(only_a_purged_partition_loses_all_its_segments, setup_segments),
     };
