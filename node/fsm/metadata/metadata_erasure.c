@@ -147,6 +147,10 @@ static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeEra
         round->renewed_point = c->point;
         round->renewed_ms = c->time_ms;
     } else if (c->step == STEP(DISKS) && round->id > e->disks.id) {
+        if (e->disks.id < e->keys_index && e->keys_index < round->id &&
+            cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+            e->wanted_ms = MAX(e->wanted_ms, c->time_ms); /* only another round removes the hashes of the keys */
+        }
         e->disks = *round;
     } else if (c->step == STEP(BUCKET) && round->id > e->bucket.id) {
         e->bucket = *round;

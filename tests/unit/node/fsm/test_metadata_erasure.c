@@ -59,9 +59,27 @@ static void a_step_completes_only_clean_rounds_up_to_its_own(void **state)
     metadata_fsm_free(m);
 }
 
+static void without_a_deadline_one_more_round_removes_the_hashes(void **state)
+{
+    struct metadata_fsm *m = metadata_fsm_new();
+
+    apply(m, STEP(KEYS), 0);
+    for (int i = 0; i < 2; i++) {
+        uint64_t round = apply(m, STEP(BEGIN), 0);
+
+        apply(m, STEP(CLEAN), round);
+        apply(m, STEP(DISKS), round);
+        assert_int_equal(metadata_fsm_erasure(m)->wanted_ms != 0, i == 0);
+    }
+    metadata_fsm_free(m);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_step_completes_only_clean_rounds_up_to_its_own)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_step_completes_only_clean_rounds_up_to_its_own),
+        cmocka_unit_test(without_a_deadline_one_more_round_removes_the_hashes),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
