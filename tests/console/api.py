@@ -65,7 +65,7 @@ def described_and_like_the_command(s):
             compared += 1
     s.run("quota set --client * --produce none --partitions none")
     s.run("topic delete timers --purge")
-    same("commands that were compared", compared, 20)
+    same("commands that were compared", compared, 21)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")
