@@ -11,10 +11,8 @@
 #include "node/shard/tier/tier.h"
 
 const struct replica_kind *const replica_kinds[REPLICA_KINDS] = {
-    [REPLICA_PARTITION] = &partition_kind,
-    [REPLICA_COORDINATOR] = &coordinator_kind,
-    [REPLICA_BACKUP] = &backup_kind,
-    [REPLICA_TIER] = &tier_kind,
+    [REPLICA_PARTITION] = &partition_kind, [REPLICA_COORDINATOR] = &coordinator_kind,
+    [REPLICA_BACKUP] = &backup_kind,       [REPLICA_TIER] = &tier_kind,
     [REPLICA_ERASE] = &erase_kind,
 };
 

@@ -6,8 +6,8 @@
 #include "proto/native/census.pb-c.h"
 #include "proto/native/cluster.pb-c.h"
 #include "proto/native/console.pb-c.h"
-#include "proto/native/merge.h"
 #include "proto/native/erase.pb-c.h"
+#include "proto/native/merge.h"
 #include "proto/native/mirror_peer.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 

@@ -62,17 +62,17 @@ struct partition {
     bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
     int64_t overdue_end;         /* a round of erasure waits for compaction or uploads up to this offset */
     int compaction_error;        /* of the last pass */
-    int64_t plain_end;           /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
-    uint8_t compaction_pause;    /* checks until it gets another pass */
-    bool compacted_last;         /* the last check has proposed a command of compaction */
-    bool retention_moving;       /* the proposal is under way */
-    bool retention_due;          /* to be checked at the end of the turn */
-    uint64_t unreadable;         /* index of the entry for which the disk last failed a client's read, ... */
-    uint32_t unreadable_n;       /* ... how often in a row, ... */
-    uint64_t unreadable_ms;      /* ... and since when */
-    struct list duplicates;      /* struct partition_produce: retries of batches that are in flight */
-    struct list waiting;         /* struct partition_produce, in order: they wait until less is uncommitted */
-    struct list watchers;        /* struct fetch_cursor: they have read to the end */
+    int64_t plain_end;        /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
+    uint8_t compaction_pause; /* checks until it gets another pass */
+    bool compacted_last;      /* the last check has proposed a command of compaction */
+    bool retention_moving;    /* the proposal is under way */
+    bool retention_due;       /* to be checked at the end of the turn */
+    uint64_t unreadable;      /* index of the entry for which the disk last failed a client's read, ... */
+    uint32_t unreadable_n;    /* ... how often in a row, ... */
+    uint64_t unreadable_ms;   /* ... and since when */
+    struct list duplicates;   /* struct partition_produce: retries of batches that are in flight */
+    struct list waiting;      /* struct partition_produce, in order: they wait until less is uncommitted */
+    struct list watchers;     /* struct fetch_cursor: they have read to the end */
     /* struct partition_produce: batches that begin a transaction, and those of the same producer behind them */
     struct list verifying;
     struct list txn_writes;             /* beginnings and ends of transactions that are under way */
