@@ -9,6 +9,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from cluster import check, wait_until
@@ -284,6 +285,7 @@ def one_node_refuses(user, _):
     for process in follower, certified:
         check(process.stdout.readline() == "first\n", "the first record")
     shutil.copytree(*(Path(user.cluster.dir, name, "client-ann") for name in ("foreign", "certs")), dirs_exist_ok=True)
+    time.sleep(1)  # A client reads its TLS files at most once a second.
     node = user.cluster.nodes[3]
     check(node.term() == 0, "the node did not stop cleanly")
     node.config["oauth.audience"] = "other"
