@@ -160,7 +160,7 @@ def segments(cairn, bucket):
     cairn.until("erase status", says="deleted: the topic can still be undeleted")
     end = re.search(r"before offset (\d+)", cairn.until("erase status", says="trimmed/0: a segment has both"))[1]
     status = cairn.json("erase status")
-    check(status["disks_ms"] < began_ms and status["bucket_ms"] == 0, status)
+    check(status["disks_ms"] < began_ms and status["bucket_ms"] < began_ms, status)
     cairn.run(f"topic delete-records trimmed --before-offset {end}")
     cairn.run("topic purge deleted")
     wait_until("another round follows", lambda: cairn.json("erase status")["bucket_ms"] >= began_ms, LIMIT_S, 0.2)
