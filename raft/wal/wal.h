@@ -269,7 +269,7 @@ struct wal_stats {
     uint64_t queue_bytes;     /* wait for the next flush */
     uint64_t inline_flushes;  /* done on the loop itself, because the log was idle */
     uint64_t delayed_flushes; /* waited for the other logs of the disk */
-    uint64_t disk_wait_ns;    /* during which a write waited for its flush to begin */
+    uint64_t disk_wait_ns;    /* spent in flushes that took longer than 10 ms */
     uint64_t zero_bytes;      /* written ahead of flushes */
     uint64_t records;
     uint64_t files;
