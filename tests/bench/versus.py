@@ -91,7 +91,8 @@ WORKS = {
     "drain": Work("Drain a backlog from disk beside 5,000 records/s", ("drain", 5000),
                   {"mb_per_second": "MB/s", "p99": "produce p99, µs"}, topic="history", disk="reads"),
 }
-PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced", "transactions", "replay")
+PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
+PUBLISHED_CLOUD = ("produce-1m", "produce-16k", "one", "paced", "transactions", "replay")
 MEMORY = Work("Memory after startup", None, {"mb": "MB per node"})
 
 # Below @directory are the nodes' files, each node's in one of @data_dirs.
@@ -405,7 +406,8 @@ class Match:
     def run(self, words):
         """Prints the table, and returns whether all of its figures are valid."""
         self.args = args = parse_arguments(words)
-        self.works = {name: work for name, work in WORKS.items() if name in (args.work or PUBLISHED)}
+        names = args.work or (PUBLISHED_CLOUD if args.cloud else PUBLISHED)
+        self.works = {name: work for name, work in WORKS.items() if name in names}
         self.results = report.Results(args.results, args.update)
         self.results.remark("`%s`" % shlex.join(["tests/bench/run.py", "--versus", *words]))
         if self.client is None or self.client.poll() is not None:
@@ -432,7 +434,7 @@ def parse_arguments(words):
     parser.add_argument("--cloud", choices=list(cloud_volume.MKFS), help="give each node a cloud volume with this file system")
     parser.add_argument("--sync-us", type=int, default=1000, help="the shortest sync of such a volume")
     parser.add_argument("--system", action="append", choices=SYSTEMS, help="only these systems")
-    parser.add_argument("--work", action="append", choices=list(WORKS), help="default: " + ", ".join(PUBLISHED))
+    parser.add_argument("--work", action="append", choices=list(WORKS), help="default: those that benchmarks.md has for this kind of disk")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, help="of each measurement (default: from 3 to 30, by workload)")
     parser.add_argument("--warm-up", type=float, default=3, metavar="SECONDS", help="of each workload in a pass; 0: none")

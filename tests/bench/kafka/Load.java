@@ -417,6 +417,8 @@ public class Load
     {
         try (var consumer = committer(settings, "transactions")) {
             settings.put("transactional.id", "transactions");
+            // Kafka refuses requests until the previous transaction has ended, and the default backoff would dominate.
+            settings.put("retry.backoff.ms", "1");
             settings.put("linger.ms", "0");
             try (Writer writer = new Writer(settings, topic, 1024)) {
                 writer.producer.initTransactions();
