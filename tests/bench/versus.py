@@ -7,7 +7,7 @@ twice: as it comes (acks=all, nothing is synced), and more briefly with flush.me
 The disk's counters show whether a workload did what its title says. If not, its figures are marked as invalid, and the
 exit status is 1. The results are saved after each measurement; report.py prints and draws them.
 
-    run.py --versus                                            the published comparison, in 22 to 24 minutes
+    run.py --versus                                            the published comparison, in about 24 minutes
     run.py --versus --cloud ext4                               each node has a volume like those of a cloud
     run.py --versus --system cairn --other-build DIR           two builds of Cairn
     run.py --versus --system cairn --shards 4 --other-shards 1 four shards against one
