@@ -1,0 +1,12 @@
+add_test(NAME test_retention_checker COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_retention_checker.py)
+set_tests_properties(test_retention_checker PROPERTIES LABELS unit TIMEOUT 300)
+
+# Guests that have to share their cores miss timeouts, so these tests run alone.
+function(machines_test name)
+    add_test(NAME machines_${name} COMMAND ${ARGN})
+    set_tests_properties(machines_${name} PROPERTIES LABELS "full;slow" TIMEOUT 7200 RUN_SERIAL ON SKIP_RETURN_CODE 77)
+endfunction()
+
+set(power_cuts /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/power_cuts.py ${CMAKE_BINARY_DIR})
+machines_test(power_cuts ${power_cuts} --cuts 12)
+machines_test(power_cuts_control ${power_cuts} --control)
