@@ -1,3 +1,4 @@
+import com.yammer.metrics.core.Gauge;
 import java.io.File;
 import java.time.Duration;
 import java.util.*;
@@ -12,13 +13,17 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.internals.Plugin;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.message.MetadataResponseData.*;
+import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.network.ConnectionMode;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.controller.ResultOrError;
 import org.apache.kafka.coordinator.group.GroupConfig;
 import org.apache.kafka.metadata.*;
 import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.server.authorizer.*;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
+import org.apache.kafka.test.TestSslUtils.SslConfigsBuilder;
 import scala.Option;
 
 /**
@@ -27,6 +32,8 @@ import scala.Option;
  * belongs to Kafka's internals, and fails the test.
  */
 final class Brokers extends StandIns {
+    private static final String EXPIRED = "its session has expired";
+
     private final Nodes nodes = new Nodes();
     private Admin admin;
     volatile boolean ending;
@@ -35,10 +42,13 @@ final class Brokers extends StandIns {
     }
 
     /** Returns what answers the calls of a new server. */
-    Answer construct(Call constructor) {
-        if (constructor.arguments().length == 0) {
-            // SslManager, which would generate keys for each test.
-            return call -> List.of("close", "createSslConfig").contains(call.name()) ? Map.of() : internal(call);
+    Answer construct(Call constructor) throws Exception {
+        if (constructor.owner().equals("SslManager")) {
+            // The original would generate keys for each test. Only this class uses them.
+            File trusted = File.createTempFile("truststore", ".jks");
+            return call -> !Suite.test().contains("ResetIntegration") || call.name().equals("close") ? Map.of()
+                : call.name().equals("createSslConfig") ? new SslConfigsBuilder(ConnectionMode.SERVER).createNewTrustStore(trusted).build()
+                : new SslConfigsBuilder(ConnectionMode.CLIENT).useExistingTrustStore(trusted).build();
         }
         return switch (constructor.owner()) {
             case "SharedServer" -> call -> shared(constructor, call);
@@ -46,8 +56,18 @@ final class Brokers extends StandIns {
             case "BrokerServer" -> {
                 SharedServer shared = constructor.argument(0);
                 Nodes.Node node = nodes.add(shared.brokerConfig());
+                if (Suite.test().contains("EndToEnd")) {
+                    KafkaYammerMetrics.defaultRegistry().newGauge(Brokers.class, "ExpiredConnectionsKilledCount", new Gauge<Double>() {
+                        @Override
+                        public Double value() {
+                            return node.logged(EXPIRED);
+                        }
+                    });
+                }
                 yield call -> call.name().equals("sharedServer") ? shared : broker(node, call);
             }
+            // Most clients of this class log in with PLAIN, and never contact the Kerberos server that it starts.
+            case "MiniKdc" -> call -> Suite.test().contains("SaslMultiMechanism") ? null : internal(call);
             default -> Brokers::internal;
         };
     }
@@ -176,8 +196,17 @@ final class Brokers extends StandIns {
             case "groupConfig" ->
                 Optional.of(ownConfigs(ConfigResource.Type.GROUP, call.argument(0))).filter(set -> !set.isEmpty()).map(GroupConfig::new);
             case "liveLogDirs" -> List.of();
+            case "metrics" -> Suite.test().matches(".*EndToEnd.*\\.test(?!Authentications).*") ? loginMetrics(node) : internal(call);
             default -> internal(call);
         };
+    }
+
+    /** Tests expect these to be 0. The node logs the first of all equal refusals, and any failed login counts. */
+    private static Metrics loginMetrics(Nodes.Node node) {
+        Metrics metrics = new Metrics();
+        Map.of("expired-connections-killed-count", EXPIRED, "failed-reauthentication-total", "authentication failed")
+            .forEach((name, text) -> metrics.addMetric(metrics.metricName(name, "log"), (config, now) -> node.logged(text)));
+        return metrics;
     }
 
     private Properties ownConfigs(ConfigResource.Type type, String name) throws Exception {

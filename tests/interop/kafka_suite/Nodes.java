@@ -7,8 +7,10 @@ import java.util.stream.*;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.Endpoint;
 import org.apache.kafka.common.message.*;
+import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.security.auth.*;
 import org.apache.kafka.common.utils.Utils;
+import org.junit.jupiter.api.Assertions;
 import scala.jdk.javaapi.CollectionConverters;
 
 /**
@@ -17,12 +19,14 @@ import scala.jdk.javaapi.CollectionConverters;
  */
 final class Nodes {
     static final String PASSWORD = "a-password-for-tests";
-    private static final String BUILDER = "principal.builder.class";
+    static final String BUILDER = "principal.builder.class";
+    static final String REAUTH = "connections.max.reauth.ms";
     private static final String BUILD = System.getProperty("cairn.build");
     private static final Map<String, String> RENAMED = Map.of("num.partitions", "topic.default.partitions",
         "default.replication.factor", "topic.default.replication", "broker.rack", "node.rack",
         "log.retention.check.interval.ms", "retention.check.interval.ms", "connections.max.idle.ms",
-        "connection.idle.timeout.ms", "group.share.max.size", "group.max.size", "group.consumer.max.size", "group.max.size");
+        "connection.idle.timeout.ms", "group.share.max.size", "group.max.size", "group.consumer.max.size", "group.max.size",
+        "sasl.oauthbearer.expected.audience", "oauth.audience", "sasl.oauthbearer.expected.issuer", "oauth.issuer");
     private static String nodeKeys;
     private static String clusterKeys;
     private static int portsUsed;
@@ -35,6 +39,7 @@ final class Nodes {
     final class Node {
         KafkaConfig config;
         boolean wanted;
+        Tls tls;
         int port; // of the adapter's own listener, which checks no ACLs
         final Map<String, int[]> ports = new TreeMap<>(); // of each listener: the relay's and the node's
         private final int peerPort = freePort();
@@ -46,11 +51,12 @@ final class Nodes {
             return directory.resolve("node" + (config.nodeId() + 1) + suffix);
         }
 
-        private void launch() throws IOException {
+        private void launch() throws Exception {
             Map<String, String> flags = new HashMap<>(Map.of("topic.default.partitions", "1", "topic.default.replication", "1",
                 "log.file.bytes", "8M", "log.max.bytes", "1G", "log.reserve.bytes", "16M", "listener.probes", "false",
                 "stop.timeout.ms", "500"));
-            config.originals().forEach((key, value) -> {
+            config.originals().forEach((name, value) -> {
+                String key = name.replaceFirst("^listener\\.name\\.\\w+\\.oauthbearer\\.", "");
                 if (nodeKeys.matches("(?s).*\n#?\\Q" + RENAMED.getOrDefault(key, key) + " = \\E.*")) {
                     flags.put(RENAMED.getOrDefault(key, key), value.toString());
                 }
@@ -60,6 +66,10 @@ final class Nodes {
                 "peer.listen", "127.0.0.1:" + peerPort, "listeners", "native@127.0.0.1:" + clientPort,
                 "kafka.listeners", listeners("127.0.0.1", 1), "advertised.listeners", listeners("localhost", 0),
                 "log.dirs", String.join(",", config.logDirs())));
+            if (ports.keySet().stream().anyMatch(listener -> protocol(listener).name.endsWith("SSL"))) {
+                tls = new Tls(config, file(".tls"));
+                flags.put("tls.dir", file(".tls").toString());
+            }
             if (!Files.exists(file(""))) {
                 for (String formatted : config.logDirs()) {
                     Utils.delete(new File(formatted));
@@ -71,8 +81,13 @@ final class Nodes {
             process = new ProcessBuilder(command).redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(file(".log").toFile())).start();
             for (var listener : ports.entrySet()) {
-                relays.add(new Relay(listener.getValue()[0], listener.getValue()[1], () -> signIn(user(listener.getKey()))));
+                relays.add(new Relay(listener.getValue()[0], listener.getValue()[1],
+                    protocol(listener.getKey()).name.endsWith("SSL") ? tls : null, () -> signIn(user(listener.getKey()))));
             }
+        }
+
+        SecurityProtocol protocol(String listener) {
+            return config.effectiveListenerSecurityProtocolMap().getOrDefault(ListenerName.normalised(listener), SecurityProtocol.PLAINTEXT);
         }
 
         private String listeners(String host, int which) {
@@ -81,7 +96,7 @@ final class Nodes {
 
         private KafkaPrincipal user(String listener) throws Exception {
             Object plugin = config.originals().getOrDefault("listener.name." + listener + "." + BUILDER, config.originals().get(BUILDER));
-            return plugin == null || listener.equals("adapter") ? KafkaPrincipal.ANONYMOUS
+            return plugin == null || listener.equals("adapter") || protocol(listener) != SecurityProtocol.PLAINTEXT ? KafkaPrincipal.ANONYMOUS
                 : Utils.newInstance(plugin.toString(), KafkaPrincipalBuilder.class)
                     .build(new PlaintextAuthenticationContext(InetAddress.getLoopbackAddress(), listener.toUpperCase()));
         }
@@ -97,10 +112,27 @@ final class Nodes {
         }
 
         private String cairn(String... words) throws IOException {
-            String result = run(Stream.concat(Stream.of(BUILD + "/client/cairn", "--bootstrap=127.0.0.1:" + clientPort), Stream.of(words))
-                .toArray(String[]::new));
+            String result = output(command(PASSWORD, words));
             System.err.print(result);
             return result;
+        }
+
+        /** Repeats the command until it succeeds. */
+        void require(String password, String... words) throws Exception {
+            await("cairn " + String.join(" ", words) + " succeeds", () -> {
+                Process command = command(password, words);
+                System.err.print(output(command));
+                return command.waitFor() == 0;
+            });
+        }
+
+        private Process command(String password, String... words) throws IOException {
+            return run(words[0].equals("user") ? password : "", Stream.concat(
+                Stream.of(BUILD + "/client/cairn", "--bootstrap=127.0.0.1:" + clientPort), Stream.of(words)).toArray(String[]::new));
+        }
+
+        double logged(String text) {
+            return Assertions.assertDoesNotThrow(() -> Files.readAllLines(file(".log"))).stream().filter(line -> line.contains(text)).count();
         }
 
         /** With {@code orderly}, the node first hands over its leaderships. */
@@ -130,7 +162,7 @@ final class Nodes {
 
     Nodes() throws Exception {
         if (nodeKeys == null) {
-            nodeKeys = run(BUILD + "/node/cairnd", "--config", "/dev/null", "--print-config");
+            nodeKeys = output(run("", BUILD + "/node/cairnd", "--config", "/dev/null", "--print-config"));
         }
     }
 
@@ -148,24 +180,24 @@ final class Nodes {
         throw new IllegalStateException("no free port");
     }
 
-    private static String run(String... command) throws IOException {
+    private static Process run(String input, String... command) throws IOException {
         Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
-        if (List.of(command).contains("user")) {
-            process.getOutputStream().write((PASSWORD + "\n").getBytes());
-        }
+        process.getOutputStream().write(input.getBytes());
         process.getOutputStream().close();
+        return process;
+    }
+
+    private static String output(Process process) throws IOException {
         return new String(process.getInputStream().readAllBytes());
     }
 
     synchronized Node add(KafkaConfig config) {
         for (String key : List.of("authorizer.class.name", "metric.reporters")) {
             String plugin = String.valueOf(config.originals().getOrDefault(key, ""));
-            if (plugin.contains("Test")) {
+            // This subclass decides as Kafka's authorizer does. The few tests that use its hooks are listed.
+            if (plugin.contains("Test") && !plugin.endsWith("TestableStandardAuthorizer")) {
                 throw Suite.unavailable("the plugin " + plugin);
             }
-        }
-        if (config.effectiveListenerSecurityProtocolMap().get(config.interBrokerListenerName()) != SecurityProtocol.PLAINTEXT) {
-            throw Suite.unavailable("a listener with TLS or SASL");
         }
         Node node = nodes.computeIfAbsent(config.nodeId(), id -> new Node());
         node.config = with(config, Map.of("unstable.api.versions.enable", "false", "group.consumer.assignment.interval.ms", 0,
@@ -214,7 +246,7 @@ final class Nodes {
         settings.putAll(any.config.originals());
         for (var setting : settings.entrySet()) {
             String key = setting.getKey();
-            if (clusterKeys.contains('"' + key + '"') && !RENAMED.containsKey(key) && !key.startsWith("auto.create")) {
+            if (clusterKeys.contains('"' + key + '"') && !RENAMED.containsKey(key) && !key.startsWith("auto.create") && !key.equals(REAUTH)) {
                 any.cairn("config", "alter", key + "=" + setting.getValue());
             }
         }
@@ -223,7 +255,9 @@ final class Nodes {
             any.cairn("config", "alter", "authentication=optional");
         }
         for (String listener : any.ports.keySet()) {
-            if (!settings.getOrDefault("authorizer.class.name", "").equals("") && !listener.equals("adapter")
+            if (any.protocol(listener) != SecurityProtocol.PLAINTEXT) {
+                Logins.configure(any, listener);
+            } else if (!settings.getOrDefault("authorizer.class.name", "").equals("") && !listener.equals("adapter")
                 && !List.of(settings.getOrDefault("super.users", "").toString().split(";")).contains(any.user(listener).toString())) {
                 any.cairn("config", "alter", "listener." + listener + ".authorization=enforce");
             }

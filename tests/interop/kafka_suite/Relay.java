@@ -4,6 +4,7 @@ import java.net.*;
 import java.nio.ByteBuffer;
 import java.util.*;
 import java.util.concurrent.*;
+import javax.net.ssl.SSLSocket;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.protocol.*;
 import org.apache.kafka.common.requests.*;
@@ -20,13 +21,14 @@ final class Relay implements Closeable {
 
     private final ServerSocket server = new ServerSocket();
 
-    Relay(int port, int nodePort, Callable<String> user) throws IOException {
+    /** Without {@code tls}, the listener is plaintext. */
+    Relay(int port, int nodePort, Tls tls, Callable<String> user) throws IOException {
         server.setReuseAddress(true);
         server.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
         spawn(() -> {
             while (true) {
                 Socket client = server.accept();
-                spawn(() -> serve(client, nodePort, user.call()));
+                spawn(() -> serve(tls == null ? client : tls.accept(client), nodePort, tls, user.call()));
             }
         });
     }
@@ -55,9 +57,10 @@ final class Relay implements Closeable {
         return (T) response;
     }
 
-    private static void serve(Socket client, int nodePort, String user) throws Exception {
+    private static void serve(Socket client, int nodePort, Tls tls, String user) throws Exception {
         Map<Integer, RequestHeader> requests = new ConcurrentHashMap<>();
-        try (client; Socket node = new Socket(InetAddress.getLoopbackAddress(), nodePort)) {
+        try (client; Socket node = client instanceof SSLSocket secure ? tls.connect(secure.getSession(), nodePort)
+            : new Socket(InetAddress.getLoopbackAddress(), nodePort)) {
             if (user != null) {
                 ask(node, new SaslHandshakeRequestData().setMechanism("PLAIN"), (short) 1);
                 ask(node, new SaslAuthenticateRequestData().setAuthBytes(("\0" + user + "\0" + Nodes.PASSWORD).getBytes()), (short) 2);

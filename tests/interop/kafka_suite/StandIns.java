@@ -14,7 +14,8 @@ public class StandIns {
         "kafka/server/SharedServer", "kafka/server/KafkaApis", "kafka/server/ReplicaManager", "kafka/network/SocketServer",
         "kafka/raft/KafkaRaftManager", "kafka/cluster/Partition", "org/apache/kafka/metadata/KRaftMetadataCache",
         "org/apache/kafka/image/loader/MetadataLoader", "org/apache/kafka/storage/internals/log/LogManager",
-        "org/apache/kafka/storage/internals/log/UnifiedLog", "org/apache/kafka/common/test/SslManager");
+        "org/apache/kafka/storage/internals/log/UnifiedLog", "org/apache/kafka/common/test/SslManager",
+        "org/apache/kafka/security/minikdc/MiniKdc");
     private static final Type SELF = Type.getType(StandIns.class);
     private static final Type OBJECT = Type.getType(Object.class);
 
@@ -38,6 +39,12 @@ public class StandIns {
             writer.visitField(Opcodes.ACC_PUBLIC, "answer", OBJECT.getDescriptor(), null, null);
             original.methods.stream().filter(method -> (method.access & Opcodes.ACC_STATIC) == 0)
                 .forEach(method -> generate(writer, Type.getObjectType(name), new Method(method.name, method.desc)));
+            original.methods.stream().filter(method -> name.endsWith("MiniKdc") && method.name.equals("createConfig")).forEach(method -> {
+                var code = new GeneratorAdapter(method.access, new Method(method.name, method.desc), null, null, writer);
+                code.push((String) null);
+                code.returnValue();
+                code.endMethod();
+            });
             if (original.methods.stream().noneMatch(method -> method.name.equals("<init>") && method.desc.equals("()V"))) {
                 generate(writer, Type.getObjectType(name), Method.getMethod("void <init>()"));
             }

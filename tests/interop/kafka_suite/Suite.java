@@ -134,6 +134,7 @@ public final class Suite extends ClusterTestExtensions implements InvocationInte
 
     @Override
     public void beforeEach(ExtensionContext context) {
+        Keys.beginTest();
         brokers = Assertions.assertDoesNotThrow(Brokers::new);
     }
 
