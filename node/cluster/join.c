@@ -235,7 +235,10 @@ void join_request(struct cluster *c, uint32_t node, uint64_t id, const Cairn__Cl
     struct join_service *s;
 
     if (!cluster_is_formed(c) || uuid_is_nil(metadata_fsm_cluster_id(c->metadata.fsm)) || mismatch_listens(c)) {
-        answer(c, node, id, ERR_NOT_FORMED, err_text(ERR_NOT_FORMED), 0);
+        answer(c, node, id, ERR_NOT_FORMED,
+               cluster_is_formed(c) ? "that node has just started, and is waiting for a metadata leader"
+                                    : "that node has not joined a cluster yet",
+               0);
         return;
     }
     if (c->id.founders.n == 1 && metadata_fsm_version(c->metadata.fsm) < METADATA_MOVES_VERSION) {

@@ -301,7 +301,7 @@ void api_run(struct api_call *c, struct service *s, const struct service_context
     c->data = data;
     c->pending = 1; /* answers may come inside the calls */
     if (c->error == 0 && !service_has_joined(s)) {
-        api_fail(c, ERR_LEADER_NOT_READY, SERVICE_NOT_JOINED_TEXT);
+        api_fail(c, ERR_LEADER_NOT_READY, "%s", service_not_joined_reason(s));
     }
     if (c->error == 0 && c->route->ask != NULL) {
         c->route->ask(c);

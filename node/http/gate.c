@@ -81,7 +81,7 @@ static void started(struct service_wait *start, int error)
     const char *why;
 
     if (error != 0 && !service_has_joined(gate->service)) {
-        finish(gate, error, SERVICE_NOT_JOINED_TEXT);
+        finish(gate, error, service_not_joined_reason(gate->service));
     } else if (error != 0) {
         finish(gate, error, service_no_leader_reason(gate->service));
     } else if (service_fences_call(gate->service, gate->ctx)) {

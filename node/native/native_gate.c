@@ -173,7 +173,7 @@ static int pass(struct native_session *session, struct native_call *call, bool m
         return park(session, call->frame, service_has_started, SERVICE_START_TIMEOUT_MS);
     }
     if ((row.flags & CALL_FLAG_BEFORE_JOIN) == 0 && !service_has_joined(session->service)) {
-        return refuse(session, call->frame, ERR_LEADER_NOT_READY, SERVICE_NOT_JOINED_TEXT);
+        return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_not_joined_reason(session->service));
     }
     if (awaits_start(session, &row)) {
         return refuse(session, call->frame, ERR_LEADER_NOT_READY,

@@ -208,7 +208,7 @@ void proxy_serve(struct service *s, const struct service_context *ctx, struct pr
     if (service_has_joined(s)) {
         proxy_find_route(p, call->method, call->target);
     } else {
-        proxy_fail(p, PROXY_RETRIABLE, SERVICE_NOT_JOINED_TEXT);
+        proxy_fail(p, PROXY_RETRIABLE, "%s", service_not_joined_reason(s));
     }
     if (p->error == 0 && p->route->describe == NULL) {
         proxy_parse_content_type(p, call->content_type);

@@ -108,7 +108,7 @@ integration_test(apply_search_long "slow;full" apply_search.py ${CMAKE_BINARY_DI
 foreach(name one_node identity_on_a_disk full_data_dir failed_disk)
     integration_test(log_dirs_${name} slow log_dirs.py ${CMAKE_BINARY_DIR} ${name})
 endforeach()
-foreach(name old_copy_of_one_disk silent_node majority_lost lost_certificate emptied_bucket)
+foreach(name old_copy_of_one_disk silent_node majority_lost lost_certificate waiting_for_leader emptied_bucket)
     integration_test(repair_advice_${name} slow repair_advice.py ${CMAKE_BINARY_DIR} ${name})
 endforeach()
 if(NOT CAIRN_SANITIZE)

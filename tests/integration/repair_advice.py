@@ -193,6 +193,25 @@ def lost_certificate(build_dir):
         Cairn(cluster, bootstrap=node.address).until("group list", says="billing")
 
 
+def waiting_for_leader(build_dir):
+    """After a power cut, nodes without a leader must not sound as if the cluster or its data were gone."""
+    with Cluster.started(build_dir, nodes=5) as cluster:
+        Cairn(cluster).run("topic create t --partitions 1")
+        cluster.power_cut()
+        node = cluster.nodes[1]
+        node.start()
+        cluster.nodes[2].start()
+        wait_until("node 1 has asked node 2 for the metadata", lambda: "join_delayed" in node.log(), 120)
+        printed = node.log()
+        local = Cairn(cluster, bootstrap=f"unix:{node.data_dir}/admin.sock", timeout="1s")
+        for line in ("cluster describe", "node list", "group list", "topic list"):
+            done = local.attempt(line)
+            printed += done.stdout + done.stderr
+        check(not re.search("not formed|not joined|lost its metadata|0 topics", printed), printed)
+        cluster.restart_all()
+        Cairn(cluster).until("topic describe t")
+
+
 def emptied_bucket(build_dir):
     with Cluster.started(build_dir) as cluster:
         cairn = Cairn(cluster)
@@ -221,5 +240,5 @@ def emptied_bucket(build_dir):
 
 
 if __name__ == "__main__":
-    SCENARIOS = (old_copy_of_one_disk, silent_node, majority_lost, lost_certificate, emptied_bucket)
+    SCENARIOS = (old_copy_of_one_disk, silent_node, majority_lost, lost_certificate, waiting_for_leader, emptied_bucket)
     {scenario.__name__: scenario for scenario in SCENARIOS}[sys.argv[2]](sys.argv[1])

@@ -395,8 +395,13 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
     char up[HUMAN_SIZE];
 
     id_text(s->cluster_id, id);
-    printf("Cluster %s: %zu node%s", id, s->node_count, s->node_count == 1 ? "" : "s");
-    if (s->shard_count > 0) {
+    printf("Cluster %s: ", id);
+    if (s->node_count > 0) {
+        printf("%zu node%s", s->node_count, s->node_count == 1 ? "" : "s");
+    }
+    if (s->node_count == 0) {
+        printf("this node does not know its nodes and topics yet");
+    } else if (s->shard_count > 0) {
         printf(", %u topic%s, %u partition%s", s->topics, s->topics == 1 ? "" : "s", s->partitions,
                s->partitions == 1 ? "" : "s");
     } else {
@@ -462,7 +467,11 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     free(logs);
     rv = EXIT_OK;
     if (status->node_count == 0) {
-        fprintf(stderr, "cairn: node %u has not joined a cluster yet, or the cluster is not formed\n", status->node);
+        static const uint8_t none[CAIRN_ID_SIZE];
+        (void)fprintf(stderr, "cairn: node %u %s\n", status->node,
+                      memcmp(status->cluster_id, none, sizeof none) == 0
+                          ? "has not joined a cluster yet"
+                          : "is waiting for a metadata leader: start the other nodes, or ask one of them");
         rv = EXIT_FAILED;
     }
     cairn_cluster_status_free(status);

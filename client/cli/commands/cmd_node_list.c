@@ -115,7 +115,8 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         return cli_fail(&error);
     }
     if (list->count == 0) {
-        fprintf(stderr, "cairn: the node has not joined a cluster yet, or has lost its metadata: ask another node\n");
+        fprintf(stderr,
+                "cairn: the node is waiting for a metadata leader: start the other nodes, or ask one of them\n");
         cairn_node_list_free(list);
         return EXIT_FAILED;
     }

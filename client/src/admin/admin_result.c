@@ -81,8 +81,10 @@ static int ask_all(struct cairn_client *client, const void *request, uint32_t ti
         return rv;
     }
     if (status->node_count == 0) {
-        rv = error_set(error, ERR_NOT_FORMED, "%s: node %u has not joined a cluster yet, or has lost its metadata: ask another node",
-                       what, status->node);
+        static const uint8_t none[CAIRN_ID_SIZE];
+        bool joined = memcmp(status->cluster_id, none, sizeof none) != 0;
+        rv = error_set(error, ERR_NOT_FORMED, "%s: node %u %s: ask another node", what, status->node,
+                       joined ? "is waiting for a metadata leader" : "has not joined a cluster yet");
         cairn_cluster_status_free(status);
         return rv;
     }
