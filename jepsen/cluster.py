@@ -35,16 +35,8 @@ class Node:
         self.seeds = ",".join("%d@%s:%d" % (id, address(number), PEER) for number, id in seeds)
         self.config = {}       # its own settings, which override the cluster's
         self.leaving = False   # the cluster was told to remove it
-        self.disk = Disk(cluster.folder.disks, self.name)
-        self.disks = [self.disk]  # the first one has data.dir
-        self.data_path = os.path.join(self.disk.path, "data")
         self.log_path = os.path.join(cluster.folder.path, self.name + ".log")
-        self.faults_path = os.path.join(cluster.folder.disks, self.name + ".faults")
-        with open(self.faults_path, "w+b") as f:
-            f.truncate(FAULTS.size)
-            self.page = mmap.mmap(f.fileno(), FAULTS.size)
-        self.faults = dict(offset=0, drift=0, since=0, error=0, no_sync=int(cluster.no_sync), delay_ms=0)
-        self.set_faults()
+        self.create_machine()
         self.process = None
         self.collector = None  # a process that copies its standard error from a pipe to the log
         self.answered = False  # since it was started or resumed
@@ -52,6 +44,19 @@ class Node:
         self.impaired = False  # a fault of its disk or of its links keeps it from working well
         self.rotten = False    # replicas that a flipped bit has damaged may not be replaced yet
         self.unexpected = cluster.unexpected
+
+    def create_machine(self):
+        self.address = address(self.number)
+        self.enter = ["nsenter", "--net=" + Network.namespace(self.number)]  # runs a command in its namespace
+        self.disk = Disk(self.cluster.folder.disks, self.name)
+        self.disks = [self.disk]  # the first one has data.dir
+        self.data_path = os.path.join(self.disk.path, "data")
+        self.faults_path = os.path.join(self.cluster.folder.disks, self.name + ".faults")
+        with open(self.faults_path, "w+b") as f:
+            f.truncate(FAULTS.size)
+            self.page = mmap.mmap(f.fileno(), FAULTS.size)
+        self.faults = dict(offset=0, drift=0, since=0, error=0, no_sync=int(self.cluster.no_sync), delay_ms=0)
+        self.set_faults()
 
     def set_faults(self, **faults):
         self.faults.update(faults)
@@ -85,8 +90,7 @@ class Node:
         env = dict(os.environ, LD_PRELOAD=self.cluster.preload, CAIRN_JEPSEN_FAULTS=self.faults_path, **self.cluster.environment)
         with open(self.log_path, "ab") as log:
             out = self.collector.stdin if self.collector else log
-            self.process = subprocess.Popen(["nsenter", "--net=" + Network.namespace(self.number), *command], stdout=out,
-                                            stderr=out, stdin=subprocess.DEVNULL, env=env)
+            self.process = subprocess.Popen([*self.enter, *command], stdout=out, stderr=out, stdin=subprocess.DEVNULL, env=env)
 
     def _wait_ready(self, process):
         while process is self.process and process.poll() is None:
@@ -118,8 +122,8 @@ class Node:
 
     def ask(self, *command, timeout="1s"):
         """Runs the command cairn inside the node's own namespace, which no fault of the network touches."""
-        done = subprocess.run(["nsenter", "--net=" + Network.namespace(self.number), self.cluster.cairn, *command, "--json",
-                               "--timeout", timeout, "-b", "%s:%d" % (address(self.number), CLIENT)],
+        done = subprocess.run([*self.enter, self.cluster.cairn, *command, "--json",
+                               "--timeout", timeout, "-b", "%s:%d" % (self.address, CLIENT)],
                               capture_output=True, text=True, timeout=10, check=True)
         return done.stdout
 
@@ -146,10 +150,13 @@ class Node:
             self.process.wait()
             self.process = None
 
+    def signal(self, number):
+        self.process.send_signal(number)
+
     def stop(self):
         """An orderly stop."""
         if self.alive():
-            self.process.send_signal(signal.SIGTERM)
+            self.signal(signal.SIGTERM)
             try:
                 self.process.wait(20)
             except subprocess.TimeoutExpired:
@@ -159,10 +166,10 @@ class Node:
     def pause(self):
         self.paused = True
         self._serve(False)
-        self.process.send_signal(signal.SIGSTOP)
+        self.signal(signal.SIGSTOP)
 
     def resume(self):
-        self.process.send_signal(signal.SIGCONT)
+        self.signal(signal.SIGCONT)
         self.answered = self.paused = False
         threading.Thread(target=self._wait_ready, args=(self.process,), daemon=True).start()
 
@@ -174,6 +181,7 @@ class Node:
 
 class Cluster:
     """@clusters: for how many the network has room. A second one shares the network of the cluster that it is @beside."""
+    node_type = Node
 
     def __init__(self, folder, build, recorder, nodes=3, no_sync=False, mutant=None, io_threads=None, clusters=1, beside=None):
         self.folder, self.recorder, self.no_sync = folder, recorder, no_sync
@@ -194,9 +202,12 @@ class Cluster:
         self.beside = beside
         self.prefix, first = ("s", NODES_MAX + 1) if beside else ("n", 1)
         self.numbers = range(first, first + NODES_MAX)
-        self.network = beside.network if beside else Network(os.path.join(build, "jepsen", "jepsen_switch"), clusters * NODES_MAX)
+        self.network = beside.network if beside else self.create_network(build, clusters)
         seeds = list(zip(self.numbers, range(1, nodes + 1)))
-        self.nodes = [Node(self, *seed, seeds) for seed in seeds]
+        self.nodes = [self.node_type(self, *seed, seeds) for seed in seeds]
+
+    def create_network(self, build, clusters):
+        return Network(os.path.join(build, "jepsen", "jepsen_switch"), clusters * NODES_MAX)
 
     def start(self, limit_s=30):
         for node in self.nodes:
@@ -226,7 +237,7 @@ class Cluster:
         return True
 
     def bootstrap(self, port):
-        return ",".join("%s:%d" % (address(n.number), port) for n in self.nodes)
+        return ",".join("%s:%d" % (n.address, port) for n in self.nodes)
 
     def note_health(self, written=None):
         """Records whether a majority of each partition's replicas is up and connected. With three replicas on any of the

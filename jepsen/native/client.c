@@ -358,8 +358,15 @@ static void obey(char *line)
 static int open_all(const char *bootstrap, const char *group, struct cairn_error *error)
 {
     struct cairn_options *options = cairn_options_new();
-    int rv = cairn_client_open(bootstrap, NULL, &client, error);
+    struct cairn_options *tls = cairn_options_new();
 
+    if (getenv("CAIRN_JEPSEN_TLS_CA_FILE") != NULL) {
+        cairn_options_set(tls, "tls_ca_file", getenv("CAIRN_JEPSEN_TLS_CA_FILE"));
+        cairn_options_set(tls, "tls_cert_file", getenv("CAIRN_JEPSEN_TLS_CERT_FILE"));
+        cairn_options_set(tls, "tls_key_file", getenv("CAIRN_JEPSEN_TLS_KEY_FILE"));
+    }
+    int rv = cairn_client_open(bootstrap, tls, &client, error);
+    cairn_options_free(tls);
     if (rv == 0) {
         rv = open_producer(NULL, DELIVERY_TIMEOUT_MS, error);
     }

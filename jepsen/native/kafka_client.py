@@ -15,6 +15,10 @@ RECORDS_MAX = 500
 COMMON = {"reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500, "socket.timeout.ms": 3000,
           "socket.connection.setup.timeout.ms": 1000, "topic.metadata.refresh.interval.ms": 5000, "log_level": 2,
           "retry.backoff.ms": 50}
+if "CAIRN_JEPSEN_TLS_CA_FILE" in os.environ:
+    COMMON.update({"security.protocol": "SSL", "ssl.ca.location": os.environ["CAIRN_JEPSEN_TLS_CA_FILE"],
+                   "ssl.certificate.location": os.environ["CAIRN_JEPSEN_TLS_CERT_FILE"],
+                   "ssl.key.location": os.environ["CAIRN_JEPSEN_TLS_KEY_FILE"]})
 
 
 def places(words):

@@ -10,6 +10,7 @@ endfunction()
 set(power_cuts /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/power_cuts.py ${CMAKE_BINARY_DIR})
 machines_test(power_cuts ${power_cuts} --cuts 12)
 machines_test(power_cuts_control ${power_cuts} --control)
+machines_test(hosts Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/jepsen_hosts.py ${CMAKE_BINARY_DIR})
 
 # A single node needs no quiet machine.
 set(crash_images Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/crash_images.py --build-dir ${CMAKE_BINARY_DIR})

@@ -44,12 +44,12 @@ class Machines:
     def __init__(self, folder, programs):
         self.folder, self.guests, self.random_bytes = folder, [], set()
         vm.run("cc", "-xc", "-o", folder / "reseed", "-", input=RESEED)
-        self.initrd = vm.initramfs(folder / "initrd", [*programs, folder / "reseed"], ["crc32c_generic", "xfs"])
+        self.initrd = vm.initramfs(folder / "initrd", [*programs, folder / "reseed"], ["xfs"])
         self.format("ext4")
         for n in NUMBERS:
             guest = self.guest(n, "-monitor", f"unix:{folder}/monitor,server,nowait")
             guest.wait()
-            guest.sh(f"modprobe -a crc32c_generic xfs; number={n}")
+            guest.sh(f"modprobe xfs && number={n}")
             with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile("rw") as lines:
                 monitor.connect(f"{folder}/monitor")
                 save = f'migrate "exec:cat >{folder}/state-{n}"'
