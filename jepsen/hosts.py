@@ -1,5 +1,6 @@
 """A cluster on machines that are reached by SSH, with Cairn's packages, systemd and TLS: `jepsen/run --hosts`."""
 
+import contextlib
 import glob
 import io
 import os
@@ -27,7 +28,11 @@ HOME = "/var/lib/cairn-jepsen"
 DROP_IN = "/etc/systemd/system/cairnd.service.d"
 NO_RULES = "add table inet cairn_jepsen; delete table inet cairn_jepsen"
 PACKAGES = {  # the files, and the commands that install and remove them
-    "apt-get": (("cairn_*.deb", "cairn-server_*.deb"), "apt-get install -y --no-remove", "dpkg -P cairn-server cairn"),
+    "apt-get": (
+        ("cairn_*.deb", "cairn-server_*.deb"),
+        "apt-get install -y --no-remove -o DPkg::Lock::Timeout=600",
+        "dpkg -P cairn-server cairn",
+    ),
     "dnf": (("cairn-*.{machine}.rpm",), "dnf install -y", "! rpm -q cairn || rpm -e cairn"),
 }
 PLAN = f"""This will do the following as root on {{hosts}}, and on no other machine:
@@ -42,6 +47,7 @@ SYSRQ = """sysrq-b resets the machine. Other programs on it lose their unsynced 
     this does not test their write caches; --power-command does"""
 INSPECT = f"""
 for tool in systemctl nft tar; do command -v $tool >/dev/null || echo "it lacks the program $tool"; done
+if systemd-detect-virt -cq; then echo "it is a container, so faults could strike the machine that runs it"; fi
 if [ -e {HOME}/remove ]; then echo "another run uses it or was killed; to clean up: sh {HOME}/remove"; exit; fi
 {{ ls -d /etc/cairn /var/lib/cairn /var/log/cairn /etc/systemd/system/cairnd* {HOME}/* | grep -v lost+found
   command -v cairn; command -v cairnd; id cairn; grep -lx cairnd /proc/*/comm; }} 2>/dev/null | sed 's/^/it has /'"""
@@ -217,7 +223,8 @@ class Host(Node):
             if self.off:
                 self.come_back()
             if self.changed:
-                self.last_line()
+                with contextlib.suppress(OSError, HostError):  # The copy of the log matters less than cleaning up.
+                    self.last_line()
                 self.sh(f"sh {HOME}/remove")
         except HostError as e:
             raise HostError(f"{e}\n{self.host} is not cleaned up; run there as root: sh {HOME}/remove") from e
@@ -334,5 +341,5 @@ class Hosts(Cluster):
     def close(self):
         handle_signals(lambda *_: None)
         self.machines.acquire()  # The current fault ends first, and no other begins.
-        shutil.rmtree(self.folder.disks)
+        shutil.rmtree(self.folder.disks, ignore_errors=True)
         each(Host.close, self.nodes)
