@@ -11,11 +11,15 @@ import time
 import zlib
 from base64 import b64encode
 from pathlib import Path
+from types import SimpleNamespace
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
+import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
+from disks import RottingCluster, rot, wait_logged
 from monitoring import scrape
+from queues import ACCEPT, Member, equal
 
 BUILD = Path(sys.argv[1]).resolve()
 CODECS = ("uncompressed", "gzip", "snappy", "lz4", "zstd")
@@ -141,6 +145,41 @@ def restart_in_each_step(cluster, cairn):
 def restarts():
     with Cluster.started(BUILD, nodes=3, shards=2, config=CONFIG) as cluster:
         every_deletion(cluster, CODECS, restart_in_each_step)
+
+
+def loss():
+    """Corrupt batches of a rewritten partition are given up. Queues count them as lost, but not the erased records."""
+    with RottingCluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        node, cairn, corrupt = cluster.nodes[1], Cairn(cluster), [marker(name) for name in "abc"]
+        cairn.run("topic create jobs -p 1")
+        for keys, value in zip((("kept", "erased"), ("erased", "kept"), ("erased",)), corrupt, strict=True):
+            cairn.run("produce jobs -K =", stdin="".join(f"{key}=job\n" for key in keys))
+            batch = wire.batch(value.encode(), 2)
+            equal(wire.Kafka(node).ask("produce", 9, name="jobs", acks=-1, timeout_ms=60000, records=batch).errors(), [])
+        topic_id = wire.Native(node).ask("describe_topic", name="jobs").all("topic_id")[0]
+        early, late = (SimpleNamespace(node=node, name=name, topic_id=topic_id) for name in ("early", "late"))
+        cairn.run("config set group.early.share.auto.offset.reset=earliest group.late.share.auto.offset.reset=earliest")
+        member = Member(early)
+        member.gets({0: 1}, 1)  # its queue now has all the records
+        member.says(0, ACCEPT)
+        cairn.run("erase key jobs erased")
+        erase_now(cairn)
+        erase_now(cairn)  # the round for the key's hash moves the batches again
+        node.term()
+        for value in corrupt:
+            rot(node, value)
+        node.start()
+        wait_logged(node, "entry_not_repaired")
+        cairn.until("partition recover jobs/0 --accept-data-loss --yes", says="Recovered")
+        cairn.run("produce jobs", stdin="later\n")
+        equal(offsets(cairn, "jobs"), [0, 5, 11])
+        for group, wanted in ((early, [5, 11]), (late, [0, 5, 11])):
+            member = Member(group)
+            for offset in wanted:
+                member.gets({offset: 1}, 1)
+                member.says(offset, ACCEPT)
+            queue = wire.Native(node).ask("describe_queues", group=group.name)
+            equal((group.name, queue.all("start_offset"), queue.all("lost")), (group.name, [12], [6]))
 
 
 def segments(cairn, bucket):
@@ -277,5 +316,5 @@ def commands():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        {"codecs": codecs, "restarts": restarts, "commands": commands}[name]()
+        {"codecs": codecs, "loss": loss, "restarts": restarts, "commands": commands}[name]()
         say("ok " + name)

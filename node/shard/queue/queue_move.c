@@ -58,7 +58,7 @@ static void plan(struct queue_desk *d, enum queue_state state, bool buries)
             break;
         }
         if (!reader.found || reader.aborted) {
-            queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(d->office->partition, offset));
+            queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(&reader, offset));
             continue;
         }
         read_letter(q, i, &reader.record, &letter);
@@ -125,7 +125,7 @@ static bool pack(struct queue_desk *d)
             office_wake_at(d->office, d->office->now_ms + QUEUE_RETRY_MS);
             return false;
         }
-        d->lost += !reader.found;
+        d->lost += !reader.found && queue_missing_state(&reader, offset) == QUEUE_LOST;
         d->packed = offset + 1;
     }
     return true;

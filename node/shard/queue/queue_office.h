@@ -110,7 +110,8 @@ struct queue_reader {
     struct queue_office *office;
     bool whole_batches;   /* read no record of a batch unless all of it can be parsed */
     bool found;           /* the offset has a record */
-    bool aborted;         /* its transaction was aborted */
+    bool given_up;        /* an operator has accepted the loss of the offsets from it to @next */
+    bool aborted;         /* the record's transaction was aborted */
     struct record record; /* valid until the next read of any reader */
     int64_t next;         /* the next offset that may have one */
     const struct entry *entry;
@@ -120,10 +121,8 @@ struct queue_reader {
 };
 /* @offset is below the high watermark. False: not now; the partition will be woken. */
 bool queue_read(struct queue_reader *r, int64_t offset) MUST_USE;
-/* Whether @offset is in a segment whose loss an operator has accepted (I12). */
-bool queue_is_given_up(const struct partition *p, int64_t offset);
-/* For an admitted record that was not found: QUEUE_DONE if its key was erased, else QUEUE_LOST. */
-enum queue_state queue_missing_state(const struct partition *p, int64_t offset);
+/* For an admitted record that @r has just not found: QUEUE_DONE if its key was erased, else QUEUE_LOST. */
+enum queue_state queue_missing_state(const struct queue_reader *r, int64_t offset);
 /* Find the first record that is at most @age_ms old, or the end. False: as above. */
 bool queue_read_age(struct queue_office *o, int64_t age_ms, int64_t *offset) MUST_USE;
 void queue_reads_tidy(struct queue_office *o, bool all);

@@ -2,6 +2,7 @@
  * the disk or the bucket is kept until the step that asked for it runs again. */
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_tiered.h"
 #include "node/shard/queue/queue_office.h"
@@ -255,18 +256,33 @@ static bool open_batch(struct queue_reader *r, int64_t offset)
     return true;
 }
 
-bool queue_is_given_up(const struct partition *p, int64_t offset)
+/* Before this offset, compaction may have removed whole batches. After a recovery, the extract can be ahead. */
+static int64_t compacted_end(const struct partition *p)
 {
-    const struct tier_segment *segment = tier_find(partition_fsm_tier(p->fsm), offset);
-
-    return segment != NULL && segment->lost && partition_is_tiered_at(p, offset);
+    return MAX(partition_fsm_marks(p->fsm)->end, p->index.extract.compacted);
 }
 
-/* Nothing else removes a record after the log start and after what is compacted. */
-enum queue_state queue_missing_state(const struct partition *p, int64_t offset)
+/* Erasure keeps every batch, even an empty one. An accepted loss leaves a gap between two batches, or a placeholder: an
+ * empty batch that no leader has written. */
+static void find_given_up(struct queue_reader *r, int64_t offset)
 {
-    bool is_erased = offset >= partition_fsm_log_start(p->fsm) && offset >= partition_fsm_marks(p->fsm)->end &&
-                     !queue_is_given_up(p, offset);
+    const struct record_batch_header *h = &r->iter.batch;
+    int64_t compacted = compacted_end(r->office->partition);
+
+    if (offset >= h->base_offset) {
+        r->given_up = h->count == 0 && h->leader_epoch < 0;
+    } else if (offset >= compacted) {
+        r->given_up = true;
+        r->next = h->base_offset;
+    } else {
+        r->next = MIN(h->base_offset, compacted);
+    }
+}
+
+enum queue_state queue_missing_state(const struct queue_reader *r, int64_t offset)
+{
+    const struct partition *p = r->office->partition;
+    bool is_erased = offset >= partition_fsm_log_start(p->fsm) && offset >= compacted_end(p) && !r->given_up;
 
     return is_erased && !MUTANT(ERASE_COUNTS_AS_LOST) ? QUEUE_DONE : QUEUE_LOST;
 }
@@ -274,6 +290,7 @@ enum queue_state queue_missing_state(const struct partition *p, int64_t offset)
 bool queue_read(struct queue_reader *r, int64_t offset)
 {
     r->found = false;
+    r->given_up = false;
     r->next = partition_fsm_log_start(r->office->partition->fsm);
     if (offset < r->next) {
         return true;
@@ -293,5 +310,6 @@ bool queue_read(struct queue_reader *r, int64_t offset)
     }
     r->found = r->more && r->record.offset == offset;
     r->next = r->more ? r->record.offset + r->found : record_batch_offset_next(&r->iter.batch);
+    find_given_up(r, offset);
     return true;
 }

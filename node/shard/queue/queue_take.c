@@ -139,7 +139,7 @@ static int choose(struct taking *t, struct queue_change *skipped)
         }
         if (!reader.found || (reader.aborted && t->desk->rules->committed)) {
             queue_change_mark(skipped, item->offset,
-                              reader.found ? QUEUE_DONE : queue_missing_state(t->desk->office->partition, item->offset));
+                              reader.found ? QUEUE_DONE : queue_missing_state(&reader, item->offset));
             passed++;
             continue;
         }

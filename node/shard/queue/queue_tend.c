@@ -193,7 +193,7 @@ void queue_admit(struct queue_desk *d)
         if (reader.found && !(reader.aborted && wants_committed(d))) {
             (q->kind == QUEUE_FAILED ? admit_failure : admit_record)(d, &reader, &change);
             room--;
-        } else if (!reader.found && at >= log_start && queue_is_given_up(d->office->partition, at)) {
+        } else if (reader.given_up) {
             change.command.lost += (uint64_t)(reader.next - at);
         }
     }
