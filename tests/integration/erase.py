@@ -6,6 +6,7 @@ import ctypes
 import hashlib
 import json
 import re
+import subprocess
 import sys
 import time
 import zlib
@@ -195,7 +196,7 @@ def segments(cairn, bucket):
     cairn.run("erase key trimmed c-7", 1, "delete-records")
     cairn.run("topic delete-records trimmed --before-offset 8")
     cairn.run("topic delete deleted")
-    began_ms = cairn.json("erase now")["round_began_ms"]
+    began_ms = cairn.json("erase now")["next_round_ms"]
     cairn.until("erase status", says="deleted: the topic can still be undeleted")
     end = re.search(r"before offset (\d+)", cairn.until("erase status", says="trimmed/0: a segment has both"))[1]
     status = cairn.json("erase status")
@@ -303,9 +304,30 @@ def manual(cairn):
     check(cairn.run("consume orders").count("hers") == 12 and "his" not in cairn.run("consume orders"), "not erased")
 
 
+def repeated_requests(cairn):
+    """An open transaction holds up a round. Further requests wait for it, and get the next one."""
+    cairn.run("topic create held -p 1")
+    native = wire.Native(cairn.cluster.nodes[1])
+    native.begin_transaction("open", "held")
+    cairn.run("erase key held c-1")
+    cairn.run("erase now", says="Began round")
+    cairn.until("erase status", says="a transaction is open")
+    held = cairn.json("erase status")["round"]
+    cairn.run("erase now", says=f"Round {held} is under way")
+    requested_ms = cairn.json("erase status")["now_ms"]
+    waiting = cairn.start("erase now --wait --json", stdout=subprocess.PIPE)
+    wait_until("the request is noted", lambda: cairn.json("erase status")["next_round_ms"] >= requested_ms, LIMIT_S)
+    equal(cairn.json("erase status")["round"], held)
+    native.ask("init_transactions", transactional_id="open", timeout_ms=60000, producer_id=-1, producer_epoch=-1)
+    wait_until("rounds end although requests go on", lambda: cairn.json("erase now")["disks_round"] > held, LIMIT_S)
+    status = json.loads(waiting.communicate(timeout=LIMIT_S)[0])
+    check(status["disks_round"] > held and status["disks_ms"] >= requested_ms, status)
+
+
 def commands():
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         manual(Cairn(cluster))
+        repeated_requests(Cairn(cluster))
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
         bucket.mkdir()

@@ -60,6 +60,12 @@ static void print_place(const char *place, int64_t time_ms)
            time_ms > 0 ? human_utc(time_ms, time) : "");
 }
 
+/* The next round waits for the present one, or for the purge of a topic that can still be undeleted. */
+static bool awaits_round(const Status *s)
+{
+    return s->next_round_ms != 0 && s->next_round_ms <= s->now_ms;
+}
+
 static void print_status(const struct cli *cli, const Status *s)
 {
     char text[HUMAN_SIZE];
@@ -83,7 +89,10 @@ static void print_status(const struct cli *cli, const Status *s)
     }
     if (s->due_ms != 0) {
         printf("Due       %s%s\n", human_utc(s->due_ms, text), s->late ? ", which is missed or at risk" : "");
-        printf("Next      a round begins after %s\n", human_utc(s->next_round_ms, text));
+    }
+    if (s->next_round_ms != 0) {
+        printf("Next      a round %s %s\n", awaits_round(s) ? "is due since" : "begins after",
+               human_utc(s->next_round_ms, text));
     }
     if (s->keys_pending) {
         printf("Keys      some are waiting to be erased\n");
@@ -126,14 +135,16 @@ const struct command command_erase_describe = {
     .run = run_status,
 };
 
-/* @begun is the status just after the round began. A round does not cover a topic that can still be undeleted, so its
- * time counts too. */
+/* @begun is the status just after the request. A round does not cover a topic that can still be undeleted, so its time
+ * counts too. */
 static bool is_complete(const Status *begun, const Status *s)
 {
     bool awaits_bucket = s->has_bucket && s->bucket_wait_ms <= BUCKET_AWAITED_MAX_MS;
+    uint64_t round = begun->round + awaits_round(begun);
+    int64_t time_ms = awaits_round(begun) ? begun->next_round_ms : begun->round_began_ms;
 
-    return s->disks_round >= begun->round && s->disks_ms >= begun->round_began_ms &&
-           (!awaits_bucket || (s->bucket_round >= begun->round && s->bucket_ms >= begun->round_began_ms));
+    return s->disks_round >= round && s->disks_ms >= time_ms &&
+           (!awaits_bucket || (s->bucket_round >= round && s->bucket_ms >= time_ms));
 }
 
 /* Without --timeout, only each response has a time limit. */
@@ -156,7 +167,7 @@ static int await_round(struct cli *cli, const Status *begun)
         }
         if (is_complete(begun, s)) {
             print_status(cli, s);
-            if (s->has_bucket && s->bucket_round < begun->round) {
+            if (s->has_bucket && s->bucket_round < begun->round + awaits_round(begun)) {
                 (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
                               lag_duration(s->bucket_wait_ms, wait));
             }
@@ -188,6 +199,10 @@ static int run_now(struct cli *cli, const struct command *command, int argc, cha
         rv = await_round(cli, begun);
     } else if (rv == EXIT_OK && cli->json) {
         print_status(cli, begun);
+    } else if (rv == EXIT_OK && awaits_round(begun) && begun->next_round_ms > begun->round_began_ms) {
+        printf("Round %" PRIu64 " is under way, and another follows it. To see when that is complete: cairn erase "
+               "describe\n",
+               begun->round);
     } else if (rv == EXIT_OK) {
         printf("Began round %" PRIu64 ". To see when it is complete: cairn erase describe\n", begun->round);
     }
@@ -202,8 +217,8 @@ const struct command command_erase_now = {
                 "  cairn erase now --wait\n",
     .notes = "Every node rewrites all the data that it keeps, which can take hours. The round still waits for open "
              "transactions, min.compaction.lag.ms, delete.retention.ms and backup.retention.ms. --wait waits for the "
-             "disks, and also for the bucket if that keeps old objects for less than an hour. A new round "
-             "replaces one that is still copying records, so do not repeat the command in a loop.",
+             "disks, and also for the bucket if that keeps old objects for less than an hour. If an earlier "
+             "request's round is under way, the new one begins when that is complete on the disks.",
     .args = (const struct arg[]){{"wait", 'w', ARG_FLAG, 0, NULL, "wait until the round is complete"},
                                  ARG_DEFAULT_NO_WAIT(0),
                                  {0}},

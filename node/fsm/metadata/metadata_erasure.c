@@ -110,24 +110,30 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
 
 /* ---- commands ---- */
 
+/* Replicas become clean only for the newest round, so repeated requests would never let one end. Therefore a hurried
+ * round is not replaced. A request waits for it, with a time that is later than the round's beginning. */
 static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
 {
     struct metadata_erasure *e = &m->erasure;
     ErasureRound round = CAIRN__NATIVE__ERASURE_ROUND__INIT;
+    bool waits = e->newest.hurried && e->disks.id < e->newest.id;
 
+    if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
+        e->deadline_since_ms = c->time_ms;
+    }
+    if (c->step == STEP(NOW)) {
+        e->wanted_ms = waits ? MAX(c->time_ms, e->newest.began_ms + 1) : c->time_ms;
+    }
+    if (waits) {
+        return;
+    }
     round.id = index;
     round.began_ms = c->time_ms;
     round.time_ms = metadata_erasure_time_ms(m, c->time_ms);
     round.group_end = m->group_next;
-    if (c->step == STEP(NOW)) {
-        e->wanted_ms = c->time_ms;
-    }
     round.hurried = e->wanted_ms != 0;
     if (round.time_ms >= e->wanted_ms) {
         e->wanted_ms = 0;
-    }
-    if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
-        e->deadline_since_ms = c->time_ms;
     }
     e->n_rounds = MIN(e->n_rounds + 1, ERASURE_ROUNDS_MAX);
     e->newest = e->rounds[e->n_rounds - 1] = round;
@@ -165,7 +171,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
     struct metadata_erasure *e = &m->erasure;
     uint32_t n = 0;
 
-    if ((unsigned)c->step > STEP(BUCKET) || c->time_ms <= 0) {
+    if ((unsigned)c->step > STEP(BUCKET) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
         metadata_refuse(reply, ERR_INVALID, "the step of the erasure is malformed");
     } else if (c->step == STEP(BEGIN) || c->step == STEP(NOW)) {
         begin_round(m, c, index);

@@ -76,10 +76,11 @@ static void begin_round(struct task *t)
     int64_t deadline_ms = erase_deadline_ms(t->service);
     int64_t now_ms = service_wall_ms(t->service);
     bool is_idle = e->disks.id == e->newest.id;
+    bool is_requested = e->wanted_ms > e->newest.began_ms || (deadline_ms == 0 && e->keys_index > e->newest.id);
     bool is_wanted =
         e->wanted_ms != 0 && metadata_erasure_time_ms(service_metadata(t->service), now_ms) >= e->wanted_ms;
     /* A round that began in the future had a wrong clock. */
-    bool is_due = e->deadline_since_ms == 0 || llabs(now_ms - e->newest.began_ms) >= deadline_ms / 2;
+    bool is_due = llabs(now_ms - e->newest.began_ms) >= deadline_ms / 2;
 
     list_for_each (pos, metadata_fsm_restorable_topics(service_metadata(t->service))) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
@@ -89,12 +90,11 @@ static void begin_round(struct task *t)
                             "topic purge\"");
         }
     }
-    if (is_wanted || (is_idle && deadline_ms != 0 && is_due)) {
-        erase_record(t, ERASURE_STEP(BEGIN), 0, 0);
-    } else if (deadline_ms != 0 && e->deadline_since_ms == 0) { /* it must count even if this round never ends */
-        erase_record(t, e->newest.hurried ? ERASURE_STEP(NOW) : ERASURE_STEP(BEGIN), 0, 0);
-    } else if (is_idle && deadline_ms == 0 && e->keys_index > e->newest.id) {
+    bool is_new_deadline = deadline_ms != 0 && e->deadline_since_ms == 0; /* it counts even if this round never ends */
+    if (is_idle && is_requested) {
         erase_record(t, ERASURE_STEP(NOW), 0, 0);
+    } else if (is_new_deadline || (is_idle && (is_wanted || (deadline_ms != 0 && is_due)))) {
+        erase_record(t, ERASURE_STEP(BEGIN), 0, 0);
     }
 }
 

@@ -86,6 +86,9 @@ Cairn__Native__EraseResponse service_erase_status(const struct service *s)
         r.late = r.now_ms + margin_ms > disks_due_ms ||
                  (r.has_bucket && bucket_expected_ms(e, &r) + margin_ms > bucket_due_ms);
     }
+    if (e->wanted_ms != 0) {
+        r.next_round_ms = MIN(e->wanted_ms, r.now_ms);
+    }
     return r;
 }
 

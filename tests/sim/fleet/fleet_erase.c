@@ -507,7 +507,7 @@ static void tick(void *data)
     if (!lanes[2].busy && is_found && client_random(e->net, 2) == 0) {
         fetch(&lanes[2], &t);
     }
-    /* The next round may begin while the files of this one are being replaced. */
+    /* The next round may be requested while the files of this one are being replaced. */
     bool is_due = writes && erasure->clean_round == erasure->newest.id && client_random(e->net, 100) == 0;
     if (!lanes[3].busy && (is_due || erasure->newest.id < e->wanted_after)) {
         begin_round(&lanes[3], m);

@@ -42,7 +42,7 @@ static void a_step_completes_only_clean_rounds_up_to_its_own(void **state)
     uint64_t rounds[ERASURE_ROUNDS_MAX + 1];
 
     for (size_t i = 0; i <= ERASURE_ROUNDS_MAX; i++) {
-        rounds[i] = apply(m, STEP(NOW), 0);
+        rounds[i] = apply(m, STEP(BEGIN), 0);
     }
     assert_int_equal(e->rounds[0].id, rounds[0]);
     assert_int_equal(e->rounds[ERASURE_ROUNDS_MAX - 1].id, rounds[ERASURE_ROUNDS_MAX]);
@@ -74,11 +74,31 @@ static void without_a_deadline_one_more_round_removes_the_hashes(void **state)
     metadata_fsm_free(m);
 }
 
+static void a_request_waits_for_a_hurried_round(void **state)
+{
+    struct metadata_fsm *m = metadata_fsm_new();
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+
+    apply(m, STEP(BEGIN), 0);
+    uint64_t hurried = apply(m, STEP(NOW), 0);
+    apply(m, STEP(NOW), 0);
+    apply(m, STEP(CLEAN), hurried);
+    uint64_t request = apply(m, STEP(NOW), 0);
+    assert_int_equal(e->newest.id, hurried);
+    assert_int_equal(e->wanted_ms, request * 1000);
+    apply(m, STEP(DISKS), hurried);
+    uint64_t next = apply(m, STEP(NOW), 0);
+    assert_int_equal(e->newest.id, next);
+    assert_int_equal(e->wanted_ms, 0);
+    metadata_fsm_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_step_completes_only_clean_rounds_up_to_its_own),
         cmocka_unit_test(without_a_deadline_one_more_round_removes_the_hashes),
+        cmocka_unit_test(a_request_waits_for_a_hurried_round),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
