@@ -215,15 +215,18 @@ def keys(cairn):
         write(cairn, topic, "Zoë", "first")
     cairn.run("produce orders --input json", stdin='{"key_base64": "AP8K", "value": "binary"}')
     cairn.run("topic create dlq.billing -c errors.deadletterqueue.group.enable=true")
+    for group, topic in (("reader", "payments"), ("stranger", "safe")):
+        cairn.run(f"group retries {group} on")
+        cairn.run(f"group reset-offsets {group} -t {topic} --to-earliest --no-dry-run")
     file = Path(cairn.cluster.dir, "keys.txt")
     for saved in ("Zoë\nc-3\nnone".encode(), '\ufeff"Zoë"\r\n\r\n c-3 \r\nnone\r\n'.encode("utf-16-le")):
         file.write_bytes(saved)
         plan = cairn.json("erase key orders,payments --keys-file keys.txt --dry-run")
         check(plan["records"] == {"orders": 2, "payments": 2} and plan["keys_without_records"] == 1, plan)
-    check(
-        {(c["kind"], c["name"]) for c in plan["copies"]} == {("schedule", "timers"), ("dead_letters", "dlq.billing")},
-        plan,
-    )
+    hints = {"timers": "schedule", "dlq.billing": "dead_letters", "dlq.reader": "dead_letters"}
+    equal({c["name"]: c["kind"] for c in plan["copies"]}, hints | {"reader.retry": "retry", "reader.failed": "retry"})
+    equal({c["name"] for c in plan["of_other_groups"]}, {"dlq.stranger", "stranger.retry", "stranger.failed"})
+    check("stranger" not in cairn.run("erase key payments c-1 --dry-run", says="other topics: 3"), "a needless hint")
     file.with_name("odd.txt").write_bytes(b"c-1\n\nZo\xeb\nc-2\xc2\xa0\n")
     cairn.run("topic create gone -p 1")
     cairn.run("topic delete gone")

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/groups/group_topics.h"
 #include "client/cli/output/json.h"
 #include "client/cli/records/range_reader.h"
 #include "client/cli/schedules/key_forms.h"
@@ -367,15 +368,39 @@ static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
     return EXIT_OK;
 }
 
+static bool belongs_to_groups(const Cairn__Native__ErasureItem *copy)
+{
+    return strcmp(copy->kind, "retry") == 0 || strcmp(copy->kind, "dead_letters") == 0;
+}
+
+/* The node names the retry and dead-letter topics of all groups. Those of groups that read other topics go to @others,
+ * because such a group may have read these topics before its present offsets. */
+static void sort_copies(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *copies, json_t *others)
+{
+    json_t *names = json_object();
+
+    for (size_t i = 0; i < r->n_copies; i++) {
+        if (belongs_to_groups(r->copies[i])) {
+            json_object_set_new(names, r->copies[i]->name, json_null());
+        }
+    }
+    group_topics_judge(e->cli, &e->args.topics, names);
+    for (size_t i = 0; i < r->n_copies; i++) {
+        bool is_other = belongs_to_groups(r->copies[i]) && json_is_false(json_object_get(names, r->copies[i]->name));
+        json_array_append_new(is_other ? others : copies, message_json(r->copies[i]));
+    }
+    json_decref(names);
+}
+
 static void report(const struct erasure *e, const Cairn__Native__EraseResponse *r, json_t *document)
 {
     json_t *copies = json_array();
+    json_t *others = json_array();
 
     json_object_set_new(document, "copies", copies);
     json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
-    for (size_t i = 0; i < r->n_copies; i++) {
-        json_array_append_new(copies, message_json(r->copies[i]));
-    }
+    json_object_set_new(document, "of_other_groups", others);
+    sort_copies(e, r, copies, others);
     if (e->cli->json) {
         json_print(json_incref(document));
         return;
@@ -387,12 +412,19 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
                r->deadline_ms != 0 ? "the next round has erased them. To hurry: cairn erase now --wait"
                                    : "a round has erased them, which begins by itself: cairn erase describe");
     }
-    for (size_t i = 0; i < r->n_copies; i++) {
+    for (size_t i = 0; i < json_array_size(copies); i++) {
+        const json_t *copy = json_array_get(copies, i);
         printf("%s  %s: %s\n", i == 0 ? "\nThese may have copies, so erase the keys there too:\n" : "",
-               escaped(r->copies[i]->name), escaped(r->copies[i]->text));
+               escaped(json_string_value(json_object_get(copy, "name"))),
+               escaped(json_string_value(json_object_get(copy, "text"))));
     }
     if (r->copies_omitted > 0) {
         printf("  and %" PRIu32 " more: cairn topic list\n", r->copies_omitted);
+    }
+    if (json_array_size(others) > 0) {
+        printf("\nRetry and dead-letter topics of groups that now read other topics: %zu. They can have copies only if "
+               "a group has read these topics earlier. --json lists them.\n",
+               json_array_size(others));
     }
 }
 

@@ -53,7 +53,7 @@ static bool ends_with(const char *name, const char *suffix)
     return strlen(name) > strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
 }
 
-/* A group may have left a topic long ago, so the topics of all groups count. */
+/* It names the topics of all groups, because only their coordinators know what they read. The command asks them. */
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        struct erase_items *copies)
 {
