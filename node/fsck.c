@@ -7,11 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "node/cluster/log_dirs.h"
 #include "proto/base/text.h"
 #include "raft/env/env_uv.h"
+#include "raft/wal/wal_fresh.h"
 
 #define PATH_BYTES (LOG_DIRS_PATH_SIZE + 16)
 #define LOG_DIRS_FLAG "--log.dirs"
@@ -38,6 +41,10 @@ struct fsck {
     json_t *findings;
     const char *shard_dir;
     json_t *replicas; /* of that shard */
+    struct {
+        dev_t device;
+        struct wal_start_needs needs;
+    } logs[SHARDS_MAX];
 };
 
 static json_t *add_finding(struct fsck *f, enum verdict verdict, const char *file, json_t *text, const char *effect)
@@ -207,6 +214,34 @@ static int open_log(const struct fsck *f, uint32_t shard, const char *dir, struc
     return wal_open(&params, wal, recovery, errmsg);
 }
 
+/* A start writes a new file for each log, so the needs of the logs on one file system add up. */
+static void check_space(struct fsck *f, uint32_t shard, const char *dir, struct wal_start_needs needs)
+{
+    uint64_t bytes = 0;
+    uint64_t inodes = 0;
+    struct statvfs disk;
+    struct stat st;
+
+    if (stat(dir, &st) != 0 || statvfs(dir, &disk) != 0) {
+        add_finding(f, UNUSABLE, f->shard_dir, json_string(strerror(errno)), "The node cannot start. Check the disk.");
+        return;
+    }
+    f->logs[shard].device = st.st_dev;
+    f->logs[shard].needs = needs;
+    for (uint32_t i = 0; i <= shard; i++) {
+        bytes += f->logs[i].device == st.st_dev ? f->logs[i].needs.bytes : 0;
+        inodes += f->logs[i].device == st.st_dev && f->logs[i].needs.inode;
+    }
+    bool lacks_bytes = needs.bytes > 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
+    if (lacks_bytes || (needs.inode && disk.f_files > 0 && disk.f_favail < inodes)) {
+        add_finding(f, UNUSABLE, f->shard_dir,
+                    lacks_bytes ? json_sprintf("a start needs at least %llu KiB of free space", (unsigned long long)bytes >> 10)
+                                : json_string("a start needs a free inode"),
+                    "This is no damage, but the node cannot start. Free some space and inodes on the file system, or "
+                    "enlarge it. Delete none of the node's files.");
+    }
+}
+
 static void check_shard(struct fsck *f, uint32_t shard)
 {
     char dir[PATH_BYTES];
@@ -231,6 +266,7 @@ static void check_shard(struct fsck *f, uint32_t shard)
         add_finding(f, UNUSABLE, f->shard_dir, json_string("the directory cannot be listed"), REPLACE);
     }
     check_uuid(f, shard, &recovery.wal_uuid);
+    check_space(f, shard, dir, wal_start_needs(wal));
     f->replicas = json_array();
     wal_group_each(wal, on_group, f);
     wal_stats(wal, &stats);

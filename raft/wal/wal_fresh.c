@@ -1,5 +1,7 @@
 /* Every recovery ends by writing a fresh file and syncing it. It has a checkpoint and a copy of the entries that may
  * not have been durable. */
+#include "raft/wal/wal_fresh.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -133,7 +135,25 @@ static int open_fresh(struct wal *wal, const char *path, struct wal_file *file)
     return rv;
 }
 
-/* The disk is full: use a ready file as the fresh one, or the one that was prepared as the next. False: there is none. */
+/* A ready file, or the one that was prepared as the next. */
+static bool is_unused(const struct recover *r, size_t i)
+{
+    return r->found[i].ready || (i > r->base && r->found[i].examined && !r->found[i].identity.known);
+}
+
+/* The bytes at the end of the last file that it can give up. */
+static uint64_t rest_bytes(const struct recover *r)
+{
+    const struct found *f = r->n_found > 0 ? &r->found[r->tail] : NULL;
+    uint64_t size;
+
+    if (f == NULL || f->used_bytes == 0 || r->replay.damages > 0 || wal_recover_size(r, "wal", f->sequence, &size) != 0) {
+        return 0;
+    }
+    return size - MIN(size, f->used_bytes);
+}
+
+/* The disk is full: use an unused file as the fresh one. False: there is none. */
 static bool take_ready(struct recover *r, const char *path)
 {
     struct wal *wal = r->wal;
@@ -141,8 +161,7 @@ static bool take_ready(struct recover *r, const char *path)
 
     for (size_t i = 0; i < r->n_found; i++) {
         struct found *f = &r->found[i];
-        bool unused = f->ready || (i > r->base && f->examined && !f->identity.known);
-        if (!unused || f->taken) {
+        if (!is_unused(r, i) || f->taken) {
             continue;
         }
         /* Its old bytes get a sequence above the mark, so the round must begin again. */
@@ -163,17 +182,15 @@ static bool take_ready(struct recover *r, const char *path)
 static bool take_rest(struct recover *r)
 {
     struct wal *wal = r->wal;
-    const struct found *f = r->n_found > 0 ? &r->found[r->tail] : NULL;
-    uint64_t needed = wal_start_bytes(wal) + wal->queue_bytes;
+    uint64_t rest = rest_bytes(r);
     char path[ENV_PATH_MAX];
     struct env_file *file;
-    uint64_t size;
     int rv;
 
-    if (f == NULL || f->used_bytes == 0 || r->replay.damages > 0 || wal_recover_size(r, "wal", f->sequence, &size) != 0 ||
-        size < f->used_bytes + needed) {
+    if (rest < wal_start_bytes(wal) + wal->queue_bytes) {
         return false;
     }
+    const struct found *f = &r->found[r->tail];
     wal_path(wal, "wal", f->sequence, path);
     if (env_file_open(wal->env, path, ENV_OPEN_WRITE, &file) != 0) {
         return false;
@@ -186,7 +203,7 @@ static bool take_rest(struct recover *r)
         wal->stats.bytes_total -= f->file->size - f->used_bytes;
         f->file->size = f->file->end = f->used_bytes;
     }
-    wal->current->size = (size - f->used_bytes - WAL_FILE_SIZE_MIN / 2) / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
+    wal->current->size = (rest - WAL_FILE_SIZE_MIN / 2) / WAL_BLOCK_SIZE * WAL_BLOCK_SIZE;
     return rv == 0;
 }
 
@@ -238,6 +255,38 @@ static int write_fresh(struct recover *r, struct wal_name prev, const char *path
         rv = env_file_sync(wal->env, file->file);
     }
     return rv;
+}
+
+/* It follows the steps of write_fresh(). The copy of the last flush is at most as large as that flush. */
+void wal_fresh_measure(struct recover *r)
+{
+    struct wal *wal = r->wal;
+    uint64_t copy_bytes = r->tail_position > WAL_BLOCK_SIZE ? r->found[r->tail].used_bytes - r->tail_position : 0;
+    uint64_t needed = wal_round_up(wal_start_bytes(wal) + copy_bytes, WAL_BLOCK_SIZE);
+    char path[ENV_PATH_MAX];
+    struct env_file *left;
+    uint64_t own = 0;
+
+    snprintf(path, sizeof(path), "%s/" RECOVERY_NAME, wal->dir);
+    wal->start_needs.inode = env_file_open(wal->env, path, ENV_OPEN_READ, &left) != 0;
+    if (!wal->start_needs.inode) {
+        own = env_file_size(wal->env, left, &own) == 0 ? own : 0;
+        env_file_close(wal->env, left);
+    }
+    for (size_t i = 0; i < r->n_found; i++) {
+        uint64_t size;
+        if (is_unused(r, i) && wal_recover_size(r, r->found[i].ready ? "ready" : "wal", r->found[i].sequence, &size) == 0) {
+            own = MAX(own, size);
+            wal->start_needs.inode = false;
+        }
+    }
+    wal->start_needs.bytes = rest_bytes(r) >= needed ? 0 : needed - MIN(own, needed);
+}
+
+struct wal_start_needs wal_start_needs(const struct wal *wal)
+{
+    assert(wal->params.read_only);
+    return wal->start_needs;
 }
 
 int wal_fresh_begin(struct recover *r, bool is_new)

@@ -9,6 +9,7 @@
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_budget.h"
 #include "raft/wal/wal_format.h"
+#include "raft/wal/wal_fresh.h"
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_pace.h"
@@ -324,6 +325,7 @@ struct wal {
     uint32_t n_ready;
     uint32_t ready_coming; /* files being renamed or filled */
     uint64_t disk_free; /* at the last check */
+    struct wal_start_needs start_needs; /* only if it is read-only */
     uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
     uint64_t announced_bytes; /* its whole write */
     struct wal_usage published; /* its part of the sums in params.budget */

@@ -521,6 +521,9 @@ int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, 
     if (rv == 0 && !is_new) {
         choose_uuid(&r);
     }
+    if (rv == 0 && !writes) {
+        wal_fresh_measure(&r);
+    }
     if (rv == 0 && writes) {
         rv = wal_fresh_begin(&r, is_new);
     }

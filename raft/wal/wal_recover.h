@@ -63,6 +63,7 @@ int wal_saved_check(struct wal_image *image, struct wal_disk_index *out) MUST_US
 
 /* wal_fresh.c */
 int wal_fresh_begin(struct recover *r, bool is_new) MUST_USE;
+void wal_fresh_measure(struct recover *r); /* instead of that, for a read-only log: sets wal->start_needs */
 int wal_fresh_open_files(struct recover *r) MUST_USE; /* open the files that count, for reading */
 void wal_fresh_tidy_up(struct recover *r);
 

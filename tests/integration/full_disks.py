@@ -6,13 +6,15 @@ Each node has a small tmpfs in a mount namespace of this test. Where namespaces 
 import contextlib
 import errno
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
 
 from cluster import Cluster, check, say, wait_until
-from disks import LIMIT_S, Writer
+from disks import LIMIT_S, Writer, fsck
 from run import Environment
 
 DISK = "256m"
@@ -105,6 +107,33 @@ def the_check_names_the_file_system(cluster, cairn):
     check(not any("inodes" in f[2] for f in disk_findings(cairn)), "the finding stays")
 
 
+def fsck_knows_whether_a_node_starts(env, cluster):
+    """The log loses its unused files, and then the unused end of its last file."""
+    node = cluster.nodes[1]
+    for trims in (False, True):
+        node.term()
+        for path in pathlib.Path(node.data_dir).glob("shard-*/*-*.log"):
+            used = len(path.read_bytes().rstrip(b"\0"))
+            if path.name.startswith("ready") or (path.name.startswith("wal") and used == 0):
+                path.unlink()
+            elif path.name.startswith("wal") and trims:
+                os.truncate(path, -(-used // 4096) * 4096)
+        fill(node)
+        findings = fsck(env, node, 3 if trims else 0)["findings"]
+        node.start()
+        if not trims:
+            cluster.wait_formed(3, LIMIT_S)
+    check(node.wait_exit(LIMIT_S) != 0 and "the file system is full" in node.log(), "fsck is wrong: the node starts")
+    fill(node)
+    needed = int(re.fullmatch(r"a start needs at least (\d+) KiB of free space", findings[0]["text"])[1]) << 10
+    os.truncate(stranger(node), os.path.getsize(stranger(node)) - needed)
+    fsck(env, node, 0)
+    node.start()
+    cluster.wait_formed(3, LIMIT_S)
+    os.unlink(stranger(node))
+    wait_until("node 1 has room again", lambda: not is_full(cluster, node), LIMIT_S, 0.1)
+
+
 def by_a_stranger(cluster, cairn, values):
     nodes = list(cluster.nodes.values())
     for n, node in enumerate(nodes, 1):
@@ -160,6 +189,7 @@ def main():
             for topic in ("t", "ballast"):
                 cluster.create_topic(topic, 1)
             cairn.write("t", *values)
+            fsck_knows_whether_a_node_starts(env, cluster)
             the_check_names_the_file_system(cluster, cairn)
             by_a_stranger(cluster, cairn, values)
             by_records(cluster, cairn, values)
