@@ -4,37 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
-#include "node/fsm/age.h"
 #include "node/shard/coordinator/coordinator_replica.h"
+#include "node/shard/coordinator/txn_live.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
-
-#define MARKERS_AGAIN_MS 30000 /* after this time somebody else may write the markers */
-#define SCAN_EVERY_MS 600000   /* for unused ids; more often with a short expiry, ... */
-#define SCAN_CROWDED_MS 5000   /* ... and while ids are evicted */
-#define FORGET_MAX 1000u       /* ids in one sweep */
-#define OFFSETS_LIVE_MS 86400000 /* no request is under way for so long */
-
-/* What a leader remembers of a transactional id, or of a producer's offsets for a consumer group. */
-struct live {
-    uint64_t age;        /* of the newest connection that was heard of */
-    bool busy;           /* a proposal is under way */
-    int64_t seen_number; /* the open transaction that was seen ... */
-    uint64_t seen_ms;    /* ... since then; its timeout begins here */
-    uint64_t writing_ms; /* when the markers were given to somebody; 0: not yet */
-    int64_t marked;      /* the number of the last transaction whose markers are all written */
-    uint64_t used_ms;    /* when its producer was last heard of */
-    /* Reserved parts (node/fsm/txn/README.md) */
-    bool exact;           /* no earlier leader can have added parts that this one does not know */
-    struct txn *unsaved;  /* the open transaction, if it has parts that are stored only as reserved ones */
-    uint64_t decided_ms;  /* when this leader last stored a decision */
-    bool prompt;          /* the next transaction began within TXN_LINGER_MS of that */
-    uint64_t probe_at_ms; /* when to look again for a transaction that is only presumed */
-    UT_hash_handle hh;
-    char key[];
-};
 
 /* A state that is being saved. Not part of the request, because a crash (simulation) frees requests before groups. */
 struct saving {
@@ -43,37 +17,7 @@ struct saving {
     struct list link;
 };
 
-struct txn_coordinator {
-    struct replica *replica;
-    struct live *table;
-    struct list held;      /* struct txn_op: wait for a change of their id */
-    struct list savings;   /* struct saving */
-    uint64_t age_min;      /* older connections were made before this leadership */
-    uint64_t lead_ms;      /* when this leadership began */
-    uint64_t scanned_ms;   /* when the unused ids were last looked at, ... */
-    bool scans_again;      /* ... and that found more than one sweep takes */
-    bool holds_commits;    /* because the shard is paused */
-};
-
-static uint64_t now_ms(const struct txn_coordinator *c)
-{
-    return env_now_ms(c->replica->shard->env);
-}
-
-static const struct txns *txns_of(const struct txn_coordinator *c)
-{
-    return consumer_groups_txns(c->replica->fsm);
-}
-
-static struct live *find_live(const struct txn_coordinator *c, const char *key)
-{
-    struct live *l;
-    HASH_FIND(hh, c->table, key, strlen(key), l);
-    return l;
-}
-
-/* NULL: out of memory. */
-static struct live *live_of(struct txn_coordinator *c, const char *key)
+struct live *txn_live_of(struct txn_coordinator *c, const char *key)
 {
     struct live *l = find_live(c, key);
     size_t size = strlen(key) + 1;
@@ -114,23 +58,7 @@ static void forget_unknown(struct txn_coordinator *c, const char *id)
     }
 }
 
-/* A transaction is over when its markers are written. Storing that would cost the next one a round of syncs, so its
- * first change does it, or the next sweep. If this leader dies before, the next one sends the markers again. */
-static bool is_marked(const struct txn_coordinator *c, const struct txn *txn)
-{
-    const struct live *l = txn != NULL && txn_is_decided(txn) ? find_live(c, txn->id) : NULL;
-    return l != NULL && l->marked == txn->number;
-}
-
-/* Whether an earlier leader may have used the reserved parts without this one's knowledge. */
-static bool is_inherited(const struct txn_coordinator *c, const struct txn *txn)
-{
-    const struct live *l = txn_has_reserved(txn) ? find_live(c, txn->id) : NULL;
-    return txn_has_reserved(txn) && (l == NULL || !l->exact) && !MUTANT(RESERVED_FORGOTTEN);
-}
-
-/* The state when the markers of @stored are written, if it has any. */
-static struct txn state_after(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
+struct txn txn_state_after(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
 {
     const struct live *l = find_live(c, stored->id);
 
@@ -143,7 +71,7 @@ static struct txn state_after(const struct txn_coordinator *c, const struct txn 
 
 struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
 {
-    return txn_is_decided(stored) && !is_marked(c, stored) ? *stored : state_after(c, stored, presumes);
+    return txn_is_decided(stored) && !is_marked(c, stored) ? *stored : txn_state_after(c, stored, presumes);
 }
 
 /* Whether @r may go on with the next transaction while the markers of @stored are being written. Only an end that
@@ -164,7 +92,7 @@ static struct txn state_for(const struct txn_coordinator *c, const struct txn *s
         return *stored;
     }
     if (r->verb == TXN_COMPLETED || overtakes_markers(c, stored, r)) {
-        return state_after(c, stored, false);
+        return txn_state_after(c, stored, false);
     }
     return txn_coordinator_state(c, stored, may_change);
 }
@@ -197,7 +125,7 @@ bool txn_coordinator_admits(struct txn_coordinator *c, const char *group, int64_
     char key[CONSUMER_NAME_MAX + 32];
     struct live *l;
     offsets_key(key, group, producer_id);
-    l = live_of(c, key);
+    l = txn_live_of(c, key);
     return l != NULL && (is_newest(c, l, age) || MUTANT(OLD_OFFSETS_HEARD));
 }
 
@@ -206,7 +134,7 @@ void txn_coordinator_renew(struct txn_coordinator *c, const char *group, int64_t
     char key[CONSUMER_NAME_MAX + 32];
     struct live *l;
     offsets_key(key, group, producer_id);
-    l = live_of(c, key);
+    l = txn_live_of(c, key);
     if (l != NULL) {
         l->age = shards_next_age(c->replica->shard->set);
         l->used_ms = now_ms(c);
@@ -272,7 +200,7 @@ static void hold(struct txn_coordinator *c, struct txn_op *op)
 /* The markers of a decided transaction are to be written now. */
 static int give_markers(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn)
 {
-    struct live *l = live_of(c, txn->id);
+    struct live *l = txn_live_of(c, txn->id);
     assert(txn_is_decided(txn));
     op->txn = l == NULL ? NULL : txn_copy(txn);
     if (op->txn == NULL) {
@@ -389,7 +317,7 @@ static int keep_unsaved(struct txn_coordinator *c, struct live *l, const struct 
 /* True: @op waits, for its own change or for another one. False: op->error is its answer. */
 static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn, struct txn_verdict *v)
 {
-    struct live *l = live_of(c, op->request.id);
+    struct live *l = txn_live_of(c, op->request.id);
     /* It adds reserved parts, or shows that a presumed transaction has begun. */
     bool uses_reserved =
         txn != NULL && v->error == 0 && !txn_is_decided(txn) && txn_reserves(txn, &op->request) &&
@@ -468,7 +396,7 @@ static void act(struct txn_coordinator *c, struct txn_op *op, const struct list 
 static void note_marked(struct txn_coordinator *c, struct txn_op *op)
 {
     const struct txn *txn = txns_find(txns_of(c), op->request.id);
-    struct live *l = txn != NULL && txn->number == op->request.number ? live_of(c, txn->id) : NULL;
+    struct live *l = txn != NULL && txn->number == op->request.number ? txn_live_of(c, txn->id) : NULL;
 
     if (l != NULL) {
         l->marked = txn->number;
@@ -540,35 +468,7 @@ void txn_coordinator_wake(struct txn_coordinator *c)
     }
 }
 
-/* ---- what is due ------------------------------------------------------------------------------------------------- */
-
-static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struct txn *txn)
-{
-    if (l->seen_ms == 0 || l->seen_number != txn->number) {
-        l->seen_number = txn->number;
-        l->seen_ms = now_ms(c);
-    }
-    return now_ms(c) - l->seen_ms > (uint64_t)txn->timeout_ms;
-}
-
-static bool is_due(struct txn_coordinator *c, const struct txn *txn)
-{
-    struct live *l = live_of(c, txn->id);
-
-    if (l == NULL || l->busy) {
-        return false;
-    }
-    if (txn->state == TXN_ONGOING) {
-        return has_timed_out(c, l, txn);
-    }
-    if (!is_marked(c, txn) && l->writing_ms != 0 && now_ms(c) - l->writing_ms < MARKERS_AGAIN_MS) {
-        return false;
-    }
-    l->writing_ms = now_ms(c);
-    return true;
-}
-
-static void end_holds(struct txn_coordinator *c)
+void txn_coordinator_end_holds(struct txn_coordinator *c)
 {
     struct list held;
     struct list *pos;
@@ -577,174 +477,6 @@ static void end_holds(struct txn_coordinator *c)
     while ((pos = list_pop_front(&held)) != NULL) {
         hold(c, list_entry(pos, struct txn_op, link));
     }
-}
-
-static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int64_t early_ms)
-{
-    sweep->txns[sweep->n] = txn_copy(txn);
-    if (sweep->txns[sweep->n] == NULL) {
-        sweep->error = ERR_NOMEM;
-        return;
-    }
-    sweep->txns[sweep->n]->early_ms = early_ms;
-    sweep->txns[sweep->n++]->marked = marked;
-}
-
-/* Only the parts can tell whether a presumed transaction has begun, and an abort would fence an idle producer. They are
- * asked again at doubling intervals, because an answer of the last leader may still be on its way to them. */
-static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
-{
-    struct live *l = find_live(c, stored->id);
-    struct txn most = state_after(c, stored, true);
-
-    most.presumed =
-        consumer_groups_time(c->replica->fsm) - stored->changed_ms <= MAX(sweep->expiry_ms, most.timeout_ms);
-    if (l->busy || (most.presumed && (now_ms(c) < l->probe_at_ms || MUTANT(RESERVED_NOT_PROBED)))) {
-        return;
-    }
-    l->probe_at_ms = now_ms(c) + (now_ms(c) - c->lead_ms);
-    add(sweep, &most, false, 0);
-}
-
-static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
-{
-    const struct live *l = find_live(c, stored->id);
-    struct txn txn = txn_coordinator_state(c, stored, false);
-    bool marked = is_marked(c, stored) && l->unsaved == NULL;
-
-    if (marked && is_inherited(c, stored) && txn.state != TXN_ONGOING) {
-        add_presumed(c, sweep, stored);
-    } else if (marked && !is_inherited(c, stored)) {
-        if (is_due(c, stored)) {
-            add(sweep, stored, true, 0);
-        }
-    } else if (is_due(c, &txn)) {
-        add(sweep, &txn, false, 0);
-    }
-}
-
-/* For how long the id has certainly not been used. The replicated age also covers earlier leaderships, but one of its
- * steps may be a jump of the clock. */
-static int64_t unused_ms(const struct txn_coordinator *c, const struct txn *txn)
-{
-    const struct live *l = find_live(c, txn->id);
-    uint64_t since_ms = MAX(c->lead_ms, l != NULL ? l->used_ms : 0);
-    int64_t age_ms = consumer_groups_time(c->replica->fsm) - txn->changed_ms;
-
-    return MAX((int64_t)(now_ms(c) - since_ms), age_ms - (MUTANT(TXN_ID_FORGOTTEN_EARLY) ? 0 : AGE_STEP_MAX_MS));
-}
-
-struct unused {
-    const struct txn *txn;
-    int64_t ms;
-    int rank; /* 0: it has expired; 1: it had at most one transaction; 2: its producer is more likely to return */
-};
-
-static int by_rank_and_age(const void *a, const void *b)
-{
-    const struct unused *x = a;
-    const struct unused *y = b;
-
-    if (x->rank != y->rank) {
-        return x->rank - y->rank;
-    }
-    if (x->ms != y->ms) {
-        return x->ms > y->ms ? -1 : 1;
-    }
-    return (x->txn->producer_id > y->txn->producer_id) - (x->txn->producer_id < y->txn->producer_id);
-}
-
-/* Add the ids that have expired. While the table is nearly full, add the oldest finished ones too. */
-static void add_unused(struct txn_coordinator *c, struct txn_sweep *sweep, bool crowded)
-{
-    struct unused *all = malloc((txns_count(txns_of(c)) + 1) * sizeof *all);
-    uint32_t n = 0;
-
-    if (all == NULL) {
-        sweep->error = ERR_NOMEM;
-        return;
-    }
-    for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
-        int64_t ms = txn->state == TXN_ONGOING || txn_is_decided(txn) ? 0 : unused_ms(c, txn);
-        if (ms > sweep->expiry_ms) {
-            all[n++] = (struct unused){txn, ms, 0};
-        } else if (crowded && ms > sweep->evict_after_ms) {
-            all[n++] = (struct unused){txn, ms, txn->number <= 1 ? 1 : 2};
-        }
-    }
-    qsort(all, n, sizeof *all, by_rank_and_age);
-    for (uint32_t i = 0; i < MIN(n, FORGET_MAX); i++) {
-        add(sweep, all[i].txn, false, all[i].rank == 0 ? 0 : sweep->expiry_ms - all[i].ms + 1);
-    }
-    if (n > 0 && all[MIN(n, FORGET_MAX) - 1].rank != 0) {
-        log_event(c->replica->shard->env->logger, LOG_WARN, "transactional_ids_evicted",
-                  "group=%llu ids=%u text=\"the coordinator is nearly full: lower transactional.id.expiration.ms\"",
-                  (unsigned long long)c->replica->id, MIN(n, FORGET_MAX));
-    }
-    c->scans_again = n > FORGET_MAX;
-    free(all);
-}
-
-static void forget_old_offsets_keys(struct txn_coordinator *c)
-{
-    struct live *l;
-    struct live *next;
-
-    HASH_ITER (hh, c->table, l, next) {
-        if (l->key[0] == '\n' && now_ms(c) - l->used_ms > OFFSETS_LIVE_MS) {
-            HASH_DEL(c->table, l);
-            free(l);
-        }
-    }
-}
-
-static void add_due(struct txn_coordinator *c, struct txn_sweep *sweep)
-{
-    const struct txns *txns = txns_of(c);
-    bool crowded = sweep->evict_after_ms != 0 && txns_count(txns) >= TXNS_EVICT_FROM;
-    uint64_t pause_ms = MIN((uint64_t)sweep->expiry_ms / 16, crowded ? SCAN_CROWDED_MS : SCAN_EVERY_MS);
-
-    for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
-        add_if_due(c, sweep, txn);
-    }
-    if (c->scans_again || now_ms(c) - c->scanned_ms >= pause_ms) {
-        c->scanned_ms = now_ms(c);
-        add_unused(c, sweep, crowded);
-        forget_old_offsets_keys(c);
-    }
-}
-
-void txn_sweep_run(struct shard *shard, struct shard_op *op)
-{
-    struct txn_sweep *sweep = container_of(op, struct txn_sweep, op);
-    struct coordinator_replica *r = coordinator_replica_find(shard, sweep->group);
-    struct txn_coordinator *c;
-
-    sweep->txns = NULL;
-    sweep->n = 0;
-    sweep->age_min = 0;
-    sweep->error = coordinator_replica_check(r);
-    if (sweep->error != 0) {
-        shard_op_complete(op);
-        return;
-    }
-    c = coordinator_replica_txns(r);
-    sweep->term = c->replica->term;
-    sweep->age_min = c->age_min;
-    end_holds(c);
-    size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : txns_open(txns_of(c)) + FORGET_MAX;
-    sweep->txns = malloc(n_max * sizeof *sweep->txns);
-    if (sweep->txns == NULL) {
-        sweep->error = ERR_NOMEM;
-    } else if (!sweep->all) {
-        add_due(c, sweep);
-    } else {
-        for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
-            struct txn present = txn_coordinator_state(c, txn, false);
-            add(sweep, &present, false, 0);
-        }
-    }
-    shard_op_complete(op);
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */

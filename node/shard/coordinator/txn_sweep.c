@@ -1,0 +1,207 @@
+/* Finds what is due on a coordinator of transactions: timeouts, missing markers, and ids to forget. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/fsm/age.h"
+#include "node/shard/coordinator/txn_live.h"
+#include "proto/base/mutant.h"
+
+#define MARKERS_AGAIN_MS 30000 /* after this time somebody else may write the markers */
+#define SCAN_EVERY_MS 600000   /* for unused ids; more often with a short expiry, ... */
+#define SCAN_CROWDED_MS 5000   /* ... and while ids are evicted */
+#define FORGET_MAX 1000u       /* ids in one sweep */
+#define OFFSETS_LIVE_MS 86400000 /* no request is under way for so long */
+
+static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struct txn *txn)
+{
+    if (l->seen_ms == 0 || l->seen_number != txn->number) {
+        l->seen_number = txn->number;
+        l->seen_ms = now_ms(c);
+    }
+    return now_ms(c) - l->seen_ms > (uint64_t)txn->timeout_ms;
+}
+
+static bool is_due(struct txn_coordinator *c, const struct txn *txn)
+{
+    struct live *l = txn_live_of(c, txn->id);
+
+    if (l == NULL || l->busy) {
+        return false;
+    }
+    if (txn->state == TXN_ONGOING) {
+        return has_timed_out(c, l, txn);
+    }
+    if (!is_marked(c, txn) && l->writing_ms != 0 && now_ms(c) - l->writing_ms < MARKERS_AGAIN_MS) {
+        return false;
+    }
+    l->writing_ms = now_ms(c);
+    return true;
+}
+
+static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int64_t early_ms)
+{
+    sweep->txns[sweep->n] = txn_copy(txn);
+    if (sweep->txns[sweep->n] == NULL) {
+        sweep->error = ERR_NOMEM;
+        return;
+    }
+    sweep->txns[sweep->n]->early_ms = early_ms;
+    sweep->txns[sweep->n++]->marked = marked;
+}
+
+/* Only the parts can tell whether a presumed transaction has begun, and an abort would fence an idle producer. They are
+ * asked again at doubling intervals, because an answer of the last leader may still be on its way to them. */
+static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
+{
+    struct live *l = find_live(c, stored->id);
+    struct txn most = txn_state_after(c, stored, true);
+
+    most.presumed =
+        consumer_groups_time(c->replica->fsm) - stored->changed_ms <= MAX(sweep->expiry_ms, most.timeout_ms);
+    if (l->busy || (most.presumed && (now_ms(c) < l->probe_at_ms || MUTANT(RESERVED_NOT_PROBED)))) {
+        return;
+    }
+    l->probe_at_ms = now_ms(c) + (now_ms(c) - c->lead_ms);
+    add(sweep, &most, false, 0);
+}
+
+static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
+{
+    const struct live *l = find_live(c, stored->id);
+    struct txn txn = txn_coordinator_state(c, stored, false);
+    bool marked = is_marked(c, stored) && l->unsaved == NULL;
+
+    if (marked && is_inherited(c, stored) && txn.state != TXN_ONGOING) {
+        add_presumed(c, sweep, stored);
+    } else if (marked && !is_inherited(c, stored)) {
+        if (is_due(c, stored)) {
+            add(sweep, stored, true, 0);
+        }
+    } else if (is_due(c, &txn)) {
+        add(sweep, &txn, false, 0);
+    }
+}
+
+/* For how long the id has certainly not been used. The replicated age also covers earlier leaderships, but one of its
+ * steps may be a jump of the clock. */
+static int64_t unused_ms(const struct txn_coordinator *c, const struct txn *txn)
+{
+    const struct live *l = find_live(c, txn->id);
+    uint64_t since_ms = MAX(c->lead_ms, l != NULL ? l->used_ms : 0);
+    int64_t age_ms = consumer_groups_time(c->replica->fsm) - txn->changed_ms;
+
+    return MAX((int64_t)(now_ms(c) - since_ms), age_ms - (MUTANT(TXN_ID_FORGOTTEN_EARLY) ? 0 : AGE_STEP_MAX_MS));
+}
+
+struct unused {
+    const struct txn *txn;
+    int64_t ms;
+    int rank; /* 0: it has expired; 1: it had at most one transaction; 2: its producer is more likely to return */
+};
+
+static int by_rank_and_age(const void *a, const void *b)
+{
+    const struct unused *x = a;
+    const struct unused *y = b;
+
+    if (x->rank != y->rank) {
+        return x->rank - y->rank;
+    }
+    if (x->ms != y->ms) {
+        return x->ms > y->ms ? -1 : 1;
+    }
+    return (x->txn->producer_id > y->txn->producer_id) - (x->txn->producer_id < y->txn->producer_id);
+}
+
+/* Add the ids that have expired. While the table is nearly full, add the oldest finished ones too. */
+static void add_unused(struct txn_coordinator *c, struct txn_sweep *sweep, bool crowded)
+{
+    struct unused *all = malloc((txns_count(txns_of(c)) + 1) * sizeof *all);
+    uint32_t n = 0;
+
+    if (all == NULL) {
+        sweep->error = ERR_NOMEM;
+        return;
+    }
+    for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
+        int64_t ms = txn->state == TXN_ONGOING || txn_is_decided(txn) ? 0 : unused_ms(c, txn);
+        if (ms > sweep->expiry_ms) {
+            all[n++] = (struct unused){txn, ms, 0};
+        } else if (crowded && ms > sweep->evict_after_ms) {
+            all[n++] = (struct unused){txn, ms, txn->number <= 1 ? 1 : 2};
+        }
+    }
+    qsort(all, n, sizeof *all, by_rank_and_age);
+    for (uint32_t i = 0; i < MIN(n, FORGET_MAX); i++) {
+        add(sweep, all[i].txn, false, all[i].rank == 0 ? 0 : sweep->expiry_ms - all[i].ms + 1);
+    }
+    if (n > 0 && all[MIN(n, FORGET_MAX) - 1].rank != 0) {
+        log_event(c->replica->shard->env->logger, LOG_WARN, "transactional_ids_evicted",
+                  "group=%llu ids=%u text=\"the coordinator is nearly full: lower transactional.id.expiration.ms\"",
+                  (unsigned long long)c->replica->id, MIN(n, FORGET_MAX));
+    }
+    c->scans_again = n > FORGET_MAX;
+    free(all);
+}
+
+static void forget_old_offsets_keys(struct txn_coordinator *c)
+{
+    struct live *l;
+    struct live *next;
+
+    HASH_ITER (hh, c->table, l, next) {
+        if (l->key[0] == '\n' && now_ms(c) - l->used_ms > OFFSETS_LIVE_MS) {
+            HASH_DEL(c->table, l);
+            free(l);
+        }
+    }
+}
+
+static void add_due(struct txn_coordinator *c, struct txn_sweep *sweep)
+{
+    const struct txns *txns = txns_of(c);
+    bool crowded = sweep->evict_after_ms != 0 && txns_count(txns) >= TXNS_EVICT_FROM;
+    uint64_t pause_ms = MIN((uint64_t)sweep->expiry_ms / 16, crowded ? SCAN_CROWDED_MS : SCAN_EVERY_MS);
+
+    for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
+        add_if_due(c, sweep, txn);
+    }
+    if (c->scans_again || now_ms(c) - c->scanned_ms >= pause_ms) {
+        c->scanned_ms = now_ms(c);
+        add_unused(c, sweep, crowded);
+        forget_old_offsets_keys(c);
+    }
+}
+
+void txn_sweep_run(struct shard *shard, struct shard_op *op)
+{
+    struct txn_sweep *sweep = container_of(op, struct txn_sweep, op);
+    struct coordinator_replica *r = coordinator_replica_find(shard, sweep->group);
+    struct txn_coordinator *c;
+
+    sweep->txns = NULL;
+    sweep->n = 0;
+    sweep->age_min = 0;
+    sweep->error = coordinator_replica_check(r);
+    if (sweep->error != 0) {
+        shard_op_complete(op);
+        return;
+    }
+    c = coordinator_replica_txns(r);
+    sweep->term = c->replica->term;
+    sweep->age_min = c->age_min;
+    txn_coordinator_end_holds(c);
+    size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : txns_open(txns_of(c)) + FORGET_MAX;
+    sweep->txns = malloc(n_max * sizeof *sweep->txns);
+    if (sweep->txns == NULL) {
+        sweep->error = ERR_NOMEM;
+    } else if (!sweep->all) {
+        add_due(c, sweep);
+    } else {
+        for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
+            struct txn present = txn_coordinator_state(c, txn, false);
+            add(sweep, &present, false, 0);
+        }
+    }
+    shard_op_complete(op);
+}
