@@ -554,6 +554,9 @@ def limited_user(build):
         wait_until("only the whole lag is shown", lambda: lags() == {"both": None, "one": 2}, LIMIT_S, 0.5)
         shown = smith.run("group lag both", "low", says="may not describe")
         check("Status: unknown.\nat least 0 records" in shown, shown)
+        for verb in ("lag", "describe"):
+            documents = [json.loads(smith.run(f"group {verb} {group} --json", "low")) for group in ("both", "one")]
+            check([document["topics_hidden"] for document in documents] == [True, False], documents)
         lines = ("group delete-offsets one -t seen", "topic delete seen")
         for line in lines:
             smith.run(line + " --dry-run", "low", 1, "may not delete")
