@@ -137,6 +137,20 @@ class Node:
                                             cwd=self.cluster.dir, env=env, process_group=0)
         self.stopped = self.joined = False
 
+    def run(self, status, *flags):
+        """Runs a cairnd that must end by itself, with @flags instead of the node's own. Returns the CompletedProcess."""
+        names = [flag.partition("=")[0] for flag in flags]
+        return _run([word for word in self.command() if word.partition("=")[0] not in names] + list(flags), status)
+
+    def fsck(self, status):
+        """Returns the report, or the error if there is none."""
+        done = _run([self.cluster.cairnd, "fsck", self.data_dir, "--json"], status)
+        return json.loads(done.stdout) if done.stdout else done.stderr
+
+    def is_full(self):
+        self.cluster.check_running()
+        return any(s["log_bytes"] > s["log_bytes_max"] for s in self.cluster.status(self)["shards"])
+
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
@@ -192,6 +206,12 @@ class Node:
 
     def descriptors(self):
         return len(os.listdir("/proc/%d/fd" % self.process.pid))
+
+
+def _run(words, status):
+    done = subprocess.run(words, capture_output=True, text=True, timeout=200 * SCALE)
+    check(done.returncode == status, str(done))
+    return done
 
 
 def _state(pid):

@@ -1,6 +1,5 @@
 """Disks that rot, and nodes that are lost for good."""
 import glob
-import json
 import os
 import shutil
 import struct
@@ -225,19 +224,12 @@ def leader_damaged(env):
         cairn.run("--timeout 60s partition recover t/0 --accept-data-loss --yes", 0, "Recovered t/0")
         cairn.expect("t", "value-0")
 
-
-def fsck(env, node, status):
-    done = subprocess.run([env.cairnd, "fsck", node.data_dir, "--json"], capture_output=True, text=True)
-    check(done.returncode == status, "fsck ended with %d: %s%s" % (done.returncode, done.stdout, done.stderr))
-    return json.loads(done.stdout) if done.stdout else done.stderr
-
-
 def try_fsck(env, node):
     """Each kind of damage is named, and nothing is written."""
     def files():
         return {p: os.stat(p).st_mtime_ns for p in glob.glob(node.data_dir + "/**", recursive=True)}
     before = files()
-    (shard,) = fsck(env, node, 0)["shards"]
+    (shard,) = node.fsck(0)["shards"]
     check(sorted(r["kind"] for r in shard["replicas"]) == ["metadata", "partition"] and files() == before, str(shard))
     ((log, at),) = places(node, "value-1")
     flush = at // 4096 * 4096
@@ -252,7 +244,7 @@ def try_fsck(env, node):
                                 ([(log, flush), (log, flush + 100)], 1, "All replicas")):
         for spot in spots:
             flip(*spot)
-        findings = str(fsck(env, node, status)["findings"])
+        findings = str(node.fsck(status)["findings"])
         check(says in findings, "fsck does not say '%s': %s" % (says, findings))
         for spot in spots:
             flip(*spot)
@@ -268,7 +260,7 @@ def rot_everywhere(env):
         for value in values:
             cairn.write("t", value)
             wait_until("all have it", lambda: all(list(places(node, value)) for node in nodes), LIMIT_S)
-        check("is running" in fsck(env, nodes[0], 2), "fsck leaves a running node alone")
+        check("is running" in nodes[0].fsck(2), "fsck leaves a running node alone")
         witness = os.path.join(nodes[0].data_dir, "shard-0", "witness")
         wait_until("there is a witness", lambda: os.path.exists(witness) and os.path.getsize(witness) > 0, LIMIT_S)
         cluster.power_cut()
@@ -285,7 +277,7 @@ def rot_everywhere(env):
         cairn.run("cluster status", 0, "SCRUBBED")
         cluster.power_cut()
         for node in nodes:
-            check("replica_replaced" not in node.log() and fsck(env, node, 0)["verdict"] == "whole", "repair in place")
+            check("replica_replaced" not in node.log() and node.fsck(0)["verdict"] == "whole", "repair in place")
 
 
 def lost_disks(env):

@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 from cluster import Cluster, check, say, wait_until
-from disks import LIMIT_S, Writer, fsck
+from disks import LIMIT_S, Writer
 from run import Environment
 
 DISK = "256m"
@@ -35,11 +35,6 @@ def fill(node):
                 f.write(bytes(1 << 20))
         except OSError as e:
             check(e.errno == errno.ENOSPC, str(e))
-
-
-def is_full(cluster, node):
-    cluster.check_running()
-    return any(s["log_bytes"] > s["log_bytes_max"] for s in cluster.status(node)["shards"])
 
 
 def restart(cluster, nodes):
@@ -88,7 +83,7 @@ def the_check_names_the_file_system(cluster, cairn):
     expect_finding(cairn, "error", "disk_full", "is full")
     expect_cause_first(cluster, cairn, lambda: fill(node), "is full")
     os.unlink(stranger(node))
-    wait_until("node 1 has room again", lambda: not is_full(cluster, node), LIMIT_S, 0.1)
+    wait_until("node 1 has room again", lambda: not node.is_full(), LIMIT_S, 0.1)
 
     os.mkdir(stranger(node))
     for n in range(INODES - 100):
@@ -103,11 +98,11 @@ def the_check_names_the_file_system(cluster, cairn):
     os.rmdir(os.path.join(stranger(node), "0"))
     expect_finding(cairn, "error", "disk_full", "has no free inodes")
     shutil.rmtree(stranger(node))
-    wait_until("node 1 has room again", lambda: not is_full(cluster, node), LIMIT_S, 0.1)
+    wait_until("node 1 has room again", lambda: not node.is_full(), LIMIT_S, 0.1)
     check(not any("inodes" in f[2] for f in disk_findings(cairn)), "the finding stays")
 
 
-def fsck_knows_whether_a_node_starts(env, cluster):
+def fsck_knows_whether_a_node_starts(cluster):
     """The log loses its unused files, and then the unused end of its last file."""
     node = cluster.nodes[1]
     for trims in (False, True):
@@ -119,7 +114,7 @@ def fsck_knows_whether_a_node_starts(env, cluster):
             elif path.name.startswith("wal") and trims:
                 os.truncate(path, -(-used // 4096) * 4096)
         fill(node)
-        findings = fsck(env, node, 3 if trims else 0)["findings"]
+        findings = node.fsck(3 if trims else 0)["findings"]
         node.start()
         if not trims:
             cluster.wait_formed(3, LIMIT_S)
@@ -127,18 +122,18 @@ def fsck_knows_whether_a_node_starts(env, cluster):
     fill(node)
     needed = int(re.fullmatch(r"a start needs at least (\d+) KiB of free space", findings[0]["text"])[1]) << 10
     os.truncate(stranger(node), os.path.getsize(stranger(node)) - needed)
-    fsck(env, node, 0)
+    node.fsck(0)
     node.start()
     cluster.wait_formed(3, LIMIT_S)
     os.unlink(stranger(node))
-    wait_until("node 1 has room again", lambda: not is_full(cluster, node), LIMIT_S, 0.1)
+    wait_until("node 1 has room again", lambda: not node.is_full(), LIMIT_S, 0.1)
 
 
 def by_a_stranger(cluster, cairn, values):
     nodes = list(cluster.nodes.values())
     for n, node in enumerate(nodes, 1):
         fill(node)
-        wait_until("node %d is full" % n, lambda: is_full(cluster, node), LIMIT_S, 0.1)
+        wait_until("node %d is full" % n, node.is_full, LIMIT_S, 0.1)
         for _ in range(RESTARTS if n == 1 else 1):
             restart(cluster, nodes[:n])
         if n == 1:
@@ -189,7 +184,7 @@ def main():
             for topic in ("t", "ballast"):
                 cluster.create_topic(topic, 1)
             cairn.write("t", *values)
-            fsck_knows_whether_a_node_starts(env, cluster)
+            fsck_knows_whether_a_node_starts(cluster)
             the_check_names_the_file_system(cluster, cairn)
             by_a_stranger(cluster, cairn, values)
             by_records(cluster, cairn, values)

@@ -31,10 +31,6 @@ def has_stored(node, offset):
     return False
 
 
-def is_full(cluster, node):
-    return any(s["log_bytes"] > s["log_bytes_max"] for s in cluster.status(node)["shards"])
-
-
 def read_offsets(cairn):
     """All records of the topic. They must be the written ones, without a gap."""
     values = cairn.run(f"--timeout {LIMIT_S}s consume -t t -p 0").split()
@@ -51,7 +47,7 @@ def fill_node_1(env, cluster, end):
     cluster.create_topic("t", 1)
     cairn = Writer(env, cluster)
     write(cairn, 0, end)
-    wait_until("node 1 is full", lambda: is_full(cluster, cluster.nodes[1]), LIMIT_S, 0.1)
+    wait_until("node 1 is full", cluster.nodes[1].is_full, LIMIT_S, 0.1)
     return cairn
 
 
@@ -63,7 +59,7 @@ def full_follower_frees(env):
         cairn = fill_node_1(env, cluster, end)
         check(not has_stored(one, end - 1), "node 1 had room for all records")
         cairn.run("topic alter t --config retention.bytes=22000000 --yes")
-        wait_until("node 1 catches up", lambda: has_stored(one, end - 1) and not is_full(cluster, one), LIMIT_S, 0.2)
+        wait_until("node 1 catches up", lambda: has_stored(one, end - 1) and not one.is_full(), LIMIT_S, 0.2)
         check("snapshot_installed" not in one.log(), "a snapshot has replaced the log of node 1")
         two.kill()
         write(cairn, end, end + 1)
@@ -107,7 +103,7 @@ def all_logs_beyond_limit(env):
         done = subprocess.run(words, input="x\n", capture_output=True, text=True, check=False)
         check(done.returncode != 0, "a full cluster takes records")
         cairn.run("topic alter t --config retention.bytes=15000000 --yes")
-        wait_until("all have room", lambda: not any(is_full(cluster, n) for n in cluster.nodes.values()), LIMIT_S, 0.2)
+        wait_until("all have room", lambda: not any(n.is_full() for n in cluster.nodes.values()), LIMIT_S, 0.2)
         write(cairn, end, end + 1)
         check(end in read_offsets(cairn), "the new record is missing")
 
@@ -132,7 +128,7 @@ def full_with_node_down(env):
         wait_until("the leader refuses records", is_refused, LIMIT_S, 0.1)
         wait_until("the remedy names the node that is down", names_node_3, LIMIT_S, 0.2)
         cairn.run("topic alter t --config retention.bytes=2000000 --yes")
-        wait_until("node 1 has room", lambda: not is_full(cluster, one), LIMIT_S, 0.2)
+        wait_until("node 1 has room", lambda: not one.is_full(), LIMIT_S, 0.2)
         cairn.write("t", "taken")
 
 
@@ -145,7 +141,7 @@ def full_follower_rebalanced(env):
         cluster.add_node().start()
         cluster.wait_formed(4, LIMIT_S)
         cairn.run(f"--timeout {LIMIT_S}s rebalance apply --yes --wait")
-        wait_until("node 1 has room", lambda: not is_full(cluster, one), LIMIT_S, 0.2)
+        wait_until("node 1 has room", lambda: not one.is_full(), LIMIT_S, 0.2)
         check(len(read_offsets(cairn)) == 95 * MEGABYTE, "records are missing")
 
 

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """Nodes get more shards and disks at a restart: growth.py BUILD_DIR"""
 
-import json
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
@@ -44,24 +42,9 @@ def restart(node, expected_shards):
     check(len(shards) == expected_shards, f"node {node.id} has the shards {shards}")
 
 
-def cairnd(node, status, *flags):
-    """Returns the errors and warnings."""
-    command = [word for word in node.command() if not any(word.startswith(f.partition("=")[0] + "=") for f in flags)]
-    done = subprocess.run([*command, *flags], capture_output=True, text=True, timeout=LIMIT_S, check=False)
-    check(done.returncode == status, str(done))
-    return done.stderr
-
-
-def fsck(node, status):
-    command = [node.cluster.cairnd, "fsck", node.data_dir, "--json"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    check(done.returncode == status, str(done))
-    return json.loads(done.stdout)
-
-
 def replicas(node):
     """The shard and the id of each replica of a stopped node, by group."""
-    return {r["group"]: (s["shard"], r["replica"]) for s in fsck(node, 0)["shards"] for r in s["replicas"]}
+    return {r["group"]: (s["shard"], r["replica"]) for s in node.fsck(0)["shards"] for r in s["replicas"]}
 
 
 def each_kind_of_node_grows(program):
@@ -84,7 +67,7 @@ def each_kind_of_node_grows(program):
             node.kill()
             before = replicas(node)
             reshape(node, **shape)
-            warning = cairnd(node, 0, "--check-config")
+            warning = node.run(0, "--check-config").stderr
             check(("shrinks from" in warning) == (node is not one), warning)
             restart(node, shards)
             cairn.until(f"node undrain {node.id} --wait")
@@ -106,7 +89,7 @@ def each_kind_of_node_grows(program):
         restart(one, 4)
         one.kill()
         reshape(one, shards=3)
-        check("a node cannot lose shards" in cairnd(one, 2), "fewer shards are accepted")
+        check("a node cannot lose shards" in one.run(2).stderr, "fewer shards are accepted")
 
 
 def a_disk_is_retired_and_mistakes_are_refused(program):
@@ -120,7 +103,7 @@ def a_disk_is_retired_and_mistakes_are_refused(program):
         old_identity = identity.read_bytes()
 
         reshape(node, dirs=["data", "a"])
-        said = cairnd(node, 2, "--log.max.bytes=auto")
+        said = node.run(2, "--log.max.bytes=auto").stderr
         check("is on the same file system as" in said and identity.read_bytes() == old_identity, said)
         restart(node, 2)
         cluster.create_topic("t", PARTITIONS, 1, LIMIT_S)
@@ -129,8 +112,8 @@ def a_disk_is_retired_and_mistakes_are_refused(program):
 
         newest_identity = identity.read_bytes()
         identity.write_bytes(old_identity)
-        check("should be new, but holds replicas" in cairnd(node, 2), "an old identity is accepted")
-        check("the identity is older" in str(fsck(node, 3)["findings"]), "fsck accepts an old identity")
+        check("should be new, but holds replicas" in node.run(2).stderr, "an old identity is accepted")
+        check("the identity is older" in str(node.fsck(3)["findings"]), "fsck accepts an old identity")
         identity.write_bytes(newest_identity)
 
         (log,) = Path(cluster.dir, "a").glob("shard-1.*")

@@ -79,10 +79,8 @@ def wrong_configs(node):
         (["--oauth.login.client.id=c", "--oauth.keys.file="], "to verify its tokens"),
         (["--oauth.login.client.id=c", "--oauth.keys.file=k", "--oauth.issuer=idp"], "https:// URL in oauth.issuer"),
     ):
-        names = [flag.split("=")[0] for flag in flags]
-        words = [word for word in node.command() if word.split("=")[0] not in names]
-        done = subprocess.run([*words, *flags, "--check-config"], capture_output=True, text=True, check=False)
-        check(done.returncode == 2 and says in done.stderr, f"{flags}: {done.stderr}")
+        said = node.run(2, *flags, "--check-config").stderr
+        check(says in said, f"{flags}: {said}")
 
 
 def main():

@@ -2,7 +2,6 @@
 """--check-config compares log.max.bytes with the logs on the disks: size_check.py BUILD_DIR"""
 
 import random
-import subprocess
 import sys
 from pathlib import Path
 
@@ -16,10 +15,8 @@ LINES = (random.Random(1).randbytes(50000).hex() + "\n") * 100  # 10 MB
 
 
 def warnings(node, limit):
-    command = [word for word in node.command() if not word.startswith("--log.max.bytes=")]
-    command += [f"--log.max.bytes={limit}", "--check-config"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    check(done.returncode == 0 and done.stdout == "ok\n", done.stderr)
+    done = node.run(0, f"--log.max.bytes={limit}", "--check-config")
+    check(done.stdout == "ok\n", done.stderr)
     return [line for line in done.stderr.splitlines() if "log.max.bytes is below" in line]
 
 
@@ -54,8 +51,8 @@ def warns_of_a_nested_directory(cairnd):
         for path in dirs:
             path.mkdir()
         node.config["log.dirs"] = ",".join(map(str, dirs))
-        done = subprocess.run(node.command(["--check-config"]), capture_output=True, text=True, check=False)
-        check(done.returncode == 0 and done.stderr.count("is inside") == 1, done.stderr)
+        done = node.run(0, "--check-config")
+        check(done.stderr.count("is inside") == 1, done.stderr)
         check(f"{dirs[2]} is inside {dirs[0]}," in done.stderr, done.stderr)
 
 
