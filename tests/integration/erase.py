@@ -156,7 +156,9 @@ def loss():
         for keys, value in zip((("kept", "erased"), ("erased", "kept"), ("erased",)), corrupt, strict=True):
             cairn.run("produce jobs -K =", stdin="".join(f"{key}=job\n" for key in keys))
             batch = wire.batch(value.encode(), 2)
-            equal(wire.Kafka(node).ask("produce", 9, name="jobs", acks=-1, timeout_ms=60000, records=batch).errors(), [])
+            equal(
+                wire.Kafka(node).ask("produce", 9, name="jobs", acks=-1, timeout_ms=60000, records=batch).errors(), []
+            )
         topic_id = wire.Native(node).ask("describe_topic", name="jobs").all("topic_id")[0]
         early, late = (SimpleNamespace(node=node, name=name, topic_id=topic_id) for name in ("early", "late"))
         cairn.run("config set group.early.share.auto.offset.reset=earliest group.late.share.auto.offset.reset=earliest")

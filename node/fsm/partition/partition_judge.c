@@ -1,4 +1,5 @@
-/* How a leader judges a producer's batch: against the applied state, the batches in flight, and those it has refused. */
+/* How a leader judges a producer's batch: against the applied state, the batches in flight, and those it has refused.
+ */
 #include <assert.h>
 
 #include "node/fsm/partition/partition_state.h"

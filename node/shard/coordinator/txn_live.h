@@ -30,13 +30,13 @@ struct live {
 struct txn_coordinator {
     struct replica *replica;
     struct live *table;
-    struct list held;      /* struct txn_op: wait for a change of their id */
-    struct list savings;   /* struct saving */
-    uint64_t age_min;      /* older connections were made before this leadership */
-    uint64_t lead_ms;      /* when this leadership began */
-    uint64_t scanned_ms;   /* when the unused ids were last looked at, ... */
-    bool scans_again;      /* ... and that found more than one sweep takes */
-    bool holds_commits;    /* because the shard is paused */
+    struct list held;    /* struct txn_op: wait for a change of their id */
+    struct list savings; /* struct saving */
+    uint64_t age_min;    /* older connections were made before this leadership */
+    uint64_t lead_ms;    /* when this leadership began */
+    uint64_t scanned_ms; /* when the unused ids were last looked at, ... */
+    bool scans_again;    /* ... and that found more than one sweep takes */
+    bool holds_commits;  /* because the shard is paused */
 };
 
 static inline uint64_t now_ms(const struct txn_coordinator *c)

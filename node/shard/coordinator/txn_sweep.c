@@ -6,10 +6,10 @@
 #include "node/shard/coordinator/txn_live.h"
 #include "proto/base/mutant.h"
 
-#define MARKERS_AGAIN_MS 30000 /* after this time somebody else may write the markers */
-#define SCAN_EVERY_MS 600000   /* for unused ids; more often with a short expiry, ... */
-#define SCAN_CROWDED_MS 5000   /* ... and while ids are evicted */
-#define FORGET_MAX 1000u       /* ids in one sweep */
+#define MARKERS_AGAIN_MS 30000   /* after this time somebody else may write the markers */
+#define SCAN_EVERY_MS 600000     /* for unused ids; more often with a short expiry, ... */
+#define SCAN_CROWDED_MS 5000     /* ... and while ids are evicted */
+#define FORGET_MAX 1000u         /* ids in one sweep */
 #define OFFSETS_LIVE_MS 86400000 /* no request is under way for so long */
 
 static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struct txn *txn)
