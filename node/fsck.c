@@ -226,6 +226,9 @@ static void check_space(struct fsck *f, uint32_t shard, const char *dir, struct 
         add_finding(f, UNUSABLE, f->shard_dir, json_string(strerror(errno)), "The node cannot start. Check the disk.");
         return;
     }
+    if ((disk.f_flag & ST_RDONLY) != 0) { /* a snapshot or a copy, on which no node will start */
+        return;
+    }
     f->logs[shard].device = st.st_dev;
     f->logs[shard].needs = needs;
     for (uint32_t i = 0; i <= shard; i++) {
