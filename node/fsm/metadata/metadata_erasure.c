@@ -111,12 +111,14 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
 /* ---- commands ---- */
 
 /* Replicas become clean only for the newest round, so repeated requests would never let one end. Therefore a hurried
- * round is not replaced. A request waits for it, with a time that is later than the round's beginning. */
+ * round is not replaced. A request waits for it, with a time that is later than the round's beginning. New keys do not
+ * wait: their records are readable until a round begins, and a node that is down could delay that for days. */
 static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
 {
     struct metadata_erasure *e = &m->erasure;
     ErasureRound round = CAIRN__NATIVE__ERASURE_ROUND__INIT;
-    bool waits = e->newest.hurried && e->disks.id < e->newest.id;
+    bool has_new_keys = c->step == STEP(NOW) && e->keys_index > e->newest.id;
+    bool waits = e->newest.hurried && e->disks.id < e->newest.id && !has_new_keys;
 
     if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
         e->deadline_since_ms = c->time_ms;

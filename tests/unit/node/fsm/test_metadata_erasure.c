@@ -90,6 +90,9 @@ static void a_request_waits_for_a_hurried_round(void **state)
     uint64_t next = apply(m, STEP(NOW), 0);
     assert_int_equal(e->newest.id, next);
     assert_int_equal(e->wanted_ms, 0);
+    apply(m, STEP(KEYS), 0);
+    uint64_t for_keys = apply(m, STEP(NOW), 0);
+    assert_int_equal(e->newest.id, for_keys);
     metadata_fsm_free(m);
 }
 
