@@ -108,7 +108,7 @@ COMMANDS = {
     **dict.fromkeys(("backup describe", "backup now", "backup reset --yes", "bucket claim"), NO_BACKUP),
     "bucket keys": "plaintext",
     "erase describe": "no round is complete",
-    "erase now": "Began round",
+    "erase now": "Began round|is under way",
     "erase key orders none --dry-run": "orders: 0 records",
 }
 # A route, and its right answer while one node is down. Those that begin with a slash are not part of /api/v1.

@@ -192,7 +192,7 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     sweep->age_min = c->age_min;
     txn_coordinator_end_holds(c);
     size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : txns_open(txns_of(c)) + FORGET_MAX;
-    sweep->txns = malloc(n_max * sizeof *sweep->txns);
+    sweep->txns = (struct txn **)malloc(n_max * sizeof *sweep->txns);
     if (sweep->txns == NULL) {
         sweep->error = ERR_NOMEM;
     } else if (!sweep->all) {
