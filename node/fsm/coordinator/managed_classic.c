@@ -4,8 +4,25 @@
  * heartbeats tell it to join whenever it has a step to make. */
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/coordinator/managed.h"
+#include "proto/kafka/kafka_consumer.h"
+
+/* As in Kafka, the assignment has the version of the member's subscription. All versions have the same fields. */
+static int write_assignment(const struct live_member *m, struct blob **out)
+{
+    const struct blob *subscription = consumer_member_names(&m->info);
+    struct cursor c;
+    int rv = part_set_to_assignment(&m->topics, m->info.managed.assigned, out);
+
+    cursor_init(&c, subscription->data, subscription->size);
+    int16_t version = cursor_i16_be(&c);
+    if (rv == 0 && version > 0) {
+        (*out)->data[1] = (char)MIN(version, kafka_message_consumer_assignment.version_max);
+    }
+    return rv;
+}
 
 /* A cooperative member may still hold partitions that it joined with and that are not in its assignment. */
 static int adopt(struct live_member *member)
@@ -101,7 +118,7 @@ bool managed_try_downgrade(struct coordinator *c, struct live_group *g)
     list_for_each (pos, &g->members) {
         struct live_member *m = list_entry(pos, struct live_member, link);
         group_set_blob(&m->info.assignment, NULL);
-        written = written && part_set_to_assignment(&m->topics, m->info.managed.assigned, &m->info.assignment) == 0;
+        written = written && write_assignment(m, &m->info.assignment) == 0;
     }
     if (!written) {
         return false; /* the next heartbeat tries again */
@@ -183,7 +200,7 @@ int managed_sync(struct coordinator *c, struct live_member *m, struct coordinato
     if (rv == 0 && s->protocol != NULL && !blob_is(m->info.protocols[0].name, s->protocol)) {
         rv = ERR_REBALANCE; /* it joined while the group was classic */
     }
-    rv = rv == 0 ? part_set_to_assignment(&m->topics, m->info.managed.assigned, &s->assignment) : rv;
+    rv = rv == 0 ? write_assignment(m, &s->assignment) : rv;
     if (rv != 0) {
         return rv;
     }

@@ -203,6 +203,7 @@ static void classic_sync(struct scene *s, struct player *p)
         .group = "g", .member = p->id, .generation = p->epoch, .assignments = &all, .n_assignments = 1};
     assert_int_equal(ask(s, COORDINATOR_SYNC), 0);
     s->call.sync.assignments = NULL;
+    assert_true(!s->call.sync.managed || s->call.sync.assignment->data[1] == 3); /* the newest version that we know */
     assert_int_equal(part_set_of_assignment(&table, s->call.sync.assignment, &set), 0);
     hold(s, p, set);
     blob_release(set);
@@ -212,6 +213,7 @@ static void classic_sync(struct scene *s, struct player *p)
 
 int scene_classic(struct scene *s, struct player *p)
 {
+    static const struct coordinator_protocol newer = {"range", "\0\4\0\0\0\1\0\1a\0\0\0\0", 13}; /* version 4 */
     int rv;
     p->classic = p->plays = true;
     call_reset(&s->call);
@@ -231,7 +233,7 @@ int scene_classic(struct scene *s, struct player *p)
         .protocol_type = "consumer",
         .session_timeout_ms = SCENE_SESSION_MS,
         .rebalance_timeout_ms = SCENE_REBALANCE_MS,
-        .protocols = range_protocol,
+        .protocols = &newer,
         .n_protocols = 1,
         .uuid = uuid_from_random(1, s->w.index),
     };
