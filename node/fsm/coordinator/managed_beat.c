@@ -221,6 +221,10 @@ static int open_group(struct coordinator *c, struct coordinator_beat *b, struct 
                       "this is a classic group, and group.consumer.migration.policy keeps it so");
     }
     rv = managed_upgrade(c, v->group, type_of(b));
+    /* For Kafka's clients, epoch 1 stands for the group without an assignment. Members of streams groups wait in it. */
+    if (rv == 0 && v->group->generation == 0 && !b->by_name) {
+        v->group->generation = 1;
+    }
     if (rv == 0 && b->streams != NULL) {
         streams_group_open(c, v->group, b->streams);
     }

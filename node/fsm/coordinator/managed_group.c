@@ -140,8 +140,7 @@ static void take_targets(struct coordinator *c, struct live_group *g, const stru
         next++;
     }
     if (changed) {
-        g->generation += g->generation == 0; /* as in Kafka, epoch 1 stands for the group without an assignment */
-        g->generation += g->generation > 1 && MUTANT(TARGET_WITHOUT_EPOCH) ? 0 : 1;
+        g->generation += g->generation > 0 && MUTANT(TARGET_WITHOUT_EPOCH) ? 0 : 1;
         g->unsaved = true;
         c->stats.rebalances++;
     }

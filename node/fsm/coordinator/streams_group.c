@@ -11,7 +11,6 @@ void streams_group_open(const struct coordinator *c, struct live_group *g, const
     }
     g->streams.delay_end_ms = c->now_ms + (uint64_t)s->initial_delay_ms;
     g->plan_ms = g->streams.delay_end_ms;
-    g->generation += g->generation == 0; /* members that wait need an epoch, and 0 means "join" */
 }
 
 int streams_group_load(struct live_group *g, const struct saved_group *saved)
