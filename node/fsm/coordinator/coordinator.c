@@ -305,7 +305,9 @@ int coordinator_lead(struct coordinator *c, uint64_t now_ms)
     if (coordinator_reserve(c, 1) != 0) {
         goto err;
     }
-    deadline_set(&c->deadlines, &c->expire, now_ms + c->config.expire_every_ms);
+    /* The schedule follows the replicated time, so frequent changes of the leader cannot postpone the expiry forever. */
+    uint64_t passed_ms = (uint64_t)consumer_groups_time(c->fsm) % c->config.expire_every_ms;
+    deadline_set(&c->deadlines, &c->expire, now_ms + c->config.expire_every_ms - passed_ms);
     list_for_each (pos, consumer_groups_groups(c->fsm)) {
         const struct saved_group *saved = list_entry(pos, struct saved_group, link);
         struct live_group *g;

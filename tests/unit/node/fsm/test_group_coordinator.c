@@ -607,6 +607,26 @@ static void offsets_expire_some_time_after_the_group_is_empty(void **state)
     call_reset(&m.call);
 }
 
+/* No leader lasts for the time between two checks. Only the second partition is committed again. */
+static void offsets_expire_in_time_although_the_leader_keeps_changing(void **state)
+{
+    struct group_world *w = *state;
+    struct call call = {0};
+
+    w->config.offset_retention_ms = 3600000;
+    for (int minute = 0; minute <= 72; minute += 4) {
+        struct coordinator_part part = {.topic = topic_uuid(1), .partition = minute > 0, .offset = 1};
+        send_commit(w, &call, "", -1, &part);
+        world_commit(w);
+        bool kept = consumer_groups_offset(consumer_groups_find(w->fsm, "g"), &part.topic, 0) != NULL;
+        assert_true(kept || minute >= 60);
+        assert_true(!kept || minute < 72);
+        world_change_leader(w, 0);
+        world_pass(w, 240000);
+    }
+    call_reset(&call);
+}
+
 /* KIP-211. The member subscribes to "a" alone. */
 static void offsets_of_topics_that_a_living_group_reads_no_more_expire(void **state)
 {
@@ -1026,6 +1046,7 @@ int main(void)
         T(commits_are_fenced_by_generation_and_member),
         T(anybody_commits_to_a_group_without_members),
         T(offsets_expire_some_time_after_the_group_is_empty),
+        T(offsets_expire_in_time_although_the_leader_keeps_changing),
         T(offsets_of_topics_that_a_living_group_reads_no_more_expire),
         T(groups_are_deleted_when_empty_and_offsets_when_not_subscribed),
         T(groups_are_listed_and_described),
