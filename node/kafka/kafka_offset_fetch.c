@@ -87,18 +87,25 @@ static bool fill_all(struct kafka_request *r, const struct coordinator_fetch *fe
     return true;
 }
 
-/* Return the requested partitions, in the order of the request. @error is set in each partition, because version 1 has
- * no other field for it. */
+static bool is_refused(const struct kafka_offset_fetch_response_group_topic *topic)
+{
+    return topic->partitions_count > 0 && (topic->partitions[0].error_code == KAFKA_ERROR_UNKNOWN_TOPIC_ID ||
+                                           topic->partitions[0].error_code == KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED);
+}
+
+/* Return the requested partitions, in the order of the request; as in Kafka, refused topics come last. @error is set in
+ * each partition, because version 1 has no other field for it. */
 static bool fill_asked(struct kafka_request *r, const struct asked_group *asked, const struct coordinator_part *parts,
                        int error, struct kafka_offset_fetch_response_group *out)
 {
+    struct kafka_offset_fetch_response_group_topic *topics = kafka_alloc(r, (size_t)asked->count, sizeof *topics);
+
     out->topics = kafka_alloc(r, (size_t)asked->count, sizeof *out->topics);
-    if (out->topics == NULL) {
+    if (topics == NULL || out->topics == NULL) {
         return false;
     }
-    out->topics_count = asked->count;
     for (int32_t i = 0; i < asked->count; i++) {
-        struct kafka_offset_fetch_response_group_topic *topic = &out->topics[i];
+        struct kafka_offset_fetch_response_group_topic *topic = &topics[i];
         topic->name = asked->topics[i].name;
         topic->topic_id = asked->topics[i].id;
         topic->partitions_count = asked->topics[i].count;
@@ -115,6 +122,13 @@ static bool fill_asked(struct kafka_request *r, const struct asked_group *asked,
                 topic->partitions[k].error_code = KAFKA_ERROR_UNKNOWN_TOPIC_ID;
             } else {
                 fill_partition(answer, &topic->partitions[k]);
+            }
+        }
+    }
+    for (int refused = 0; refused <= 1; refused++) {
+        for (int32_t i = 0; i < asked->count; i++) {
+            if (is_refused(&topics[i]) == refused) {
+                out->topics[out->topics_count++] = topics[i];
             }
         }
     }

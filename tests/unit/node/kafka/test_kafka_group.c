@@ -181,6 +181,15 @@ static void offsets_of_several_groups_and_of_all_topics(void **state)
             assert_text(r.groups[i].topics[0].partitions[1].metadata, i == 0 ? "" : "of b");
         }
     }
+    kafka_door_ask(&k, KAFKA_API_OFFSET_FETCH, 10, &m, &r);
+    int32_t partition = 2;
+    struct kafka_offset_fetch_request_group_topic by_id[2] = {{.topic_id = {{1}}, &partition, 1},
+                                                              {.topic_id = r.groups[0].topics[0].topic_id, &partition, 1}};
+    groups[0].topics = by_id;
+    groups[0].topics_count = 2;
+    kafka_door_ask(&k, KAFKA_API_OFFSET_FETCH, 10, &m, &r);
+    assert_int_equal(r.groups[0].topics[0].partitions[0].error_code, 0);
+    assert_int_equal(r.groups[0].topics[1].partitions[0].error_code, KAFKA_ERROR_UNKNOWN_TOPIC_ID); /* it comes last */
     kafka_offset_fetch_request_init(&m);
     m.group_id = kafka_string("b");
     m.topics_count = -1;
