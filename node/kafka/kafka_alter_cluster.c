@@ -136,7 +136,7 @@ bool kafka_alter_group(struct kafka_alteration *a)
         return true;
     }
     stored.prefix = name != NULL ? kafka_format(r, "group.%s.", name).data : NULL;
-    stored.configs = kafka_group_configs(r, a->name, &stored.n);
+    stored.configs = kafka_group_configs(r, a->name, true, &stored.n);
     stored.retries =
         name != NULL &&
         strcmp(cluster_config_for(service_metadata(r->service), CLUSTER_CONFIG_QUEUE_RETRIES, name), "true") == 0;

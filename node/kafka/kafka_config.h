@@ -57,7 +57,9 @@ struct kafka_config *kafka_topic_configs(struct kafka_request *r, const struct m
 struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n) MUST_USE;
 /* The configs that can be set for all brokers, whether they are set or not. */
 struct kafka_config *kafka_cluster_configs(struct kafka_request *r, uint32_t *n) MUST_USE;
-struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, uint32_t *n) MUST_USE;
+/* @all: also those that Kafka hides while they are not set. */
+struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, bool all,
+                                         uint32_t *n) MUST_USE;
 struct kafka_config kafka_root_logger(const struct kafka_request *r);
 bool kafka_is_self(struct kafka_request *r, struct kafka_string name); /* @name is this broker's id */
 /* Whether @key of the cluster is the first config that is set for a consumer group, and for which. */

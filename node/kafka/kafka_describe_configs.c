@@ -234,7 +234,7 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
         return fill_broker(s, in, out);
     case KAFKA_RESOURCE_GROUP:
         check_name(s, in, out);
-        configs = kafka_group_configs(s->r, in->resource_name, &n);
+        configs = kafka_group_configs(s->r, in->resource_name, false, &n);
         return out->error_code != 0 || fill_configs(s, in, configs, n, out);
     case KAFKA_RESOURCE_BROKER_LOGGER:
         check_name(s, in, out);

@@ -11,6 +11,14 @@ static bool is_of_groups(enum cluster_config id)
     return strncmp(cluster_config_rows[id].rule.key, PREFIX, strlen(PREFIX)) == 0;
 }
 
+/* Kafka lists these only where they are set. */
+static bool is_internal(enum cluster_config id)
+{
+    return id == CLUSTER_CONFIG_GROUP_OFFLOAD || id == CLUSTER_CONFIG_SHARE_OFFLOAD ||
+           id == CLUSTER_CONFIG_STREAMS_OFFLOAD || id == CLUSTER_CONFIG_STREAMS_OFFSETS_MS ||
+           id == CLUSTER_CONFIG_STREAMS_WARMUPS || id == CLUSTER_CONFIG_STREAMS_RECOVERY_LAG;
+}
+
 static bool describe(struct kafka_request *r, enum cluster_config id, const char *group, struct kafka_config *out)
 {
     const struct metadata_fsm *m = service_metadata(r->service);
@@ -19,7 +27,7 @@ static bool describe(struct kafka_request *r, enum cluster_config id, const char
     char room[CLUSTER_CONFIG_KEY_SIZE];
     const char *value = queue_is_config(id) ? queue_config(m, id, group, room) : cluster_config_for(m, id, group);
 
-    out->name = rule->key + strlen(PREFIX);
+    *out = (struct kafka_config){.name = rule->key + strlen(PREFIX)};
     out->source = cluster_config_named(m, id, group) != NULL ? KAFKA_SOURCE_GROUP : KAFKA_SOURCE_DEFAULT;
     out->type = rule->type == TOPIC_CONFIG_LONG && rule->max <= INT32_MAX ? TOPIC_CONFIG_INT : rule->type;
     out->broker_name = general != CLUSTER_CONFIGS ? cluster_config_rows[general].rule.key : NULL;
@@ -45,7 +53,7 @@ static size_t count_group_configs(void)
     return n;
 }
 
-struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, uint32_t *n)
+struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_string group, bool all, uint32_t *n)
 {
     struct kafka_config *configs = kafka_alloc(r, count_group_configs(), sizeof *configs);
     const char *name = kafka_text(r, group);
@@ -56,7 +64,8 @@ struct kafka_config *kafka_group_configs(struct kafka_request *r, struct kafka_s
     for (enum cluster_config id = 0; ok && id < CLUSTER_CONFIGS; id++) {
         if (is_of_groups(id) && (cluster_config_rows[id].rule.since <= CLUSTER_CONFIG_VERSION ||
                                  version >= cluster_config_rows[id].rule.since)) {
-            ok = describe(r, id, name, &configs[(*n)++]);
+            ok = describe(r, id, name, &configs[*n]);
+            *n += all || !is_internal(id) || configs[*n].source != KAFKA_SOURCE_DEFAULT;
         }
     }
     return ok ? configs : NULL;

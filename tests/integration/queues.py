@@ -309,6 +309,10 @@ def group_configs(s):
     equal(alter(dead, "dlq.x") + alter(dead, "") + alter(tags, "a") + alter(tags, "B", 2), [])
     equal(described(dead) + described(tags), [b"", b"a,B"])
     equal([alter("share.isolation.level", ""), alter("streams.assignor.name", "other")], [[40], [40]])
+    equal(alter(tags, "a,,b") + alter(tags, "a, ") + alter(tags, ",a"), [40] * 3)
+    warmups = "streams.num.warmup.replicas"
+    equal(described("streams.assignor.name") + described(warmups), [b"sticky"])
+    equal(alter(warmups, "2") + described(warmups), [b"2"])
     s.cairn("config set group.@.share.assignment.interval.ms=5", says="Has no effect")
     s.cairn("config set group.share.isolation.level=read_committed", 1, "group.NAME.share.isolation.level")
     s.write("a")

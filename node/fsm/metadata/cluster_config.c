@@ -95,6 +95,23 @@ static int check_bucket(const struct metadata_fsm *m, enum cluster_config id, co
                                          id == CLUSTER_CONFIG_BUCKET_ENDPOINT ? value : "", text);
 }
 
+static int check_streams(enum cluster_config id, const char *value, char *text)
+{
+    if (id == CLUSTER_CONFIG_STREAMS_ASSIGNOR && value[0] != '\0' && strcmp(value, "sticky") != 0) {
+        (void)snprintf(text, ERRMSG_SIZE, "streams.assignor.name '%.64s' is not a registered task assignor: use sticky",
+                       value);
+        return ERR_INVALID_CONFIG;
+    }
+    for (const char *tag = value; id == CLUSTER_CONFIG_STREAMS_RACK_TAGS && value[0] != '\0' && tag != NULL;) {
+        if (strspn(tag, " \t") == strcspn(tag, ",")) {
+            (void)snprintf(text, ERRMSG_SIZE, "streams.rack.aware.assignment.tags=%.64s: a tag cannot be empty", value);
+            return ERR_INVALID_CONFIG;
+        }
+        tag = strchr(tag, ',') != NULL ? strchr(tag, ',') + 1 : NULL;
+    }
+    return 0;
+}
+
 static int refuse_unknown(const char *key, char *text)
 {
     const char *own = strncmp(key, "group.", strlen("group.")) == 0 ? key + strlen("group.") : "";
@@ -153,6 +170,9 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
     }
     if (rv == 0) {
         rv = check_bucket(m, id, value, text);
+    }
+    if (rv == 0) {
+        rv = check_streams(id, value, text);
     }
     if (rv != 0) {
         return rv;
