@@ -134,9 +134,12 @@ static void fill_statuses(struct kafka_request *r, const struct heartbeat *h, st
     }
     if (s->delayed) {
         add_status(response, STREAMS_ASSIGNMENT_DELAYED,
-                   kafka_string("The group waits for more members (streams.initial.rebalance.delay.ms)."));
+                   kafka_string("Assignment delayed due to the configured initial rebalance delay."));
     }
-    if (h->failed != NULL) {
+    if (h->failed != NULL && h->failed->error == ERR_TOPIC_FORBIDDEN) {
+        add_status(response, l->status,
+                   kafka_format(r, "%s; Unauthorized to CREATE on topics %s.", l->detail, h->failed->name));
+    } else if (h->failed != NULL) {
         add_status(response, l->status,
                    kafka_format(r, "Internal topic %s cannot be created: %s", h->failed->name, h->failed->text));
     } else if (l->status != STREAMS_READY) {
@@ -260,6 +263,17 @@ static void create_topics(struct kafka_request *r, struct heartbeat *h)
     kafka_batch_run(&h->batch);
 }
 
+static struct kafka_string error_text(struct kafka_request *r, const struct coordinator_beat *b, int error)
+{
+    if (error != ERR_FENCED_MEMBER_EPOCH || b->epoch == b->epoch_out) {
+        return kafka_group_message(r, b->group, error, b->text);
+    }
+    return kafka_format(r,
+                        "The streams group member has a %s member epoch (%d) than the one known by the group "
+                        "coordinator (%d). The member must abandon all its partitions and rejoin.",
+                        b->epoch > b->epoch_out ? "greater" : "smaller", b->epoch, b->epoch_out);
+}
+
 static void heartbeat_done(struct service_groups *g)
 {
     struct kafka_request *r = kafka_group_request(g);
@@ -273,7 +287,7 @@ static void heartbeat_done(struct service_groups *g)
         error = service_authorize(r->service, &r->ctx, ACL_TOPIC, t->topics[i].name);
     }
     if (error != 0) {
-        refuse(r, kafka_group_error(error), kafka_group_message(r, h->beat->group, error, h->beat->text).data);
+        refuse(r, kafka_group_error(error), error_text(r, h->beat, error).data);
     } else if (h->streams.creates && !service_is_ending(r->service)) {
         create_topics(r, h);
     } else {
@@ -284,7 +298,7 @@ static void heartbeat_done(struct service_groups *g)
 /* ---- the request ------------------------------------------------------------------------------------------------- */
 
 /* NULL: it is valid. */
-static const char *check_request(const streams_request *m)
+static const char *check_request(const streams_request *m, uint32_t cluster_version)
 {
     bool given = m->active_tasks_count >= 0;
 
@@ -301,6 +315,9 @@ static const char *check_request(const streams_request *m)
     for (int32_t i = 0; m->topology != NULL && i < m->topology->subtopologies_count; i++) {
         if (m->topology->subtopologies[i].source_topic_regex_count > 0) {
             return "a streams group cannot subscribe to a pattern: use group.protocol=classic";
+        }
+        if (m->topology->subtopologies[i].subtopology_id.length == 0 && cluster_version < STREAMS_EMPTY_ID_VERSION) {
+            return "a subtopology with an empty id needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"";
         }
     }
     return NULL;
@@ -342,7 +359,7 @@ int kafka_streams_group_heartbeat(struct kafka_request *r)
         return rv != 0 ? rv : ERR_NOMEM;
     }
     rv = service_authorize(r->service, &r->ctx, ACL_GROUP, h->beat->group); /* before the work of decoding a topology */
-    text = rv != 0 ? err_text(rv) : check_request(&h->message);
+    text = rv != 0 ? err_text(rv) : check_request(&h->message, metadata_fsm_version(service_metadata(r->service)));
     if (text != NULL) {
         refuse(r, kafka_group_error(rv != 0 ? rv : ERR_INVALID), text);
         return 0;

@@ -78,6 +78,8 @@ def tools(east):
     east.run("group describe app", says="0_0,0_1")
     described = member.kafka.ask("streams_group_describe", group_ids=["app", "other", "app"])
     same("a group that is named twice", described.all("group_id"), [b"app", b"other"])
+    fenced = member.ask("streams_group_heartbeat", member_epoch=99, topology=None, **NO_TASKS).all("error_message")[0]
+    check(b"(99)" in fenced and b"(%d)" % member.epoch in fenced, f"the epochs are not named: {fenced}")
     east.run("group delete-offsets app --topic orders", 1, "subscribe")
     east.run("config set group.app.lag.objective.seconds=1")
     east.until("cluster check", None, '"app"')
@@ -113,7 +115,7 @@ def hidden_topics(side):
         return kafka.ask("streams_group_heartbeat", group_id="newer", member_id="first", **values)
 
     side.run("config set group.newer.streams.session.timeout.ms=600000")
-    wait_until("the first member has joined", lambda: not join("first", epoch=1), LIMIT_S)
+    wait_until("an empty subtopology id is accepted", lambda: not join("first", epoch=1, subtopology_id=""), LIMIT_S)
     side.run("group describe newer --json", says="orders")
     epoch = kafka.ask("streams_group_describe", group_ids=["newer"]).all("member_epoch")[0]
     same("a heartbeat with all rights", beat_as_first().errors(), [])

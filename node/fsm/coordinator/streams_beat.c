@@ -172,6 +172,7 @@ int streams_check_beat(const struct coordinator *c, struct coordinator_beat *b, 
     if (rv != 0) {
         return refuse(b, rv, rv == ERR_INVALID ? "the member claims a task that the topology does not have" : NULL);
     }
+    b->epoch_out = m->info.managed.epoch; /* for the text of the error */
     return b->epoch == m->info.managed.epoch || is_retry(&m->info.managed, claim) ? 0 : ERR_FENCED_MEMBER_EPOCH;
 }
 

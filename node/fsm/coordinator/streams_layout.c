@@ -150,7 +150,7 @@ static void report_missing(const struct streams_topology *t, const uint32_t *exi
     }
     if (n > 0) {
         report(l, internal ? STREAMS_MISSING_INTERNAL_TOPICS : STREAMS_MISSING_SOURCE_TOPICS,
-               "%s topics %s are missing.", internal ? "Internal" : "Source", names);
+               internal ? "Internal topics are missing: %s" : "Source topics %s are missing.", names);
     }
 }
 

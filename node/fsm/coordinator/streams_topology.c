@@ -135,10 +135,8 @@ static const char *copy_name(struct parser *p, struct kafka_string name)
 {
     char *text;
 
-    require(p,
-            name.length > 0 && name.length <= CONSUMER_SHORT_NAME_MAX &&
-                memchr(name.data, 0, (size_t)name.length) == NULL,
-            "the name of a topic and the id of a subtopology have 1 to 249 characters");
+    require(p, name.length <= CONSUMER_SHORT_NAME_MAX && memchr(name.data, 0, (size_t)name.length) == NULL,
+            "the name of a topic and the id of a subtopology have at most 249 characters");
     text = allocate(p, (size_t)name.length, 1);
     return text == NULL ? NULL : memcpy(text, name.data, (size_t)name.length);
 }
