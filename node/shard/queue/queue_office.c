@@ -349,6 +349,10 @@ static void serve_all(struct queue_office *o, struct list *ended)
     list_for_each_safe (pos, &o->ops) {
         struct queue_op *op = list_entry(pos, struct queue_op, link);
         int rv = op->dropped ? 0 : o->reshaping ? QUEUE_LATER : serve(o, op);
+        if (rv == QUEUE_LATER && op->hurried && o->now_ms < op->grace_end_ms) {
+            office_wake_at(o, op->grace_end_ms);
+            continue;
+        }
         /* Members do not repeat acknowledgements, so these wait for room in the log. */
         if ((rv == QUEUE_LATER && !op->hurried) || (rv == ERR_BUSY && op->verb >= QUEUE_ACK)) {
             continue;

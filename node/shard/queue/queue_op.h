@@ -103,6 +103,7 @@ struct queue_op {
     struct list link;
     int64_t offered_bytes; /* what it has subtracted from @missing_bytes */
     int64_t awaited_end;   /* it waits until the queue has admitted the records before this offset. 0: not decided */
+    uint64_t grace_end_ms; /* until then, it also waits for those records if it is hurried */
     bool hurried;
     bool dropped;
     struct shard_op hurry; /* with queue_hurry_run(). Keep the op until both have ended */

@@ -7,6 +7,8 @@
 
 #include "node/shard/queue/queue_office.h"
 
+#define ADMISSION_GRACE_MS 250 /* how long a slow partition may delay the records of the others */
+
 struct taking {
     struct queue_desk *desk;
     struct queue_op *op;
@@ -211,16 +213,22 @@ static bool has_minimum(struct queue_desk *d, struct queue_op *op, uint32_t room
 }
 
 /* The queue admits records only while members ask for more. So after a pause, a fetch may find few records ready and
- * many more in the log. It then waits for those that were there when it arrived. */
+ * many more in the log. It then waits for those that were there when it arrived, for a short time even if another
+ * partition has already given it records. */
 static bool awaits_admission(const struct queue_desk *d, struct queue_op *op, uint32_t room)
 {
     uint32_t ready = d->queue->counts[QUEUE_READY];
 
     if (op->awaited_end == 0) {
-        op->awaited_end = ready > 0 && !d->busy[JOB_ADMIT] ? queue_readable_end(d) : -1;
+        op->awaited_end = d->busy[JOB_ADMIT] ? -1 : queue_readable_end(d);
+        op->grace_end_ms = d->office->now_ms + ADMISSION_GRACE_MS;
     }
-    return !op->hurried && d->queue->next < op->awaited_end && queue_can_admit(d) &&
-           ready < MIN(room, MIN(op->allowance->records_max, window_for(d, op->allowance)));
+    if (d->queue->next >= op->awaited_end || !queue_can_admit(d) || is_spent(op->allowance) ||
+        ready >= MIN(room, MIN(op->allowance->records_max, window_for(d, op->allowance)))) {
+        op->grace_end_ms = 0;
+        return false;
+    }
+    return !op->hurried || d->office->now_ms < op->grace_end_ms;
 }
 
 static bool has_readable(const struct queue_desk *d)

@@ -80,6 +80,29 @@ static void records_written_one_by_one_come_in_one_poll(void **state)
     assert_int_equal(member_poll(&m), 10);
 }
 
+/* Each poll asks another partition first, and one of them stays empty. */
+static void the_small_backlogs_of_all_partitions_come_in_one_poll(void **state)
+{
+    struct kafka_share_fetch_request_partition partitions[3];
+
+    m.topic = (struct kafka_share_fetch_request_topic){.partitions = partitions};
+    assert_int_equal(door_create_topic(&d, "wide", 18, 3, &m.topic.topic_id), 0);
+    for (int32_t p = 0; p < 18 && m.topic.partitions_count < 3; p++) {
+        partitions[m.topic.partitions_count] = (struct kafka_share_fetch_request_partition){.partition_index = p};
+        m.topic.partitions_count += door_leader(&d, &m.topic.topic_id, (uint32_t)p) == door_leader(&d, &topic, 0);
+    }
+    assert_int_equal(m.topic.partitions_count, 3);
+    assert_int_equal(member_poll(&m), 0);
+    for (int round = 0; round < 3; round++) {
+        for (int i = 0; i < 10; i++) {
+            write_records(&m.topic.topic_id, (uint32_t)partitions[i % 2].partition_index, 1);
+        }
+        assert_int_equal(member_poll(&m), 5);
+        assert_int_equal(m.response.responses[0].partitions[1].acquired_records_count, 1);
+        assert_int_equal(m.response.responses[0].partitions[1].acquired_records[0].last_offset, m.held[4]);
+    }
+}
+
 static void a_slow_worker_does_not_get_the_end_of_a_backlog_at_once(void **state)
 {
     write_records(&topic, 0, 101);
@@ -359,6 +382,7 @@ int main(void)
         TEST(three_nodes_each_begin_a_large_backlog_with_one_record),
         TEST(a_small_backlog_comes_in_one_poll),
         TEST(records_written_one_by_one_come_in_one_poll),
+        TEST(the_small_backlogs_of_all_partitions_come_in_one_poll),
         TEST(a_slow_worker_does_not_get_the_end_of_a_backlog_at_once),
         TEST(a_small_backlog_costs_a_slow_worker_one_attempt),
         cmocka_unit_test(a_small_backlog_depends_on_the_lock_and_the_partitions),
