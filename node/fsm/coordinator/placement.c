@@ -27,6 +27,7 @@ struct node {
     int64_t next_load; /* load_cost() of one more item */
     int64_t spread_unit;
     uint32_t n_stateless;
+    bool excused; /* the last standbys fit as well into other bins, so this one need not make room for them */
     struct cost distance;
     uint32_t parent;
     uint32_t item;  /* that moves here from the parent */
@@ -61,6 +62,12 @@ static int64_t load_cost(const struct placement_bin *bin, uint32_t load)
         return load / bin->threads;
     }
     return ((((int64_t)load << FRACTION_BITS) / bin->threads) << THREADS_BITS) - bin->threads;
+}
+
+/* How many items the bin can have before load_cost() exceeds @level. */
+static int64_t load_at(const struct placement_bin *bin, int64_t level)
+{
+    return howmany((((level + bin->threads) >> THREADS_BITS) + 1) * bin->threads, 1 << FRACTION_BITS);
 }
 
 static uint16_t *count_of(const struct solver *s, uint32_t item, uint32_t bin)
@@ -185,8 +192,11 @@ static bool relax(struct solver *s, uint32_t from, uint32_t to, struct cost step
 static struct cost stateless_cost(const struct solver *s, uint32_t bin, int64_t sign)
 {
     uint32_t others = s->nodes[bin].n_stateless - (sign < 0);
-    int64_t room = MIN(load_cost(&s->p->bins[bin], s->n_stores + others), s->level + 1);
+    int64_t room = load_cost(&s->p->bins[bin], s->n_stores + others);
 
+    if (room > s->level - s->nodes[bin].excused) {
+        room = s->level + 1;
+    }
     return (struct cost){
         {0, s->level > 0 ? sign * room : 0, others < s->p->bins[bin].share ? -sign * PLACEMENT_SHARE_DISCOUNT : 0}};
 }
@@ -278,17 +288,40 @@ static int64_t find_level(const struct placement *p, uint32_t n_stores)
     for (uint32_t bin = 0; bin < p->n_bins; bin++) {
         threads += p->bins[bin].threads;
     }
-    for (int64_t step = (int64_t)1 << (FRACTION_BITS + 16); step > 0; step /= 2) {
+    for (int64_t step = (int64_t)1 << (FRACTION_BITS + THREADS_BITS + 16); step > 0; step /= 2) {
         int64_t copies = 0;
         int64_t stateless = 0;
         for (const struct placement_bin *b = p->bins; b < p->bins + p->n_bins; b++) {
-            int64_t load = howmany((level + step) * b->threads, 1 << FRACTION_BITS);
+            int64_t load = load_at(b, level + step);
             copies += MIN(load, n_stores);
             stateless += MIN(MAX(load - n_stores, 0), howmany((int64_t)p->n_items * b->threads, threads));
         }
         level += copies + MIN(stateless, p->n_items - n_stores) < p->n_items + p->n_standbys ? step : 0;
     }
-    return level << THREADS_BITS;
+    return level + 1;
+}
+
+/* Several bins may have made room at the highest level, although only some of them get a standby there. */
+static void release_spare_room(struct solver *s)
+{
+    const struct placement *p = s->p;
+
+    for (uint32_t bin = 0; bin < p->n_bins && s->work < SEARCH_BUDGET; bin++) {
+        struct node *node = &s->nodes[bin];
+        int64_t load = load_at(&p->bins[bin], s->level);
+        int64_t room = 0;
+        if (load <= s->n_stores || load == load_at(&p->bins[bin], s->level - 1)) {
+            continue;
+        }
+        for (uint32_t i = 0; i < p->n_bins; i++) {
+            room += MIN(load_at(&p->bins[i], s->level), s->n_stores + s->nodes[i].n_stateless);
+        }
+        if (room > p->n_items + p->n_standbys) {
+            node->excused = true;
+            search(s);
+            node->excused = s->n_stores + node->n_stateless < load;
+        }
+    }
 }
 
 int placement_solve(const struct placement *p, uint64_t *work)
@@ -320,6 +353,9 @@ int placement_solve(const struct placement *p, uint64_t *work)
         *work += s.work;
         s.work = 0;
         search(&s);
+        if (p->n_standbys > 0) {
+            release_spare_room(&s);
+        }
         *work += s.work;
     }
     free(s.nodes);

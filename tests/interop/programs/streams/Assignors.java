@@ -55,7 +55,6 @@ public class Assignors {
 
     /** For each kind of event: its count, and the records that Cairn and Kafka restore for active and for all tasks. */
     static final Map<String, long[]> TOTALS = new TreeMap<>();
-    static int needlessMoves;
 
     static void require(boolean holds, String problem) {
         if (!holds) {
@@ -68,6 +67,7 @@ public class Assignors {
         Iterator<String> words = List.of(line.split(" ")).iterator();
         String event = words.next();
         var configs = AssignmentConfigsImpl.DEFAULT.withNumStandbyReplicas(Integer.parseInt(words.next()));
+        long own = Long.parseLong(words.next());
         Topology topology = new Topology(read(words, SUBTOPOLOGIES), read(words, TASKS));
         Map<String, MemberMetadataAndStateImpl> specs = new LinkedHashMap<>();
         List<Member> cairn = new ArrayList<>(), kafka = new ArrayList<>();
@@ -93,11 +93,11 @@ public class Assignors {
 
         require(isNoWorse(active), "The active tasks are less balanced: " + line);
         require(isNoWorse(all), "The standbys are less balanced: " + line);
-        // Only a better balance may need more records, or giving an instance its own tasks back.
-        boolean gains = order(active) < 0 || order(all) < 0 || event.equals("return")
-            || (order(stateless) < 0 && !event.equals("start"));
-        // In two of the first 2,000 histories, a stateless task makes room for a standby that fits elsewhere too.
-        require(gains || active[0].restored <= active[1].restored || ++needlessMoves <= 2,
+        // Kafka may restore less only by being less balanced: in the active tasks, in all tasks, or in the stateless
+        // ones, by leaving all state where it is when an instance joins. A restarted instance must get its own tasks
+        // back, so what it reads to bring those up to date is not counted.
+        boolean gains = order(active) < 0 || order(all) < 0 || (order(stateless) < 0 && event.equals("join"));
+        require(gains || score.apply(m -> m.active & ~own)[0].restored <= active[1].restored,
             "More records are restored: " + line);
         long[] sums = TOTALS.computeIfAbsent(event, k -> new long[5]);
         long[] terms = {1, active[0].restored, active[1].restored, all[0].restored, all[1].restored};

@@ -213,8 +213,9 @@ static void work(void)
     settle(1000);
 }
 
-/* Checks the balance and the number of copies, and prints the change since @before. */
-static void check(const char *event, const struct instance *before)
+/* Checks the balance and the number of copies, and prints the change since @before. @own: the tasks that an instance
+ * had before its restart. */
+static void check(const char *event, const struct instance *before, uint64_t own)
 {
     unsigned running = 0;
     unsigned copies[2][TASKS] = {0};
@@ -236,7 +237,7 @@ static void check(const char *event, const struct instance *before)
     if (!prints) {
         return;
     }
-    printf("%s %u", event, app.standbys);
+    printf("%s %u %" PRIu64, event, app.standbys, own);
     for (unsigned i = 0; i < SUBTOPOLOGIES + TASKS; i++) {
         printf(" %lld", i < SUBTOPOLOGIES ? (long long)app.partitions[i] : (long long)app.ends[i - SUBTOPOLOGIES]);
     }
@@ -298,7 +299,7 @@ static void generated_histories_are_balanced_and_return_tasks_after_restarts(voi
         generate(seed);
         memcpy(before, app.instances, sizeof before);
         start(draw(1 << INSTANCES) | 3);
-        check("start", before);
+        check("start", before, 0);
         for (int event = 0; event < 4; event++) {
             unsigned which = 1 + draw(INSTANCES - 1);
             struct instance *instance = &app.instances[which];
@@ -308,7 +309,7 @@ static void generated_histories_are_balanced_and_return_tasks_after_restarts(voi
             uint64_t own = tasks_of(instance, 0);
             if (instance->threads[0].id == 0) {
                 start(1u << which);
-                check("join", before);
+                check("join", before, 0);
             } else if (draw(4) == 0) { /* after a crash, its old members stay until their sessions end */
                 start(1u << which);
                 settle(SESSION_MS / 2);
@@ -316,13 +317,13 @@ static void generated_histories_are_balanced_and_return_tasks_after_restarts(voi
                 assert_int_equal(tasks_of(instance, 0) & own, own);
             } else {
                 stop(instance);
-                check("leave", before);
+                check("leave", before, 0);
             }
             if (instance->threads[0].id == 0 && draw(2) == 0) {
                 work();
                 memcpy(before, app.instances, sizeof before);
                 start(1u << which);
-                check("return", before);
+                check("return", before, own);
                 assert_int_equal(tasks_of(instance, 0) & own, own);
             }
         }
