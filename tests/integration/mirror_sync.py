@@ -98,7 +98,9 @@ def set_up_source(source):
     fail(source, "old", 0)
     wait_until("the first failure is retried", lambda: retried(source) == ["old"], LIMIT_S, 0.2)
     source.run("group retries charging on --first-delay 1h --longest-delay 1h")
-    source.run("config set group.payout.share.isolation.level=read_committed")
+    source.run(
+        "config set group.payout.share.isolation.level=read_committed group.payout.streams.num.warmup.replicas=777"
+    )
     for user in "alice", "bob":
         source.run("acl allow %s --read pay" % user)
         source.run("quota set --user %s --produce 1MB" % user)
@@ -109,10 +111,11 @@ def set_up_source(source):
 
 def changes_follow(source, target):
     target.until("config get group.payout.share.isolation.level", "read_committed")
+    target.until("config get group.payout.streams.num.warmup.replicas", "777")
     for line in "acl list", "quota list":
         target.until(line, "bob")
     fail(source, "pending", 0)
-    source.run("config set group.payout.share.isolation.level=")
+    source.run("config set group.payout.share.isolation.level= group.payout.streams.num.warmup.replicas=")
     source.run("acl revoke bob --read pay")
     source.run("quota set --user bob --produce none")
     source.run("quota set --user alice --produce 2MB")
@@ -125,6 +128,7 @@ def changes_follow(source, target):
     for path in "/subjects", "/config/pay-value":
         wait_same(source, target, path)
     wait_gone(target, "config get group.payout.share.isolation.level", "read_committed")
+    wait_gone(target, "config get group.payout.streams.num.warmup.replicas", "777")  # the source no longer lists it
     wait_gone(target, "acl list", "bob")
     wait_until("the quotas are the same", lambda: source.run("quota list") == target.run("quota list"), LIMIT_S, 0.2)
     check("alice" in target.run("acl list") and "dashboard" in target.run("acl list"), "an ACL was removed")

@@ -270,6 +270,13 @@ static int check_value(const struct metadata_fsm *m, const char *key, const char
     return rv;
 }
 
+/* These only tune assignments, so a value that cannot be copied must not hold up a promotion. */
+static bool is_optional(enum cluster_config id)
+{
+    return cluster_config_has_no_effect(id) || id == CLUSTER_CONFIG_STREAMS_OFFSETS_MS ||
+           id == CLUSTER_CONFIG_STREAMS_ASSIGNOR;
+}
+
 /* @resets: a config that is not set at the source is removed here. */
 static void take_config(struct mirror_round *round, const char *group,
                         const struct kafka_describe_configs_response_config *from, bool resets)
@@ -292,11 +299,8 @@ static void take_config(struct mirror_round *round, const char *group,
     for (char *p = value; p != NULL && *p != '\0' && *p != ':' && !has_names; p++) {
         *p = (char)tolower((unsigned char)*p); /* Kafka takes its words in any case */
     }
-    /* These only tune assignments, so a value that cannot be copied must not hold up a promotion. */
-    bool is_optional = cluster_config_has_no_effect(id) || id == CLUSTER_CONFIG_STREAMS_OFFSETS_MS ||
-                       id == CLUSTER_CONFIG_STREAMS_ASSIGNOR;
     if (id == CLUSTER_CONFIGS || strcmp(owner, group) != 0 ||
-        (is_optional && value != NULL && check_value(m, key, group, value, why) != 0)) {
+        (is_optional(id) && value != NULL && check_value(m, key, group, value, why) != 0)) {
         if (is_set) {
             round_note(round, MIRROR_SYNC_DIFFERS, NULL, -1,
                        "the group config %.100s of \"%.200s\" is not copied: Cairn does not support it", name, group);
@@ -334,6 +338,21 @@ static void take_group(struct mirror_round *round, const char *group,
     for (int32_t i = 0; i < from->configs_count; i++) {
         take_config(round, group, &from->configs[i], resets);
     }
+    /* The source lists some of the optional configs only while they are set. */
+    for (enum cluster_config id = 0; id < CLUSTER_CONFIGS; id++) {
+        if (!is_optional(id)) {
+            continue;
+        }
+        const struct kafka_describe_configs_response_config unset = {
+            .name = kafka_string(cluster_config_rows[id].rule.key + strlen(KEY_PREFIX))};
+        bool listed = false;
+        for (int32_t i = 0; i < from->configs_count; i++) {
+            listed = listed || kafka_string_equal(from->configs[i].name, unset.name);
+        }
+        if (!listed) {
+            take_config(round, group, &unset, resets);
+        }
+    }
     if (has_configs) {
         (void)json_object_set_new_nocheck(c->owners, group, json_true());
     } else if (c->changes.n_set + c->local.n_kept == n_pending) {
@@ -367,7 +386,7 @@ static void configs_received(struct task *task, struct mirror_request *request)
         return;
     }
     for (int32_t i = 0; i < m->results_count; i++) {
-        n += (size_t)m->results[i].configs_count;
+        n += (size_t)m->results[i].configs_count + CLUSTER_CONFIGS;
     }
     c->changes.set = (Cairn__Command__Setting **)round_alloc(round, n, sizeof *c->changes.set);
     for (int32_t i = 0; !round->job->ended && i < m->results_count; i++) {
