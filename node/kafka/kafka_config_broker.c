@@ -58,7 +58,6 @@ static void add_defaults(struct builder *l)
         {"allow.everyone.if.no.acl.found", "false", TOPIC_CONFIG_BOOLEAN},
         {"auto.leader.rebalance.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"controlled.shutdown.enable", "true", TOPIC_CONFIG_BOOLEAN},
-        {"delete.topic.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"log.cleaner.enable", "true", TOPIC_CONFIG_BOOLEAN},
         {"log.retention.hours", "168", TOPIC_CONFIG_INT},
         {"quota.window.size.seconds", "1", TOPIC_CONFIG_INT},
@@ -127,6 +126,9 @@ static void add_cluster_settings(struct builder *l)
         {CLUSTER_CONFIG_GROUPS_HEARTBEAT_MS, TOPIC_CONFIG_INT},
         {CLUSTER_CONFIG_GROUPS_MIGRATION, TOPIC_CONFIG_STRING},
         {CLUSTER_CONFIG_REAUTH_MS, TOPIC_CONFIG_LONG},
+        {CLUSTER_CONFIG_DELETE_TOPICS, TOPIC_CONFIG_BOOLEAN},
+        {CLUSTER_CONFIG_FETCH_BYTES, TOPIC_CONFIG_INT},
+        {CLUSTER_CONFIG_SHARE_SESSIONS, TOPIC_CONFIG_INT},
     };
 
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
@@ -299,7 +301,6 @@ struct kafka_config *kafka_broker_configs(struct kafka_request *r, uint32_t *n)
     add_number(&l, "broker.id", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER, node);
     add(&l, "broker.rack", TOPIC_CONFIG_STRING, rack == NULL ? KAFKA_SOURCE_DEFAULT : KAFKA_SOURCE_STATIC_BROKER, rack);
     add_number(&l, "connections.max.idle.ms", TOPIC_CONFIG_LONG, KAFKA_SOURCE_STATIC_BROKER, settings->idle_timeout_ms);
-    add_number(&l, "fetch.max.bytes", TOPIC_CONFIG_INT, KAFKA_SOURCE_DEFAULT, SERVICE_FETCH_MAX_BYTES);
     add_number(&l, "group.initial.rebalance.delay.ms", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER,
                settings->groups.initial_delay_ms);
     add_number(&l, "group.max.session.timeout.ms", TOPIC_CONFIG_INT, KAFKA_SOURCE_STATIC_BROKER,

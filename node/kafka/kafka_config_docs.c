@@ -42,8 +42,6 @@ static const struct doc docs[] = {
     {"controller.quorum.voters", NULL, "The voters of the metadata group, with their peer addresses."},
     {"default.replication.factor", NULL,
      "How many replicas a new topic gets if the client does not say it."},
-    {"delete.topic.enable", NULL, "Whether topics can be deleted. Always on."},
-    {"fetch.max.bytes", NULL, "The largest answer to a fetch, in bytes."},
     {"group.consumer.heartbeat.interval.ms", NULL, "The default of the group config consumer.heartbeat.interval.ms."},
     {"group.consumer.migration.policy", NULL, "Whether a running group may change between the two group protocols."},
     {"group.consumer.session.timeout.ms", NULL, "The default of the group config consumer.session.timeout.ms."},

@@ -1,11 +1,13 @@
 #include <string.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_batch.h"
 #include "node/kafka/kafka_names.h"
 #include "proto/kafka/messages/delete_topics.h"
 
-#define TOPICS_VERSION_MIN 6 /* from this version on, topics are named by name or id; before, by name */
+#define TOPICS_VERSION_MIN 6   /* from this version on, topics are named by name or id; before, by name */
+#define DISABLED_VERSION_MIN 3 /* older versions do not know TOPIC_DELETION_DISABLED */
 
 struct deletion {
     struct kafka_request *r;
@@ -36,6 +38,11 @@ static void deleted(struct service_topic *topic)
     d->out->error_code = kafka_error_from_err(topic->error, KAFKA_CONTROLLER);
     if (topic->error == ERR_UNKNOWN_TOPIC && d->by_id) {
         d->out->error_code = KAFKA_ERROR_UNKNOWN_TOPIC_ID;
+    }
+    if (topic->error == ERR_REFUSED &&
+        cluster_config_number(service_metadata(d->r->service), CLUSTER_CONFIG_DELETE_TOPICS) == 0) {
+        d->out->error_code =
+            d->r->version >= DISABLED_VERSION_MIN ? KAFKA_ERROR_TOPIC_DELETION_DISABLED : KAFKA_ERROR_INVALID_REQUEST;
     }
     if (topic->error != 0) {
         d->out->error_message = kafka_format(d->r, "%s", topic->text);

@@ -268,6 +268,7 @@ static void shard_cancelled(struct shard_op *op)
 void service_fetch_begin(struct service *s, const struct service_context *ctx, struct service_fetch *f, uint32_t parts)
 {
     struct fetch_limits *limits = &f->limits;
+    uint32_t allowed = (uint32_t)cluster_config_number(service_metadata(s), CLUSTER_CONFIG_FETCH_BYTES);
     uint32_t asked = ctx->bytes_max == 0 ? SERVICE_FETCH_MAX_BYTES : MIN(ctx->bytes_max, SERVICE_FETCH_MAX_BYTES);
 
     service_enter(ctx);
@@ -277,7 +278,7 @@ void service_fetch_begin(struct service *s, const struct service_context *ctx, s
     f->cancelling = f->max_wait_ms == 0;
     f->pending = 1;
     timer_init(&f->timer, timed_out);
-    limits->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, asked);
+    limits->max_bytes = service_quota_limit(s, ctx, QUOTA_FETCH, MIN(asked, allowed));
     limits->min_bytes = MAX(MIN(f->min_bytes, limits->max_bytes), 1);
     limits->share_bytes = MAX(limits->max_bytes / MAX(parts, 1), SERVICE_FETCH_SHARE_MIN_BYTES);
     limits->stable = f->stable;

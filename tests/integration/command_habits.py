@@ -208,6 +208,10 @@ def several_topics(u):
     for name in ("a", "b", "c", "kept -c deletion.protection=true"):
         u.run("topic create -p 1 " + name)
     u.run("topic delete a kept absent --dry-run", "1 of 3 topics could be deleted", 1)
+    u.run("config alter delete.topic.enable=false")
+    for line in "topic delete a --dry-run", "topic delete a --purge":
+        u.run(line, "delete.topic.enable=", 1)
+    u.run("config alter delete.topic.enable=true")
     results = json.loads(u.run("topic delete a absent kept b a --json", '"text":', 1))
     wanted = [("a", True, None), ("absent", False, "UNKNOWN_TOPIC"), ("kept", False, "REFUSED"), ("b", True, None)]
     check([(r["topic"], r["deleted"], r.get("error")) for r in results] == wanted, f"results: {results}")

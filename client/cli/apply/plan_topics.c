@@ -498,6 +498,10 @@ static bool prune(struct plan *p, const Topic *t)
     if (!text_is(owner_of(t), p->name)) {
         return false;
     }
+    if (text_is(plan_config(p, "delete.topic.enable", true), "false")) {
+        plan_warn(p, NULL, "topic %s is no longer declared, but is not deleted: delete.topic.enable is false", t->name);
+        return false;
+    }
     if (t->mirrored || text_is(topic_config(t, "deletion.protection"), "true")) {
         plan_warn(p, NULL, "topic %s is no longer declared, but is not deleted: it %s", t->name,
                   t->mirrored ? "belongs to a mirror" : "has deletion.protection=true");

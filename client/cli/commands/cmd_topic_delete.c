@@ -6,6 +6,7 @@
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/src/admin/admin_config.h"
 #include "client/src/admin/admin_result.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
@@ -15,6 +16,7 @@
 struct delete_args {
     bool purge;
     bool dry_run;
+    bool is_enabled; /* a dry run has got past delete.topic.enable */
 };
 
 static const struct arg delete_table[] = {
@@ -88,6 +90,30 @@ static int check_state(struct cli *cli, const char *name, struct cairn_error *er
     return error->code;
 }
 
+/* The right to delete a topic is enough for a dry run, so a user who may not read the config only gets a note. */
+static int check_enabled(struct cli *cli, struct cairn_error *error)
+{
+    static const char key[] = "delete.topic.enable";
+    struct cairn_config_list *list = NULL;
+    int rv = own_right_ask(cli, "describe-configs", "cluster", NULL, &(bool){false}, error);
+
+    if (rv == CAIRN_ERR_FORBIDDEN) {
+        (void)fprintf(stderr, "cairn: %s was not checked: that needs describe-configs on the cluster\n", key);
+        return 0;
+    }
+    if (rv == 0) {
+        rv = admin_get_configs(cli->client, key, cli->timeout_ms, &list, error);
+    }
+    for (size_t i = 0; rv == 0 && i < list->count; i++) {
+        if (strcmp(list->configs[i].name, key) == 0 && strcmp(list->configs[i].value, "false") == 0) {
+            rv = error->code = CAIRN_ERR_REFUSED;
+            (void)snprintf(error->text, sizeof error->text, "the cluster has %s=false", key);
+        }
+    }
+    cairn_config_list_free(list);
+    return rv;
+}
+
 static int check_topic(struct cli *cli, const char *name, struct cairn_error *error)
 {
     struct cairn_topic_info *info;
@@ -114,7 +140,7 @@ static int check_topic(struct cli *cli, const char *name, struct cairn_error *er
 }
 
 /* Prints the error, or without --json the result. Appends the result to @results. */
-static int delete_topic(struct cli *cli, const struct delete_args *a, const char *name, json_t *results)
+static int delete_topic(struct cli *cli, struct delete_args *a, const char *name, json_t *results)
 {
     json_t *result = json_object();
     struct cairn_error error;
@@ -123,6 +149,10 @@ static int delete_topic(struct cli *cli, const struct delete_args *a, const char
     cli_answered(cli); /* each topic gets the whole --timeout */
     if (a->dry_run) {
         code = check_topic(cli, name, &error);
+        if (code == 0 && !a->is_enabled) {
+            code = check_enabled(cli, &error);
+            a->is_enabled = code == 0;
+        }
     } else {
         code = admin_delete_topic(cli->client, name, a->purge, cli->timeout_ms, &error);
     }
@@ -148,7 +178,7 @@ static int delete_topic(struct cli *cli, const struct delete_args *a, const char
 }
 
 /* Goes on after a topic that is refused, but not if the cluster does not answer. */
-static int delete_several(struct cli *cli, const struct delete_args *a, char **names, int count, json_t *results)
+static int delete_several(struct cli *cli, struct delete_args *a, char **names, int count, json_t *results)
 {
     bool unreachable = false;
     int failed = 0;

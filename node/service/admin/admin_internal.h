@@ -33,6 +33,8 @@ uint32_t service_topic_timeout_ms(const struct service_topic *t);
 /* Calls @done when this node knows a leader for every partition, or shortly before t->deadline_ms. */
 void service_topic_await_leaders(struct service_topic *t, void (*done)(struct service_wait *wait, int error));
 void service_topic_leaders_awaited(struct service_wait *wait, int error); /* a @done for new partitions */
+/* Errors, with t->text: ERR_REFUSED delete.topic.enable is false. */
+int service_topic_check_deletion_enabled(struct service_topic *t) MUST_USE;
 /* A callback of t->proposal. */
 void service_topic_deleted(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply);
 int service_topic_check_configs(struct service_topic *t, bool alter) MUST_USE;

@@ -373,6 +373,16 @@ void service_topic_deleted(struct cluster_proposal *proposal, int error, const s
     service_topic_finish(t, error, reply == NULL ? NULL : reply->text);
 }
 
+int service_topic_check_deletion_enabled(struct service_topic *t)
+{
+    if (cluster_config_number(service_metadata(t->service), CLUSTER_CONFIG_DELETE_TOPICS) != 0) {
+        return 0;
+    }
+    snprintf(t->text, sizeof t->text,
+             "topic deletion is disabled: to allow it, run \"cairn config alter delete.topic.enable=true\"");
+    return ERR_REFUSED;
+}
+
 /* The metadata is current now, so a name that is missing really does not exist. */
 static void delete_known(struct cluster_barrier *barrier, int error)
 {
@@ -381,6 +391,9 @@ static void delete_known(struct cluster_barrier *barrier, int error)
     Cairn__Command__DeleteTopic del = CAIRN__COMMAND__DELETE_TOPIC__INIT;
     const struct metadata_topic *topic;
 
+    if (error == 0) {
+        error = service_topic_check_deletion_enabled(t);
+    }
     if (error != 0) {
         service_topic_finish(t, error, NULL);
         return;

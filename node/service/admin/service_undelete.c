@@ -124,6 +124,9 @@ static int prepare_replace(struct service_topic *t, Cairn__Command__MetadataComm
     if (rv == 0) {
         rv = metadata_fsm_require(m, METADATA_REPLACE_TOPIC_VERSION, "undelete with --replace", t->text);
     }
+    if (rv == 0) {
+        rv = service_topic_check_deletion_enabled(t);
+    }
     if (rv == 0 && other != NULL) {
         rv = service_topic_use_quota(t, other->n_partitions);
     }

@@ -61,7 +61,7 @@ static const struct limit_row {
     [LIMIT_HTTP_CONNECTIONS] = {"http_connections", OF_NODE, CHECK_WARNING, "HTTP connections",
                                 "reuse connections, spread them over more nodes, or raise the open-files limit"},
     [LIMIT_SHARE_SESSIONS] = {"share_sessions", OF_NODE, CHECK_ERROR, "share sessions",
-                              "run fewer share consumers, or add nodes"},
+                              "run fewer share consumers, or raise the cluster config group.share.max.share.sessions"},
     [LIMIT_PRODUCERS] = {"producers", OF_PARTITION, CHECK_WARNING, "idempotent producers",
                          "reuse producers, or lower the cluster config producer.id.expiration.ms"},
     [LIMIT_SHARE_GROUPS] = {"share_groups", OF_PARTITION, CHECK_ERROR, "share groups",
@@ -128,7 +128,8 @@ static void note_hub(const struct service *s, struct limit_report *report)
         [LIMIT_DEK_BYTES] = {registry->keys.size_bytes, REGISTRY_KEYS_MAX_BYTES},
         [LIMIT_MIRRORS] = {metadata_fsm_mirrors(m), MIRRORS_MAX},
         [LIMIT_CONNECTIONS] = {s->health->connections, s->health->connections_max},
-        [LIMIT_SHARE_SESSIONS] = {service_share_sessions(s), SHARE_SESSIONS_MAX},
+        [LIMIT_SHARE_SESSIONS] = {service_share_sessions(s),
+                                  (uint64_t)cluster_config_number(m, CLUSTER_CONFIG_SHARE_SESSIONS)},
     };
 
     for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {

@@ -9,7 +9,6 @@
 #include "node/service/queue/service_share_client.h"
 #include "node/shard/queue/queue_op.h"
 
-#define SHARE_SESSIONS_MAX 20000u     /* on a node */
 #define SHARE_CLIENT_SESSIONS_MAX 64u /* on a connection */
 #define SHARE_FETCH_MAX_BYTES (8u << 20)
 #define SHARE_EPOCH_OPEN 0

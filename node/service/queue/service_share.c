@@ -351,9 +351,10 @@ void share_client_close(struct share_client *client)
 static int session_open(struct service *s, struct share_client *client, const char *key, size_t size,
                         struct share_session **out)
 {
+    int64_t sessions_max = cluster_config_number(service_metadata(s), CLUSTER_CONFIG_SHARE_SESSIONS);
     struct share_session *session;
 
-    if (client->n_sessions >= SHARE_CLIENT_SESSIONS_MAX || HASH_COUNT(s->queues->sessions) >= SHARE_SESSIONS_MAX) {
+    if (client->n_sessions >= SHARE_CLIENT_SESSIONS_MAX || HASH_COUNT(s->queues->sessions) >= sessions_max) {
         return ERR_SESSION_LIMIT;
     }
     session = calloc(1, sizeof *session);
@@ -531,6 +532,7 @@ static void limit_to_window(struct share_run *run, const struct share_session *s
 static void prepare_fetch(struct share_run *run, struct share_session *session)
 {
     struct service *s = session->service;
+    uint32_t allowed = (uint32_t)cluster_config_number(service_metadata(s), CLUSTER_CONFIG_FETCH_BYTES);
     uint32_t bytes = run->ctx->bytes_max - 1 < SHARE_FETCH_MAX_BYTES ? run->ctx->bytes_max : SHARE_FETCH_MAX_BYTES;
     uint32_t wait_ms = run->request->max_wait_ms == 0 ? PATIENCE_MS : run->request->max_wait_ms;
 
@@ -541,7 +543,7 @@ static void prepare_fetch(struct share_run *run, struct share_session *session)
     run->session = session;
     run->takes = true;
     run->allowance.records = run->allowance.records_max = run->request->max_records;
-    run->allowance.max_bytes = service_quota_limit(s, run->ctx, QUOTA_FETCH, bytes);
+    run->allowance.max_bytes = service_quota_limit(s, run->ctx, QUOTA_FETCH, MIN(bytes, allowed));
     run->allowance.whole_batches = run->request->whole_batches;
     if (run->request->max_wait_ms > 0 && run->request->min_bytes > 1) {
         run->allowance.missing_bytes = MIN(run->request->min_bytes, run->allowance.max_bytes);

@@ -21,6 +21,7 @@
 #include "proto/kafka/messages/init_producer_id.h"
 #include "proto/kafka/messages/list_partition_reassignments.h"
 #include "proto/kafka/messages/offset_for_leader_epoch.h"
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 
 /* ---- metadata and topics ----------------------------------------------------------------------------------------- */
@@ -137,6 +138,13 @@ static int16_t delete_topic(int16_t version, const char *name, const struct uuid
     return r.responses[0].error_code;
 }
 
+static void set_cluster_config(const char *key, const char *value)
+{
+    struct door_conn *admin = door_connect_admin(&d, 1);
+
+    assert_int_equal(access_wait(admin, access_send_config(admin, key, value)), 0);
+}
+
 static void topics_are_created_grown_and_deleted(void **state)
 {
     create(NEWEST, "a", 2, 1, 0);
@@ -154,6 +162,12 @@ static void topics_are_created_grown_and_deleted(void **state)
     assert_int_equal(more_partitions("a", 4), KAFKA_ERROR_INVALID_PARTITIONS);
     assert_int_equal(more_partitions("a", 3), KAFKA_ERROR_INVALID_PARTITIONS);
     assert_int_equal(more_partitions("nope", 3), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+    set_cluster_config("delete.topic.enable", "false");
+    assert_int_equal(delete_topic(3, "a", NULL), KAFKA_ERROR_TOPIC_DELETION_DISABLED);
+    assert_int_equal(delete_topic(2, "a", NULL), KAFKA_ERROR_INVALID_REQUEST);
+    assert_int_equal(delete_topic(6, NULL, &topic), KAFKA_ERROR_TOPIC_DELETION_DISABLED);
+    assert_int_equal(set_config_of(4, "", "delete.topic.enable", "true", SET), KAFKA_ERROR_INVALID_REQUEST);
+    set_cluster_config("delete.topic.enable", "");
     assert_int_equal(delete_topic(6, "a", NULL), 0);
     assert_int_equal(delete_topic(1, "b", NULL), 0);
     assert_int_equal(delete_topic(6, "a", NULL), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);

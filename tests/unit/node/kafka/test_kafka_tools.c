@@ -94,6 +94,11 @@ static void broker_configs_follow_the_node(void **state)
     assert_string_equal(broker_config("sasl.enabled.mechanisms"), "");
     assert_int_equal(access_wait(admin, access_send_config(admin, "group.consumer.session.timeout.ms", "50000")), 0);
     assert_string_equal(broker_config("group.consumer.session.timeout.ms"), "50000");
+    assert_int_equal(access_wait(admin, access_send_config(admin, "fetch.max.bytes", "1024")), 0);
+    assert_string_equal(broker_config("fetch.max.bytes"), "1024");
+    produce_one(0, 2000, 1000);
+    produce_one(0, 2000, 1000);
+    assert_in_range(fetch(&(struct fetch){.leader_epoch = -1}).records.length, 2000, 2999);
     assert_int_not_equal(set_config_of(BROKER, "1", "log.dirs", "/other", SET), 0);
 }
 

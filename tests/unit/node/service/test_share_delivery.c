@@ -288,6 +288,23 @@ static void a_fetch_waits_for_its_minimum_of_bytes(void **state)
     assert_true(sim_world_now(d.world) - began_ns >= 9999 * SIM_MS);
 }
 
+static void the_cluster_limits_sessions_and_bytes(void **state)
+{
+    static struct member second;
+
+    set_config("group.share.max.share.sessions", "1");
+    set_config("fetch.max.bytes", "1024");
+    assert_int_equal(member_poll(&m), 0);
+    write_records(&topic, 0, 8);
+    write_records(&topic, 0, 8);
+    assert_int_equal(member_poll(&m), 8);
+    member_open(&second, "other", 0);
+    member_send(&second);
+    assert_true(kafka_door_wait(&second.k, KAFKA_API_SHARE_FETCH, 2, &second.response, 20000));
+    assert_int_equal(second.response.error_code, KAFKA_ERROR_SHARE_SESSION_LIMIT_REACHED);
+    member_close(&second);
+}
+
 static void a_fetch_from_a_deleted_topic_cannot_loop(void **state)
 {
     assert_int_equal(member_poll(&m), 0);
@@ -395,6 +412,7 @@ int main(void)
         TEST(healthy_records_leave_a_poison_record_in_bulk),
         TEST(they_also_do_so_if_each_fetch_is_large),
         TEST(a_fetch_waits_for_its_minimum_of_bytes),
+        TEST(the_cluster_limits_sessions_and_bytes),
         TEST(a_fetch_from_a_deleted_topic_cannot_loop),
         TEST(a_fetch_without_a_leader_cannot_loop),
         TEST(a_node_that_stops_ends_the_pause_of_a_fetch),

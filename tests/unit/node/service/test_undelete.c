@@ -210,6 +210,9 @@ static void a_refused_replacement_changes_nothing(void **state)
     assert_int_equal(replace("t"), 0); /* no topic has the name */
     assert_int_equal(door_delete_topic(&d, "t"), 0);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &second), 0);
+    set_config("delete.topic.enable", "false");
+    assert_int_equal(replace("t"), ERR_REFUSED);
+    set_config("delete.topic.enable", "true");
     set_topic_config("t", "deletion.protection", "true");
     assert_int_equal(replace("t"), ERR_REFUSED);
     assert_int_equal(restorable(), 1);
