@@ -65,6 +65,27 @@ static struct rank rank_of(const struct placement_node *nodes, uint32_t node, co
     return (struct rank){{unfit(p), 2 * rack_uses(nodes, node, chosen, n_chosen) + p->full, p->replicas, p->leaders}};
 }
 
+static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const uint32_t *chosen, uint32_t n_chosen,
+                          uint64_t salt)
+{
+    uint32_t best = UINT32_MAX;
+    struct rank best_rank = {{0}};
+
+    for (uint32_t k = 0; k < n; k++) {
+        /* among equal nodes the first wins, so begin at another one each time */
+        uint32_t i = (uint32_t)((salt + k) % n);
+        if (is_chosen(chosen, n_chosen, i)) {
+            continue;
+        }
+        struct rank rank = rank_of(nodes, i, chosen, n_chosen);
+        if (best == UINT32_MAX || better(&rank, &best_rank)) {
+            best = i;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
 bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX])
 {
@@ -96,27 +117,31 @@ bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, u
         chosen[r] = index_of(nodes, n, out[r]);
     }
     for (uint32_t r = kept; r < replication; r++) {
-        uint32_t best = UINT32_MAX;
-        struct rank best_rank = {{0}};
-        for (uint32_t k = 0; k < n; k++) {
-            /* among equal nodes the first wins, so begin at another one each time */
-            uint32_t i = (uint32_t)((salt + k) % n);
-            struct rank rank;
-            if (is_chosen(chosen, r, i)) {
-                continue;
-            }
-            rank = rank_of(nodes, i, chosen, r);
-            if (best == UINT32_MAX || better(&rank, &best_rank)) {
-                best = i;
-                best_rank = rank;
-            }
-        }
+        uint32_t best = best_node(nodes, n, chosen, r, salt);
         chosen[r] = best;
         nodes[best].replicas++;
         nodes[best].leaders += r == 0;
         out[r] = nodes[best].node;
     }
     return true;
+}
+
+void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
+{
+    for (uint32_t r = 1; r < replication; r++) {
+        uint32_t others[METADATA_REPLICAS_MAX];
+        uint32_t own = index_of(nodes, n, replicas[r]);
+
+        for (uint32_t i = 0; i < replication - 1; i++) {
+            others[i] = index_of(nodes, n, replicas[i + (i >= r)]);
+        }
+        uint32_t best = best_node(nodes, n, others, replication - 1, 0);
+        if (nodes[best].replicas + 1 < nodes[own].replicas) {
+            nodes[own].replicas--;
+            nodes[best].replicas++;
+            replicas[r] = nodes[best].node;
+        }
+    }
 }
 
 uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
@@ -245,6 +270,23 @@ static void shuffle(Cairn__Command__PartitionPlacement **placements, size_t n, u
     }
 }
 
+/* Fills @placements with @count partitions. */
+static int add_partitions(Cairn__Command__PartitionPlacement **placements, size_t *n_placements, uint32_t count,
+                          struct placement_load *load, uint32_t replication, uint64_t salt)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        int rv = add_partition(placements, n_placements, load->nodes, load->n, replication, salt + i);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        placement_improve(load->nodes, load->n, placements[i]->nodes, replication);
+    }
+    shuffle(placements, count, load->n, salt);
+    return 0;
+}
+
 /* Nodes that are being decommissioned take no new replicas. */
 static uint32_t usable_nodes(const struct control *c)
 {
@@ -294,7 +336,6 @@ static int check(const struct control *c, const char *name, uint32_t partitions,
 int control_place_topic(struct control *c, const char *name, uint32_t partitions, uint32_t replication,
                         Cairn__Command__MetadataCommand **out, char *text)
 {
-    struct placement_load *load;
     Cairn__Command__MetadataCommand *command;
     uint64_t salt = env_random(c->env);
     uint32_t n;
@@ -324,17 +365,13 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
         snprintf(text, ERRMSG_SIZE, "out of memory");
         return ERR_NOMEM;
     }
-    load = current_load(c);
-    for (uint32_t i = 0; i < partitions; i++) {
-        rv = add_partition(command->create_topic->partitions, &command->create_topic->n_partitions, load->nodes,
-                           load->n, replication, salt + i);
-        if (rv != 0) {
-            snprintf(text, ERRMSG_SIZE, "place partition %u: %s", i, err_text(rv));
-            cairn__command__metadata_command__free_unpacked(command, NULL);
-            return rv;
-        }
+    rv = add_partitions(command->create_topic->partitions, &command->create_topic->n_partitions, partitions,
+                        current_load(c), replication, salt);
+    if (rv != 0) {
+        snprintf(text, ERRMSG_SIZE, "place the partitions: %s", err_text(rv));
+        cairn__command__metadata_command__free_unpacked(command, NULL);
+        return rv;
     }
-    shuffle(command->create_topic->partitions, partitions, load->n, salt);
     *out = command;
     return 0;
 }
@@ -394,7 +431,6 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
                              Cairn__Command__MetadataCommand **out, char *text)
 {
     const struct metadata_topic *t = metadata_fsm_topic(c->metadata, topic);
-    struct placement_load *load;
     Cairn__Command__MetadataCommand *command;
     uint64_t salt = env_random(c->env);
     int rv;
@@ -413,17 +449,13 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
         snprintf(text, ERRMSG_SIZE, "out of memory");
         return ERR_NOMEM;
     }
-    load = current_load(c);
-    for (uint32_t i = t->n_partitions; i < total; i++) {
-        rv = add_partition(command->create_partitions->partitions, &command->create_partitions->n_partitions,
-                           load->nodes, load->n, t->replication, salt + i);
-        if (rv != 0) {
-            snprintf(text, ERRMSG_SIZE, "place partition %u: %s", i, err_text(rv));
-            cairn__command__metadata_command__free_unpacked(command, NULL);
-            return rv;
-        }
+    rv = add_partitions(command->create_partitions->partitions, &command->create_partitions->n_partitions,
+                        total - t->n_partitions, current_load(c), t->replication, salt);
+    if (rv != 0) {
+        snprintf(text, ERRMSG_SIZE, "place the partitions: %s", err_text(rv));
+        cairn__command__metadata_command__free_unpacked(command, NULL);
+        return rv;
     }
-    shuffle(command->create_partitions->partitions, total - t->n_partitions, load->n, salt);
     *out = command;
     return 0;
 }
@@ -432,12 +464,12 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
 
 int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command__MetadataCommand **out)
 {
-    struct placement_node nodes[METADATA_NODES_MAX];
+    struct placement_load load;
     Cairn__Command__MetadataCommand *command = calloc(1, sizeof *command);
     Cairn__Command__CreateCoordinators *create = calloc(1, sizeof *create);
     uint64_t salt = env_random(c->env);
-    uint32_t n = placement_gather(c, nodes);
-    uint32_t replication = n < CONTROL_COORDINATOR_REPLICAS ? n : CONTROL_COORDINATOR_REPLICAS;
+    load.n = placement_gather(c, load.nodes);
+    uint32_t replication = load.n < CONTROL_COORDINATOR_REPLICAS ? load.n : CONTROL_COORDINATOR_REPLICAS;
 
     if (command == NULL || create == NULL) {
         free(command);
@@ -449,16 +481,13 @@ int control_place_coordinators(struct control *c, uint32_t count, Cairn__Command
     command->kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CREATE_COORDINATORS;
     command->create_coordinators = create;
     create->groups = calloc(count, sizeof create->groups[0]);
-    for (uint32_t i = 0; i < count; i++) {
-        int rv = create->groups == NULL
-                     ? ERR_NOMEM
-                     : add_partition(create->groups, &create->n_groups, nodes, n, replication, salt + i);
-        if (rv != 0) {
-            cairn__command__metadata_command__free_unpacked(command, NULL);
-            return rv == ERR_NOMEM ? rv : ERR_LEADER_NOT_READY;
-        }
+    int rv = create->groups == NULL
+                 ? ERR_NOMEM
+                 : add_partitions(create->groups, &create->n_groups, count, &load, replication, salt);
+    if (rv != 0) {
+        cairn__command__metadata_command__free_unpacked(command, NULL);
+        return rv == ERR_NOMEM ? rv : ERR_LEADER_NOT_READY;
     }
-    shuffle(create->groups, count, n, salt);
     *out = command;
     return 0;
 }

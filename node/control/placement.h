@@ -28,6 +28,9 @@ bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replica
 /* The same, if the first @kept nodes are already in @out. */
 bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX]);
+/* For each of several partitions, after all were placed: moves a follower to a node that is as suitable and has at least
+ * two replicas fewer. Such nodes remain because the last leaders are chosen without regard to their replicas. */
+void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
 /* Drop nodes until @replication are left: first dead ones, then those with many replicas, last the preferred leader
  * (replicas[0]). Returns how many are left. */
 uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],

@@ -40,6 +40,35 @@ static void leaders_and_replicas_are_even(void **state)
     }
 }
 
+/* Six nodes with and without racks, and a topic that grows by 6, 12 and 18 partitions. */
+static void a_second_pass_leaves_no_difference(void **state)
+{
+    static const char *const racks[6] = {"a", "b", "b", "a", "c", "c"};
+    struct placement_node nodes[6];
+    uint32_t out[18][METADATA_REPLICAS_MAX];
+    (void)state;
+    for (uint32_t run = 0; run < 2 * 6 * 6 * 6; run++) {
+        make(nodes, 6, run % 2 == 0 ? racks : NULL);
+        for (uint32_t count = 6, salt = run / 2; count <= 18; count += 6, salt /= 6) {
+            for (uint32_t p = 0; p < count; p++) {
+                assert_true(placement_choose(nodes, 6, 3, salt + p, out[p]));
+            }
+            for (uint32_t p = 0; p < count; p++) {
+                placement_improve(nodes, 6, out[p], 3);
+                for (uint32_t i = 0; i < 3; i++) {
+                    const struct placement_node *a = &nodes[out[p][i] - 1];
+                    const struct placement_node *b = &nodes[out[p][(i + 1) % 3] - 1];
+                    assert_true(a != b && (a->rack[0] == '\0' || a->rack[0] != b->rack[0]));
+                }
+            }
+            for (uint32_t i = 0; i < 6; i++) {
+                assert_int_equal(nodes[i].leaders, nodes[0].leaders);
+                assert_int_equal(nodes[i].replicas, 3 * nodes[i].leaders);
+            }
+        }
+    }
+}
+
 static void new_topics_go_where_there_is_less(void **state)
 {
     struct placement_node nodes[3];
@@ -153,6 +182,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_and_replicas_are_even),
+        cmocka_unit_test(a_second_pass_leaves_no_difference),
         cmocka_unit_test(new_topics_go_where_there_is_less),
         cmocka_unit_test(a_node_with_a_full_disk_is_chosen_only_if_it_must_be),
         cmocka_unit_test(racks_are_spread_before_counts),
