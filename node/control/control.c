@@ -56,6 +56,7 @@ static const struct cluster_ops cluster_ops = {
 static void control_free(struct control *c)
 {
     reconcile_free(c);
+    disks_free(c);
     copies_free(c);
     moves_free(c);
     balance_free(c);

@@ -116,17 +116,12 @@ const struct metadata_replica *reconcile_own_replica(const struct control *c, co
 
 /* Keeps control.preferred_leaders up to date. */
 void disks_note_preferred(struct control *c, struct local *l, bool preferred);
-/* The shard for a new local replica of @group: one on the emptiest disk. */
-uint32_t disks_choose_shard(const struct control *c, uint64_t group);
+/* The shard for a new local replica of @group: one that was requested, or else one on the emptiest disk. */
+uint32_t disks_choose_shard(struct control *c, uint64_t group);
+void disks_free(struct control *c);
 /* The local replica of @group has moved away. If it returns, it gets its disk again, because the rollback plan of
  * kafka-reassign-partitions names that disk. */
 void disks_remember_shard(struct control *c, uint64_t group);
-
-#define FORMER_SHARDS 4096 /* indexed by group id; a later departure may replace an entry */
-struct former_shard {
-    uint64_t group;
-    uint32_t shard;
-};
 
 /* ---- replace.c: asks for successors of corrupt replicas ------------------------------------------------------ */
 
@@ -247,7 +242,7 @@ struct control {
     uint32_t default_replication;
     uint64_t memory_bytes;
     struct reconcile reconcile;
-    struct former_shard former_shards[FORMER_SHARDS];
+    struct disk_request *disk_requests;     /* a hash table, oldest first */
     uint32_t preferred_leaders[SHARDS_MAX]; /* partitions of each shard that this node is meant to lead */
     struct replace replace;
     struct list copies; /* struct copy_op under way */

@@ -1,6 +1,10 @@
 /* Chooses the shard for a new replica: first the emptiest disk, and there the shard that spreads the work best. */
+#include "node/control/disks.h"
+
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "node/control/control_internal.h"
 #include "node/shard/log_space.h"
@@ -12,6 +16,12 @@
 #define LEADER_TOLERANCE 3
 /* So many partitions before and after a new one stand for its topic. Counting all would take quadratic time. */
 #define NEIGHBOURS 128
+
+struct disk_request {
+    uint64_t key; /* a hash of the topic's name and the partition, or the group of a replica that has left */
+    uint32_t shards;
+    UT_hash_handle hh;
+};
 
 /* What is known of a shard when a replica is placed. */
 struct candidate {
@@ -97,20 +107,73 @@ void disks_note_preferred(struct control *c, struct local *l, bool preferred)
     c->preferred_leaders[l->shard] += l->preferred;
 }
 
+static uint64_t request_key(const char *topic, uint32_t partition)
+{
+    return XXH3_64bits_withSeed(topic, strlen(topic), partition);
+}
+
+/* Removes the request with this @key, and returns its shards. 0: there is none. */
+static uint32_t take_request(struct control *c, uint64_t key)
+{
+    struct disk_request *request;
+
+    HASH_FIND(hh, c->disk_requests, &key, sizeof key, request);
+    if (request == NULL) {
+        return 0;
+    }
+    uint32_t shards = request->shards;
+    HASH_DEL(c->disk_requests, request);
+    free(request);
+    return shards;
+}
+
+static int put_request(struct control *c, uint64_t key, uint32_t shards)
+{
+    struct disk_request *request = malloc(sizeof *request);
+
+    if (request == NULL) {
+        return ERR_NOMEM;
+    }
+    *request = (struct disk_request){.key = key, .shards = shards};
+    (void)take_request(c, key);
+    if (HASH_COUNT(c->disk_requests) == DISKS_REQUESTS_MAX) {
+        (void)take_request(c, c->disk_requests->key);
+    }
+    HASH_ADD(hh, c->disk_requests, key, sizeof request->key, request);
+    if (request->hh.tbl == NULL) {
+        free(request);
+        return ERR_NOMEM;
+    }
+    return 0;
+}
+
+int disks_request(struct control *c, const char *topic, uint32_t partition, uint32_t shards)
+{
+    return put_request(c, request_key(topic, partition), shards);
+}
+
 void disks_remember_shard(struct control *c, uint64_t group)
 {
     if (cluster_chooses_shard(c->cluster, group) && !metadata_fsm_group_deleted(c->metadata, group)) {
-        c->former_shards[group % FORMER_SHARDS] = (struct former_shard){group, shard_map_find(c->shards, group)};
+        (void)put_request(c, group, 1U << shard_map_find(c->shards, group));
     }
 }
 
-static uint32_t best_shard(const struct control *c, const struct metadata_partition *p)
+void disks_free(struct control *c)
+{
+    while (c->disk_requests != NULL) {
+        (void)take_request(c, c->disk_requests->key);
+    }
+}
+
+/* @allowed has a bit for each shard that may be chosen, and at least one. */
+static uint32_t best_shard(const struct control *c, const struct metadata_partition *p, uint32_t allowed)
 {
     struct rank (*rank_of)(const struct candidate *) =
         p->preferred_node == c->node ? rank_for_leader : rank_for_follower;
     struct candidate shards[SHARDS_MAX] = {0};
     uint32_t least_weight = UINT32_MAX;
-    uint32_t best = 0;
+    uint32_t best = (uint32_t)__builtin_ctz(allowed);
 
     for (uint32_t shard = 0; shard < shards_count(c->shards); shard++) {
         shards[shard] = describe_shard(c, shard);
@@ -121,31 +184,35 @@ static uint32_t best_shard(const struct control *c, const struct metadata_partit
             shards[shard].nearly_full || shards[shard].disk_weight > least_weight + LEADER_TOLERANCE;
     }
     count_topic(c, p, shards);
-    for (uint32_t shard = 1; shard < shards_count(c->shards); shard++) {
+    for (uint32_t shard = best + 1; shard < shards_count(c->shards); shard++) {
         struct rank rank = rank_of(&shards[shard]);
         struct rank best_rank = rank_of(&shards[best]);
 
-        if (is_better(&rank, &best_rank)) {
+        if ((allowed >> shard & 1) != 0 && is_better(&rank, &best_rank)) {
             best = shard;
         }
     }
     return best;
 }
 
-uint32_t disks_choose_shard(const struct control *c, uint64_t group)
+uint32_t disks_choose_shard(struct control *c, uint64_t group)
 {
     if (shards_count(c->shards) == 1 || !cluster_chooses_shard(c->cluster, group)) {
         return shard_map_default(c->shards, group);
     }
     const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
     const struct metadata_replica *own = reconcile_own_replica(c, p);
+    uint32_t requested = take_request(c, request_key(p->topic->name, p->partition));
+    uint32_t former = take_request(c, group);
     if (own != NULL && own->wanted_shard != 0 && own->wanted_shard <= shards_count(c->shards) &&
         !describe_shard(c, own->wanted_shard - 1U).nearly_full) {
         return own->wanted_shard - 1U;
     }
-    const struct former_shard *former = &c->former_shards[group % FORMER_SHARDS];
-    if (former->group == group && !describe_shard(c, former->shard).nearly_full) {
-        return former->shard;
+    if (requested != 0 || former != 0) {
+        uint32_t shard = best_shard(c, p, requested != 0 ? requested : former);
+        if (!describe_shard(c, shard).nearly_full) {
+            return shard;
+        }
     }
-    return best_shard(c, p);
+    return best_shard(c, p, UINT32_MAX);
 }

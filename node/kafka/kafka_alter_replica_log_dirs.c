@@ -133,6 +133,7 @@ int kafka_alter_replica_log_dirs(struct kafka_request *r)
     r->state = s;
     r->cleanup = cleanup;
     s->disks.targets = s->targets;
+    s->disks.remembers = true;
     s->disks.move.timeout_ms = TIMEOUT_MS;
     s->disks.move.done = moves_stored;
     service_disks_move(r->service, &r->ctx, &s->disks);

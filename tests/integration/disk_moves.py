@@ -10,6 +10,7 @@ CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "8M", "log.max.bytes": "2
 LIMIT_S = 120
 POLICY_VIOLATION = 44
 REPLICA_NOT_AVAILABLE = 9
+UNKNOWN_TOPIC_OR_PARTITION = 3
 
 
 def disk(node, name):
@@ -73,6 +74,16 @@ def single_replica(cairn, cluster):
     cairn.run(f"partition move single/0 --to 1 {there} --wait")
     check(places(node, "single") == {0: goal}, "the replica has returned to the other disk")
     check(cairn.run("consume -t single").split() == ["kept"], "its record is there")
+    # A request for a replica that is not there yet counts when it comes, also against the disk that it had before.
+    cairn.run("partition move single/0 --to 2 --wait")
+    check(alter(node, other(goal), "single") == REPLICA_NOT_AVAILABLE, "node 1 has no replica")
+    cairn.run("partition move single/0 --to 1 --wait")
+    check(places(node, "single") == {0: other(goal)}, "the replica is on the disk that was requested")
+    for topic in "x", "y", "z":
+        check(alter(node, "a", topic) == UNKNOWN_TOPIC_OR_PARTITION, "the topic does not exist yet")
+        cluster.create_topic(topic, 1)
+        wait_until(f"node 1 has {topic}", lambda topic=topic: places(node, topic), LIMIT_S)
+        check(places(node, topic) == {0: "a"}, "the new topic is on the disk that was requested")
 
 
 def kafka_requests(cairn, node):

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/control/disks.h"
 #include "node/service/admin/disk_plan.h"
 #include "node/service/service_internal.h"
 
@@ -37,6 +38,11 @@ static void place_named(struct service_disks *d, struct disk_plan *plan)
 
         if (m->error == 0 && p != NULL) { /* control_move() refuses an unknown one */
             m->error = disk_plan_place(plan, p, d->targets[i], m);
+        }
+        bool is_absent = m->error == (p != NULL ? ERR_NOT_FOUND : 0);
+        if (d->remembers && is_absent &&
+            disks_request(service_control(plan->service), m->topic, m->partition, d->targets[i]) != 0) {
+            m->error = ERR_NOMEM;
         }
     }
 }

@@ -14,6 +14,7 @@ struct service_disks {
     struct service_move move;
     const uint32_t *targets; /* for each move: the shards of which one is to get the replica */
     uint32_t sources;        /* not 0: the service makes a move for each replica on these shards, to @targets[0] */
+    bool remembers;          /* if this node lacks a replica, the move fails, but its targets count for the next one */
     /* results */
     int error;        /* no move was looked at */
     uint32_t omitted; /* replicas on @sources beyond SERVICE_MOVES_MAX */
