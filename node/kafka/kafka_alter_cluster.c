@@ -15,7 +15,8 @@ static void cluster_altered(struct service_config *cluster)
 {
     struct kafka_alteration *a = container_of(cluster, struct kafka_alteration, cluster);
     if (cluster->error == ERR_INVALID_CONFIG) {
-        kafka_alter_refuse(a, invalid_config(a), cluster->text);
+        kafka_alter_refuse(a, invalid_config(a),
+                           kafka_config_error(a->r, cluster->changes, cluster->n_changes, false, cluster->text));
     } else if (cluster->error != 0) {
         kafka_alter_refuse(a, kafka_error_from_err(cluster->error, KAFKA_CONTROLLER), cluster->text);
     }
@@ -92,7 +93,7 @@ static void refuse_unknown(struct kafka_alteration *a, const struct stored_confi
         }
         if (!known) {
             a->error_code = invalid_config(a);
-            a->error_message = kafka_format(a->r, "config \"%.*s\" cannot be set here: %s",
+            a->error_message = kafka_format(a->r, "Cannot update these configs dynamically: [%.*s]. %s",
                                             c->name.length > 100 ? 100 : c->name.length, c->name.data, stored->hint);
         }
     }
@@ -148,7 +149,7 @@ bool kafka_alter_all_brokers(struct kafka_alteration *a)
     struct stored_configs stored = {
         .prefix = "",
         .source = KAFKA_SOURCE_CLUSTER,
-        .hint = "it is not a topic default that Cairn acts on. See \"cairn config get\" and cairnd.conf"};
+        .hint = "Only the defaults of topics can be set here; \"cairnd explain KEY\" names what to use instead"};
 
     stored.configs = kafka_cluster_configs(a->r, &stored.n);
     return prepare_cluster(a, &stored);
@@ -162,7 +163,8 @@ bool kafka_alter_broker(struct kafka_alteration *a)
         .configs = throttles,
         .n = KAFKA_THROTTLES,
         .source = KAFKA_SOURCE_BROKER,
-        .hint = "a single broker has only its throttles. Set defaults of topics for all brokers (--entity-default)"};
+        .hint = "A single broker has only its throttles. Set the defaults of topics for all brokers "
+                "(--entity-default); for other keys, run \"cairnd explain KEY\""};
     char name[16] = "";
     bool known = false;
 

@@ -83,7 +83,8 @@ static void altered(struct service_topic *topic)
 {
     struct kafka_alteration *a = container_of(topic, struct kafka_alteration, topic);
     if (topic->error != 0) {
-        kafka_alter_refuse(a, kafka_error_from_err(topic->error, KAFKA_CONTROLLER), topic->text);
+        kafka_alter_refuse(a, kafka_error_from_err(topic->error, KAFKA_CONTROLLER),
+                           kafka_config_error(a->r, topic->configs, topic->n_configs, true, topic->text));
     }
     kafka_batch_item_done(a->batch);
 }

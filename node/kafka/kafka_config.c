@@ -1,5 +1,6 @@
 #include "node/kafka/kafka_config.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
@@ -128,6 +129,57 @@ struct kafka_config *kafka_topic_configs(struct kafka_request *r, const struct m
         }
     }
     return out;
+}
+
+/* ---- errors ------------------------------------------------------------------------------------------------------ */
+
+/* @rule has refused @value with @text. */
+static const char *range_error(struct kafka_request *r, const struct topic_config_key *rule, const char *value,
+                               const char *text)
+{
+    const char *name = strchr(rule->key, '*') != NULL ? strchr(rule->key, '*') + strlen("*.") : rule->key;
+    const char *invalid = kafka_format(r, "Invalid value %.64s for configuration %s:", value, name).data;
+    char *end;
+    double number = strtod(value, &end);
+    bool is_high = number > (double)rule->max;
+    long long limit = is_high ? rule->max : rule->min;
+
+    if (invalid != NULL && rule->type == TOPIC_CONFIG_STRING && rule->words != NULL) {
+        text = kafka_format(r, "%s String must be one of:", invalid).data;
+        for (const char *at = rule->words; text != NULL && *at != '\0'; at += strspn(at, "|")) {
+            int size = (int)strcspn(at, "|");
+            text = kafka_format(r, "%s%s %.*s", text, at != rule->words ? "," : "", size, at).data;
+            at += size;
+        }
+        return text;
+    }
+    bool is_number = rule->min < rule->max && rule->type != TOPIC_CONFIG_BOOLEAN && *end == '\0';
+    if (invalid == NULL || !is_number || !(is_high || number < (double)rule->min)) {
+        return text;
+    }
+    if (strncmp(rule->key, "group.*", strlen("group.*")) == 0) {
+        return kafka_format(r, "%s must be %s than or equal to %lld", name, is_high ? "less" : "greater", limit).data;
+    }
+    return kafka_format(r, "%s Value must be %s %lld", invalid, is_high ? "no more than" : "at least", limit).data;
+}
+
+const char *kafka_config_error(struct kafka_request *r, const struct metadata_setting *configs, uint32_t n,
+                               bool of_topic, const char *text)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        const struct metadata_setting *c = &configs[i];
+        enum cluster_config id = of_topic ? CLUSTER_CONFIGS : cluster_config_find(c->key, NULL);
+        const struct topic_config_key *rule =
+            id < CLUSTER_CONFIGS ? &cluster_config_rows[id].rule : topic_config_find(c->key);
+        char own[ERRMSG_SIZE];
+
+        if (rule != NULL &&
+            topic_config_check_value(rule, of_topic ? "topic config" : "config", c->key, c->value, own) != 0 &&
+            strcmp(own, text) == 0) {
+            return range_error(r, rule, c->value, text);
+        }
+    }
+    return text;
 }
 
 /* ---- all brokers ------------------------------------------------------------------------------------------------- */

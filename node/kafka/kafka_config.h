@@ -48,6 +48,11 @@ uint32_t kafka_config_synonyms(const struct kafka_config *config, struct kafka_s
 const char *kafka_config_broker_name(const char *key);
 bool kafka_config_has_cluster_default(const char *key); /* of a topic's @key */
 
+/* The error @text of the service for a change of @configs, which are those of a topic or of the cluster. If it is about
+ * a value out of range, Kafka's words for that are returned instead. NULL: out of memory. */
+const char *kafka_config_error(struct kafka_request *r, const struct metadata_setting *configs, uint32_t n,
+                               bool of_topic, const char *text);
+
 /* The cluster's config, or else the setting in cairnd.conf. */
 uint32_t kafka_default_partitions(const struct kafka_request *r);
 bool kafka_auto_creates(const struct kafka_request *r);

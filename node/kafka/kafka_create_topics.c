@@ -97,7 +97,8 @@ static void fill(struct creation *c)
         if (c->assigned && c->topic.error == ERR_INVALID_REPLICAS) {
             code = KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT;
         }
-        refuse(c->r, c->out, code, c->topic.text);
+        const char *text = kafka_config_error(c->r, c->topic.configs, c->topic.n_configs, true, c->topic.text);
+        refuse(c->r, c->out, code, text != NULL ? text : c->topic.text);
         return;
     }
     c->out->topic_id = c->topic.topic_id;

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -12,6 +13,7 @@
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/describe_configs.h"
 #include "proto/kafka/messages/describe_delegation_token.h"
+#include "proto/kafka/messages/incremental_alter_configs.h"
 #include "proto/kafka/messages/offset_for_leader_epoch.h"
 #include "proto/record/record_batch.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -102,6 +104,35 @@ static void broker_configs_follow_the_node(void **state)
     assert_int_not_equal(set_config_of(BROKER, "1", "log.dirs", "/other", SET), 0);
 }
 
+static void values_out_of_range_are_refused_in_kafkas_words(void **state)
+{
+    static const struct {
+        int8_t type;
+        const char *resource, *key, *value, *says;
+    } cases[] = {
+        {2, "t", "min.cleanable.dirty.ratio", "1.1", "dirty.ratio: Value must be no more than 1"},
+        {2, "t", "retention.ms", "-2", "Invalid value -2 for configuration retention.ms: Value must be at least -1"},
+        {2, "t", "retention.ms", "soon", "retention.ms=soon: allowed is -1 to"},
+        {2, "t", "once.repeat", "7", "once.repeat: String must be one of: drop, refuse"},
+        {32, "g", "streams.num.standby.replicas", "3", "streams.num.standby.replicas must be less than or equal to 2"},
+        {BROKER, "", "min.insync.replicas", "3", "min.insync.replicas: Value must be no more than 2"},
+        {BROKER, "1", "num.io.threads", "3", "Cannot update these configs dynamically: [num.io.threads]"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct kafka_incremental_alter_configs_request_config config = {kafka_string(cases[i].key), SET,
+                                                                        kafka_string(cases[i].value)};
+        struct kafka_incremental_alter_configs_request_resource resource = {
+            cases[i].type, kafka_string(cases[i].resource), &config, 1};
+        struct kafka_incremental_alter_configs_request m = {.resources = &resource, .resources_count = 1};
+        struct kafka_incremental_alter_configs_response r;
+
+        kafka_door_ask(&k, KAFKA_API_INCREMENTAL_ALTER_CONFIGS, 1, &m, &r);
+        struct kafka_string said = r.responses[0].error_message;
+        assert_true(said.length > 0);
+        assert_non_null(memmem(said.data, (size_t)said.length, cases[i].says, strlen(cases[i].says)));
+    }
+}
+
 static void begin_epoch(void)
 {
     kafka_door_close(&k);
@@ -173,6 +204,7 @@ int main(void)
         TEST(a_replica_can_be_assigned_to_its_own_directory),
         TEST(the_release_shows_in_features_and_apis),
         TEST(broker_configs_follow_the_node),
+        TEST(values_out_of_range_are_refused_in_kafkas_words),
         TEST(an_offset_has_the_epoch_of_its_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
