@@ -36,15 +36,11 @@ static const struct doc docs[] = {
     {"broker.rack", NULL, "The rack of this node. Replicas are placed on different racks. Set in cairnd.conf."},
     {"connections.max.idle.ms", NULL,
      "After what time an idle connection is closed, in milliseconds. Set in cairnd.conf."},
-    {"connections.max.reauth.ms", NULL, "How long a SASL session lasts, in milliseconds; 0: no limit."},
     {"controlled.shutdown.enable", NULL,
      "Whether a node hands its leadership to other nodes before it stops. Always on."},
     {"controller.quorum.voters", NULL, "The voters of the metadata group, with their peer addresses."},
     {"default.replication.factor", NULL,
      "How many replicas a new topic gets if the client does not say it."},
-    {"group.consumer.heartbeat.interval.ms", NULL, "The default of the group config consumer.heartbeat.interval.ms."},
-    {"group.consumer.migration.policy", NULL, "Whether a running group may change between the two group protocols."},
-    {"group.consumer.session.timeout.ms", NULL, "The default of the group config consumer.session.timeout.ms."},
     {"group.initial.rebalance.delay.ms", NULL,
      "How long an empty group waits for more members before it assigns partitions, in milliseconds. Set in "
      "cairnd.conf."},
@@ -74,7 +70,6 @@ static const struct doc docs[] = {
     {"offsets.topic.num.partitions", NULL, "How many coordinators the cluster has."},
     {"offsets.topic.replication.factor", NULL, "How many replicas a coordinator has."},
     {"process.roles", NULL, "A node is also a controller while it is a voter of the metadata group."},
-    {"producer.id.expiration.ms", NULL, "How long a partition remembers an idle producer, in milliseconds."},
     {"quota.window.num", NULL, "One more than the seconds of its quota that a client may use at once."},
     {"quota.window.size.seconds", NULL, "The unit of quota.window.num."},
     {"remote.log.storage.system.enable", NULL, "Whether the cluster has a bucket.url, which tiered topics need."},
@@ -83,12 +78,9 @@ static const struct doc docs[] = {
     {"sasl.enabled.mechanisms", NULL,
      "The ways in which clients can authenticate. Empty: clients do not authenticate."},
     {"socket.request.max.bytes", NULL, "The largest request that is accepted, in bytes."},
-    {"transaction.max.timeout.ms", NULL,
-     "The longest transaction timeout that a producer may ask for. Set with \"cairn config set\"."},
     {"transaction.state.log.min.isr", NULL, "The majority of a coordinator's replicas."},
     {"transaction.state.log.num.partitions", NULL, "The same as offsets.topic.num.partitions."},
     {"transaction.state.log.replication.factor", NULL, "The same as offsets.topic.replication.factor."},
-    {"transactional.id.expiration.ms", NULL, "How long an unused transactional id is kept, in milliseconds."},
 };
 
 const char *kafka_config_documentation(const char *name)
