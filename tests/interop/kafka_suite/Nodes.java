@@ -65,7 +65,7 @@ final class Nodes {
             flags.putAll(Map.of("node.id", "" + (config.nodeId() + 1), "data.dir", file("").toString(), "cluster.seeds", seeds,
                 "peer.listen", "127.0.0.1:" + peerPort, "listeners", "native@127.0.0.1:" + clientPort,
                 "kafka.listeners", listeners("127.0.0.1", 1), "advertised.listeners", listeners("localhost", 0),
-                "log.dirs", String.join(",", config.logDirs())));
+                "log.dirs", config.logDirs().stream().map(dir -> new File(dir).getAbsolutePath()).collect(Collectors.joining(","))));
             if (ports.keySet().stream().anyMatch(listener -> protocol(listener).name.endsWith("SSL"))) {
                 tls = new Tls(config, file(".tls"));
                 flags.put("tls.dir", file(".tls").toString());

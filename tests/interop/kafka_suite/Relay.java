@@ -124,7 +124,7 @@ final class Relay implements Closeable {
                 found |= shift(item, by);
             }
         } else if (part instanceof Message) {
-            boolean ofBroker = part.getClass().getName().contains("Config") && part.toString().matches("[^\\[]*resourceType=[48]\\b(?s).*");
+            boolean ofBroker = part.getClass().getName().contains("Config") && part.toString().matches("(?s).*resourceType=[48]\\b.*");
             for (Field field : part.getClass().getDeclaredFields()) {
                 if (Modifier.isStatic(field.getModifiers())) {
                     continue;
