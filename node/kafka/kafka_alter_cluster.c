@@ -42,11 +42,13 @@ static const char *in_lower_case(const char *boolean)
     return strcasecmp(boolean, "false") == 0 ? "false" : boolean;
 }
 
-/* An empty value cannot be stored. Where the config is empty by default, a reset has the same result. */
+/* An empty value cannot be stored. Where the config is empty by default, a reset has the same result. An empty
+ * assignor also means the default one. */
 static const char *empty_value(struct kafka_alteration *a, const struct stored_configs *stored,
                                const struct kafka_config *config, const char *reset)
 {
-    if (a->type != KAFKA_RESOURCE_GROUP || config->value_default[0] != '\0') {
+    if (a->type != KAFKA_RESOURCE_GROUP ||
+        (config->value_default[0] != '\0' && strcmp(config->name, "streams.assignor.name") != 0)) {
         kafka_alter_refuse(a, invalid_config(a),
                            "an empty value is not supported; to go back to the default, delete the config");
     } else if (stored->retries && strcmp(config->name, "errors.deadletterqueue.topic.name") == 0) {

@@ -101,6 +101,7 @@ static void broker_configs_follow_the_node(void **state)
     produce_one(0, 2000, 1000);
     produce_one(0, 2000, 1000);
     assert_in_range(fetch(&(struct fetch){.leader_epoch = -1}).records.length, 2000, 2999);
+    assert_int_equal(set_config_of(32, "g", "streams.assignor.name", "", SET), 0);
     assert_int_not_equal(set_config_of(BROKER, "1", "log.dirs", "/other", SET), 0);
 }
 
