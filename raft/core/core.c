@@ -457,6 +457,7 @@ void core_retry_within(struct core *core, uint32_t ms)
 {
     uint64_t due = time_now(core) + ms;
 
+    core->extra_timeouts_left = 0;
     if (core->raft.state == RAFT_CANDIDATE && raft_timeout(&core->raft) > due) {
         core->raft.election_timer_start -= raft_timeout(&core->raft) - due;
     }
@@ -491,6 +492,10 @@ static int step_timeout(struct core *core)
     struct raft_event event;
 
     core->tick_at = core->now + 1;
+    if (r->state != RAFT_CANDIDATE) {
+        core->extra_timeouts = 0;
+    }
+    core->extra_timeouts_left = core->extra_timeouts;
     if (r->last_stored == trail_last(&r->trail) && !r->snapshot.installing && begin_term_alone(core) != 0) {
         return ERR_SHUTDOWN;
     }
@@ -530,6 +535,11 @@ int core_tick(struct core *core)
         return core_leave(core, 0);
     }
     if (core_holds_vote_requests(core)) {
+        core->raft.election_timer_start = core->now;
+        return core_leave(core, 0);
+    }
+    if (core->raft.state == RAFT_CANDIDATE && core->extra_timeouts_left > 0) { /* rule 25 */
+        core->extra_timeouts_left--;
         core->raft.election_timer_start = core->now;
         return core_leave(core, 0);
     }

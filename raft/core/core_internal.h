@@ -72,6 +72,8 @@ struct core {
     uint64_t group;
     uint64_t tick_at; /* earliest time of the next RAFT_TIMEOUT; prevents a busy loop while the clock does not move */
     uint32_t inflight_max;
+    uint8_t extra_timeouts;      /* rule 25: how many more timeouts each election of this candidate lasts */
+    uint8_t extra_timeouts_left; /* ... of the present election */
     bool failed;
     bool busy;          /* inside one of our calls: callbacks must not change the core */
     bool step_failed;   /* raft_step() itself returned an error */

@@ -2,9 +2,12 @@
  * assertions. The rules decide which messages libraft gets. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/core/core_internal.h"
+
+#define EXTRA_TIMEOUTS_MAX 15
 
 /* A received AppendEntries on its way to libraft. */
 struct append {
@@ -381,6 +384,11 @@ static int receive_vote_result(struct core *core, const struct core_message *m)
     if (core->raft.state != RAFT_CANDIDATE && RULE(core, 13)) {
         core->counters.messages_ignored++; /* rule 13: libraft would read the memory of another state */
         return 0;
+    }
+    /* Rule 25: this vote came after its election had timed out, so the next ones last twice as long. */
+    if (m->vote_result.granted && !m->vote_result.pre_vote && m->term < core->raft.current_term) {
+        core->extra_timeouts = (uint8_t)MIN(2 * core->extra_timeouts + 1, EXTRA_TIMEOUTS_MAX);
+        core->extra_timeouts_left = core->extra_timeouts;
     }
     message_init(&message, RAFT_REQUEST_VOTE_RESULT, m);
     message.request_vote_result.version = m->version;

@@ -284,6 +284,30 @@ static void a_candidate_with_a_slow_disk_keeps_its_term_until_it_has_asked_for_v
     assert_true(core_timeout_ms(f.core) >= f.now + CORE_ELECTION_TIMEOUT_MS); /* the voters get their whole time */
 }
 
+/* Each vote takes five timeouts, as if the candidate's clock were fast. The voter would never stand itself. */
+static void a_candidate_whose_votes_come_late_waits_longer_and_wins(void **state)
+{
+    struct core_message vote = f_message(CORE_VOTE_RESULT, 2, 2);
+    uint64_t terms[5] = {0}; /* for which it has asked */
+
+    f_open(&f, 3, 1);
+    assert_int_equal(core_stand(f.core), 0);
+    vote.vote_result.granted = vote.vote_result.pre_vote = true;
+    assert_int_equal(core_receive(f.core, &vote, NULL), 0);
+    vote.vote_result.pre_vote = false;
+    for (int i = 0; i < 20 && core_role(f.core) == CORE_CANDIDATE; i++) {
+        if (core_term(f.core) != terms[(i + 4) % 5]) {
+            f_durable(&f);
+        }
+        vote.term = terms[i % 5];
+        terms[i % 5] = core_term(f.core);
+        assert_true(vote.term == 0 || core_receive(f.core, &vote, NULL) == 0);
+        f.now = core_timeout_ms(f.core);
+        assert_int_equal(core_tick(f.core), 0);
+    }
+    assert_int_equal(core_role(f.core), CORE_LEADER);
+}
+
 #define T(name) cmocka_unit_test_teardown(name, close_core)
 
 int main(void)
@@ -302,6 +326,7 @@ int main(void)
         T(own_snapshots_stay_within_what_is_committed_and_stored),
         T(ticks_before_their_time_do_nothing),
         T(a_candidate_with_a_slow_disk_keeps_its_term_until_it_has_asked_for_votes),
+        T(a_candidate_whose_votes_come_late_waits_longer_and_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
