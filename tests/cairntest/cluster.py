@@ -130,7 +130,7 @@ class Node:
 
     def start(self, extra=()):
         check(self.process is None, "node %d runs already" % self.id)
-        env = {k: v for k, v in os.environ.items() if not k.startswith("CAIRN")}
+        env = {k: v for k, v in os.environ.items() if not k.startswith("CAIRN")} | self.cluster.environment
         env.setdefault("ASAN_OPTIONS", "detect_leaks=0")  # a killed process cannot do this itself
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(extra), stdout=log, stderr=log, stdin=subprocess.DEVNULL,
@@ -230,6 +230,7 @@ class Cluster:
         self.config.update(config or {})
         self.dir = tempfile.mkdtemp(prefix="cairn-test-")
         self.keep = keep
+        self.environment = {}  # more variables for the nodes
         self.nodes = {}
         self.seed_ids = list(range(1, (seeds or nodes) + 1))
         self.checkers = []

@@ -114,6 +114,8 @@ endforeach()
 if(NOT CAIRN_SANITIZE)
     integration_test(many_nodes "slow;full" many_nodes.py --new ${CMAKE_BINARY_DIR})
     set_tests_properties(integration_many_nodes PROPERTIES TIMEOUT 1800 RUN_SERIAL ON)
+    scripts("slow;full" soak)
+    set_tests_properties(integration_soak PROPERTIES TIMEOUT 1800)
 endif()
 
 set_tests_properties(integration_safe_defaults integration_client_addresses integration_listener_addresses

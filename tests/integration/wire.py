@@ -40,9 +40,9 @@ FORMATS = {"bool": ">b", "int8": ">b", "int16": ">h", "int32": ">i", "int64": ">
            "float64": ">d", "uuid": "16s"}
 
 
-def batch(value=b"x", count=1):
-    """A record batch with @count equal records."""
-    body = struct.pack(">hiqqqhii", 0, count - 1, -1, -1, -1, -1, -1, count)
+def batch(value=b"x", count=1, producer=(-1, -1, -1), transactional=False):
+    """A record batch with @count equal records. @producer: id, epoch and sequence number."""
+    body = struct.pack(">hiqqqhii", 0x10 * transactional, count - 1, -1, -1, *producer, count)
     for i in range(count):
         record = b"\0\0" + native._varint(2 * i) + b"\1" + native._varint(2 * len(value)) + value + b"\0"
         body += native._varint(2 * len(record)) + record
@@ -126,10 +126,7 @@ class Native(Door):
             return wait_until(call, lambda: not (a := self.ask(call, **who, **values)).errors() and [dict(a)], 60)[0]
 
         def numbered(sequence):
-            b = bytearray(batch())
-            b[22], b[43:57] = 0x10, struct.pack(">qhi", p.get("producer_id", 0), p.get("producer_epoch", 0), sequence)
-            b[17:21] = struct.pack(">I", native.crc32c(b[21:]))
-            return bytes(b)
+            return batch(producer=(p.get("producer_id", 0), p.get("producer_epoch", 0), sequence), transactional=True)
         self.ask("find_coordinator", groups=name, transactional=1)  # The first request creates the coordinators.
         p = passed("init_transactions", producer_id=-1, producer_epoch=-1)
         passed("produce", size=len(numbered(0)), records=numbered(0), adds=1)
