@@ -9,6 +9,7 @@ endforeach()
 cairn_room(cairn_sim_cluster FOLDERS fleet workload oracle libcairn LIBS cairn_sim_env cairn_node cairn_client_engine)
 add_executable(cairn-sim cairn_sim.c)
 target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
+target_link_options(cairn-sim PRIVATE -Wl,--wrap=group_found) # fleet/fleet_age.c
 
 # sim_test(<name> <labels> <option of run>...). The seeds begin at CAIRN_SIM_SEED, or else at 1.
 function(sim_test name labels)
@@ -63,6 +64,13 @@ foreach(kind "erase_bank;--extra=--erase --bank new" "erase_backup;--extra=--era
     sim_test(${name} "" --seeds 2 ${kind})
     sim_long(${name} 20 ${kind})
 endforeach()
+foreach(kind "old;--seconds=12;--extra=--old --light" "old_bank;--extra=--old --tier --backup --bank new"
+             "old_queues;--extra=--old --queues faults" "old_once;--extra=--old --once"
+             "old_schedule;--extra=--old --schedule")
+    list(POP_FRONT kind name)
+    sim_test(${name} "" --seeds 2 ${kind})
+    sim_long(${name} 20 ${kind})
+endforeach()
 sim_long(tier 10 --extra=--tier)
 sim_long(backup 10 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 "--extra=--queues libcairn")
@@ -74,7 +82,7 @@ sim_long(grow 40 --seconds 8 "--extra=--light --grow")
 sim_test(renewals default --seeds 4 --seconds=20 "--extra=--renewals --light")
 sim_long(renewals 20 --extra=--renewals)
 sim_test(partial default --seeds 3 "--extra=--partial any")
-foreach(scene blocked_port wrong_address expired_certificate two_cuts all_ports_blocked)
+foreach(scene blocked_port wrong_address expired_certificate two_cuts all_ports_blocked fast_candidate)
     sim_test(partial_${scene} "" --seeds 1 "--extra=--partial ${scene}")
 endforeach()
 sim_test(partial_cut_link default --from 2 --seeds 3 "--extra=--partial cut_link")

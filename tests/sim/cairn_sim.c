@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tests/sim/fleet/fleet.h"
+#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/mutants/select.h"
 
 #define TIER_SEEDS 8 /* one in so many ordinary seeds is tiered without --tier */
@@ -25,7 +26,7 @@ static int usage(void)
         "       cairn-sim --seed N --partial SCENE|any [--nodes 3..7] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --full [--trace] [--mutant NAME]\n"
         "       cairn-sim --mutants\n"
-        "Each kind of run but the last two also takes --backup, --tier and --erase.\n"
+        "Each kind of run but the last two also takes --backup, --tier, --erase and --old.\n"
         "S: at least %d\n"
         "LIST: "
 #define X(name, many) #name ","
@@ -64,7 +65,7 @@ int main(int argc, char **argv)
         {"--schedule", &schedule},        {"--streams", &streams},    {"--full", &full},
         {"--backup", &params.backup},     {"--tier", &params.tier},   {"--erase", &params.erase},
         {"--moves", &params.moves},       {"--zones", &params.zones}, {"--grow", &params.grow},
-        {"--renewals", &params.renewals}, {"--members", &params.members},
+        {"--renewals", &params.renewals}, {"--members", &params.members}, {"--old", &params.old},
     };
     int rv;
 
@@ -138,6 +139,7 @@ int main(int argc, char **argv)
     } else {
         bool is_drawn = params.faults == NULL && !params.zones && !params.backup;
         params.tier = params.tier || (is_drawn && params.seed % TIER_SEEDS == TIER_SEEDS - 1);
+        params.old = params.old || (is_drawn && fleet_age_is_drawn(params.seed));
         fleet_run(&params, &r);
     }
     printf("seed %" PRIu64 " ok hash %016" PRIx64 " events %" PRIu64 " virtual_ms %" PRIu64 " nodes %u shards %u\n", params.seed,

@@ -276,7 +276,7 @@ static void check_bank(struct trial *t, const struct restored_partition *account
     bool whole = t->point->complete && job_of(t)->n_losses == 0;
 
     for (size_t i = 0; i < TRANSFERS_ACCOUNTS; i++) {
-        whole = whole && partition_fsm_log_start(accounts[i].fsm) == 0;
+        whole = whole && partition_fsm_log_start(accounts[i].fsm) == oracle_first_offset(t->drill.source->oracle);
     }
     if (whole) {
         int64_t offset = t->teller != NULL ? drill_group_offset(&t->drill, t->teller->group) : -1;

@@ -10,6 +10,7 @@
 #include "node/control/control_internal.h"
 #include "node/shard/shard_internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_erase.h"
 #include "tests/sim/fleet/fleet_internal.h"
@@ -187,6 +188,7 @@ static void heal(struct sim_world *world, void *data)
     c->healed = true;
     c->workload.healed_ns = sim_world_now(world);
     disks_fail(world, c);
+    fleet_age_count(c);
 }
 
 /* ---- conditions ------------------------------------------------------------------------------------------------------ */
@@ -730,6 +732,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     oracle_set_trace(c->oracle, params->trace);
     c->workload.oracle = c->oracle;
     c->workload.world = c->world;
+    fleet_age_start(c);
     for (unsigned i = 0; i < c->n; i++) {
         fleet_node_init(c, i);
     }

@@ -24,10 +24,12 @@
  * drift    monotonic clocks that go faster or slower
  * days     one node's wall clock jumps by days, again and again; in some runs everybody's
  * io       I/O threads stall; streams are closed and nodes killed during moves and loans
+ * rate     one node's clocks run up to 12 times too fast or too slowly; never drawn
  * copy     at the end one disk is replaced by an old copy of it */
-#define CLUSTER_FAULTS "stop,transfer,isolate,disk,read_error,wipe,loss,tear,late,late_port,backlog,drift,days,io,copy"
+#define CLUSTER_FAULTS "stop,transfer,isolate,disk,read_error,wipe,loss,tear,late,late_port,backlog,drift,days,io,copy,rate"
 
 #define FLEET_SWARM_NODES_MAX (SIM_MASK_NODES - CLUSTER_MACHINES_MAX) /* with drawn faults */
+#define FLEET_CLOCK_FACTOR_MAX UINT64_C(12)
 #define FLEET_ZONES_NODES_MIN 9
 #define FLEET_SECONDS_MIN 7 /* faults begin in the first 4 s, and end after six tenths of the run */
 
@@ -47,6 +49,7 @@ struct fleet_params {
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
     bool backup; /* fleet_backup.h */
     bool erase;  /* fleet_erase.h */
+    bool old;    /* fleet_age.h */
     bool tier;   /* fleet_tier.h */
 };
 

@@ -8,6 +8,7 @@
 #include "node/cluster/cluster.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
+#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/oracle/oracle_tier.h"
@@ -307,6 +308,7 @@ void fleet_backup_free(struct fleet *c)
         if (c->params->tier) {
             oracle_tier_close(c->oracle);
         }
+        fleet_age_end();
         drill_run(&c->backup->drill, c);
         oracle_backup_close(&c->backup->oracle);
         free(c->backup);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_erase.h"
 #include "node/service/consumer/service_group.h"
@@ -325,6 +326,7 @@ struct bank *bank_new(const struct fleet_params *params)
     oracle_set_trace(c->oracle, params->trace);
     c->workload = (struct workload){.oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES};
     fleet_draw_racks(c);
+    fleet_age_start(c);
     return b;
 }
 

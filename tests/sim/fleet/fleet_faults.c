@@ -96,6 +96,20 @@ static void clock_jumps(struct sim_world *world, void *data)
     sim_world_at(world, sim_world_now(world) + sim_rng_range(&c->clocks, SIM_S, 5 * SIM_S), clock_jumps, c);
 }
 
+static void change_clock_rate(struct sim_world *world, void *data)
+{
+    struct fleet_node *n = data;
+    struct fleet *c = n->cluster;
+    uint64_t factor = sim_rng_range(&c->clocks, 2, FLEET_CLOCK_FACTOR_MAX);
+    uint32_t percent = (uint32_t)(sim_rng_below(&c->clocks, 2) == 0 ? 100 * factor : 100 / factor);
+
+    sim_node_set_clock_rate(n->machine, c->healed ? 100 : percent);
+    if (!c->healed) {
+        oracle_trace(c->oracle, "cluster: the clocks of n%u run at %u %%", n->i + 1, percent);
+        sim_world_at(world, sim_world_now(world) + sim_rng_range(&c->clocks, SIM_S, 5 * SIM_S), change_clock_rate, n);
+    }
+}
+
 void fleet_clocks_start(struct fleet *c, uint64_t begin_ns)
 {
     fleet_draw_clocks(c);
@@ -106,6 +120,9 @@ void fleet_clocks_start(struct fleet *c, uint64_t begin_ns)
     sim_rng_init(&c->clocks, c->params->seed ^ 0xdab5);
     if (c->config.clock_off != 0) {
         sim_world_at(c->world, begin_ns, clock_jumps, c);
+    }
+    if (c->params->faults != NULL && cluster_may(c, "rate")) {
+        sim_world_at(c->world, begin_ns, change_clock_rate, &c->nodes[c->params->seed % c->n]);
     }
     oracle_one_clock_is_off(c->oracle, !all_off);
 }

@@ -12,6 +12,7 @@
 #include "node/service/health/service_check.h"
 #include "proto/native/command.pb-c.h"
 #include "raft/transport/quality.h"
+#include "tests/sim/fleet/fleet_age.h"
 
 #define STEP_NS (100 * SIM_MS)
 #define START_LIMIT_NS (60 * SIM_S)
@@ -529,6 +530,7 @@ bool fleet_run_partial(const struct fleet_params *params, const char *scene, str
     oracle_set_trace(c->oracle, params->trace);
     c->workload.oracle = c->oracle;
     c->workload.world = c->world;
+    fleet_age_start(c);
     start(p);
     endure(p);
     recover(p);

@@ -19,6 +19,7 @@ struct scene {
     bool has_client_tls;             /* the Kafka listener requires TLS */
     bool is_heavy;                   /* it needs a load that fills a narrow link */
     bool has_slow_syncs;             /* so that no event loop writes to its log itself */
+    bool changes_clocks;             /* the rate of the victim's */
     bool stops_writes;               /* a control in which nobody can promise progress */
     bool ends_leaderships;           /* the victim must give them up, and get them back afterwards */
     bool may_deafen;                 /* the victim may hear no peer, so it cannot know that a user was deleted */

@@ -1,6 +1,7 @@
 /* The faults and controls of cairn-sim --partial. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster_internal.h"
 #include "node/fsm/metadata/metadata_state.h"
@@ -250,6 +251,50 @@ static void freeze(struct partial *p)
     }
 }
 
+/* In half of the runs, the victim leads the metadata. */
+static void set_clock_rate(struct partial *p, uint32_t percent)
+{
+    struct fleet *c = &p->fleet;
+
+    if (fleet_draw(c, 0, 1) == 0) {
+        p->victim = &c->nodes[cluster_leader_of(partial_cluster(p->victim), METADATA_GROUP, NULL) - 1];
+    }
+    oracle_trace(c->oracle, "partial: the clocks run at %u %%", percent);
+    sim_node_set_clock_rate(p->victim->machine, percent);
+}
+
+static uint32_t draw_clock_factor(struct partial *p)
+{
+    return (uint32_t)MIN(fleet_draw(&p->fleet, 2, 2 * FLEET_CLOCK_FACTOR_MAX), FLEET_CLOCK_FACTOR_MAX);
+}
+
+static void fast_clock(struct partial *p)
+{
+    set_clock_rate(p, 100 * draw_clock_factor(p));
+}
+
+/* All groups need an election, in which a vote takes longer than the victim's election timeout. */
+static void fast_candidate(struct partial *p)
+{
+    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+        sim_node_kill(n->machine, SIM_END_KILL);
+        fleet_node_start(n);
+    }
+    sim_world_run_for(p->fleet.world, SIM_MS); /* a start waits for many syncs */
+    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+        if (n != p->victim) {
+            sim_node_disk_knobs(n->machine)->sync_min_ns = 150 * SIM_MS;
+            sim_node_disk_knobs(n->machine)->sync_max_ns = 200 * SIM_MS;
+        }
+    }
+    sim_node_set_clock_rate(p->victim->machine, 100 * FLEET_CLOCK_FACTOR_MAX);
+}
+
+static void slow_clock(struct partial *p)
+{
+    set_clock_rate(p, 100 / draw_clock_factor(p));
+}
+
 /* ---- faults that only clients notice ---- */
 
 static void block_port(struct partial *p)
@@ -444,6 +489,9 @@ static const struct scene scenes[] = {
      .has_kafka_client = true, .has_client_tls = true, .ends_leaderships = true},
     {"two_cuts", cut_two_links, .nodes = 5, .has_operator = true, .has_kafka_client = true},
     {"all_ports_blocked", block_all_kafka_ports, .finding = NULL},
+    {"fast_clock", fast_clock, .changes_clocks = true},
+    {"fast_candidate", fast_candidate, .changes_clocks = true},
+    {"slow_clock", slow_clock, .changes_clocks = true},
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 
@@ -471,6 +519,10 @@ void partial_heal(struct partial *p)
     set_links(p, ALL_LINKS, sim_net_lose, 0);
     set_links(p, ALL_LINKS, narrow, 0);
     sim_net_heal(c->world);
+    if (p->scene->changes_clocks) {
+        sim_node_set_clock_rate(p->victim->machine, 100);
+        sim_node_set_clock(p->victim->machine, 0, 0);
+    }
     if (p->victim->kafka_advertised[0] != '\0') {
         advertise(p, "");
     }

@@ -95,7 +95,8 @@ static void seek(struct real_consumer *c, struct follow *f, int64_t offset)
 static int64_t some_offset(struct real_consumer *c, const struct follow *f)
 {
     struct oracle_part *part = part_of(c, find(c, f));
-    int64_t end = part != NULL ? oracle_known_end(part) : 0;
+    int64_t first = oracle_first_offset(c->w->oracle);
+    int64_t end = part != NULL ? oracle_known_end(part) : first;
 
     switch (real_draw(c->env, 0, 9)) {
     case 0:
@@ -103,13 +104,13 @@ static int64_t some_offset(struct real_consumer *c, const struct follow *f)
     case 1:
         return CONSUMER_LATEST;
     case 2:
-        return 0;
+        return first;
     case 3:
         return end;
     case 4:
         return FAR_AWAY;
     default:
-        return (int64_t)real_draw(c->env, 0, (uint64_t)end);
+        return (int64_t)real_draw(c->env, (uint64_t)first, (uint64_t)end);
     }
 }
 
@@ -170,13 +171,13 @@ static void begin(struct real_consumer *c, struct follow *f, struct oracle_part 
         }
         from = moved || c->lib->config.on_out_of_range == POLICY_EARLIEST ? CONSUMER_EARLIEST : CONSUMER_LATEST;
     }
-    if ((from == CONSUMER_EARLIEST && at != 0) || (from >= 0 && at != from) ||
+    if ((from == CONSUMER_EARLIEST && at != oracle_first_offset(o)) || (from >= 0 && at != from) ||
         (from == CONSUMER_LATEST && part == f->latest_of && at < f->latest_known)) {
         oracle_violation(o, "real client: t%u/%u begins at offset %" PRId64 ", sought was %" PRId64 " (acknowledged then: %" PRId64
                          ")", f->topic, f->partition, at, from, f->latest_known);
     }
     oracle_reader_close(&f->reader);
-    oracle_reader_init(&f->reader, part, at == 0);
+    oracle_reader_init(&f->reader, part, at == oracle_first_offset(o));
     f->reader.offset = at;
 }
 
@@ -309,7 +310,7 @@ static bool moves(const struct real_consumer *c, struct follow *f)
         return false;
     }
     if (f->at < 0) {
-        f->at = p->position < 0 ? 0 : p->position;
+        f->at = p->position < 0 ? oracle_first_offset(c->w->oracle) : p->position;
     }
     return p->position > f->at || p->position >= oracle_known_end(part);
 }

@@ -26,7 +26,7 @@ struct group_part {
     int32_t owned_generation;
     uint64_t owner;
     int32_t predecessor_generation; /* the last one of the owner before */
-    uint8_t *processed; /* by offset */
+    uint8_t *processed; /* by offset, from the first one on */
     int64_t capacity;
     int64_t whole; /* all below are processed */
     struct group_commit *commits;
@@ -38,6 +38,7 @@ struct group_part {
 struct group_ledger {
     struct list link;
     char name[32];
+    int64_t first_offset;
     bool managed;
     int32_t generation;
     struct list parts;
@@ -69,6 +70,7 @@ struct group_ledger *group_ledger(struct oracle *o, const char *name)
     assert(l != NULL);
     snprintf(l->name, sizeof l->name, "%s", name);
     l->generation = -1;
+    l->first_offset = o->first_offset;
     list_init(&l->parts);
     list_push_back(&o->consumer_groups->ledgers, &l->link);
     return l;
@@ -91,6 +93,7 @@ struct group_part *group_part(struct group_ledger *l, const struct uuid *topic, 
     p->topic = *topic;
     p->partition = partition;
     p->owned_generation = -1;
+    p->whole = l->first_offset;
     list_push_back(&l->parts, &p->link);
     return p;
 }
@@ -176,6 +179,10 @@ bool group_is_stale(const struct group_part *p, uint64_t member, int32_t generat
 
 void group_processed(struct group_part *p, int64_t begin, int64_t end)
 {
+    int64_t first = p->ledger->first_offset;
+
+    begin -= first;
+    end -= first;
     if (end > p->capacity) {
         int64_t capacity = end > 2 * p->capacity ? end + 256 : 2 * p->capacity;
         p->processed = realloc(p->processed, (size_t)capacity);
@@ -184,7 +191,7 @@ void group_processed(struct group_part *p, int64_t begin, int64_t end)
         p->capacity = capacity;
     }
     memset(p->processed + begin, 1, (size_t)(end - begin));
-    while (p->whole < p->capacity && p->processed[p->whole] != 0) {
+    while (p->whole - first < p->capacity && p->processed[p->whole - first] != 0) {
         p->whole++;
     }
 }

@@ -126,7 +126,7 @@ static void read_from_start(struct keeper *k)
     rv = consumer_new(&k->driver.engine, NULL, &config, &k->reader);
     rv = rv != 0 ? rv : consumer_assign(k->reader, NAME, 0, CONSUMER_EARLIEST, &wake);
     assert(rv == 0);
-    k->position = 0;
+    k->position = oracle_first_offset(k->w->oracle);
     k->last_round = k->w->stop;
 }
 

@@ -44,7 +44,7 @@ static uint64_t now_ns(const struct real_queue *m)
 static unsigned number_of(const struct real_queue *m, const struct job *job)
 {
     const struct cairn_record *r = &job->shown.record;
-    int64_t n = job->shown.partition * CLERK_OFFSETS + r->offset;
+    int64_t n = job->shown.partition * CLERK_OFFSETS + r->offset - oracle_first_offset(m->books->w->oracle);
 
     if (r->value_size != 1 || *(const uint8_t *)r->value != n ||
         job->shown.last != (job->shown.attempt == m->books->attempts)) {

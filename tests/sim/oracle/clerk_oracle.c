@@ -32,8 +32,9 @@ static long header(const struct record *record, const char *name)
 static unsigned number_of(const struct clerk_books *b, const struct record *r, unsigned count)
 {
     unsigned n = r->value_length == 1 ? r->value[0] : count;
+    int64_t offset = header(r, "original_offset") - oracle_first_offset(b->w->oracle);
 
-    require(b, n < count && header(r, "original_partition") * CLERK_OFFSETS + header(r, "original_offset") == n, n,
+    require(b, n < count && header(r, "original_partition") * CLERK_OFFSETS + offset == n, n,
             "has moved, and is not what its headers say");
     oracle_counts(b->w->oracle)->queue_moves++;
     return n;

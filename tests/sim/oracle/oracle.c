@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/fsm/partition/partition_state.h"
+
 /* ---- failing and tracing --------------------------------------------------------------------------------------------- */
 
 static void print_time(FILE *out, const struct oracle *o)
@@ -82,6 +84,21 @@ uint64_t oracle_seed(const struct oracle *o)
     return o->seed;
 }
 
+int64_t oracle_first_offset(const struct oracle *o)
+{
+    return o->first_offset;
+}
+
+struct partition_fsm *oracle_first_state(const struct oracle *o)
+{
+    struct partition_fsm *fsm = partition_fsm_new();
+
+    assert(fsm != NULL);
+    partition_fsm_skip(fsm, o->first_offset, o->first_offset); /* the count of bytes is as near to the limit */
+    partition_move_log_start(fsm, o->first_offset);
+    return fsm;
+}
+
 /* ---- tables ---------------------------------------------------------------------------------------------------------- */
 
 void *oracle_grow(void *memory, uint64_t *capacity, uint64_t need, size_t size)
@@ -108,6 +125,7 @@ struct seen_group *oracle_group(struct oracle *o, uint64_t id)
         g = calloc(1, sizeof *g);
         assert(g != NULL);
         g->id = id;
+        g->high_watermark = o->first_offset;
         HASH_ADD(hh, o->groups, id, sizeof g->id, g);
     }
     return g;

@@ -58,7 +58,7 @@
     X(zombies) /* batches of an older epoch, sent after those of a newer one */                                        \
     X(reads)   /* fetches that brought records */                                                                      \
     X(read_records)                                                                                                    \
-    X(rereads)       /* readers that began again at offset 0 */                                                        \
+    X(rereads)       /* readers that began again at the start */                                                       \
     X(stale_answers) /* from a leader older than one that had answered before */                                       \
     X(redirects)     /* to a follower in the consumer's rack */                                                        \
     X(follower_reads)                                                                                                  \
@@ -119,6 +119,11 @@
     X(disks_missing)       /* starts that were refused because one of log.dirs was not mounted */                      \
     X(wipes)               /* a node's disk was emptied */                                                             \
     X(wiped_refused)       /* ... and it would not go on as the one it had been */                                     \
+    X(offsets_past_31) /* partitions that passed 2^31 before the faults ended */                                       \
+    X(offsets_past_32)                                                                                                 \
+    X(indexes_past_31)                                                                                                 \
+    X(indexes_past_32)                                                                                                 \
+    X(uptimes_past_32)                                                                                                 \
     X(power_all)                                                                                                       \
     X(torn_tails)                                                                                                      \
     X(stale_records)                                                                                                   \
@@ -235,6 +240,7 @@ bool oracle_members_whole(struct oracle *o, struct node *const *nodes, unsigned 
 #define ORACLE_SETTING "max.message.bytes"
 uint32_t oracle_setting(unsigned topic);
 
+int64_t oracle_first_offset(const struct oracle *o); /* of every partition: 0, unless the cluster is old */
 struct oracle_part *oracle_part(struct oracle *o, const struct uuid *topic, uint32_t partition, uint64_t group);
 /* A client has asked to delete its topic: from now on the topic may be gone. */
 void oracle_topic_doomed(struct oracle *o, const struct uuid *topic);
@@ -272,7 +278,7 @@ struct oracle_reader {
     uint64_t leader_epoch;
     uint64_t asked_epoch; /* the highest one that any client knew when the question was sent */
     int64_t asked_end;
-    bool complete;          /* reads everything from 0: order and gaps are checked strictly */
+    bool complete;          /* reads everything: order and gaps are checked strictly */
     uint32_t *next;         /* if complete: the expected sequence number for each stream of the oracle */
     uint32_t n_next;
 };

@@ -73,7 +73,7 @@ struct walk {
 static void check_entry(struct walk *w, const struct entry *entry)
 {
     const struct seen_group *g = oracle_group(w->backup->oracle, w->row->group);
-    const struct committed *c = entry->index <= g->n_committed ? &g->committed[entry->index] : NULL;
+    const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
 
     if (c == NULL || c->term != entry->term || (c->entry->has_crc && c->entry->crc != entry->crc) ||
         (w->index != UINT64_MAX && entry->index != w->index + 1)) {
@@ -200,7 +200,7 @@ static void check_row(const struct oracle_backup *b, const struct point *point, 
     first_pack = first_pack == 0 && w.bytes > 0 ? point->self.name.point : first_pack;
     if (row->copy.last_part.name.point < copy_before || w.index != row->index || w.bytes != row->pack_bytes ||
         first_pack != row->first_pack || row->index > g->n_committed ||
-        (row->index > 0 && g->committed[row->index].term != row->term)) {
+        (row->index > 0 && committed_at(g, row->index)->term != row->term)) {
         oracle_violation(b->oracle,
                          "backup: point %" PRIu64 " has group %" PRIu64 " up to %" PRIu64 ".%" PRIu64
                          ", but its objects lead to %" PRIu64,
@@ -274,7 +274,8 @@ static void follow_releases(struct oracle_backup *b)
     const struct seen_group *g = oracle_group(b->oracle, METADATA_GROUP);
 
     while (b->metadata_index < g->n_committed) {
-        const struct seen_entry *entry = g->committed[++b->metadata_index].entry;
+        b->metadata_index = index_after(g, b->metadata_index);
+        const struct seen_entry *entry = committed_at(g, b->metadata_index)->entry;
         if (entry->backup_floor > b->promised) {
             check_release(b, entry->backup_floor, entry->time_ms);
         }

@@ -50,12 +50,12 @@ static struct cut_times times_of(struct oracle *o, const struct point *point)
     for (size_t i = 1; i < point->n_rows; i++) {
         const struct point_row *row = &point->rows[i];
         const struct seen_group *g = oracle_group(o, row->group);
-        if (row->index > 0 && g->committed[row->index].event > t.last_held) {
-            t.last_held = g->committed[row->index].event;
+        if (row->index > 0 && committed_at(g, row->index)->event > t.last_held) {
+            t.last_held = committed_at(g, row->index)->event;
         }
         if (!metadata_is_coordinator(row->group) && row->index < g->n_committed &&
-            g->committed[row->index + 1].event < t.first_lacked) {
-            t.first_lacked = g->committed[row->index + 1].event;
+            committed_at(g, index_after(g, row->index))->event < t.first_lacked) {
+            t.first_lacked = committed_at(g, index_after(g, row->index))->event;
         }
     }
     return t;
@@ -83,8 +83,8 @@ static void check_decided(struct oracle *o, const struct point *point, const str
     uint32_t ids[IDS_MAX];
     size_t n = 0;
 
-    for (uint64_t i = last; i > 0 && n < IDS_MAX && g->committed[i].entry->has_crc; i--) {
-        const struct seen_txn *txn = &g->committed[i].entry->txn;
+    for (uint64_t i = last; i > g->skipped && n < IDS_MAX && committed_at(g, i)->entry->has_crc; i--) {
+        const struct seen_txn *txn = &committed_at(g, i)->entry->txn;
         size_t k = 0;
         while (k < n && ids[k] != txn->id) {
             k++;
@@ -104,13 +104,14 @@ static void check_group(struct oracle *o, const struct point *point, const struc
     const struct seen_group *g = oracle_group(o, row->group);
     bool coordinator = metadata_is_coordinator(row->group);
 
-    for (uint64_t i = row->index; i > 0 && g->committed[i].entry->event > t.first_lacked; i--) {
-        if (coordinator || g->committed[i].entry->is_queue_command) {
+    for (uint64_t i = row->index; i > g->skipped && committed_at(g, i)->entry->event > t.first_lacked; i--) {
+        if (coordinator || committed_at(g, i)->entry->is_queue_command) {
             complain(o, point, g, i, "it may tell of progress whose records the point lacks");
         }
     }
-    for (uint64_t i = row->index + 1; i <= g->n_committed && g->committed[i].entry->event < t.last_held; i++) {
-        if (g->committed[i].entry->txn.commits) {
+    for (uint64_t i = index_after(g, row->index); i <= g->n_committed && committed_at(g, i)->entry->event < t.last_held;
+         i++) {
+        if (committed_at(g, i)->entry->txn.commits) {
             complain(o, point, g, i, "the point lacks this commit, but may have some of its markers");
         }
     }

@@ -230,8 +230,9 @@ static void catch_up(struct oracle *o, struct watched *w)
 {
     const struct seen_group *g = oracle_group(o, w->group);
 
-    for (; w->index < g->n_committed && g->committed[w->index + 1].entry->has_crc; w->index++) {
-        struct entry *entry = oracle_committed_entry(&g->committed[w->index + 1], w->index + 1);
+    while (w->index < g->n_committed && committed_at(g, index_after(g, w->index))->entry->has_crc) {
+        w->index = index_after(g, w->index);
+        struct entry *entry = oracle_committed_entry(committed_at(g, w->index), w->index);
         uint32_t n_requests = partition_fsm_erasure(w->fsm)->n_requests;
         int rv = partition_fsm_apply(w->fsm, entry);
         assert(rv == 0);

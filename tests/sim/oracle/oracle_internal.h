@@ -63,8 +63,9 @@ struct seen_state {
 struct seen_group {
     uint64_t id;
     struct seen_entry *entries;
-    struct committed *committed; /* [0] unused */
-    uint64_t n_committed;
+    uint64_t skipped;            /* indexes before its first entry: 0, unless the cluster is old (fleet_age.c) */
+    struct committed *committed; /* committed_at() */
+    uint64_t n_committed;        /* the highest index */
     uint64_t capacity;
     struct leadership *leaders;
     size_t n_leaders;
@@ -131,7 +132,7 @@ struct seen_replica {
     uint64_t durable_vote;
     struct seen_hard_state hard[SEEN_HARD_MAX]; /* written, but not yet durable as far as we know; oldest first */
     size_t n_hard;
-    uint64_t *terms; /* [0] unused */
+    uint64_t *terms; /* term_at() */
     uint64_t capacity;
     struct seen_group *group;
     UT_hash_handle hh;
@@ -176,7 +177,8 @@ struct oracle_part {
     } key;
     uint64_t group;
     bool doomed;
-    struct slot *slots; /* by offset */
+    int64_t first_offset;
+    struct slot *slots; /* by offset, from the first one on */
     int64_t n_slots;
     int64_t capacity;
     int64_t acked_end;
@@ -232,6 +234,7 @@ struct oracle {
     uint64_t seed;
     unsigned nodes;
     bool trace;
+    int64_t first_offset; /* of every partition */
     struct oracle_counts counts;
     struct seen_group *groups;
     struct seen_replica *replicas;
@@ -260,6 +263,32 @@ struct oracle {
     struct oracle_real *real;              /* what the real client has sent; NULL: nothing */
     struct oracle_groups *consumer_groups; /* NULL: none (real_client_group.c) */
 };
+
+/* Tables by index begin with the group's first entry, at 1. Place 0 stays empty. */
+static inline uint64_t place_of(const struct seen_group *g, uint64_t index)
+{
+    return index > g->skipped ? index - g->skipped : 0;
+}
+
+static inline struct committed *committed_at(const struct seen_group *g, uint64_t index)
+{
+    return &g->committed[place_of(g, index)];
+}
+
+static inline uint64_t *term_at(const struct seen_replica *r, uint64_t index)
+{
+    return &r->terms[place_of(r->group, index)];
+}
+
+static inline uint64_t index_after(const struct seen_group *g, uint64_t index)
+{
+    return (index > g->skipped ? index : g->skipped) + 1;
+}
+
+/* The state of a partition before its first entry. The caller frees it. */
+struct partition_fsm *oracle_first_state(const struct oracle *o);
+/* The log of this group begins with a snapshot at @index, in place of entry 1. */
+void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index);
 
 struct seen_group *oracle_group(struct oracle *o, uint64_t id);
 bool oracle_group_doomed(const struct oracle *o, uint64_t group);

@@ -27,8 +27,9 @@ struct oracle_keys {
     const struct seen_group *group;
     struct codec_scratch *scratch;
     uint64_t index; /* the committed entries up to here are taken */
-    struct keyed_record *records; /* by offset */
+    struct keyed_record *records; /* record_at() */
     uint64_t capacity;
+    int64_t begin;
     int64_t end;
     int64_t log_start;
     int64_t expired;
@@ -36,15 +37,20 @@ struct oracle_keys {
 
 /* ---- what is committed ------------------------------------------------------------------------------------------- */
 
+static struct keyed_record *record_at(const struct oracle_keys *k, int64_t offset)
+{
+    return &k->records[offset - k->begin];
+}
+
 static void end_transaction(struct oracle_keys *k, const struct seen_entry *e)
 {
     struct record_marker marker;
     int rv = record_marker_read(e->payload, e->length, &marker);
 
     assert(rv == 0);
-    for (int64_t at = 0; at < k->end; at++) {
-        if (k->records[at].fate == OPEN && k->records[at].producer_id == marker.producer_id) {
-            k->records[at].fate = marker.commit ? COMMITTED : ABORTED;
+    for (int64_t at = k->begin; at < k->end; at++) {
+        if (record_at(k, at)->fate == OPEN && record_at(k, at)->producer_id == marker.producer_id) {
+            record_at(k, at)->fate = marker.commit ? COMMITTED : ABORTED;
         }
     }
 }
@@ -60,8 +66,8 @@ static void take_batch(struct oracle_keys *k, const struct seen_entry *e)
         uint8_t fate = record_batch_is_control(&it.batch)         ? MARKER
                        : record_batch_is_transactional(&it.batch) ? OPEN
                                                                   : COMMITTED;
-        k->records = oracle_grow(k->records, &k->capacity, (uint64_t)k->end, sizeof *k->records);
-        k->records[k->end++] = (struct keyed_record){it.batch.producer_id, e->key.index, r.value_length, r.key[0], fate};
+        k->records = oracle_grow(k->records, &k->capacity, (uint64_t)(k->end - k->begin), sizeof *k->records);
+        *record_at(k, k->end++) = (struct keyed_record){it.batch.producer_id, e->key.index, r.value_length, r.key[0], fate};
     }
     if (record_batch_is_control(&it.batch)) {
         end_transaction(k, e);
@@ -84,8 +90,8 @@ static void take_command(struct oracle_keys *k, const struct seen_entry *e)
 static bool catch_up(struct oracle_keys *k)
 {
     for (; k != NULL && k->index < k->group->n_committed; k->index++) {
-        const struct seen_entry *e = k->group->committed[k->index + 1].entry;
-        if (!e->has_crc && k->index > 0) {
+        const struct seen_entry *e = committed_at(k->group, k->index + 1)->entry;
+        if (!e->has_crc && k->index > k->group->skipped) {
             return false;
         }
         if (e->kind == ENTRY_BATCH) {
@@ -101,9 +107,9 @@ static bool catch_up(struct oracle_keys *k)
 static void find_newest(const struct oracle_keys *k, int64_t end, int64_t newest[ORACLE_KEYS])
 {
     memset(newest, 0xff, ORACLE_KEYS * sizeof *newest);
-    for (int64_t at = 0; at < end; at++) {
-        if (k->records[at].fate == COMMITTED) {
-            newest[k->records[at].key] = at;
+    for (int64_t at = k->begin; at < end; at++) {
+        if (record_at(k, at)->fate == COMMITTED) {
+            newest[record_at(k, at)->key] = at;
         }
     }
 }
@@ -130,7 +136,7 @@ static size_t hold_batch(struct oracle *o, struct holding *h, const uint8_t *byt
         oracle_violation(o, "compaction: %s has a batch that cannot be read", h->who);
     }
     while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &r)) {
-        const struct keyed_record *real = r.offset < h->end ? &k->records[r.offset] : NULL;
+        const struct keyed_record *real = r.offset < h->end ? record_at(k, r.offset) : NULL;
         if (r.offset < h->begin || r.offset < k->log_start) {
             continue;
         }
@@ -156,7 +162,7 @@ static void check_nothing_lacks(struct oracle *o, const struct holding *h)
         if (at < h->begin || at < k->log_start || at >= h->end || h->has[key] == at + 1) {
             continue;
         }
-        if (k->records[at].length >= 0 || at >= k->expired || h->has[key] != 0) {
+        if (record_at(k, at)->length >= 0 || at >= k->expired || h->has[key] != 0) {
             oracle_violation(o, "compaction: %s lacks the newest record of key %u, at offset %" PRId64, h->who, key, at);
         }
         o->counts.tombstones_gone++;
@@ -221,13 +227,15 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
         o->keys = calloc(1, sizeof *o->keys);
         assert(o->keys != NULL);
         o->keys->group = r->group;
+        o->keys->index = r->group->skipped;
+        o->keys->begin = o->keys->end = o->keys->log_start = o->first_offset;
         o->keys->scratch = oracle_real_scratch(o);
     }
     if (p == NULL || o->keys == NULL || o->keys->group != r->group || !catch_up(o->keys) || x->mark > o->keys->end) {
         return;
     }
     from = x->mark > o->keys->log_start ? x->mark : o->keys->log_start;
-    if (from < o->keys->end && o->keys->records[from].index < core_first(g->core)) {
+    if (from < o->keys->end && record_at(o->keys, from)->index < core_first(g->core)) {
         oracle_violation(o, "compaction: node %" PRIu64 " has offset %" PRId64 " neither in its log nor in its extract",
                          r->key.node + 1, from);
     }

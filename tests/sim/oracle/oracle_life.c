@@ -78,22 +78,22 @@ static void look_recovered(void *data, struct wal_group *w)
     r->durable_vote = info.vote;
     for (uint64_t i = info.first_index; i <= r->stored; i++) {
         uint64_t term = i > info.last_index ? 0 : wal_group_term(w, i);
-        bool stands = i > r->group->n_committed || r->group->committed[i].term == term;
-        if (term > r->terms[i] && stands) {
+        bool stands = i > r->group->n_committed || committed_at(r->group, i)->term == term;
+        if (term > *term_at(r, i) && stands) {
             break; /* uncommitted entries were replaced by those of a later leader, in the turn in which the node
                       died */
         }
-        if (term != r->terms[i]) {
+        if (term != *term_at(r, i)) {
             oracle_violation(o, "durability: group %" PRIu64 " on node %u: entry %" PRIu64 ".%" PRIu64
                              " was reported durable, recovered was term %" PRIu64 " (log %" PRIu64 "..%" PRIu64 ")",
-                             info.group, start->i + 1, i, r->terms[i], term, info.first_index, info.last_index);
+                             info.group, start->i + 1, i, *term_at(r, i), term, info.first_index, info.last_index);
         }
     }
     r->base = 0;
     oracle_follow_base(o, r, info.first_index - 1, 0);
-    r->terms = oracle_grow(r->terms, &r->capacity, info.last_index, sizeof *r->terms);
+    r->terms = oracle_grow(r->terms, &r->capacity, place_of(r->group, info.last_index), sizeof *r->terms);
     for (uint64_t i = info.first_index; i <= info.last_index; i++) {
-        r->terms[i] = wal_group_term(w, i);
+        *term_at(r, i) = wal_group_term(w, i);
     }
     r->last = info.last_index;
     r->stored = info.last_index;

@@ -115,6 +115,19 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
     return e;
 }
 
+void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index)
+{
+    static const struct seen_entry first = {.has_crc = true, .kind = ENTRY_BARRIER, .base_offset = -1, .trim = -1};
+    struct seen_group *g = oracle_group(o, group);
+
+    if (g->n_committed == 0) {
+        g->skipped = index - 1;
+        g->n_committed = index;
+        g->committed = oracle_grow(g->committed, &g->capacity, 1, sizeof *g->committed);
+        *committed_at(g, index) = (struct committed){.term = 1, .commit_term = 1, .entry = &first};
+    }
+}
+
 /* A log begins after a snapshot of committed entries. So its replica has them all, whatever it had before. */
 void oracle_follow_base(struct oracle *o, struct seen_replica *r, uint64_t base, uint64_t term)
 {
@@ -122,13 +135,13 @@ void oracle_follow_base(struct oracle *o, struct seen_replica *r, uint64_t base,
         return;
     }
     r->base = base;
-    if (base > r->group->n_committed || (base > 0 && term != 0 && term != r->group->committed[base].term)) {
+    if (base > r->group->n_committed || (base > 0 && term != 0 && term != committed_at(r->group, base)->term)) {
         oracle_violation(o, "group %" PRIu64 ": the log of node %" PRIu64 " begins after entry %" PRIu64 ".%" PRIu64
                          ", committed are %" PRIu64, r->key.group, r->key.node + 1, base, term, r->group->n_committed);
     }
-    r->terms = oracle_grow(r->terms, &r->capacity, base, sizeof *r->terms);
-    for (uint64_t i = 1; i <= base; i++) {
-        r->terms[i] = r->group->committed[i].term;
+    r->terms = oracle_grow(r->terms, &r->capacity, place_of(r->group, base), sizeof *r->terms);
+    for (uint64_t i = r->group->skipped + 1; i <= base; i++) {
+        *term_at(r, i) = committed_at(r->group, i)->term;
     }
 }
 
@@ -143,7 +156,7 @@ static void follow_log(struct oracle *o, struct seen_replica *r, const struct gr
     if (last == first - 1) {
         same = last; /* a snapshot has replaced the log */
     }
-    while (same > 0 && same >= first && core_term_at(g->core, same) != r->terms[same]) {
+    while (same > 0 && same >= first && core_term_at(g->core, same) != *term_at(r, same)) {
         same--;
     }
     if (same < r->last) {
@@ -155,14 +168,14 @@ static void follow_log(struct oracle *o, struct seen_replica *r, const struct gr
         oracle_trace(o, "oracle: n%" PRIu64 " group %" PRIu64 " truncated from %" PRIu64 " to %" PRIu64, r->key.node + 1,
                      r->key.group, r->last, same);
     }
-    r->terms = oracle_grow(r->terms, &r->capacity, last, sizeof *r->terms);
+    r->terms = oracle_grow(r->terms, &r->capacity, place_of(r->group, last), sizeof *r->terms);
     for (uint64_t i = same + 1 > first ? same + 1 : first; i <= last; i++) {
-        r->terms[i] = core_term_at(g->core, i);
-        if (r->terms[i] > core_term(g->core)) {
+        *term_at(r, i) = core_term_at(g->core, i);
+        if (*term_at(r, i) > core_term(g->core)) {
             oracle_violation(o, "group %" PRIu64 ": node %" PRIu64 " in term %" PRIu64 " holds entry %" PRIu64 ".%" PRIu64,
-                             r->key.group, r->key.node + 1, core_term(g->core), i, r->terms[i]);
+                             r->key.group, r->key.node + 1, core_term(g->core), i, *term_at(r, i));
         }
-        (void)note_entry(o, r, i, r->terms[i], i > first ? r->terms[i - 1] : UINT64_MAX, wal_cached(g->wal, i));
+        (void)note_entry(o, r, i, *term_at(r, i), i > first ? *term_at(r, i - 1) : UINT64_MAX, wal_cached(g->wal, i));
     }
     r->last = last;
     r->stored = core_stored(g->core) < last ? core_stored(g->core) : last;
@@ -195,7 +208,7 @@ static void check_majority(struct oracle *o, const struct seen_group *g, const s
         if (r != NULL && end < r->gone.end) {
             end = r->gone.end;
         }
-        durable += end >= index && r->terms[index] == term;
+        durable += end >= index && *term_at(r, index) == term;
     }
     if (g->voters > 0 && durable < g->voters / 2 + 1) {
         oracle_violation(o, "group %" PRIu64 ": entry %" PRIu64 ".%" PRIu64 " is committed on node %" PRIu64
@@ -217,24 +230,24 @@ static void follow_commit(struct oracle *o, struct seen_replica *r, const struct
                          all->id, r->key.node + 1, commit, r->last);
     }
     if (commit > all->n_committed) {
-        check_majority(o, all, r, commit, r->terms[commit], core_config(g->core));
+        check_majority(o, all, r, commit, *term_at(r, commit), core_config(g->core));
     }
-    for (uint64_t i = r->commit + 1; i <= commit; i++) {
+    for (uint64_t i = index_after(all, r->commit); i <= commit; i++) {
         struct committed *c;
         if (i > all->n_committed) {
             assert(i == all->n_committed + 1);
-            all->committed = oracle_grow(all->committed, &all->capacity, i, sizeof *all->committed);
-            all->committed[i].term = r->terms[i];
-            all->committed[i].commit_term = core_term(g->core);
-            all->committed[i].event = sim_world_events(o->world);
-            all->committed[i].entry = note_entry(o, r, i, r->terms[i], UINT64_MAX, wal_cached(g->wal, i));
+            all->committed = oracle_grow(all->committed, &all->capacity, place_of(all, i), sizeof *all->committed);
+            committed_at(all, i)->term = *term_at(r, i);
+            committed_at(all, i)->commit_term = core_term(g->core);
+            committed_at(all, i)->event = sim_world_events(o->world);
+            committed_at(all, i)->entry = note_entry(o, r, i, *term_at(r, i), UINT64_MAX, wal_cached(g->wal, i));
             all->n_committed = i;
             o->counts.committed++;
         }
-        c = &all->committed[i];
-        if (c->term != r->terms[i]) {
+        c = committed_at(all, i);
+        if (c->term != *term_at(r, i)) {
             oracle_violation(o, "group %" PRIu64 ": entry %" PRIu64 " is committed with term %" PRIu64 " on node %" PRIu64
-                             ", with term %" PRIu64 " elsewhere", all->id, i, r->terms[i], r->key.node + 1, c->term);
+                             ", with term %" PRIu64 " elsewhere", all->id, i, *term_at(r, i), r->key.node + 1, c->term);
         }
     }
     r->commit = commit;
@@ -303,14 +316,14 @@ static void note_leader(struct oracle *o, struct seen_replica *r, uint64_t repli
     oracle_trace(o, "oracle: n%" PRIu64 " leads group %" PRIu64 " in term %" PRIu64, r->key.node + 1, g->id, term);
     /* Leader completeness: everything that was committed in earlier terms is in the log of this term's leader. (Raft
      * 5.4: the term of the commit counts, not that of the entry. A leader that was paused may become visible late.) */
-    for (uint64_t i = 1; i <= g->n_committed; i++) {
-        if (g->committed[i].commit_term >= term) {
+    for (uint64_t i = g->skipped + 1; i <= g->n_committed; i++) {
+        if (committed_at(g, i)->commit_term >= term) {
             continue;
         }
-        if (i > r->last || r->terms[i] != g->committed[i].term) {
+        if (i > r->last || *term_at(r, i) != committed_at(g, i)->term) {
             oracle_violation(o, "leader completeness: group %" PRIu64 ": node %" PRIu64 " leads in term %" PRIu64
                              " without the committed entry %" PRIu64 ".%" PRIu64 " (its log ends at %" PRIu64 ")",
-                             g->id, r->key.node + 1, term, i, g->committed[i].term, r->last);
+                             g->id, r->key.node + 1, term, i, committed_at(g, i)->term, r->last);
         }
     }
 }
@@ -402,10 +415,10 @@ bool oracle_state(struct node *node, struct shard *shard, uint64_t group, struct
 
 /* Digests are expensive if the state is large. So only a fourth of the indexes is compared, fewer for large states,
  * and the same ones on all nodes. */
-static bool sampled(uint64_t group, uint64_t index)
+static bool sampled(const struct seen_group *g, uint64_t index)
 {
-    unsigned shift = index < 128 ? 62 : index < 1024 ? 60 : 58;
-    return ((group * 31 + index) * 0x9e3779b97f4a7c15ull) >> shift == 0;
+    unsigned shift = place_of(g, index) < 128 ? 62 : place_of(g, index) < 1024 ? 60 : 58;
+    return ((g->id * 31 + index) * 0x9e3779b97f4a7c15ull) >> shift == 0;
 }
 
 static void follow_applied(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
@@ -427,7 +440,7 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
         oracle_check_metadata(o, r, node);
     }
     oracle_follow_copy(o, r, g);
-    if (sampled(r->key.group, g->applied) && oracle_state(node, shard, r->key.group, &state)) {
+    if (sampled(r->group, g->applied) && oracle_state(node, shard, r->key.group, &state)) {
         oracle_note_state(o, r, g->applied, state.digest);
         oracle_check_copy(o, r, &state);
     }
@@ -534,7 +547,7 @@ static void look(void *data, struct group *g)
         r->leads = false;
         r->n_hard = 0;
     }
-    if (r->last != core_last(g->core) || r->terms[r->last] != core_term_at(g->core, r->last)) {
+    if (r->last != core_last(g->core) || *term_at(r, r->last) != core_term_at(g->core, r->last)) {
         follow_log(o, r, g);
     }
     r->stored = core_stored(g->core) < r->last ? core_stored(g->core) : r->last;

@@ -214,10 +214,10 @@ void oracle_check_epochs(struct oracle *o, const struct seen_group *g, unsigned 
     int64_t next = partition_fsm_high_watermark(fsm);
     int64_t end = next;
 
-    for (uint64_t k = g->n_committed; k > 0 && g->committed[k].entry->has_crc; k--) {
-        const struct committed *c = &g->committed[k];
+    for (uint64_t k = g->n_committed; k > g->skipped && committed_at(g, k)->entry->has_crc; k--) {
+        const struct committed *c = committed_at(g, k);
         next = c->entry->kind == ENTRY_BATCH ? c->entry->base_offset : next;
-        if (k > 1 && g->committed[k - 1].term == c->term) {
+        if (k > g->skipped + 1 && committed_at(g, k - 1)->term == c->term) {
             continue;
         }
         if (next < end || later == 0) { /* if the epoch has no records, nobody can have read any */

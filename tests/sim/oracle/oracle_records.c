@@ -191,6 +191,7 @@ static struct oracle_stream *check_value(struct oracle *o, const struct oracle_p
 
 static struct slot *slot_at(struct oracle_part *p, int64_t offset)
 {
+    offset -= p->first_offset;
     assert(offset >= 0);
     while (offset >= p->capacity) {
         p->capacity = p->capacity == 0 ? 256 : 2 * p->capacity;
@@ -266,7 +267,7 @@ void oracle_check_committed(struct oracle *o, const struct oracle_part *p, int64
 
 void oracle_acked(struct oracle *o, struct oracle_stream *s, uint32_t seq, uint32_t n, int64_t base_offset)
 {
-    if (base_offset < 0) {
+    if (base_offset < o->first_offset) {
         oracle_violation(o, "partition %u: acknowledged at offset %" PRId64, s->part->key.partition, base_offset);
     }
     oracle_check_committed(o, s->part, base_offset + n, "acknowledged");
@@ -299,7 +300,7 @@ void oracle_listed_end(struct oracle *o, struct oracle_part *part, int64_t known
 void oracle_listed_time(struct oracle *o, struct oracle_part *part, int64_t known_before, int64_t asked_ms, int64_t offset,
                         int64_t told_ms)
 {
-    int64_t end = offset < 0 ? known_before : offset;
+    int64_t end = (offset < 0 ? known_before : offset) - part->first_offset;
 
     o->counts.list_times++;
     if (offset >= 0) {
@@ -308,11 +309,11 @@ void oracle_listed_time(struct oracle *o, struct oracle_part *part, int64_t know
     for (int64_t i = 0; i < end && i < part->n_slots; i++) {
         if (part->slots[i].time_ms != 0 && part->slots[i].time_ms >= asked_ms) {
             oracle_violation(o, "partition %u: the first offset from time %" PRId64 " on was told as %" PRId64 ", offset %" PRId64
-                             " is of time %" PRId64, part->key.partition, asked_ms, offset, i, part->slots[i].time_ms);
+                             " is of time %" PRId64, part->key.partition, asked_ms, offset, part->first_offset + i, part->slots[i].time_ms);
         }
     }
-    if (offset >= 0 && (told_ms < asked_ms || (offset < part->n_slots && part->slots[offset].time_ms != 0 &&
-                                               part->slots[offset].time_ms != told_ms))) {
+    if (offset >= 0 && (told_ms < asked_ms || end < 0 ||
+                        (end < part->n_slots && part->slots[end].time_ms != 0 && part->slots[end].time_ms != told_ms))) {
         oracle_violation(o, "partition %u: asked for time %" PRId64 ", told offset %" PRId64 " of time %" PRId64,
                          part->key.partition, asked_ms, offset, told_ms);
     }
@@ -322,7 +323,7 @@ void oracle_listed_time(struct oracle *o, struct oracle_part *part, int64_t know
 
 void oracle_reader_init(struct oracle_reader *r, struct oracle_part *part, bool complete)
 {
-    *r = (struct oracle_reader){.part = part, .complete = complete};
+    *r = (struct oracle_reader){.part = part, .offset = part != NULL ? part->first_offset : 0, .complete = complete};
 }
 
 void oracle_reader_close(struct oracle_reader *r)
@@ -415,7 +416,7 @@ static void read_batch(struct oracle *o, struct oracle_reader *r, const struct r
         } else {
             read_record(o, r, h, &record);
         }
-        p->slots[record.offset].time_ms = record.timestamp;
+        slot_at(p, record.offset)->time_ms = record.timestamp;
         expected++;
         o->counts.read_records++;
     }
@@ -458,7 +459,7 @@ uint32_t oracle_fetched(struct oracle *o, struct oracle_reader *r, uint64_t lead
     struct oracle_part *p = r->part;
     uint32_t n;
 
-    if (log_start != 0) {
+    if (log_start != o->first_offset) {
         oracle_violation(o, "partition %u: the log starts at %" PRId64 ", nothing was to expire", p->key.partition, log_start);
     }
     oracle_check_committed(o, p, high_watermark, "high watermark told");
@@ -503,13 +504,13 @@ uint32_t oracle_fetched_nearby(struct oracle *o, struct oracle_reader *r, int64_
 
 void oracle_final_part(struct oracle *o, struct oracle_part *part, const struct oracle_reader *r, int64_t end)
 {
-    if (r->offset != end || end < part->n_slots || end < part->acked_end) {
+    if (r->offset != end || end - part->first_offset < part->n_slots || end < part->acked_end) {
         oracle_violation(o, "partition %u: read to the end at %" PRId64 " (latest offset %" PRId64 "), acknowledged or read "
-                         "before was %" PRId64, part->key.partition, r->offset, end, part->n_slots);
+                         "before was %" PRId64, part->key.partition, r->offset, end, part->first_offset + part->n_slots);
     }
     for (int64_t i = 0; i < part->n_slots; i++) {
         if (part->slots[i].stream == NO_STREAM) {
-            oracle_violation(o, "partition %u: offset %" PRId64 " was never read", part->key.partition, i);
+            oracle_violation(o, "partition %u: offset %" PRId64 " was never read", part->key.partition, part->first_offset + i);
         }
     }
     check_carried(o, part);

@@ -240,8 +240,8 @@ static bool point_commits(const struct point *point, const struct transaction *t
 
 static bool is_open_at(const struct seen_group *g, uint64_t index, int64_t producer_id)
 {
-    for (; index > 0; index--) {
-        const struct seen_entry *e = g->committed[index].entry;
+    for (; index > g->skipped; index--) {
+        const struct seen_entry *e = committed_at(g, index)->entry;
         struct record_batch_header batch;
         if (e->kind == ENTRY_BATCH && e->payload != NULL && record_batch_peek(e->payload, e->length, &batch) == 0 &&
             batch.producer_id == producer_id) {
@@ -266,10 +266,10 @@ bool oracle_point_awaits_markers(struct oracle *o, const struct point *point)
 /* The oracle misses entries that leave a small cache within one turn. */
 static bool has_seen_all(const struct seen_group *g, uint64_t index)
 {
-    while (index > 0 && g->committed[index].entry->has_crc) {
+    while (index > g->skipped && committed_at(g, index)->entry->has_crc) {
         index--;
     }
-    return index == 0;
+    return index <= g->skipped;
 }
 
 /* @fsm is the source's state at the point. */
@@ -284,7 +284,7 @@ static void check_deleted_records(struct oracle *o, const struct restored_partit
     /* A restore skips no entry after an extract, which a round of erasure may have made too. */
     bool may_have_extract = partition_fsm_marks(fsm)->end > 0 || partition_fsm_erasure(fsm)->index > 0;
     for (uint64_t index = p->first_index; index <= p->index && !may_have_extract; index++) {
-        const struct seen_entry *e = g->committed[index].entry;
+        const struct seen_entry *e = committed_at(g, index)->entry;
         struct record_batch_header batch;
         if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
             record_batch_offset_next(&batch) <= row->log_start) {
@@ -303,10 +303,10 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     if (!has_seen_all(g, p->index)) {
         return;
     }
-    struct partition_fsm *fsm = partition_fsm_new();
+    struct partition_fsm *fsm = p->index == 0 ? partition_fsm_new() : oracle_first_state(o);
     assert(fsm != NULL);
-    for (uint64_t index = 1; index <= p->index; index++) {
-        struct entry *entry = oracle_committed_entry(&g->committed[index], index);
+    for (uint64_t index = g->skipped + 1; index <= p->index; index++) {
+        struct entry *entry = oracle_committed_entry(committed_at(g, index), index);
         apply(o, p, fsm, entry);
         if (entry->kind == ENTRY_BATCH) {
             add_batch(o, &source, entry, true);

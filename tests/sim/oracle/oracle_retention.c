@@ -73,11 +73,11 @@ static void check_trim(struct oracle *o, const struct seen_group *g, const struc
 
 static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_topic_rules *rules)
 {
-    struct kept k = {.batches = calloc(g->n_committed + 1, sizeof *k.batches)};
+    struct kept k = {.batches = calloc(place_of(g, g->n_committed) + 1, sizeof *k.batches)};
 
     assert(k.batches != NULL);
-    for (uint64_t i = 1; i <= g->n_committed; i++) {
-        const struct seen_entry *e = g->committed[i].entry;
+    for (uint64_t i = g->skipped + 1; i <= g->n_committed; i++) {
+        const struct seen_entry *e = committed_at(g, i)->entry;
         if (e == NULL || !e->has_crc) {
             goto out; /* nobody had it in memory when it was looked at: no sum would be right */
         }

@@ -62,12 +62,12 @@ static struct segment_history *history_of(struct oracle_backup *b, uint64_t grou
     if (h == NULL) {
         h = calloc(1, sizeof *h);
         assert(h != NULL);
-        *h = (struct segment_history){.next = b->histories, .group = group, .fsm = partition_fsm_new()};
+        *h = (struct segment_history){.next = b->histories, .group = group, .fsm = oracle_first_state(b->oracle)};
         b->histories = h;
     }
-    while (h->index < g->n_committed && g->committed[h->index + 1].entry->has_crc) {
-        h->index++;
-        struct entry *entry = oracle_committed_entry(&g->committed[h->index], h->index);
+    while (h->index < g->n_committed && committed_at(g, index_after(g, h->index))->entry->has_crc) {
+        h->index = index_after(g, h->index);
+        struct entry *entry = oracle_committed_entry(committed_at(g, h->index), h->index);
         int rv = restored_apply_without_once(h->fsm, entry);
         assert(rv == 0);
         entry_release(entry);

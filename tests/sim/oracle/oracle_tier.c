@@ -90,7 +90,7 @@ enum outcome { OUTCOME_UNKNOWN, OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED
 static enum outcome outcome_of(const struct seen_group *g, uint64_t index, int64_t producer_id, int64_t *marker_offset)
 {
     for (uint64_t i = index + 1; i <= g->n_committed; i++) {
-        const struct seen_entry *e = g->committed[i].entry;
+        const struct seen_entry *e = committed_at(g, i)->entry;
         struct record_marker marker;
         struct record_batch_header h;
         if (!e->has_crc) {
@@ -130,7 +130,7 @@ static const char *check_transaction(const struct seen_group *g, const struct se
 static const char *check_batch(const struct seen_group *g, const struct segment_footer *footer,
                                const struct entry *entry, int64_t *offset)
 {
-    const struct committed *c = entry->index <= g->n_committed ? &g->committed[entry->index] : NULL;
+    const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
     bool is_copied = entry->index >= ENTRY_EXTRACT_INDEX; /* by a plain pass: oracle_erasure.c judges its records */
     struct record_batch_header h;
 

@@ -34,6 +34,7 @@ struct oracle_part *oracle_part(struct oracle *o, const struct uuid *topic, uint
         p = calloc(1, sizeof *p);
         assert(p != NULL);
         p->key = key.key;
+        p->first_offset = p->acked_end = o->first_offset;
         p->group = group;
         p->doomed = topic_of(o, topic)->doomed;
         HASH_ADD(hh, o->parts, key, sizeof p->key, p);

@@ -118,7 +118,8 @@ void charges_follow(struct charges *all)
 
     HASH_FIND(hh, all->oracle->groups, &all->group, sizeof all->group, g);
     while (g != NULL && all->followed < g->n_committed) {
-        const struct seen_entry *e = g->committed[++all->followed].entry;
+        all->followed = index_after(g, all->followed);
+        const struct seen_entry *e = committed_at(g, all->followed)->entry;
         if (e != NULL && e->kind == ENTRY_BATCH) {
             follow_entry(all, e);
         }

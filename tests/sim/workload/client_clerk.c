@@ -43,7 +43,7 @@ struct clerk {
     struct real_queue *members[HANDS - MEMBER]; /* with libcairn, they work in place of those hands */
     uint32_t unfinished_max;
     unsigned batches; /* written */
-    int64_t offsets[READ_TOPICS];
+    int64_t offsets[READ_TOPICS]; /* counted from the first one */
     bool begun;
     uint64_t quiet_ns; /* since when the queues are empty and the books complete */
 };
@@ -253,6 +253,7 @@ static void report(struct hand *h)
 {
     uint8_t n = (uint8_t)client_random(h->net, CLERK_FAILURES);
     struct clerk_failure *f = &h->clerk->books.failures[n];
+    long long offset = oracle_first_offset(h->clerk->books.w->oracle) + n;
     struct record_header headers[8];
     struct record_builder b;
     char text[200], *rest = text;
@@ -264,8 +265,9 @@ static void report(struct hand *h)
         return;
     }
     /* Without the name of the group, the node ignores the headers of an earlier retry. */
-    snprintf(text, sizeof text, "failed_at in/%u/%u group %s original_topic in original_offset %u attempts %u%s",
-             f->retries, n, f->retries > 0 ? "o" : "other", n, f->retries > 0 ? f->retries : 9,
+    snprintf(text, sizeof text, "failed_at in/%u/%lld group %s original_topic in original_offset %lld attempts %u%s",
+             f->retries, offset, f->retries > 0 ? "o" : "other",
+             offset, f->retries > 0 ? f->retries : 9,
              f->final && f->retries + 1 == f->failing ? " failure_final 1" : "");
     while (rest != NULL) {
         const char *name = strsep(&rest, " ");
@@ -294,7 +296,7 @@ static void fetched(struct hand *h, const void *message, const struct frame *fra
 
     for (unsigned i = 0; i < n; i++) {
         judges[h->about](&c->books, &records[i]);
-        c->offsets[h->about] = records[i].offset + 1;
+        c->offsets[h->about] = records[i].offset + 1 - oracle_first_offset(c->books.w->oracle);
         c->books.w->on_change(c->books.w, h->group);
     }
 }
@@ -307,7 +309,7 @@ static void fetch(struct hand *h)
     h->about = (h->about + 1) % READ_TOPICS;
     h->answered = fetched;
     p.topic_id = (ProtobufCBinaryData){sizeof h->id, h->id.bytes};
-    p.offset = h->clerk->offsets[h->about];
+    p.offset = oracle_first_offset(h->clerk->books.w->oracle) + h->clerk->offsets[h->about];
     m.partitions = &(Cairn__Native__FetchPartition *){&p};
     m.n_partitions = 1;
     if (aim(h, h->about, 0)) {
@@ -317,21 +319,25 @@ static void fetch(struct hand *h)
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */
 
+static int64_t job_at(const struct hand *h, int64_t offset)
+{
+    return h->about * CLERK_OFFSETS + offset - oracle_first_offset(h->clerk->books.w->oracle);
+}
+
 static void taken(struct hand *h, const void *message, const struct frame *frame)
 {
     const Cairn__Native__QueueFetchResponse *m = message;
     const Cairn__Native__QueuePartitionResult *p = m->n_partitions > 0 ? m->partitions[0] : NULL;
     struct clerk_books *b = &h->clerk->books;
-    unsigned base = h->about * CLERK_OFFSETS;
     struct record records[BATCH + 1];
 
     for (unsigned i = 0; p != NULL && p->ack_error == 0 && i < h->n; i++) {
-        clerk_confirmed(b, base + (unsigned)h->acks[i].offset, h->acks[i].type, h->attempts[i], h->asked_ns);
+        clerk_confirmed(b, (unsigned)job_at(h, h->acks[i].offset), h->acks[i].type, h->attempts[i], h->asked_ns);
     }
     h->n = p == NULL ? 0 : read_records(p->records.data, p->records.len, records, BATCH + 1);
     h->holds = h->n > 0;
     for (unsigned i = 0; i < h->n; i++) {
-        if (h->n != p->n_attempts || h->n > BATCH || records[i].value[0] != base + records[i].offset) {
+        if (h->n != p->n_attempts || h->n > BATCH || records[i].value[0] != job_at(h, records[i].offset)) {
             oracle_violation(b->w->oracle, "queues: a member gets records that are not locked for it");
         }
         clerk_handed_out(b, records[i].value[0], p->attempts[i], h->asked_ns);
@@ -355,8 +361,7 @@ static void work(struct hand *h)
         return;
     }
     for (unsigned i = 0; i < h->n; i++) {
-        h->acks[i].type =
-            clerk_decide(&c->books, h->about * CLERK_OFFSETS + (unsigned)h->acks[i].offset, h->attempts[i]);
+        h->acks[i].type = clerk_decide(&c->books, (unsigned)job_at(h, h->acks[i].offset), h->attempts[i]);
         acks[p.n_acks++] = &h->acks[i];
         c->books.w->on_change(c->books.w, h->group);
     }

@@ -305,7 +305,7 @@ static void take_listed(struct fetch *fetch, const struct frame *frame)
             oracle_listed_end(c->w->oracle, f->reader.part, f->known_before, r->offset);
             f->end = r->offset;
         } else if (f != NULL && f->asked_ms == EARLIEST) {
-            if (r->offset != 0) {
+            if (r->offset != oracle_first_offset(c->w->oracle)) {
                 oracle_violation(c->w->oracle, "topic %u partition %u: it begins at offset %" PRId64 ", nothing was to expire",
                                  f->topic, f->partition, r->offset);
             }

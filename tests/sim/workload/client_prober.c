@@ -353,13 +353,13 @@ static void look(struct probe *probe, const struct client_topic *topic, unsigned
     }
     probe->wait_ns = now + AGAIN_MS * SIM_MS;
     if (probe->told < 0) {
-        fetch(probe, probe->leader, 0); /* it may not be ready, and then it knows less than the leader before it has
-                                           reported */
+        /* It may not be ready, and then it knows less than the leader before it has reported. */
+        fetch(probe, probe->leader, oracle_first_offset(p->w->oracle));
         if (probe->stream != NULL || stream_begin(probe)) {
             produce(probe, probe->leader, 0);
         }
     } else if (client_connected(p->net, probe->before)) {
-        fetch(probe, probe->before, client_random(p->net, 4) == 0 ? 0 : probe->told);
+        fetch(probe, probe->before, client_random(p->net, 4) == 0 ? oracle_first_offset(p->w->oracle) : probe->told);
         list(probe);
         if (probe->stream != NULL) {
             produce(probe, probe->before, 1);

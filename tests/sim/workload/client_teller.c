@@ -427,6 +427,9 @@ static void *start(struct env *env, struct workload *w)
     snprintf(t->group, sizeof t->group, "teller-%" PRIx64, t->transfers.self);
     t->self = (struct identity){.id = -1, .epoch = -1};
     t->zombie = t->self;
+    for (unsigned i = 0; i < TRANSFERS_ACCOUNTS; i++) {
+        t->offset[i] = oracle_first_offset(w->oracle);
+    }
     channels_open(t);
     client_tick_start(&t->tick, env, TICK_MS, tick, t);
     return t;

@@ -52,6 +52,7 @@ int timeouts_append(const struct timeouts *all, uint16_t write, int64_t timestam
 
 void timeouts_acknowledged(struct timeouts *all, int64_t offset, int32_t n)
 {
+    offset -= all->oracle->first_offset;
     assert(offset >= 0 && offset + n <= TIMEOUTS_MAX);
     for (int32_t i = 0; i < n; i++) {
         all->records[offset + i].acked_ms = sim_world_wall_ms(all->oracle->world);
@@ -79,14 +80,14 @@ static int64_t number_in(struct record record, const char *name, const char *pre
 
 static void written(struct timeouts *all, const struct record_batch_header *batch, const struct record *record)
 {
-    assert(record->offset < TIMEOUTS_MAX && record->key_length == 2);
-    struct timeout_record *r = &all->records[record->offset];
+    all->end = record->offset - all->oracle->first_offset + 1;
+    assert(all->end <= TIMEOUTS_MAX && record->key_length == 2);
+    struct timeout_record *r = &all->records[all->end - 1];
 
     r->fate = record_batch_is_transactional(batch) ? TIMEOUT_OPEN : TIMEOUT_COMMITTED;
     r->write = (int32_t)number_in(*record, "w", "");
     r->producer_id = batch->producer_id;
     memcpy(&r->key, record->key, sizeof r->key);
-    all->end = record->offset + 1;
 }
 
 static void ended(struct timeouts *all, const struct record_marker *marker)
@@ -105,7 +106,7 @@ static uint32_t target_of(uint16_t key)
 
 static void arrived(struct timeouts *all, uint32_t partition, const struct record *record)
 {
-    int64_t offset = number_in(*record, "scheduled_from", TRANSFERS_TOPIC "/0/");
+    int64_t offset = number_in(*record, "scheduled_from", TRANSFERS_TOPIC "/0/") - all->oracle->first_offset;
     struct timeout_record *r = offset >= 0 && offset < all->end ? &all->records[offset] : NULL;
 
     if (r == NULL || r->fate != TIMEOUT_COMMITTED || r->write < 0 || all->writes[r->write].due_ms == 0) {
@@ -157,8 +158,8 @@ void timeouts_follow(struct timeouts *all)
         const struct seen_group *g;
         HASH_FIND(hh, all->oracle->groups, &all->groups[log], sizeof all->groups[log], g);
         while (g != NULL && all->groups[log] != 0 && all->followed[log] < g->n_committed) {
-            all->followed[log]++;
-            const struct seen_entry *e = g->committed[all->followed[log]].entry;
+            all->followed[log] = index_after(g, all->followed[log]);
+            const struct seen_entry *e = committed_at(g, all->followed[log])->entry;
             if (e != NULL && e->kind == ENTRY_BATCH) {
                 follow_entry(all, log, e);
             }

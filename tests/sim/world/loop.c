@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define HOOK_ROUNDS_MAX 8 /* in one turn, while they wake each other */
 #define STARVED_STEP_MAX_NS (250 * SIM_MS) /* a cgroup that has overdrawn its quota stops for a few periods */
@@ -103,11 +104,29 @@ void sim_charge(struct sim_loop *loop, uint64_t ns)
 /* ---- turns ----------------------------------------------------------------------------------- */
 
 /* A machine's monotonic clock runs a little faster or slower than the world's. */
-static uint64_t mono_ns(const struct sim_loop *loop, uint64_t world_ns)
+static uint64_t mono_ns(const struct sim_node *node, uint64_t world_ns)
 {
-    const struct sim_node *node = loop->node;
     int64_t on_ns = (int64_t)(world_ns - node->mono_since_ns);
-    return world_ns + node->mono_offset_ns + (uint64_t)(on_ns * node->mono_drift_ppm / 1000000);
+    int64_t drift_ns = on_ns / 1000000 * node->mono_drift_ppm + on_ns % 1000000 * node->mono_drift_ppm / 1000000;
+    return world_ns + node->mono_offset_ns + (uint64_t)drift_ns;
+}
+
+void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent)
+{
+    uint64_t now = node->world->now;
+    int64_t drifting_ms = (int64_t)((now - node->wall_drift_since_ns) / SIM_MS);
+    uint64_t latest_ns = mono_ns(node, now);
+
+    /* A loop in a long turn is ahead of the world, and its clock must not go back. */
+    list_for_each (pos, &node->loops) {
+        struct sim_loop *loop = list_entry(pos, struct sim_loop, link);
+        latest_ns = MAX(latest_ns, mono_ns(node, MAX(loop->local_ns, now)));
+        sim_loop_turn_by(loop, now);
+    }
+    node->mono_offset_ns = latest_ns - now;
+    node->mono_since_ns = now;
+    node->mono_drift_ppm = ((int32_t)percent - 100) * 10000;
+    sim_node_set_clock(node, node->wall_offset_ms + drifting_ms * node->wall_drift_ppm / 1000000, node->mono_drift_ppm);
 }
 
 /* Returns the world's time at which this clock shows @mono_at. */
@@ -121,7 +140,7 @@ static uint64_t mono_reaches(const struct sim_loop *loop, uint64_t mono_at)
     }
     uint64_t rate = (uint64_t)(1000000 + node->mono_drift_ppm);
     uint64_t on_ns = (mono_at - begin) / rate * 1000000 + (mono_at - begin) % rate * 1000000 / rate;
-    while (mono_ns(loop, node->mono_since_ns + on_ns) < mono_at) { /* rounded down */
+    while (mono_ns(loop->node, node->mono_since_ns + on_ns) < mono_at) { /* rounded down */
         on_ns++;
     }
     return node->mono_since_ns + on_ns;
@@ -293,7 +312,7 @@ static void turn_body(void *arg)
         turn->first(&loop->env, turn->data);
     }
     if (turn_goes_on(loop)) {
-        size_t fired = timers_run(&loop->env.timers, mono_ns(loop, sim_loop_now(loop)));
+        size_t fired = timers_run(&loop->env.timers, mono_ns(loop->node, sim_loop_now(loop)));
         sim_charge(loop, fired * world->params.loop.event_ns);
     }
     run_starved(loop);
@@ -345,7 +364,7 @@ void sim_loop_turn(struct sim_loop *loop, void (*first)(struct env *env, void *d
 static uint64_t op_now_ns(struct env *env)
 {
     struct sim_loop *loop = sim_loop_of(env);
-    return mono_ns(loop, sim_loop_now(loop));
+    return mono_ns(loop->node, sim_loop_now(loop));
 }
 
 int64_t sim_world_wall_ms(const struct sim_world *world)

@@ -86,6 +86,9 @@ void sim_node_start(struct sim_node *node, const struct sim_program *program)
     if (!node->powered) {
         node->powered = true;
         node->mono_offset_ns = sim_rng_range(&world->rng, SIM_S, 100000 * SIM_S);
+        if (world->params.uptime_ns != 0) {
+            node->mono_offset_ns = world->params.uptime_ns + node->mono_offset_ns % SIM_S;
+        }
         node->mono_since_ns = world->now;
         node->mono_drift_ppm = drift(world);
         sim_net_powered(node);

@@ -87,6 +87,7 @@ struct sim_params {
     struct sim_disk_knobs disk;     /* the settings of a new node */
     uint64_t disk_size_bytes;       /* of a new node */
     uint32_t mono_drift_max_ppm;    /* how much faster or slower a machine's monotonic clock runs; drawn at power on */
+    uint64_t uptime_ns;             /* monotonic clocks show this much more than the world's, and up to 1 s; 0: any */
     unsigned pool_threads;
     enum log_level log_level; /* 0: no log. Lines go to log_write; if that is NULL, to stderr */
     void (*log_write)(void *data, struct sim_node *node, const char *line, size_t length);
@@ -212,6 +213,8 @@ void sim_loop_stall(struct env *env, uint64_t ns); /* this one thread does not r
 int64_t sim_world_wall_ms(const struct sim_world *world); /* what a right clock shows */
 /* Wall clock = the world's (1,700,000,000 s at 0) + @offset_ms + drift from now on. */
 void sim_node_set_clock(struct sim_node *node, int64_t offset_ms, int32_t drift_ppm);
+/* Both clocks go on at this rate: the monotonic one until the power fails. */
+void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent);
 
 /* ---- disks ----------------------------------------------------------------------------------- */
 
