@@ -2,8 +2,9 @@ import java.security.*;
 import java.util.*;
 import org.junit.jupiter.api.Assertions;
 
-/** A test with TLS generates up to eight RSA keys, which takes longer than the test. Later tests get the same keys again. */
+/** Tests generate an RSA key for each broker and client, which takes longer than they do. They get a few keys in turn. */
 public final class Keys extends KeyPairGeneratorSpi {
+    private static final int MAX = 8; // three brokers and five clients
     private static final List<KeyPair> PAIRS = new ArrayList<>();
     private static int used;
 
@@ -21,6 +22,7 @@ public final class Keys extends KeyPairGeneratorSpi {
 
     @Override
     public KeyPair generateKeyPair() {
+        used %= MAX;
         if (used == PAIRS.size()) {
             PAIRS.add(Assertions.assertDoesNotThrow(() -> KeyPairGenerator.getInstance("RSA", "SunRsaSign")).generateKeyPair());
         }
