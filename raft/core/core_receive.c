@@ -386,7 +386,8 @@ static int receive_vote_result(struct core *core, const struct core_message *m)
         return 0;
     }
     /* Rule 25: this vote came after its election had timed out, so the next ones last twice as long. */
-    if (m->vote_result.granted && !m->vote_result.pre_vote && m->term < core->raft.current_term) {
+    if (m->vote_result.granted && !m->vote_result.pre_vote && m->term < core->raft.current_term &&
+        !MUTANT(LATE_VOTES_IGNORED)) {
         core->extra_timeouts = (uint8_t)MIN(2 * core->extra_timeouts + 1, EXTRA_TIMEOUTS_MAX);
         core->extra_timeouts_left = core->extra_timeouts;
     }
