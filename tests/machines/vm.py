@@ -148,10 +148,12 @@ class Guest:
         accelerator = "-accel kvm -cpu host"
         append += f" console=ttyS0 quiet loglevel=3 panic=-1 address={self.address}"
         append += " mitigations=off cryptomgr.notests init_on_alloc=0 norandmaps"  # They save time under emulation.
-        if not os.access("/dev/kvm", os.R_OK | os.W_OK):
+        cpu = Path("/proc/cpuinfo").read_text()
+        # Without hardware virtualization, /dev/kvm may belong to PVM, which cannot run an ordinary kernel.
+        if not (os.access("/dev/kvm", os.R_OK | os.W_OK) and re.search(r"\b(vmx|svm)\b", cpu)):
             accelerator = "-accel tcg -cpu Westmere,+rdrand"
             # On a busy machine the guest would measure its clock's frequency wrongly.
-            mhz = float(re.search(r"cpu MHz\s*: (\S+)", Path("/proc/cpuinfo").read_text())[1])
+            mhz = float(re.search(r"cpu MHz\s*: (\S+)", cpu)[1])
             append += f" tsc=reliable tsc_early_khz={int(mhz * 1000)} no_timer_check"
         fixed = f"""qemu-system-x86_64 {accelerator} -m {memory_mib} -nodefaults -display none -no-reboot -serial stdio
             -netdev tap,id=net,ifname=tap{number},script=no,downscript=no
