@@ -37,7 +37,7 @@ NUMBER = re.compile(r"-?\d[\d.:]*( ?([kMG]?B|[mu]?s|k)\b)?")
 # Options, configuration keys, metrics and events as the pages name them: `linger_ms=2`, `log.max.bytes`, `log_full`.
 NAME = re.compile(r"`([a-z]+(?:[._][a-z]+)+)(?:=[^`]*)?`")
 FILES = (".md", ".py", ".jsonl", ".conf", ".service", ".logrotate", ".crt", ".key", ".sock", ".yml")
-TEST_PREFIXES = ("sim_", "jepsen_", "integration_", "interop_")  # check_manual.py looks these up
+TEST_PREFIXES = ("sim_", "jepsen_", "integration_", "interop_", "machines_")  # check_manual.py looks these up
 KAFKAS = {"registry_url",  # of the pytest fixture
           "at_least_once", "max.poll.interval.ms", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
           "buffer.memory", "client.software.name",
