@@ -183,6 +183,8 @@ def output_json(cairn):
             check("only json" in said, f"{command['name']} {option}: {said}")
     for line in "topic describe t -o", "cluster report -o FILE", "rebalance plan --output FILE":
         cairn.run(line + " --help")
+    for line in "cluster report -o json", "rebalance plan --output json":
+        check('a file named "json"' in cairn.run(line + " --nonsense", 2).stderr, line)
     check(json.loads(cairn.run("topic list --nonsense -o json", 2).stderr.splitlines()[-1])["error"] == "USAGE", "-o")
 
 

@@ -28,6 +28,7 @@ struct cli {
     char cluster[512];    /* for people, after cli_open(): the addresses, and where they come from */
     bool yes;             /* of a command with @confirm */
     bool json;
+    bool json_output_only; /* -o json, which unlike --json says nothing about the input */
     uint32_t timeout_ms;
     bool timeout_given;                    /* by the user */
     const char *timeout_like_time;         /* its value, if it was abbreviated to --time or less */

@@ -214,7 +214,7 @@ static bool line_split(struct produce *p, const char *line, size_t size, struct 
         m->value = at + p->delimiter_size;
         m->value_size = size - m->key_size - p->delimiter_size;
     } else if (p->delimiter_size > 0 && !p->args->key_optional) {
-        return line_refuse(p, "the key delimiter is missing (--key-optional: then the record has no key)");
+        return line_refuse(p, "the key delimiter is missing (--key-optional: then the record has no key, or that of -k)");
     }
     return true;
 }
@@ -637,7 +637,8 @@ static int input_parse(struct produce *p, const struct command *command)
 {
     const struct produce_args *a = p->args;
 
-    p->json = a->input != NULL ? strcmp(a->input, "json") == 0 : p->cli->json && a->delimiter == NULL;
+    p->json = a->input != NULL ? strcmp(a->input, "json") == 0
+                               : p->cli->json && !p->cli->json_output_only && a->delimiter == NULL;
     p->json_assumed = p->json && a->input == NULL;
     list_init(&p->held);
     p->whole = a->input != NULL && strcmp(a->input, "file") == 0;

@@ -131,6 +131,7 @@ static int output_set(const struct command *command, const char *value, struct c
                          meant != NULL ? "; did you mean " : "", meant != NULL ? meant : "", meant != NULL ? "?" : "");
     }
     cli->json = true;
+    cli->json_output_only = true;
     return EXIT_OK;
 }
 
@@ -144,6 +145,9 @@ static int slot_set(const struct command *command, const struct slot *slot, cons
 
     if (arg == output_args[0] || arg == output_args[1]) {
         return output_set(command, value, target);
+    }
+    if (arg->kind == ARG_TEXT && strcmp(arg->name, "output") == 0 && strcmp(value, "json") == 0) {
+        fprintf(stderr, "cairn: warning: this writes a file named \"json\"; for JSON output, write --json\n");
     }
     switch (arg->kind) {
     case ARG_FLAG:
