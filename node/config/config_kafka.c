@@ -121,7 +121,8 @@ bool config_kafka_advice(const char *name, char out[CONFIG_ADVICE_SIZE])
     for (; advice == NULL && rest != NULL; rest = strchr(rest + 1, '.')) {
         advice = find_advice(rest + 1, room);
     }
-    render(advice != NULL ? advice : "cairnd --help lists all keys", is_variable, out);
+    render(advice != NULL ? advice : "cairnd --help lists all keys, and cairn config describe the cluster configs",
+           is_variable, out);
     return advice != NULL;
 }
 

@@ -107,7 +107,8 @@ static int check_enabled(struct cli *cli, struct cairn_error *error)
     for (size_t i = 0; rv == 0 && i < list->count; i++) {
         if (strcmp(list->configs[i].name, key) == 0 && strcmp(list->configs[i].value, "false") == 0) {
             rv = error->code = CAIRN_ERR_REFUSED;
-            (void)snprintf(error->text, sizeof error->text, "the cluster has %s=false", key);
+            (void)snprintf(error->text, sizeof error->text,
+                           "topic deletion is disabled: to allow it, run \"cairn config alter %s=true\"", key);
         }
     }
     cairn_config_list_free(list);
