@@ -130,6 +130,16 @@ static bool awaits_start(const struct native_session *session, const struct call
     return (row->flags & CALL_FLAG_NO_WAIT) == 0 && !service_can_judge(session->service, &session->ctx);
 }
 
+/* These calls need no quorum. But a node that has applied no metadata since its start would describe an empty cluster
+ * with default settings. */
+static bool lacks_metadata(const struct native_session *session, const struct call_row *row)
+{
+    bool describes = rights_of(row) == &service_call_inspect_cluster || row->call == CALL_LIST_CLIENTS ||
+                     row->applied == CALL_CASE_describe_cluster_config;
+
+    return describes && metadata_fsm_nodes(service_metadata(session->service)) == 0;
+}
+
 /* Errors, with @errmsg for the client: ERR_TOO_BIG, ERR_BUSY. */
 static int check_limits(struct native_session *session, const struct call_row *row, struct native_call *call,
                         char *errmsg)
@@ -175,10 +185,13 @@ static int pass(struct native_session *session, struct native_call *call, bool m
     if ((row.flags & CALL_FLAG_BEFORE_JOIN) == 0 && !service_has_joined(session->service)) {
         return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_not_joined_reason(session->service));
     }
+    if (lacks_metadata(session, &row)) {
+        return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_no_leader_reason(session->service));
+    }
     if (awaits_start(session, &row)) {
         return refuse(session, call->frame, ERR_LEADER_NOT_READY,
-                      "this node has had no contact with the metadata leader since it started; "
-                      "its admin.sock still answers: --bootstrap unix:DATA_DIR/admin.sock");
+                      "this node has had no contact with the metadata leader: start the other nodes, "
+                      "or use its admin.sock");
     }
     rv = service_admit(session->service, &session->ctx, &session->who, errmsg);
     if (rv == 0) {

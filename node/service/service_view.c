@@ -212,6 +212,9 @@ bool service_confirm_leader(struct service *s, uint64_t group, uint64_t since_ns
 
 const char *service_no_leader_reason(const struct service *s)
 {
+    if (!service_is_current(s)) {
+        return "this node has had no contact with the metadata leader: start the other nodes, or ask one of them";
+    }
     return service_is_cut_off(s) ? "this node cannot reach the majority of the cluster: try again, or run cairn cluster check"
                                  : "no leader is ready to serve requests yet, as during an election: try again";
 }

@@ -167,7 +167,9 @@ def kafka_errors(_manual):
 def cited_tests(manual):
     """The tests of the guarantees are registered, and the tested versions of other software are those in the tests."""
     registered = "".join(path.read_text() for path in manual.folder.parents[1].rglob("CTestTestfile.cmake"))
-    for name in re.findall(r"`((?:sim|jepsen|integration|interop|machines)_\w+)`", (SITE / "start/guarantees.md").read_text()):
+    for name in re.findall(
+        r"`((?:sim|jepsen|integration|interop|machines)_\w+)`", (SITE / "start/guarantees.md").read_text()
+    ):
         if not re.search(rf"add_test\(\W*{name}\b", registered):
             yield f"start/guarantees.md: there is no test {name}"
     table = (SITE / "reference/tested-software.md").read_text()

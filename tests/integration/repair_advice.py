@@ -193,6 +193,12 @@ def lost_certificate(build_dir):
         Cairn(cluster, bootstrap=node.address).until("group list", says="billing")
 
 
+def asks_for_nodes(cairn, line):
+    done = cairn.attempt(line)
+    check(done.returncode != 0, f"`{line}` describes an empty cluster: {done.stdout}")
+    return "start the other nodes" in done.stderr
+
+
 def waiting_for_leader(build_dir):
     """After a power cut, nodes without a leader must not sound as if the cluster or its data were gone."""
     with Cluster.started(build_dir, nodes=5) as cluster:
@@ -203,11 +209,22 @@ def waiting_for_leader(build_dir):
         cluster.nodes[2].start()
         wait_until("node 1 has asked node 2 for the metadata", lambda: "join_delayed" in node.log(), 120)
         printed = node.log()
-        local = Cairn(cluster, bootstrap=f"unix:{node.data_dir}/admin.sock", timeout="1s")
+        local = Cairn(cluster, bootstrap=f"unix:{node.data_dir}/admin.sock", timeout="4s")
         for line in ("cluster describe", "node list", "group list", "topic list"):
             done = local.attempt(line)
             printed += done.stdout + done.stderr
         check(not re.search("not formed|not joined|lost its metadata|0 topics", printed), printed)
+        for line in (
+            *(f"{noun} describe" for noun in ("config", "backup", "erase")),
+            "client list",
+            "cluster upgrade",
+            "partition list --under-replicated",
+            "rebalance status",
+        ):
+            wait_until(f"`{line}` names the remedy", lambda line=line: asks_for_nodes(local, line), 120)
+        wait_until(
+            "the check names the missing nodes", lambda: "missing nodes: " in local.attempt("cluster check").stdout
+        )
         cluster.restart_all()
         Cairn(cluster).until("topic describe t")
 

@@ -1,5 +1,21 @@
 #include "client/cli/cluster/survey.h"
 
+int survey_check_view(size_t node_count, bool is_stale)
+{
+    static bool has_warned;
+
+    if (node_count == 0) {
+        fprintf(stderr,
+                "cairn: the node is waiting for a metadata leader: start the other nodes, or ask one of them\n");
+        return EXIT_FAILED;
+    }
+    if (is_stale && !has_warned) {
+        fprintf(stderr, "cairn: the metadata group did not answer, so this may be stale\n");
+        has_warned = true;
+    }
+    return EXIT_OK;
+}
+
 int survey_ask(struct cli *cli, unsigned what, struct cairn_survey **survey)
 {
     struct cairn_error error;
@@ -7,6 +23,12 @@ int survey_ask(struct cli *cli, unsigned what, struct cairn_survey **survey)
     cli_limit(0); /* each node has a time limit of its own */
     if (cairn_admin_survey(cli->client, what, cli->timeout_ms, survey, &error) != 0) {
         return cli_fail(&error);
+    }
+    /* Findings say it themselves. */
+    if ((what & CAIRN_SURVEY_FINDINGS) == 0 && survey_check_view((*survey)->node_count, (*survey)->stale) != EXIT_OK) {
+        cairn_survey_free(*survey);
+        *survey = NULL;
+        return EXIT_FAILED;
     }
     return EXIT_OK;
 }

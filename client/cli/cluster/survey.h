@@ -7,6 +7,9 @@
 
 #define NODES_TEXT_SIZE 128
 
+/* A node that restarts without a majority may know no nodes, topics or configs, which must not pass for an empty
+ * cluster. Then this prints an error and returns EXIT_FAILED. A view that is only stale gets a warning. */
+int survey_check_view(size_t node_count, bool is_stale);
 /* cairn_admin_survey(). Returns EXIT_OK, or the exit code after it has printed the error. */
 int survey_ask(struct cli *cli, unsigned what, struct cairn_survey **survey);
 const char *nodes_text(struct cairn_nodes nodes, char out[NODES_TEXT_SIZE]); /* "1,2,3", or "-" */

@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/src/admin_call.h"
@@ -47,7 +48,7 @@ static int find_and_ask(struct cli *cli, uint32_t node, const char *level)
         rv = ask(cli, &status->nodes[i], level);
     } else if (status->node == node) { /* it has not joined a cluster */
         rv = ask(cli, &(struct cairn_node_info){.address = ""}, level);
-    } else {
+    } else if (survey_check_view(status->node_count, status->metadata_leader_node == 0) == EXIT_OK) {
         (void)fprintf(stderr, "cairn: node %u is not part of the cluster\n", node);
     }
     cairn_cluster_status_free(status);

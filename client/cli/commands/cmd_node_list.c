@@ -4,6 +4,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/cluster/racks.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 
@@ -114,9 +115,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (cairn_admin_list_nodes(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);
     }
-    if (list->count == 0) {
-        fprintf(stderr,
-                "cairn: the node is waiting for a metadata leader: start the other nodes, or ask one of them\n");
+    if (survey_check_view(list->count, false) != EXIT_OK) {
         cairn_node_list_free(list);
         return EXIT_FAILED;
     }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 
@@ -211,6 +212,10 @@ static int run_upgrade(struct cli *cli, const struct command *command, int argc,
     }
     if (cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
         return cli_fail(&error);
+    }
+    if (survey_check_view(status->node_count, status->metadata_leader_node == 0) != EXIT_OK) {
+        cairn_cluster_status_free(status);
+        return EXIT_FAILED;
     }
     if (cli->json) {
         json_print(versions_json(status->cluster_version, status->cluster_version_possible));

@@ -395,9 +395,15 @@ void check_metadata(struct check *c)
     uint32_t voters[CORE_MEMBERS_MAX];
     uint32_t n = service_metadata_voters(c->service, voters);
     uint32_t alive = 0;
+    char missing[ERRMSG_SIZE] = "";
 
     for (uint32_t i = 0; i < n; i++) {
-        alive += service_node_presumed_alive(c->service, voters[i]);
+        size_t at = strlen(missing);
+        if (service_node_presumed_alive(c->service, voters[i])) {
+            alive++;
+        } else {
+            snprintf(missing + at, sizeof missing - at, "%s%u", at > 0 ? ", " : "", voters[i]);
+        }
     }
     if (c->survey->stale && alive > n / 2 && service_has_fault(c->service)) {
         check_add(c, CHECK_WARNING, "metadata_behind", "send changes and this check to another node",
@@ -412,8 +418,9 @@ void check_metadata(struct check *c)
         check_add(
             c, CHECK_ERROR, "metadata_no_quorum",
             advice_for_missing(c->service, "start the nodes that are down; if they are gone for good: " RECOVER_ALL),
-            "The metadata group does not answer, so topics and nodes cannot change: %u of its %u voters are alive",
-            alive, n);
+            "The metadata group does not answer, so topics and nodes cannot change: %u of its %u voters are alive "
+            "(missing nodes: %s)%s",
+            alive, n, missing, service_is_current(c->service) ? "" : ". This node serves no clients until they return");
     } else if (alive < n && alive <= n / 2 + 1) {
         check_add(c, CHECK_WARNING, "metadata_at_risk", fix,
                   "One more failure loses the metadata quorum: %u of its %u voters are alive", alive, n);
