@@ -1,5 +1,6 @@
 /* Reassignments: partitions get new sets of nodes, and move by themselves. */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_internal.h"
@@ -8,6 +9,7 @@
 #include "proto/kafka/messages/list_partition_reassignments.h"
 
 #define LIST_TIMEOUT_MS 5000u
+#define CANCEL_WAIT_MS 3000u
 
 /* ---- alter ------------------------------------------------------------------------------------------------------- */
 
@@ -15,6 +17,7 @@ struct alter {
     struct kafka_request *r;
     struct kafka_alter_partition_reassignments_request m;
     struct service_move move; /* one for each partition of the request, in its order */
+    struct service_wait cancelled;
 };
 
 /* No move ends with this error otherwise. */
@@ -34,10 +37,10 @@ static int16_t code_of(int error)
     }
 }
 
-static void altered(struct service_move *move)
+static void answer_alter(struct service_wait *wait, int error)
 {
-    struct alter *a = container_of(move, struct alter, move);
-    const struct control_move *result = move->moves;
+    struct alter *a = container_of(wait, struct alter, cancelled);
+    const struct control_move *result = a->move.moves;
     struct kafka_alter_partition_reassignments_response response;
 
     kafka_alter_partition_reassignments_response_init(&response);
@@ -66,6 +69,47 @@ static void altered(struct service_move *move)
         return;
     }
     kafka_answer(a->r, &response);
+}
+
+static bool cancelled_moves_ended(struct service *service, struct service_wait *wait)
+{
+    const struct alter *a = container_of(wait, struct alter, cancelled);
+    const struct control_move *result = a->move.moves;
+
+    for (int32_t i = 0; i < a->m.topics_count; i++) {
+        const struct kafka_alter_partition_reassignments_request_topic *in = &a->m.topics[i];
+        const struct metadata_topic *t = kafka_find_readable_topic(a->r, in->name);
+        for (int32_t k = 0; k < in->partitions_count; k++, result++) {
+            const struct metadata_partition *p = metadata_topic_partition(t, in->partitions[k].partition_index);
+            if (in->partitions[k].replicas_count < 0 && result->error == 0 && p != NULL && p->moves) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void stop_waiting(struct kafka_request *r)
+{
+    struct alter *a = r->state;
+    list_remove(&a->cancelled.link);
+}
+
+/* In Kafka, a cancelled reassignment is gone at once. Here the partition's Raft group must first remove its new
+ * replicas, so the response waits briefly for that. */
+static void altered(struct service_move *move)
+{
+    struct alter *a = container_of(move, struct alter, move);
+
+    a->cancelled.holds = cancelled_moves_ended;
+    a->cancelled.done = answer_alter;
+    list_init(&a->cancelled.link);
+    a->r->state = a;
+    a->r->cleanup = stop_waiting;
+    if (cancelled_moves_ended(a->r->service, &a->cancelled) ||
+        !service_await(a->r->service, &a->cancelled, MIN(CANCEL_WAIT_MS, move->timeout_ms / 2))) {
+        answer_alter(&a->cancelled, 0);
+    }
 }
 
 /* Checks what the rest of the node cannot judge, because only Kafka's protocol can say it. */
