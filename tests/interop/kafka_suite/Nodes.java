@@ -27,6 +27,7 @@ final class Nodes {
         "log.retention.check.interval.ms", "retention.check.interval.ms", "connections.max.idle.ms",
         "connection.idle.timeout.ms", "group.share.max.size", "group.max.size", "group.consumer.max.size", "group.max.size",
         "sasl.oauthbearer.expected.audience", "oauth.audience", "sasl.oauthbearer.expected.issuer", "oauth.issuer");
+    private static final int PRESUMED_ALIVE_MS = 4000; // a node reports no peer as down in its first 3 s
     private static String nodeKeys;
     private static String clusterKeys;
     private static int portsUsed;
@@ -35,6 +36,7 @@ final class Nodes {
     private final Path directory = Files.createTempDirectory("nodes");
     private final Set<KafkaPrincipal> users = new HashSet<>(Set.of(KafkaPrincipal.ANONYMOUS));
     private String seeds;
+    private long launchedNs;
 
     final class Node {
         KafkaConfig config;
@@ -80,6 +82,7 @@ final class Nodes {
             flags.forEach((key, value) -> command.add("--" + key + "=" + value));
             process = new ProcessBuilder(command).redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(file(".log").toFile())).start();
+            launchedNs = System.nanoTime();
             for (var listener : ports.entrySet()) {
                 relays.add(new Relay(listener.getValue()[0], listener.getValue()[1],
                     protocol(listener.getKey()).name.endsWith("SSL") ? tls : null, () -> signIn(user(listener.getKey()))));
@@ -145,6 +148,8 @@ final class Nodes {
                 Utils.closeAll(relays.toArray(Relay[]::new));
                 relays.clear();
                 process = null;
+                // When Kafka's shutdown returns, the other brokers know of it.
+                Thread.sleep(orderly ? Math.max(0, (launchedNs - System.nanoTime()) / 1_000_000 + PRESUMED_ALIVE_MS) : 0);
             }
         }
 
