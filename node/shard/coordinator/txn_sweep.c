@@ -1,4 +1,5 @@
 /* Finds what is due on a coordinator of transactions: timeouts, missing markers, and ids to forget. */
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -151,6 +152,7 @@ static void forget_old_offsets_keys(struct txn_coordinator *c)
 
     HASH_ITER (hh, c->table, l, next) {
         if (l->key[0] == '\n' && now_ms(c) - l->used_ms > OFFSETS_LIVE_MS) {
+            assert(l != c->table || l->hh.prev == NULL); /* for the static analyzer */
             HASH_DEL(c->table, l);
             free(l);
         }
