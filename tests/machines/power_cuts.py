@@ -158,7 +158,10 @@ def run_setup(machines, args, file_system, direct, totals):
     cairn = [args.build / "client/cairn", "--bootstrap", f"{vm.address(1)}:7400", "--timeout", f"{LIMIT_S}s"]
     for topic, size in RETENTION_BYTES.items():
         vm.run(*cairn, "topic", "create", topic, "--partitions=2", f"--config=retention.bytes={size or -1}")
-    machines.sh("sync" if args.control else "true")  # Otherwise the control loses the cluster, and gives no answer.
+    if args.control:
+        # The disks keep the cluster, and nothing later. If the kernel wrote back what the nodes know of each other's
+        # logs, they would notice the loss and refuse to start, and the checker would have nothing to read.
+        machines.sh("sysctl vm.dirty_writeback_centisecs=0 && mount -o remount,commit=3600 /mnt && sync")
     known = {key: {} for key in PARTITIONS}
     for _ in range(-(-args.cuts // len(SETUPS))):
         write_and_cut(machines, known, totals)
