@@ -32,6 +32,11 @@ static bool disk_stops_records(const struct check *c, const struct disk *d)
     return false;
 }
 
+static bool lacks_inodes(const struct statvfs *fs)
+{
+    return fs->f_files > 0 && fs->f_favail < INODES_MIN;
+}
+
 static bool is_nearly_full(const struct statvfs *fs, const struct config *config)
 {
     return (uint64_t)fs->f_bavail * fs->f_frsize < 2 * config->log_reserve_bytes &&
@@ -70,7 +75,7 @@ static void check_bytes(struct check *c, const struct config *config, const stru
         f = check_add(c, CHECK_ERROR, "disk_full", fix,
                       "%s is full: %" PRIu64 " MiB are free, too little for another log file", d->name,
                       free_bytes >> 20);
-    } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c, d)) {
+    } else if (free_bytes < config->log_reserve_bytes && disk_stops_records(c, d) && !lacks_inodes(fs)) {
         f = check_add(c, CHECK_ERROR, "disk_full", fix,
                       "%s is full: %" PRIu64 " MiB are free, less than log.reserve.bytes", d->name, free_bytes >> 20);
     } else if (is_nearly_full(fs, config)) {
@@ -94,7 +99,7 @@ static void check_inodes(struct check *c, const struct disk *d)
     snprintf(fix, sizeof fix,
              "remove other programs' files from that file system (df -i counts the inodes); never delete files in %s",
              d->key);
-    if (fs->f_favail < INODES_MIN) {
+    if (lacks_inodes(fs)) {
         check_add(c, CHECK_ERROR, "disk_full", fix, "%s has no free inodes to spare for log files: %" PRIu64 " left",
                   d->name, (uint64_t)fs->f_favail);
     } else if (fs->f_favail < INODES_LOW && fs->f_favail < fs->f_files / LOW_DIVISOR) {

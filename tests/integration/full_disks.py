@@ -94,7 +94,9 @@ def the_check_names_the_file_system(cluster, cairn):
         with contextlib.suppress(OSError):
             while os.statvfs(disk).f_favail > 0:
                 tempfile.mkdtemp(dir=stranger(node))
-    expect_cause_first(cluster, cairn, take_inodes, "has no free inodes")
+    with open(os.path.join(stranger(node), "file"), "wb") as f:
+        expect_cause_first(cluster, cairn, take_inodes, "has no free inodes")
+        f.write(bytes(max(0, shutil.disk_usage(disk).free - (127 << 20))))  # less than the reserve, which is not the cause
     os.rmdir(os.path.join(stranger(node), "0"))
     expect_finding(cairn, "error", "disk_full", "has no free inodes")
     shutil.rmtree(stranger(node))
