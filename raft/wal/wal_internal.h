@@ -54,6 +54,7 @@ struct wal_rereads {
     uint64_t timed_ns;         /* ... and their duration */
     uint64_t first_read_ms;    /* when a consumer last read entries that nobody had read, ... */
     uint64_t first_read_bytes; /* ... and how much of them since the last pause */
+    bool has_read_fast;        /* WAL_TIMED_BYTES_MAX were once read faster than a slow disk can */
 };
 
 struct wal_group {

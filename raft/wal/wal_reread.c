@@ -67,11 +67,16 @@ static bool note_span(struct wal_span *spans, struct wal_span span)
     return again * 2 > span.end - span.begin;
 }
 
-/* Network volumes and hard disks have slow syncs. They may serve a burst of reads fast, but limit their rate. */
+static bool reads_are_slow(const struct wal_rereads *r)
+{
+    return r->timed_bytes >= WAL_TIMED_BYTES_MIN && r->timed_ns > r->timed_bytes * NS_PER_S / WAL_SLOW_READ_RATE;
+}
+
+/* Network volumes and hard disks have slow syncs. They may serve a burst of reads fast, but limit their rate. A disk is
+ * judged by its best times: a busy CPU slows reads too, and filling the page cache would then keep them slow. */
 static bool disk_is_slow(const struct wal_rereads *r)
 {
-    return r->flush_min_ns >= WAL_SLOW_SYNC_NS ||
-           (r->timed_bytes >= WAL_TIMED_BYTES_MIN && r->timed_ns > r->timed_bytes * NS_PER_S / WAL_SLOW_READ_RATE);
+    return r->flush_min_ns >= WAL_SLOW_SYNC_NS || (!r->has_read_fast && reads_are_slow(r));
 }
 
 /* Nobody knows yet whether these bytes will be read again. A replay gets a limited share, so that it leaves room for
@@ -110,6 +115,7 @@ void wal_reread_note_read(const struct wal_read_job *job)
         r->timed_ns += job->long_ns;
     }
     if (r->timed_bytes > WAL_TIMED_BYTES_MAX) {
+        r->has_read_fast |= job->direct && !reads_are_slow(r);
         r->timed_bytes /= 2;
         r->timed_ns /= 2;
     }

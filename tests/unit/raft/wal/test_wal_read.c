@@ -206,6 +206,18 @@ static void a_single_replay_fills_only_its_share_of_the_page_cache(void **state)
     assert_int_equal(consume_all(fx), 0);
 }
 
+static void a_fast_disk_stays_fast_while_the_machine_is_busy(void **state)
+{
+    struct fx *fx = *state;
+
+    use_disk(fx, 100 * SIM_US, UINT64_MAX);
+    for (uint64_t bytes = 0; bytes < 2ULL * WAL_TIMED_BYTES_MAX; bytes += (uint64_t)OLD_ENTRIES * BATCH) {
+        sim_node_disk_knobs(fx->node)->call_ns = bytes < 3ULL * WAL_TIMED_BYTES_MAX / 2 ? SIM_US : 10 * SIM_MS;
+        assert_int_equal(consume_all(fx), OLD_ENTRIES / READ_ENTRIES);
+        sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
+    }
+}
+
 static void a_disk_with_fast_syncs_is_slow_if_its_reads_are(void **state)
 {
     struct fx *fx = *state;
@@ -305,6 +317,7 @@ int main(void)
         TEST(consumers_are_forgotten_after_a_pause),
         TEST(only_a_slow_disk_has_first_reads_cached),
         TEST(a_single_replay_fills_only_its_share_of_the_page_cache),
+        TEST(a_fast_disk_stays_fast_while_the_machine_is_busy),
         TEST(a_disk_with_fast_syncs_is_slow_if_its_reads_are),
         TEST(small_entries_do_not_keep_the_gaps_between_them_in_memory),
         TEST(applied_entries_of_followers_leave_the_cache_first),
