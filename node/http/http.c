@@ -464,6 +464,10 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *connection, 
     if (r == NULL || r->target == NULL) {
         return MHD_NO; /* out of memory */
     }
+    /* While it stops, the library accepts a response, drops it, and calls again. A response can be built only once. */
+    if (r->http->stopped) {
+        return MHD_NO;
+    }
     if (!r->received) {
         return receive(r, method, version);
     }

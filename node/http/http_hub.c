@@ -48,6 +48,7 @@ static void close_if_answered(struct http *h)
         return;
     }
     env_listener_close(h->params.env, h->listener);
+    h->stopped = true;
     MHD_stop_daemon(h->daemon); /* waits for the library's thread, which never waits for the hub */
     relays_close(&h->relays, on_relays_closed);
 }

@@ -24,6 +24,7 @@ struct http {
     /* Number of requests given to the hub since the start, and the STOPPING bit. Once that is set, no more requests are
      * given to the hub, so it knows how many it has to answer. Used by both threads. */
     _Atomic uint64_t accepted;
+    atomic_bool stopped; /* the hub has answered all requests and stops the library; used by both threads */
     uint64_t body_bytes; /* of all requests and answers; used by the library's thread only */
     /* used by the hub only */
     uint64_t answered;

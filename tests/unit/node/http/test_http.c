@@ -8,7 +8,9 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <ftw.h>
+#include <microhttpd.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -37,6 +39,9 @@ struct site {
     uint16_t port;
     atomic_uint failures;
     atomic_uint scraped;
+    bool stops_at_response;
+    atomic_bool library_stops;
+    atomic_uint responses; /* counted only with @stops_at_response */
     void *(*clients)(void *arg);
 };
 
@@ -302,6 +307,41 @@ static void *run_scrapers(void *arg)
     return NULL;
 }
 
+static void *ask_api_once(void *arg)
+{
+    free(exchange("GET /api/v1/session/provider HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"));
+    return NULL;
+}
+
+/* ---- the library --------------------------------------------------------------------------------------------- */
+
+void MHD_stop_daemon(struct MHD_Daemon *daemon)
+{
+    void (*real)(struct MHD_Daemon *daemon);
+
+    *(void **)&real = dlsym(RTLD_NEXT, __func__);
+    site.library_stops = true;
+    real(daemon);
+}
+
+/* Lets the node's stop overtake the response, which the library then accepts and drops. */
+enum MHD_Result MHD_queue_response(struct MHD_Connection *c, unsigned status, struct MHD_Response *response)
+{
+    enum MHD_Result (*real)(struct MHD_Connection *c, unsigned status, struct MHD_Response *response);
+
+    if (!site.stops_at_response) {
+        *(void **)&real = dlsym(RTLD_NEXT, __func__);
+        return real(c, status, response);
+    }
+    if (atomic_fetch_add(&site.responses, 1) == 0) {
+        env_post(site.env, &site.stop);
+    }
+    while (!site.library_stops) {
+        usleep(1000);
+    }
+    return MHD_YES;
+}
+
 /* ---- the node ------------------------------------------------------------------------------------------------ */
 
 static void on_closed(void *data)
@@ -411,6 +451,13 @@ static void the_end_waits_for_no_scraper(void **state)
     assert_true(site.scraped >= SCRAPES);
 }
 
+static void a_response_that_the_stop_drops_is_not_built_again(void **state)
+{
+    site.stops_at_response = true;
+    run(ask_api_once);
+    assert_int_equal(site.responses, 1);
+}
+
 static int listen_on(uint16_t port)
 {
     const struct sockaddr_in at = {
@@ -455,6 +502,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(metrics_are_told_and_all_else_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(the_end_waits_for_no_scraper, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_response_that_the_stop_drops_is_not_built_again, setup, teardown),
         cmocka_unit_test_setup_teardown(an_address_that_cannot_be_is_told_by_its_key, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
