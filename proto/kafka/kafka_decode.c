@@ -53,8 +53,9 @@ static void decode_slice(struct decoder *d, const struct kafka_field *f, uint8_t
     if (slice.length > 0) {
         slice.data = cursor_bytes(d->c, (size_t)slice.length);
     }
-    if (is_string) {
-        *(struct kafka_string *)(void *)out = (struct kafka_string){(const char *)slice.data, slice.length};
+    if (is_string) { /* memcpy() and its like must not get a null pointer, even for no bytes */
+        const char *text = slice.length == 0 ? "" : (const char *)slice.data;
+        *(struct kafka_string *)(void *)out = (struct kafka_string){text, slice.length};
     } else {
         *(struct kafka_bytes *)(void *)out = slice;
     }

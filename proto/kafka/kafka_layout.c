@@ -82,7 +82,7 @@ static void init_value(const struct kafka_field *f, uint8_t *out)
         memset(out, 0, sizeof(struct uuid));
         break;
     case KAFKA_TYPE_STRING:
-        *(struct kafka_string *)(void *)out = (struct kafka_string){NULL, length};
+        *(struct kafka_string *)(void *)out = (struct kafka_string){length == 0 ? "" : NULL, length};
         break;
     case KAFKA_TYPE_BYTES:
     case KAFKA_TYPE_RECORDS:
@@ -105,7 +105,8 @@ void kafka_struct_init(const struct kafka_struct *s, void *out)
         const struct kafka_field *f = &s->fields[i];
         uint8_t *at = (uint8_t *)out + f->offset;
 
-        if (f->default_value == 0 && (f->flags & KAFKA_FIELD_DEFAULT_NULL) == 0 && f->type != KAFKA_TYPE_STRUCT) {
+        if (f->default_value == 0 && (f->flags & KAFKA_FIELD_DEFAULT_NULL) == 0 && f->type != KAFKA_TYPE_STRUCT &&
+            f->type != KAFKA_TYPE_STRING) {
             continue;
         }
         if ((f->flags & KAFKA_FIELD_ARRAY) != 0) {

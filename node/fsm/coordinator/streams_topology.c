@@ -99,9 +99,7 @@ uint32_t streams_find_topic(const struct streams_topology *t, struct kafka_strin
     const struct streams_topic key = {.name = text};
     const struct streams_topic *found;
 
-    if (name.length > 0 && (size_t)name.length < sizeof text) {
-        memcpy(text, name.data, (size_t)name.length);
-    }
+    memcpy(text, name.data, (size_t)name.length < sizeof text ? (size_t)name.length : 0);
     found = bsearch(&key, t->topics, t->n_topics, sizeof key, compare_topics);
     return found == NULL ? STREAMS_NONE : (uint32_t)(found - t->topics);
 }
@@ -135,13 +133,12 @@ static void *allocate(struct parser *p, size_t n, size_t size)
 
 static const char *copy_name(struct parser *p, struct kafka_string name)
 {
-    const char *data = name.length == 0 ? "" : name.data; /* an empty string may have no pointer */
     char *text;
 
-    require(p, name.length <= CONSUMER_SHORT_NAME_MAX && memchr(data, 0, (size_t)name.length) == NULL,
+    require(p, name.length <= CONSUMER_SHORT_NAME_MAX && memchr(name.data, 0, (size_t)name.length) == NULL,
             "the name of a topic and the id of a subtopology have at most 249 characters");
     text = allocate(p, (size_t)name.length, 1);
-    return text == NULL ? NULL : memcpy(text, data, (size_t)name.length);
+    return text == NULL ? NULL : memcpy(text, name.data, (size_t)name.length);
 }
 
 static void add_topic(struct parser *p, struct kafka_string name, enum streams_role role,

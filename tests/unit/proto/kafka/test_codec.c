@@ -1,6 +1,7 @@
 /* The limits of the codec: invalid counts, size limits, tags, and fields that a version does not have. */
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/fetch.h"
+#include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/heartbeat.h"
 #include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/produce.h"
@@ -125,6 +126,22 @@ static void the_arena_holds_a_request_to_its_limit(void **state)
     arena_close(&arena);
     arena_init(&arena, needed - 1);
     assert_int_equal(decode(&kafka_message_metadata_request, (char *)bytes, sizeof bytes, 1, &arena, &r), ERR_TOO_BIG);
+    arena_close(&arena);
+}
+
+static void an_empty_string_has_a_pointer(void **state)
+{
+    struct kafka_find_coordinator_request r;
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, 1024);
+    assert_int_equal(decode(&kafka_message_find_coordinator_request, "\0\0", 2, 0, &arena, &r), 0);
+    assert_int_equal(r.key.length, 0);
+    assert_non_null(r.key.data);
+    assert_int_equal(decode(&kafka_message_find_coordinator_request, "\0\x01\0", 3, 4, &arena, &r), 0);
+    assert_int_equal(r.key.length, 0); /* version 4 lacks the field */
+    assert_non_null(r.key.data);
     arena_close(&arena);
 }
 
@@ -412,6 +429,7 @@ int main(void)
         cmocka_unit_test_setup(null_is_malformed_where_it_may_not_be, setup),
         cmocka_unit_test_setup(a_string_longer_than_kafka_allows_is_too_big, setup),
         cmocka_unit_test_setup(the_arena_holds_a_request_to_its_limit, setup),
+        cmocka_unit_test_setup(an_empty_string_has_a_pointer, setup),
         cmocka_unit_test_setup(small_requests_reach_malloc_once, setup),
         cmocka_unit_test_setup(an_arena_gives_aligned_memory_that_does_not_overlap, setup),
         cmocka_unit_test_setup(running_out_of_memory_is_an_error_at_each_allocation, setup),
