@@ -72,7 +72,7 @@
 #define WAL_SHARED_READ_FORGET_MS 10000u      /* after such a pause, earlier reads say nothing about other consumers */
 #define WAL_READ_SPANS 3u                     /* ranges of a group's entries that are remembered as read */
 #define WAL_SLOW_SYNC_NS 400000u              /* a disk is slow if no flush was faster, ... */
-#define WAL_SLOW_READ_RATE (160u << 20)       /* ... or if a worker reads fewer bytes per second, ... */
+#define WAL_SLOW_READ_RATE (160u << 20)       /* ... or if reads never reached so many bytes per second, ... */
 #define WAL_TIMED_BYTES_MIN (8u << 20)        /* ... over at least so many bytes ... */
 #define WAL_TIMED_BYTES_MAX (64u << 20)       /* ... and about so many at most */
 #define WAL_PREFETCHES_MAX 128u               /* reads ahead that are running or waiting for their consumer, ... */
