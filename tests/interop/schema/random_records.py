@@ -126,7 +126,7 @@ def avro_time():
 
 
 def avro_leaf():
-    name, size = f"n.T{next(NUMBERS)}", random.randint(0, 4)
+    name, size = f"n.T{next(NUMBERS)}", random.randint(1, 4)  # fastavro refuses a size of 0
 
     def primitive(kind, make):
         return Kind(kind, kind, lambda: (make(),) * 2)
