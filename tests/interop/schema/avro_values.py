@@ -37,6 +37,16 @@ def write(schema, names, depth=0):
     return bytes(schema["size"]) if kind == "fixed" else write(kind, names, depth)
 
 
+def with_fitting_branch_first(field):
+    """Since Avro 1.12 a default may fit any branch of a union. fastavro accepts that, but converts it for the first one."""
+    union = field.get("type")
+    if not isinstance(union, list) or "default" not in field:
+        return field
+    names = {type(None): ["null"], bool: ["boolean"], int: ["int", "long", "float", "double"], float: ["float", "double"],
+             str: ["string", "bytes"]}.get(type(field["default"]), [])
+    return field | {"type": sorted(union, key=lambda branch: branch not in names)}  # moves no definition behind its use
+
+
 def outcome(pair, tries):
     names = {}
     old, new = (json.loads(text, object_hook=lambda o: {k: v for k, v in o.items() if k != "logicalType"}) for text in pair)
@@ -45,6 +55,7 @@ def outcome(pair, tries):
         fastavro.parse_schema(new)
     except Exception:
         return "fastavro refuses a schema", ""
+    new = json.loads(json.dumps(new), object_hook=with_fitting_branch_first)
     records = set()
     for _ in range(tries):
         try:
