@@ -173,7 +173,7 @@ def configs(t):
     t.run(
         "configs @ --describe --broker 3 --all", *own, "offsets.topic.replication.factor=3 ", "log.cleaner.threads=2 "
     )
-    t.run("configs @ --alter --broker 3 --add-config log.cleaner.threads=4", "cannot be set", status=1)
+    t.run("configs @ --alter --broker 3 --add-config log.cleaner.threads=4", "Cannot update these configs", status=1)
     t.run("configs @ --alter --entity-type broker-loggers --entity-name 1 --add-config root=DEBUG")
     t.run("configs @ --describe --broker-logger 1", "broker-logger 1", "root=DEBUG")
     t.run("configs @ --alter --broker-logger 1 --delete-config root", "--add-config root=INFO", status=1)
