@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.dirname(HERE), os.path.join(HERE, "../integration")]
@@ -47,17 +46,24 @@ def aborts(producers: Producers) -> None:
     producers.take(f"begin commit begin offsets={ABORTED} abort {producers.work('both')} commit")
 
 
-def move_coordinators(cairn: Cairn, node: int) -> None:
+def drain(cairn: Cairn, node: int) -> None:
     cairn.run(f"node drain {node} --wait")
     time.sleep(3)  # a coordinator closes the older connections within a second, and the client cannot tell when
-    cairn.run(f"node undrain {node}")
 
 
-def moves(producers: Producers, move: Callable[[int], None]) -> None:
+def moves(producers: Producers, cairn: Cairn) -> None:
+    """kafkajs fails if a coordinator moves during a request, so no leadership may still be returning by then."""
+
+    def leaders_of_first() -> int:
+        return int(cairn.json("node list")[0]["leaders"])
+
     producers.take(producers.work())
-    move(1)
+    leaders = leaders_of_first()
+    drain(cairn, 1)
     producers.take(f"commit {producers.work()} commit")
-    move(2)
+    cairn.run("node undrain 1")
+    wait_until("node 1 has its leaderships back", lambda: leaders_of_first() >= leaders, 120, 0.5)
+    drain(cairn, 2)
     producers.take(f"{producers.work('offsets send')} commit")
 
 
@@ -90,7 +96,7 @@ def main() -> None:
             producers = Producers(process)
             aborts(producers)
             if options.moves:
-                moves(producers, lambda node: move_coordinators(cairn, node))
+                moves(producers, cairn)
         check_results(cairn, producers.commits)
     say(f"{PRODUCERS} producers have committed {producers.commits} transactions each")
 
