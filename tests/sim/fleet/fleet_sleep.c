@@ -1,9 +1,10 @@
 /* Groups without work sleep. Links that end then, and a node that starts again, cost no other leader its place. A node
- * that is slow but works keeps its own, too. */
+ * that is slow but works keeps its own, too, while they sleep. */
 #include <inttypes.h>
 
 #include "node/cluster/cluster_internal.h"
 #include "node/shard/shard_internal.h"
+#include "raft/group/internal.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define SLEEP_LIMIT_NS (20 * SIM_S)
@@ -25,6 +26,7 @@ struct look {
     struct {
         uint64_t group;
         uint64_t term;
+        uint64_t last;
         unsigned node;
     } led[LED_MAX]; /* by the node that metadata prefers: control leaves it there */
 };
@@ -49,6 +51,7 @@ static void look_at(void *data, struct group *g)
     if (info.ready && p != NULL && p->preferred_node == look->node + 1 && look->n < LED_MAX) {
         look->led[look->n].group = info.group;
         look->led[look->n].term = info.term;
+        look->led[look->n].last = info.last;
         look->led[look->n++].node = look->node;
     }
 }
@@ -84,7 +87,9 @@ static void wait_asleep(struct fleet *c, struct look *look)
     }
 }
 
-static void check_led(const struct look *look, unsigned except, const char *after)
+/* Nothing is expected of node @except. A leader on node @slow that has sent new entries must answer its followers
+ * within ASKS_MAX election timeouts, and a question and its answer can wait for several long turns. */
+static void check_led(const struct look *look, unsigned except, unsigned slow, const char *after)
 {
     for (size_t i = 0; i < look->n; i++) {
         const struct fleet_node *n = &look->c->nodes[look->led[i].node];
@@ -94,7 +99,9 @@ static void check_led(const struct look *look, unsigned except, const char *afte
         if (g != NULL) {
             group_info(g, &info);
         }
-        if (g != NULL && n->i != except && (!info.leading || info.term != look->led[i].term)) {
+        bool was_slow_at_work = g != NULL && n->i == slow && info.last > look->led[i].last &&
+                                core_term_at(g->core, look->led[i].last + 1) == look->led[i].term;
+        if (g != NULL && n->i != except && !was_slow_at_work && (!info.leading || info.term != look->led[i].term)) {
             oracle_violation(look->c->oracle,
                              "group %" PRIu64 ": node %u led in term %" PRIu64 " and lost its place after %s",
                              look->led[i].group, n->i + 1, look->led[i].term, after);
@@ -113,19 +120,19 @@ void fleet_sleeps(struct fleet *c)
     oracle_trace(c->oracle, "cluster: the links between n%u and n%u end", n->i + 1, other->i + 1);
     sim_net_reset(c->world, n->machine, other->machine);
     sim_world_run_for(c->world, RESET_NS);
-    check_led(&look, c->n, "links had ended");
+    check_led(&look, c->n, c->n, "links had ended");
     wait_asleep(c, &look);
     oracle_trace(c->oracle, "cluster: n%u starts again", n->i + 1);
     sim_node_kill(n->machine, SIM_END_KILL);
     fleet_node_start(n);
     sim_world_run_for(c->world, RESTART_NS);
-    check_led(&look, n->i, "another node had started again");
+    check_led(&look, n->i, c->n, "another node had started again");
     wait_asleep(c, &look);
     oracle_trace(c->oracle, "cluster: n%u has too little CPU time", other->i + 1);
     sim_node_starve(other->machine, STARVED_TURN_NS);
     sim_world_run_for(c->world, STARVED_NS);
     sim_node_starve(other->machine, 0);
     sim_world_run_for(c->world, RESET_NS);
-    check_led(&look, c->n, "a node had been slow");
+    check_led(&look, c->n, other->i, "a node had been slow");
     wait_asleep(c, &look);
 }
