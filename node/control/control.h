@@ -75,6 +75,7 @@ struct control_move {
     uint64_t group; /* not 0: it names the partition instead, also one of a restorable topic */
     uint32_t nodes[METADATA_REPLICAS_MAX]; /* the preferred leader first */
     uint32_t n_nodes;
+    bool keeps_factor; /* ERR_INVALID_PARTITIONS if @nodes would change the replication factor (KIP-860) */
     /* Without nodes: how many replicas the partition should have. The cluster chooses, and keeps those that are there. 0:
      * cancel the present move. In both cases @nodes becomes the goal. */
     uint32_t replicas;

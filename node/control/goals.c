@@ -46,6 +46,20 @@ static int check_nodes(const struct control *c, const struct metadata_partition 
     return 0;
 }
 
+static int check_factor(const struct metadata_partition *p, struct control_move *m)
+{
+    uint32_t wanted = 0;
+
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        wanted += !p->replicas[i].removing;
+    }
+    if (m->keeps_factor && m->n_nodes != wanted) {
+        (void)snprintf(m->text, sizeof m->text, "The replication factor is changed from %u to %u", wanted, m->n_nodes);
+        return ERR_INVALID_PARTITIONS;
+    }
+    return 0;
+}
+
 const struct metadata_partition *control_partition(const struct control *c, const char *topic, uint32_t partition)
 {
     const struct metadata_topic *coordinators = metadata_fsm_coordinators(c->metadata);
@@ -129,7 +143,8 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     }
     m->was_moving = p->moves;
     if (m->n_nodes > 0) {
-        return check_nodes(c, p, m);
+        rv = check_nodes(c, p, m);
+        return rv != 0 ? rv : check_factor(p, m);
     }
     if (m->replicas > 0) {
         return choose(c, p, nodes, m);

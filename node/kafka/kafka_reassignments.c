@@ -20,13 +20,10 @@ struct alter {
     struct service_wait cancelled;
 };
 
-/* No move ends with this error otherwise. */
-#define FACTOR_CHANGES ERR_INVALID_PARTITIONS
-
 static int16_t code_of(int error)
 {
     switch (error) {
-    case FACTOR_CHANGES:
+    case ERR_INVALID_PARTITIONS: /* see control_move.keeps_factor */
         return KAFKA_ERROR_INVALID_REPLICATION_FACTOR;
     case ERR_NOT_FOUND:
         return KAFKA_ERROR_NO_REASSIGNMENT_IN_PROGRESS;
@@ -112,38 +109,17 @@ static void altered(struct service_move *move)
     }
 }
 
-/* Checks what the rest of the node cannot judge, because only Kafka's protocol can say it. */
-static int check_count(const struct alter *a, const struct metadata_topic *t,
-                       const struct kafka_alter_partition_reassignments_request_partition *in, struct control_move *m)
-{
-    const struct metadata_partition *p = metadata_topic_partition(t, in->partition_index);
-    uint32_t wanted = 0;
-
-    if (in->replicas_count == 0 || in->replicas_count > METADATA_REPLICAS_MAX) {
-        snprintf(m->text, sizeof m->text, "a partition has 1 to 7 replicas");
-        return ERR_INVALID_REPLICAS;
-    }
-    for (uint32_t i = 0; p != NULL && i < p->n_replicas; i++) {
-        wanted += !p->replicas[i].removing;
-    }
-    if (p != NULL && in->replicas_count > 0 && !a->m.allow_replication_factor_change &&
-        (uint32_t)in->replicas_count != wanted) {
-        snprintf(m->text, sizeof m->text, "The replication factor is changed from %u to %d", wanted,
-                 in->replicas_count);
-        return FACTOR_CHANGES;
-    }
-    return 0;
-}
-
-static void take(struct alter *a, const struct kafka_alter_partition_reassignments_request_topic *topic,
-                 const char *name, const struct kafka_alter_partition_reassignments_request_partition *in)
+static void take(struct alter *a, const char *name,
+                 const struct kafka_alter_partition_reassignments_request_partition *in)
 {
     struct control_move *m = &a->move.moves[a->move.n++];
 
     m->topic = name;
     m->partition = (uint32_t)in->partition_index;
-    m->error = check_count(a, kafka_find_readable_topic(a->r, topic->name), in, m);
-    if (m->error != 0) {
+    m->keeps_factor = !a->m.allow_replication_factor_change;
+    if (in->replicas_count == 0 || in->replicas_count > METADATA_REPLICAS_MAX) {
+        snprintf(m->text, sizeof m->text, "a partition has 1 to 7 replicas");
+        m->error = ERR_INVALID_REPLICAS;
         return;
     }
     for (int32_t i = 0; i < in->replicas_count; i++) { /* none (null) cancels */
@@ -179,7 +155,7 @@ int kafka_alter_partition_reassignments(struct kafka_request *r)
             return ERR_NOMEM;
         }
         for (int32_t k = 0; k < topic->partitions_count; k++) {
-            take(a, topic, name, &topic->partitions[k]);
+            take(a, name, &topic->partitions[k]);
         }
     }
     a->move.timeout_ms = a->m.timeout_ms > 0 ? (uint32_t)a->m.timeout_ms : 1;
