@@ -20,7 +20,7 @@ VALUE = "values_of_topics: IncrementalAlterConfigs "
 DEFAULT = "cluster_defaults: IncrementalAlterConfigs "
 
 DELIBERATE = {
-    "KRaft quorum, share coordinator and topology descriptions (KIP-1331) are not supported": [
+    "KRaft quorum, share coordinator and topology descriptions are not supported": [
         *(f"handshakes: ApiVersions the list/api_keys/{key}: present -> absent" for key in UNSERVED_APIS),
         *(
             f"handshakes: ApiVersions the list/*_features/{name}.version: present -> absent"
