@@ -118,6 +118,8 @@ FAULTS = {
 
 
 class Reach(sick.Run):
+    key_bytes = 200  # all records stay until the end, and must fit into the logs
+
     def __init__(self, args: argparse.Namespace, cluster: Cluster, clients: Clients, seed: int) -> None:
         super().__init__(args, cluster, clients, seed)
         self.producers.append(clients.by_name["librdkafka-transactional"])
@@ -179,12 +181,18 @@ class Reach(sick.Run):
             self.maintain(node, witness, must_succeed=True)
             time.sleep(fault.limit_s if fault.codes else 0)
 
+    def all_nodes_lead(self) -> bool:
+        time.sleep(1)
+        return all(self.leads(node) for node in self.cluster.nodes)
+
     def strike(self) -> None:
         self.start_newcomers()
         nodes = self.rng.sample(self.cluster.nodes, len(self.cluster.nodes))
         for turn, name in enumerate(self.args.faults):
             node = nodes[turn % len(nodes)]
             healthy = self.cluster.nodes if name == "control" else self.others(node)
+            # Leaderships that return to the previous faulty node must not be taken for those of the next one.
+            self.clients.wait("every node leads a partition", self.all_nodes_lead)
             before = {each: len(resignations(each)) for each in healthy}
             self.endure(name, node)
             for each in healthy:

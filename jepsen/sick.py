@@ -29,7 +29,6 @@ from operations.clients import AVRO_PREFIX, Client, ClientFailed, Clients
 TOPIC = "sick"
 PARTITIONS = 6
 KEYS = 24  # of each send; the run checks that they reach all partitions
-KEY_BYTES = 5000  # the load must fill packets, and a narrow link
 SEND_INTERVAL_S = 0.2
 CHECK_INTERVAL_S = 3
 FAULT_LEAST_S = checkers.NAMING_S + 15
@@ -172,6 +171,7 @@ def findings(cluster: Cluster, node: Node) -> list[list[str]]:
 
 class Run:
     allowed: tuple[str, ...] = ()  # as with --allow
+    key_bytes = 5000  # the load must fill packets, and a narrow link
 
     def __init__(self, args: argparse.Namespace, cluster: Cluster, clients: Clients, seed: int) -> None:
         self.args, self.cluster, self.clients, self.rng = args, cluster, clients, random.Random(seed)
@@ -182,7 +182,7 @@ class Run:
         self.values = itertools.count(1)
 
     def produce(self, client: Client) -> None:
-        keys = [self.rng.randbytes(KEY_BYTES // 2).hex() for _ in range(KEYS)]
+        keys = [self.rng.randbytes(self.key_bytes // 2).hex() for _ in range(KEYS)]
         while not self.clients.over.wait(SEND_INTERVAL_S):
             client.acked = {}
             client.tell("send", "commit", *(f"{TOPIC},{key},{AVRO_PREFIX}{next(self.values):08}" for key in keys))
@@ -194,7 +194,7 @@ class Run:
                 self.record(client.name, "ok", "acked", value, partition=partition, offset=offset)
                 self.written.add((client.name, partition))
             if sum(name == client.name for name, _ in set(self.written)) < PARTITIONS:
-                keys = [self.rng.randbytes(KEY_BYTES // 2).hex() for _ in range(KEYS)]
+                keys = [self.rng.randbytes(self.key_bytes // 2).hex() for _ in range(KEYS)]
 
     def leads(self, node: Node) -> bool:
         topic = self.cluster.ask("topic", "describe", TOPIC)
@@ -286,6 +286,9 @@ def run(args: argparse.Namespace, folder: sandbox.Folder, seed: int, programs: d
         cluster.close()
     history = list(recorder.ops)
     verdict = checkers.check(history)
+    if problems and not any(op.f == "poll" for op in history):
+        del verdict["lost-write"]
+        problems.append("the run ended before the records were read, so it does not show whether any were lost")
     problems += [f"{text} ({count} times)" for text, count in cluster.unexpected.items()]
     for begin, end in checkers.faults(history):
         waits = checkers.longest_waits(history, begin, end)
