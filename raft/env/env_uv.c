@@ -281,7 +281,8 @@ static void close_handle(uv_handle_t *handle, void *arg)
     }
 }
 
-/* Close all open objects of a loop that no longer runs, without telling their owners. */
+/* Close all open objects of a loop that no longer runs, without telling their owners. Only attempts to connect get
+ * their callback. */
 static void handles_free(struct env_uv *e)
 {
     e->dead = true;

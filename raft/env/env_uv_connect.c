@@ -14,19 +14,14 @@ struct connect {
     struct dialer *dialer;
 };
 
-static void connect_free(struct connect *c)
-{
-    timers_stop(&c->e->env.timers, &c->timeout);
-    list_remove(&c->link);
-    free(c);
-}
-
 static void report(struct connect *c, int status, struct env_conn *conn)
 {
     env_connect_cb cb = c->cb;
     struct env *env = &c->e->env;
     void *data = c->data;
-    connect_free(c);
+    timers_stop(&env->timers, &c->timeout);
+    list_remove(&c->link);
+    free(c);
     cb(env, data, status, conn);
 }
 
@@ -80,12 +75,13 @@ int env_uv_connect(struct env *env, const char *address, env_connect_cb cb, void
     return 0;
 }
 
+/* An attempt cannot be cancelled, so an owner that has closed frees it in the callback. */
 void env_uv_connects_cancel(struct env_uv *e)
 {
     while (!list_empty(&e->connects)) {
         struct connect *c = list_entry(e->connects.next, struct connect, link);
         dialer_cancel(c->dialer);
-        connect_free(c);
+        report(c, ERR_SHUTDOWN, NULL);
     }
     resolver_close(&e->resolver);
 }

@@ -796,8 +796,11 @@ static void without_descriptors_accepting_waits_and_logs_once(void **state)
 
 static struct write open_write;
 
-static void ignore_connect(struct env *env, void *data, int status, struct env_conn *conn)
+static unsigned connects_ended;
+
+static void count_connect(struct env *env, void *data, int status, struct env_conn *conn)
 {
+    connects_ended++;
 }
 
 static void open_and_stop(struct side *side)
@@ -806,9 +809,9 @@ static void open_and_stop(struct side *side)
     send_iov(side, &open_write, &iov, 1);
     side_start(side);
     /* A connection and a resolver under way. */
-    assert_int_equal(env_connect(side->net->env, side->net->address, ignore_connect, NULL), 0);
-    assert_int_equal(env_connect(side->net->env, "localhost:1", ignore_connect, NULL), 0);
-    assert_int_equal(env_connect(side->net->env, "255.255.255.255:1", ignore_connect, NULL), 0);
+    assert_int_equal(env_connect(side->net->env, side->net->address, count_connect, NULL), 0);
+    assert_int_equal(env_connect(side->net->env, "localhost:1", count_connect, NULL), 0);
+    assert_int_equal(env_connect(side->net->env, "255.255.255.255:1", count_connect, NULL), 0);
     env_loop_stop(side->net->env);
 }
 
@@ -820,10 +823,10 @@ static void free_with_open_handles(void **state)
     net->client.on_open = open_and_stop;
     dial(net);
     loop_run(net->loop);
-    /* still expected when the loop was freed, so never called */
-    assert_int_equal(env_connect(net->env, "255.255.255.255:1", ignore_connect, NULL), 0);
-    env_conn_close(net->env, net->client.conn, side_closed, &net->client);
+    assert_int_equal(env_connect(net->env, "255.255.255.255:1", count_connect, NULL), 0);
+    env_conn_close(net->env, net->client.conn, side_closed, &net->client); /* its callback never runs */
     teardown(state);
+    assert_int_equal(connects_ended, 4);
     *state = NULL;
     free(huge_bytes);
 }
