@@ -86,20 +86,21 @@ static const struct sim_bucket_object *need(struct oracle *o, uint64_t group, co
 
 enum outcome { OUTCOME_UNKNOWN, OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
 
-/* What became of the transaction of the batch in entry @index. */
-static enum outcome outcome_of(const struct seen_group *g, uint64_t index, int64_t producer_id, int64_t *marker_offset)
+/* What became of the transaction of @batch, which is in entry @index. A copy in an extract has an index of its own. */
+static enum outcome outcome_of(const struct seen_group *g, uint64_t index, const struct record_batch_header *batch)
 {
-    for (uint64_t i = index + 1; i <= g->n_committed; i++) {
+    for (uint64_t i = (index < ENTRY_EXTRACT_INDEX ? index : g->skipped) + 1; i <= g->n_committed; i++) {
         const struct seen_entry *e = committed_at(g, i)->entry;
         struct record_marker marker;
         struct record_batch_header h;
+        if (e->has_crc && (e->kind != ENTRY_BATCH || e->base_offset <= batch->base_offset)) {
+            continue;
+        }
         if (!e->has_crc) {
             return OUTCOME_UNKNOWN; /* nobody had it in memory when it was looked at */
         }
-        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &h) == 0 &&
-            record_batch_is_control(&h) && record_marker_read(e->payload, e->length, &marker) == 0 &&
-            marker.producer_id == producer_id) {
-            *marker_offset = e->base_offset;
+        if (record_batch_peek(e->payload, e->length, &h) == 0 && record_batch_is_control(&h) &&
+            record_marker_read(e->payload, e->length, &marker) == 0 && marker.producer_id == batch->producer_id) {
             return marker.commit ? OUTCOME_COMMITTED : OUTCOME_ABORTED;
         }
     }
@@ -110,8 +111,7 @@ static enum outcome outcome_of(const struct seen_group *g, uint64_t index, int64
 static const char *check_transaction(const struct seen_group *g, const struct segment_footer *footer,
                                      const struct entry *entry, const struct record_batch_header *h)
 {
-    int64_t marker_offset = 0;
-    enum outcome outcome = outcome_of(g, entry->index, h->producer_id, &marker_offset);
+    enum outcome outcome = outcome_of(g, entry->index, h);
     bool listed = false;
 
     for (size_t i = 0; i < footer->n_aborted; i++) {
