@@ -187,6 +187,9 @@ def ready(program, example):
             program.run(line.split())
     if example.name in BEFORE:
         program.run([ONE_NODE.get(w, w) for w in BEFORE[example.name].split()])
+    if example.name == "cluster check":  # after ten minutes, it would warn that the benchmarks fill the log
+        program.run("topic delete cairn-bench --purge --yes".split())
+        wait_until("the cluster is healthy", lambda: program.run(["cluster", "check"])[0] == 0, 120, 0.5)
     if example.name == "schedule cancel":
         program.expect(0, "produce orders.timeouts -K : --deliver-after 1d".split(), stdin=b"order-7:expired\n")
     program.changed = changes
