@@ -53,9 +53,11 @@ static struct cut_times times_of(struct oracle *o, const struct point *point)
         if (row->index > 0 && committed_at(g, row->index)->event > t.last_held) {
             t.last_held = committed_at(g, row->index)->event;
         }
-        if (!metadata_is_coordinator(row->group) && row->index < g->n_committed &&
-            committed_at(g, index_after(g, row->index))->event < t.first_lacked) {
-            t.first_lacked = committed_at(g, index_after(g, row->index))->event;
+        /* The entry that an old group is founded with has no time of commit. */
+        uint64_t lacked = g->skipped > 0 && row->index <= g->skipped ? g->skipped + 2 : row->index + 1;
+        if (!metadata_is_coordinator(row->group) && lacked <= g->n_committed &&
+            committed_at(g, lacked)->event < t.first_lacked) {
+            t.first_lacked = committed_at(g, lacked)->event;
         }
     }
     return t;
