@@ -501,27 +501,29 @@ def run_until_cut(u, line, requests, meanwhile=None):
         listener = stack.enter_context(socket.socket(socket.AF_UNIX))
         listener.bind(str(path))
         listener.listen()
-        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        quiet = {"stdout": subprocess.DEVNULL, "stderr": None if meanwhile else subprocess.DEVNULL}
         process = User(u.cluster, bootstrap=f"unix:{path}").start(line, **quiet)
-        peers, client = {}, None
+        peers, clients = {}, set()
         while requests >= 0 and process.poll() is None:  # its --timeout ends it
             ready = select.select([*peers, listener], [], [], 0.01)[0]
-            if listener in ready:  # also after it has waited for a second, and has given up its connection
+            if listener in ready:  # also after it has waited for a second; it may still use the older connection
                 client, node = map(stack.enter_context, (listener.accept()[0], socket.socket(socket.AF_UNIX)))
                 node.connect(u.cluster.nodes[1].data_dir + "/admin.sock")
-                peers = {node: client, client: node}
+                peers |= {node: client, client: node}
+                clients.add(client)
             elif ready:
                 with contextlib.suppress(ConnectionError):
                     if data := ready[0].recv(1 << 20):
-                        requests -= ready[0] is client
+                        requests -= ready[0] in clients
                         if requests < 0 and meanwhile:
                             meanwhile()
                             requests = sys.maxsize
                         if requests >= 0:
                             peers[ready[0]].sendall(data)
                         continue
-                peers = {}
-                client.close()
+                for end in ready[0], peers[ready[0]]:
+                    del peers[end]
+                    end.close()
         process.kill()
         return process.wait() == 0
 
