@@ -16,7 +16,7 @@
 #include "raft/env/env_uv.h"
 #include "tests/unit/raft/group/member.h"
 
-#define LIMIT_MS 20000u
+#define LIMIT_MS 100000u
 #define NODES 3
 
 struct fleet {

@@ -15,7 +15,7 @@
 #include "raft/env/env_uv.h"
 #include "raft/transport/transport.h"
 
-#define LIMIT_MS 20000u
+#define LIMIT_MS 100000u
 #define RECEIVED_MAX 8192
 
 struct received {

@@ -88,7 +88,7 @@ static void messages_and_entries_arrive_in_order(void **state)
         assert_true(entry_intact(r->entries[0]) && entry_intact(r->entries[1]));
     }
     assert_int_equal(b->last_from, 1);
-    assert_true(transport_peer_silent_ms(b->t, 1) < LIMIT_MS);
+    assert_true(transport_peer_silent_ms(b->t, 1) < 20000);
     assert_true(transport_peer_silent_ms(b->t, 9) == UINT64_MAX);
 }
 
