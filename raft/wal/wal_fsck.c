@@ -1,9 +1,12 @@
 /* Checks all files of a log that was opened read-only. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "raft/wal/wal_recover.h"
 #include "raft/wal/wal_verify.h"
+
+#define SECTOR_BYTES 512u
 
 struct fsck {
     struct wal *wal;
@@ -43,6 +46,43 @@ static bool halves_differ(struct wal_image *image)
     return memcmp(bytes, bytes + image->size / 2, (size_t)(image->size / 2)) != 0;
 }
 
+/* A table of contents is written in place. If the disk was full, the node ended or the power failed meanwhile, it is
+ * empty, or some of its sectors are still zeros. */
+static bool is_unfinished(struct wal_image *image, uint64_t size)
+{
+    static const uint8_t zeros[SECTOR_BYTES];
+    const uint8_t *bytes = wal_image_at(image, 0, image->size);
+    bool has_gap = size == 0;
+
+    for (uint64_t at = 0; at < size && !has_gap; at += SECTOR_BYTES) {
+        has_gap = memcmp(bytes + at, zeros, (size_t)MIN(size - at, SECTOR_BYTES)) == 0;
+    }
+    return has_gap && image->unreadable == UINT64_MAX;
+}
+
+/* The index names a file of pages only once that is complete, and the next start deletes all others. */
+static bool index_names(struct fsck *f, const char *name)
+{
+    char path[2 * ENV_PATH_MAX];
+    struct wal_image image = {0};
+    struct wal_disk_index index;
+    struct wal_disk_page_file file;
+    uint64_t sequence = 0;
+    bool found = false;
+
+    (void)snprintf(path, sizeof(path), "%s/" WAL_INDEX_NAME, f->wal->dir);
+    if (wal_parse_name(name, "pages", &sequence) && wal_image_open(&image, f->wal->env, path, &f->bytes_read) == 0 &&
+        wal_saved_check(&image, &index) == 0) {
+        const uint8_t *end = wal_image_at(&image, 0, image.size) + index.size;
+        for (uint32_t i = 1; i <= index.n_page_files && !found; i++) {
+            memcpy(&file, end - i * sizeof(file), sizeof(file));
+            found = file.sequence == sequence;
+        }
+    }
+    wal_image_close(&image);
+    return found;
+}
+
 static void check_side_file(void *data, const char *name)
 {
     struct fsck *f = data;
@@ -55,14 +95,13 @@ static void check_side_file(void *data, const char *name)
     struct wal_toc_view toc;
     uint64_t size;
 
-    if (!is_toc && !is_index && strncmp(name, "pages-", 6) != 0) {
+    if (!is_toc && !is_index && !index_names(f, name)) {
         return;
     }
     snprintf(path, sizeof(path), "%s/%s", f->wal->dir, name);
-    /* An empty table of contents was never written, because the disk was full or the node ended. */
     if (wal_image_open(&image, f->wal->env, path, &f->bytes_read) != 0 ||
         env_file_size(f->wal->env, image.file, &size) != 0 ||
-        (is_toc     ? size > 0 && wal_toc_check(&image, &toc) != 0
+        (is_toc     ? wal_toc_check(&image, &toc) != 0 && !is_unfinished(&image, size)
          : is_index ? wal_saved_check(&image, &index) != 0
                     : halves_differ(&image))) {
         f->found(f->data, &damage);

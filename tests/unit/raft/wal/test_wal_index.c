@@ -177,6 +177,62 @@ static void assert_owned(void *data, const char *name)
     }
 }
 
+static unsigned side_files_damaged;
+
+static void count_damage(void *data, const struct wal_damage *damage)
+{
+    *(unsigned *)data += damage->derived;
+}
+
+static void run_fsck(struct env *env, void *data)
+{
+    struct fx *fx = data;
+    struct wal_params params = fx->params;
+    struct wal *wal;
+    uint64_t bytes_read;
+
+    params.env = env;
+    params.read_only = true;
+    assert_int_equal(wal_open(&params, &wal, &fx->recovery, fx->errmsg), 0);
+    assert_int_equal(wal_fsck(wal, count_damage, &side_files_damaged, &bytes_read), 0);
+    wal_abandon(wal);
+}
+
+/* The node must be down. */
+static unsigned count_damaged_side_files(struct fx *fx)
+{
+    side_files_damaged = 0;
+    sim_node_start(fx->node, &(struct sim_program){.start = run_fsck, .data = fx});
+    sim_world_run_for(fx->world, SIM_S);
+    fx_crash(fx, SIM_END_KILL);
+    return side_files_damaged;
+}
+
+static void fsck_tells_a_damaged_side_file_from_an_unfinished_one(void **state)
+{
+    char path[ENV_PATH_MAX];
+    uint8_t sector[512];
+    struct fx fx;
+
+    fill(&fx, 4);
+    wal_path(fx.wal, "pages", page_of(&fx, 2, 100)->place.file->sequence, path);
+    fx_crash(&fx, SIM_END_POWER);
+    assert_int_equal(count_damaged_side_files(&fx), 0);
+    fx_flip(&fx, path, 5);
+    assert_int_equal(count_damaged_side_files(&fx), 1);
+    assert_true(fx_toc(&fx, 0, path));
+    fx_flip(&fx, path, 5);
+    assert_int_equal(count_damaged_side_files(&fx), 2);
+    size_t size = sim_node_file_peek(fx.node, path, 0, sector, sizeof sector);
+    for (size_t bit = 0; bit < 8 * size; bit++) { /* as if the sector had never been written */
+        if ((sector[bit / 8] >> bit % 8 & 1) != 0) {
+            assert_true(sim_node_flip_bit(fx.node, path, bit / 8, bit % 8));
+        }
+    }
+    assert_int_equal(count_damaged_side_files(&fx), 1);
+    fx_free(&fx);
+}
+
 /* Sorting, dropping files, writing tables of contents and saving the index all run here. */
 static void power_may_fail_at_any_step_of_the_cleaner(void **state)
 {
@@ -192,6 +248,7 @@ static void power_may_fail_at_any_step_of_the_cleaner(void **state)
         sim_node_kill_at_op(fx.node, ops, SIM_END_POWER);
         sim_world_run_for(fx.world, 3 * SIM_S);
         fx_crash(&fx, SIM_END_POWER);
+        assert_int_equal(count_damaged_side_files(&fx), 0);
     }
     fx_open(&fx);
     assert_all(&fx, 1);
@@ -222,6 +279,7 @@ int main(void)
         cmocka_unit_test(a_flipped_bit_anywhere_in_the_index_costs_only_time),
         cmocka_unit_test(a_rotten_page_is_read_from_its_copy_or_made_again),
         cmocka_unit_test(old_scattered_files_are_sorted_once),
+        cmocka_unit_test(fsck_tells_a_damaged_side_file_from_an_unfinished_one),
         cmocka_unit_test(power_may_fail_at_any_step_of_the_cleaner),
         cmocka_unit_test(recovery_reads_a_large_file_through_a_window),
     };
