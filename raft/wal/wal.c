@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
@@ -347,6 +348,11 @@ void wal_keep_room(struct wal *wal, uint64_t bytes)
     wal->kept_bytes = bytes > wal->params.reserve_bytes / 2 ? bytes - wal->params.reserve_bytes / 2 : 0;
 }
 
+void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes)
+{
+    wal->doubtful_bytes = bytes;
+}
+
 static int accepts(const struct wal *wal, uint64_t reserve_bytes, uint64_t more_bytes, bool others_keep)
 {
     struct wal_space space;
@@ -366,7 +372,7 @@ int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
 
 bool wal_has_kept_room(const struct wal *wal, unsigned percent)
 {
-    uint64_t bytes = wal->announced_bytes + wal->queue_bytes;
+    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal->queue_bytes;
 
     return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), bytes, true) == 0;
 }

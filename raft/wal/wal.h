@@ -198,6 +198,8 @@ void wal_space(const struct wal *wal, struct wal_space *space);
 /* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
  */
 void wal_keep_room(struct wal *wal, uint64_t bytes);
+/* The same for a write that may turn out to be unnecessary. Only wal_has_kept_room() counts it, so the log is not full. */
+void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes);
 /* Whether new records should wait: little room is left, and the cleaner of a log of the budget is about to free
  * much. */
 bool wal_cleaner_is_behind(const struct wal *wal);

@@ -329,6 +329,7 @@ struct wal {
     struct wal_start_needs start_needs; /* only if it is read-only */
     uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
     uint64_t announced_bytes; /* its whole write */
+    uint64_t doubtful_bytes;  /* wal_keep_room_in_doubt() */
     struct wal_usage published; /* its part of the sums in params.budget */
     struct wal_budget alone;    /* params.budget, if the owner gave none */
     bool sampling;

@@ -295,12 +295,21 @@ static int64_t copy_bytes(const struct partition *p)
     return p != NULL && p->plain_end > 0 && !MUTANT(ERASE_KEEPS_NO_ROOM) ? compactor_copy_bytes(p, p->plain_end) : 0;
 }
 
+/* After a start, a follower stores batches before the metadata says whether its topic is compacted. */
+static int64_t doubtful_bytes(const struct partition *p)
+{
+    return p != NULL && p->settings.message_max_bytes == 0 ? batch_index_bytes(&p->index) : 0;
+}
+
 void compactor_measure(struct partition *p)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
     if (copy_bytes(p) > copy_bytes(c->largest)) {
         c->largest = p;
+    }
+    if (doubtful_bytes(p) > doubtful_bytes(c->largest_in_doubt)) {
+        c->largest_in_doubt = p;
     }
 }
 
@@ -309,6 +318,7 @@ static void keep_room(struct compactor *c)
     int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition)) - (c->pass != NULL ? c->written_bytes : 0);
 
     wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
+    wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
 }
 
 void compactor_turn(struct shard *shard)
@@ -375,6 +385,7 @@ void compactor_forget(struct partition *p)
     list_remove(&p->compaction_link);
     list_remove(&p->held_link);
     c->largest = c->largest == p ? NULL : c->largest;
+    c->largest_in_doubt = c->largest_in_doubt == p ? NULL : c->largest_in_doubt;
     if (c->partition == p) {
         c->partition = NULL;
     }

@@ -26,6 +26,7 @@ struct compactor {
     struct list held;            /* struct partition: their producers wait for @credit_bytes */
     int64_t credit_bytes;
     struct partition *largest;   /* of those that are compacted; NULL: none */
+    struct partition *largest_in_doubt; /* of those whose settings are not known yet */
     int64_t written_bytes;       /* by @pass */
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;
