@@ -122,7 +122,7 @@ set_tests_properties(integration_safe_defaults integration_client_addresses inte
                      integration_name_servers PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPED")
 set_tests_properties(integration_command integration_every_right integration_zipf_load integration_apply_one_node
                      integration_apply_three_nodes integration_encryption integration_full_bucket
-                     integration_standby_permissions
+                     integration_standby_permissions integration_locks
                      PROPERTIES TIMEOUT 900 COST 100) # The longest tests begin first.
 set_tests_properties(integration_apply_search_long PROPERTIES TIMEOUT 3600)
 set_tests_properties(integration_encryption_vault PROPERTIES TIMEOUT 1200)
