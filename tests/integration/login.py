@@ -124,6 +124,7 @@ def http_sessions(user, provider):
     user.cluster.cairn("user create boss --admin --no-password")
     for who in "boss", "vera", "--role admins", "nobody":
         user.cluster.cairn(f"acl deny {who} --read events")
+    web.close()  # the node may have closed it as idle; it opens again by itself
     denials = ask("/api/v1/topics/events/access", bearer)["denials"]
     check([rule["user"] for rule in denials] == ["nobody"], denials)
     for who in "boss", "vera", "--role admins", "nobody":
