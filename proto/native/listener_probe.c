@@ -1,29 +1,28 @@
 /* See listener_probe.h. */
 #include "proto/native/listener_probe.h"
 
+#include <endian.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "proto/base/crc32c.h"
-#include "proto/base/cursor.h"
 
 #define REQUEST_MAGIC (0x3f4e4300U | PROBE_FIRST_BYTE)  /* "CN?" after the first byte */
 #define RESPONSE_MAGIC (0x214e4300U | PROBE_FIRST_BYTE) /* "CN!" */
 
 static uint32_t load_u32_le(const uint8_t *bytes)
 {
-    struct cursor c;
+    uint32_t value;
 
-    cursor_init(&c, bytes, sizeof(uint32_t));
-    return cursor_u32(&c);
+    memcpy(&value, bytes, sizeof value);
+    return le32toh(value);
 }
 
 static void store_u32_le(uint8_t *bytes, uint32_t value)
 {
-    struct writer w;
+    uint32_t encoded = htole32(value);
 
-    writer_init(&w, bytes, sizeof value);
-    writer_u32(&w, value);
+    memcpy(bytes, &encoded, sizeof encoded);
 }
 
 static uint32_t name_checksum(const char *listener)
