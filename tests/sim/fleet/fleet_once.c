@@ -147,7 +147,7 @@ static bool is_settled(struct fleet *c)
     start_all(c); /* an orderly stop may end only now */
     charges_follow(c->workload.charges);
     for (unsigned i = 0; i < c->n; i++) {
-        const struct partition *p = partition_on(c, i);
+        const struct partition *p = c->nodes[i].stopping ? NULL : partition_on(c, i);
         const struct once_state *s = p == NULL || p->replica.failed ? NULL : once_state_of(p->fsm);
         if (s == NULL || s->dropped != c->workload.charges->dropped || sealed_lacks(p->replica.group) ||
             s->recent.end - s->recent.first >= s->unit || (!outlasts && sealed_files(p->replica.group) != NULL)) {
