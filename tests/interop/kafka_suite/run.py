@@ -27,7 +27,6 @@ from locksmith import own_network  # noqa: E402
 CACHE = os.environ.get("CAIRN_INTEROP_CACHE") or Path.home() / ".cache/cairn-interop"
 PAGE = HERE.parents[2] / "deploy/site/reference/kafka-compatibility.md"
 NOT_RUN = "are not run"  # not even with --listed
-REPEATED_MAX = 20
 LIMIT_S = 900  # for all cases of one test
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx768m", "-Xmn128m", "-XX:+UnlockDiagnosticVMOptions"]
 JAVA += ["-XX:-BytecodeVerificationRemote", "-Dlog4j2.configurationFile=none"]
@@ -189,12 +188,6 @@ def main():
     chosen = {name: test for name, test in tests.items() if wanted(name)}
     check(chosen or args.again, "no test matches")
     failed = run_all(chosen, listed, java, args)
-    # Kafka's tests have short time limits, and some have races. A node that has crashed gets no second attempt.
-    repeated = [name for name in failed if "cairnd exited" not in (args.results / name).read_text()]
-    if 0 < len(repeated) <= REPEATED_MAX and not args.listed:
-        say("again, one at a time: " + " ".join(repeated))
-        args.jobs = 1
-        failed = sorted({*failed} - {*repeated}) + run_all({name: tests[name] for name in repeated}, listed, java, args)
 
     say(f"{len(chosen) - len(failed)} passed, {len(failed)} failed; their output is in {args.results}")
     counts = collections.Counter(heading for heading, _ in listed.values())
