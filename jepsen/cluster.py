@@ -13,6 +13,7 @@ from collections import Counter
 
 from disk import Disk
 from network import CUT, Network, address
+from waiting import wait_until
 
 PEER, CLIENT, KAFKA = 7500, 7400, 9092
 NODES_MIN, NODES_MAX = 3, 5
@@ -212,11 +213,8 @@ class Cluster:
     def start(self, limit_s=30):
         for node in self.nodes:
             node.start()
-        deadline = time.monotonic() + limit_s
-        while not all(node.serves for node in self.nodes):
-            if time.monotonic() > deadline:
-                raise RuntimeError("the cluster did not form within %d s; see %s" % (limit_s, self.nodes[0].log_path))
-            time.sleep(0.05)
+        wait_until("the cluster forms; see %s" % self.nodes[0].log_path, lambda: all(node.serves for node in self.nodes),
+                   limit_s, 0.05, fail=RuntimeError)
 
     def join(self):
         """One more node joins. It gets replicas of new topics, and of nodes that leave."""
@@ -271,10 +269,11 @@ class Cluster:
     def hanging(self, deadline):
         """The transactional ids that still have an open transaction at @deadline."""
         while True:
+            late = deadline.passed()
             listed = self.ask("txn", "list")
             complete = listed is not None and listed["nodes_silent"] == 0
             found = [t["id"] for t in listed["transactions"]] if complete else ["(not all nodes answer)"]
-            if not found or time.monotonic() > deadline:
+            if not found or late:
                 return found
             time.sleep(1)
 

@@ -4,7 +4,8 @@ import fcntl
 import os
 import struct
 import subprocess
-import time
+
+from waiting import wait_until
 
 EXT4_IOC_SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2  # what the journal has not written yet is lost, as when the power fails
@@ -31,12 +32,9 @@ class Disk:
 
     def unmount(self):
         """The processes that used it must have ended; the kernel may need a moment more."""
-        for _ in range(100):
-            if subprocess.run(["umount", self.path], capture_output=True).returncode == 0:
-                self.mounted = False
-                return
-            time.sleep(0.05)
-        subprocess.run(["umount", self.path], check=True)
+        wait_until("%s is unmounted" % self.path, lambda: subprocess.run(["umount", self.path], capture_output=True, check=True),
+                   5, 0.05, subprocess.CalledProcessError, RuntimeError)
+        self.mounted = False
 
     def cut_power(self):
         """Nothing reaches the disk any more. Kill the node, then mount it again."""

@@ -4,6 +4,7 @@ import time
 
 from cluster import NODES_MAX, NODES_MIN
 from network import PARTITIONS, alone
+from waiting import wait_until
 
 READY_LIMIT_S = 30
 MOST_LOST = (600, 15000, 0, 0, 0)
@@ -51,9 +52,7 @@ def restart(cluster, nodes, rng):
 
 
 def wait_serves(node):
-    deadline = time.monotonic() + READY_LIMIT_S
-    while not node.serves and node.alive() and time.monotonic() < deadline:
-        time.sleep(0.02)
+    wait_until("it serves", lambda: node.serves or not node.alive(), READY_LIMIT_S, fail=None)
 
 
 def partition(cluster, nodes, rng):

@@ -13,12 +13,12 @@ import subprocess
 import sys
 import tarfile
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import faults
 from cluster import CLIENT, KAFKA, PEER, Cluster, Node
+from waiting import wait_until
 
 NAME = re.compile(r"(\w[\w.-]*@)?\w[\w.-]*", re.ASCII)
 SSH = "ssh -4 -T -o BatchMode=yes -o ControlPath=none -o ConnectTimeout=30 -o ServerAliveInterval=15".split()
@@ -206,16 +206,12 @@ class Host(Node):
         """Only a new boot id proves that the machine was down."""
         if self.off:
             self.switch("on")
-        deadline, reason = time.monotonic() + LIMIT_S, "it has not restarted"
-        while time.monotonic() < deadline:
-            try:
-                if (boot := self.current_boot()) != self.boot:
-                    self.boot = boot
-                    return
-            except HostError as e:
-                reason = e
-            time.sleep(1)
-        raise HostError(f"{self.host} is not back after {LIMIT_S} s: {reason}")
+
+        def new_boot():
+            boot = self.current_boot()
+            return boot != self.boot and boot
+
+        self.boot = wait_until(f"{self.host} is back after a restart", new_boot, LIMIT_S, 1, HostError, HostError)
 
     def close(self):
         super().kill()

@@ -1,8 +1,8 @@
 """When which fault strikes which nodes. Afterwards everything is healed."""
 import threading
-import time
 
 from faults import FAULTS, NO_TARGETS
+from waiting import wait_until
 
 SOON_SHARE = 1 / 3   # of the faults strike in the middle of the recovery from the last one
 SOON_S = 0.5
@@ -100,9 +100,10 @@ class Schedule(threading.Thread):
         self.join()
         if self.error is not None:
             raise self.error
-        deadline = time.monotonic() + limit_s
-        self.check_nodes()
-        while not all(node.serves for node in self.cluster.nodes) and time.monotonic() < deadline:
-            time.sleep(0.5)
+
+        def all_serve():
             self.check_nodes()
+            return all(node.serves for node in self.cluster.nodes)
+
+        wait_until("all nodes serve", all_serve, limit_s, 0.5, errors=(), fail=None)
         return [node.name for node in self.cluster.nodes if not node.serves]

@@ -25,6 +25,7 @@ from history import Recorder
 from network import Network, address, alone
 from operations import say
 from operations.clients import AVRO_PREFIX, Client, ClientFailed, Clients
+from waiting import Deadline
 
 TOPIC = "sick"
 PARTITIONS = 6
@@ -237,13 +238,13 @@ class Run:
         self.clients.stop_producers()
         self.clients.by_name["librdkafka-classic"].start([TOPIC])
         # However slow the machine is, a record counts as lost only when the consumer gets nothing more.
-        missing, deadline = None, 0.0
+        missing, deadline = None, None
         while missing != 0:
             time.sleep(CHECK_INTERVAL_S)
             before, missing = missing, sum(1 for _ in checkers.lost_write(list(self.cluster.recorder.ops)))
             if missing != before:
-                deadline = time.monotonic() + 2 * self.args.progress_seconds
-            elif time.monotonic() > deadline:
+                deadline = Deadline(2 * self.args.progress_seconds)
+            elif deadline.passed():
                 return
 
     def wait_written(self) -> None:

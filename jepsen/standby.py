@@ -17,6 +17,7 @@ from cluster import CLIENT, KAFKA, Cluster
 from history import Recorder
 from network import CUT
 from schedule import Schedule
+from waiting import wait_until
 from workload import GROUPS
 
 from client import Client, ClientError
@@ -33,18 +34,9 @@ BAD_LINKS = (CUT, (300, 50000, 20000, 0, 0), (0, 0, 0, 0, 5000))
 
 def retry(what, attempt):
     """Returns the first result of @attempt that is not None."""
-    deadline = time.monotonic() + LIMIT_S
-    while True:
-        error = ""
-        try:
-            result = attempt()
-            if result is not None:
-                return result
-        except ClientError as e:
-            error = ": %s" % e
-        if time.monotonic() > deadline:
-            raise RuntimeError("waited %d s in vain until %s%s" % (LIMIT_S, what, error))
-        time.sleep(0.5)
+    return wait_until(
+        what, lambda: (result := attempt()) is not None and [result], LIMIT_S, 0.5, ClientError, RuntimeError
+    )[0]
 
 
 def cairn(cluster, *words):

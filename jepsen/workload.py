@@ -8,6 +8,7 @@ import time
 from client import Client, ClientError
 from cluster import CLIENT
 from history import Keyword
+from waiting import Deadline
 
 SEND, POLL = Keyword("send"), Keyword("poll")
 EARLIEST = -2
@@ -397,15 +398,15 @@ class Worker(threading.Thread):
         """Sends a last record to every partition, and polls all from the first record to this one. The end offset does not
         tell where to stop, because the end of a transaction needs an offset, too. Returns the keys that it could not finish."""
         keys = self.load.keys
-        deadline = time.monotonic() + FINAL_LIMIT_S
+        deadline = Deadline(FINAL_LIMIT_S)
         last, left = {}, {}
-        while time.monotonic() < deadline:
+        while not deadline.passed():
             self.open()
             self.more = {"final": True}
             last = last or self.send(keys.all())
             left = last
             if last and self.assign(keys.all()):
-                while self.client is not None and time.monotonic() < deadline:
+                while self.client is not None and not deadline.passed():
                     left = {key: offset for key, offset in left.items() if self.next.get(key, 0) <= offset}
                     if not left:
                         self.crash()

@@ -3,6 +3,7 @@
     results.py run FOLDER STAGE SOURCE BUILD_DIR CORES [CTEST_SELECTION...]
     results.py summary FOLDER SOURCE STAGE:EXIT_STATUS:SECONDS...
     results.py limited SECONDS COMMAND...
+    results.py watched SECONDS COMMAND...
 
 FOLDER/STAGE.jsonl has a line for each test that has ended, with its duration and CPU time, and FOLDER/STAGE/NAME.log
 the output of each failed one.
@@ -21,6 +22,8 @@ import subprocess
 import sys
 from itertools import chain
 from pathlib import Path
+
+from cairntest.waiting import SLOWDOWN_MAX, Deadline, process_tree, read_threads
 
 COMPUTING = {"unit", "sim", "lint", "fuzz"}  # the labels of tests that start no real cluster
 CLUSTERS_PER_CORE = 2
@@ -59,19 +62,21 @@ def quoted(*values):
     return " ".join(f"[==[{';'.join(value) if isinstance(value, list) else value}]==]" for value in values)
 
 
-def process_tree(root):
-    """Maps @root and each of its descendants to the states of its threads."""
-    children, states = collections.defaultdict(set), collections.defaultdict(str)
-    for pid in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(OSError, ValueError):  # It has ended.
-            for thread in Path("/proc", pid, "task").iterdir():
-                state, parent = (thread / "stat").read_text(errors="replace").rpartition(")")[2].split()[:2]
-                children[int(parent)].add(int(pid))
-                states[int(pid)] += state
-    pids = [root]
-    for pid in pids:
-        pids.extend(children[pid])
-    return {pid: states[pid] for pid in pids}
+def supervise(command, is_over, complaint):
+    """Returns the test's exit status. Kills all its processes as soon as @is_over(its pid)."""
+    with subprocess.Popen(command) as test:
+        while True:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                status = test.wait(POLL_SECONDS)
+                if status < 0:
+                    print(f"the test was ended: {signal.strsignal(-status)}")
+                return status if status >= 0 else 128 - status
+            if is_over(test.pid):
+                print(complaint)
+                for pid in process_tree(test.pid):
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)
+                return 1
 
 
 def limited(seconds, *command):
@@ -80,21 +85,20 @@ def limited(seconds, *command):
     Waiting for a core does not count, so the limit needs no margin for a busy machine."""
     seconds, blocked = int(float(seconds)), 0
     resource.setrlimit(resource.RLIMIT_CPU, (seconds, resource.getrlimit(resource.RLIMIT_CPU)[1]))
-    with subprocess.Popen(["nice", "-n", "10", *command]) as test:
-        while blocked < seconds:
-            try:
-                status = test.wait(POLL_SECONDS)
-            except subprocess.TimeoutExpired:
-                blocked += 0 if "R" in "".join(process_tree(test.pid).values()) else POLL_SECONDS
-                continue
-            if status < 0:
-                print(f"the test was ended: {signal.strsignal(-status)}")
-            return status if status >= 0 else 128 - status
-        print(f"the test hangs: it was blocked for {seconds} s")
-        for pid in process_tree(test.pid):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-    return 1
+
+    def hangs(pid):
+        nonlocal blocked
+        states = [stat.rpartition(") ")[2][:1] for stat in read_threads(pid, "stat").values()]
+        blocked += 0 if "R" in states else POLL_SECONDS
+        return blocked >= seconds
+
+    return supervise(["nice", "-n", "10", *command], hangs, f"the test hangs: it was blocked for {seconds} s")
+
+
+def watched(seconds, *command):
+    """Runs a test of real processes for at most @seconds, plus the time for which they wait for a core."""
+    deadline = Deadline(float(seconds))
+    return supervise(command, lambda _: deadline.passed(), f"the test has not ended within {seconds} s")
 
 
 def ctest_command(folder, tests, cores):
@@ -113,10 +117,9 @@ def ctest_command(folder, tests, cores):
             properties["RESOURCE_GROUPS"] = f"{pool}:{slots[pool] if properties.pop('RUN_SERIAL', False) else weight}"
             command = test.get("command", ["not-built"])
             seconds = properties.setdefault("TIMEOUT", DEFAULT_TIMEOUT)
-            if pool == "cores":
-                command = [sys.executable, "-B", Path(__file__).resolve(), "limited", seconds, *command]
-                properties["TIMEOUT"] *= LOW_PRIORITY_SLOWDOWN
-            command = [*TIMED, *command]
+            limiter, slowdown = ("limited", LOW_PRIORITY_SLOWDOWN) if pool == "cores" else ("watched", SLOWDOWN_MAX + 1)
+            properties["TIMEOUT"] *= slowdown
+            command = [*TIMED, sys.executable, "-B", Path(__file__).resolve(), limiter, seconds, *command]
             print(f"add_test({quoted(test['name'], *command)})", file=f)
             print(f"set_tests_properties({quoted(test['name'], 'PROPERTIES', *chain(*properties.items()))})", file=f)
     options = ["-j", str(sum(slots.values())), "--resource-spec-file", (folder / "slots.json").resolve()]
@@ -208,4 +211,4 @@ def summary(folder, source, *outcomes):
 
 
 if __name__ == "__main__":
-    sys.exit({"run": run, "summary": summary, "limited": limited}[sys.argv[1]](*sys.argv[2:]))
+    sys.exit({"run": run, "summary": summary, "limited": limited, "watched": watched}[sys.argv[1]](*sys.argv[2:]))

@@ -1,4 +1,4 @@
-"""results.py with real ctest runs: each kind of result, and a run that is killed and continued."""
+"""results.py and repeat with real ctest runs, and the time limits that leave out waiting for a core."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from cairntest import wait_until
+from cairntest import Deadline, TestFailure, wait_until, waiting
 
 TESTS = """
 add_test(unselected false)
@@ -17,6 +17,8 @@ add_test(passes sh -c "timeout 0.3 yes > /dev/null; echo ran >> passes.runs; ech
 add_test(skips sh -c "echo 'skipped: needs root'; exit 77")
 add_test(fails_at_first sh -c "echo ' 1/1 Test #4: fails_at_first ... Passed'; echo the cause; test -e mended")
 add_test(waits sh -c "touch waiting; test -e mended || sleep 120")
+add_test(fails_once sh -c "echo ran >> once.runs; test `wc -l < once.runs` != 2")
+add_test(needs_pause sh -c "trap 'exit 0' CONT; while :; do sleep 0.1; done")
 add_test(missing /no/such/program)
 set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
 set_tests_properties(passes skips fails_at_first waits PROPERTIES LABELS chosen)
@@ -105,6 +107,42 @@ class Results(unittest.TestCase):
     def test_an_empty_selection_fails(self):
         self.assertEqual(self.start("a", "-R", "no_such_test").wait(), 1)
         self.assertEqual(self.summary("a", 1)[0], 1)
+
+    def repeat(self, *arguments):
+        command = [sys.executable, Path(__file__).with_name("repeat"), "--build-dir", self.folder, *arguments]
+        return subprocess.run(command, stdout=subprocess.DEVNULL, env=os.environ | {"TMPDIR": self.folder}).returncode
+
+    def test_one_failure_fails_five_runs(self):
+        self.assertEqual(self.repeat("fails_once"), 1)
+        self.assertEqual((self.folder / "once.runs").read_text(), "ran\n" * 5)
+
+    def test_processes_are_paused(self):
+        self.assertEqual(self.repeat("-n", "1", "needs_pause"), 0)
+
+
+class Waiting(unittest.TestCase):
+    def test_waiting_for_a_core_extends_a_limit(self):
+        for share, expected_s in (0, 100), (0.5, 199), (3, 496):  # of the time, for which the threads wait
+            now = [0]
+            deadline = Deadline(100, lambda now=now: now[0], lambda now=now, share=share: {"1": now[0] * share})
+            while not deadline.passed():
+                now[0] += 1
+            self.assertAlmostEqual(now[0], expected_s, delta=1)
+
+    def test_the_waiting_of_descendants_is_seen(self):
+        core = str(min(os.sched_getaffinity(0)))
+        rivals = [subprocess.Popen(["taskset", "-c", core, "yes"], stdout=subprocess.DEVNULL) for _ in range(2)]
+        for rival in rivals:
+            self.addCleanup(rival.wait)
+            self.addCleanup(rival.kill)
+        wait_until("one waits", lambda: waiting.seconds_waited_for_core()[str(rivals[0].pid)] > 0.1, 120)
+
+    def test_a_wait_ends_with_its_last_error(self):
+        with self.assertRaisesRegex(TestFailure, r"in vain: it opens .*No such file"):
+            wait_until("it opens", Path("/no/such/file").read_text, 0)
+        with self.assertRaises(FileNotFoundError):
+            wait_until("it opens", Path("/no/such/file").read_text, 0, errors=())
+        self.assertIsNone(wait_until("never", lambda: False, 0, fail=None))
 
 
 if __name__ == "__main__":

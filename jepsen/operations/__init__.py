@@ -15,6 +15,7 @@ from checkers import operations as checkers
 from cluster import Cluster
 from history import Recorder
 from schedule import Schedule
+from waiting import wait_until
 
 from . import actions, disks, observe
 from .admin import Admin, CommandFailed
@@ -80,16 +81,13 @@ class Run:
 
     def until_satisfied(self, checker, look, limit_s: float, interval_s: float = 1) -> bool:
         """Calls @look, which records something, until @checker finds nothing or the time is over."""
-        deadline = time.monotonic() + limit_s
-        while True:
-            late = time.monotonic() > deadline
+
+        def is_satisfied() -> bool:
             self.clients.check_alive()
             look()
-            if not any(checker(checkers.History(self.cluster.recorder.ops))):
-                return True
-            if late:
-                return False
-            time.sleep(interval_s)
+            return not any(checker(checkers.History(self.cluster.recorder.ops)))
+
+        return bool(wait_until("the checker finds nothing", is_satisfied, limit_s, interval_s, errors=(), fail=None))
 
     def quiet_period(self, limit_s: float, final: bool = False) -> bool:
         admin = self.admin

@@ -11,6 +11,7 @@ import subprocess
 import time
 
 from cluster import CLIENT, Cluster
+from waiting import Deadline, wait_until
 
 from .clients import Client, Clients
 from .topics import Topic
@@ -64,7 +65,7 @@ class Admin:
     def run(self, *words: object, done=None, input: str = "", recorded: bool = True):
         """Repeats a command until it succeeds, and returns its JSON. An attempt that failed may have had its effect:
         @done(its error message) says so, and the result is then None."""
-        deadline, line = time.monotonic() + COMMAND_LIMIT_S, "cairn " + " ".join(map(str, words))
+        deadline, line = Deadline(COMMAND_LIMIT_S), "cairn " + " ".join(map(str, words))
         while True:
             result = self.attempt(*words, "--json", input=input)
             if recorded:
@@ -74,7 +75,7 @@ class Admin:
                 return json.loads(result.stdout or "null")
             if done is not None and done(result.stderr):
                 return None
-            if result.returncode == 2 or time.monotonic() > deadline:
+            if result.returncode == 2 or deadline.passed():
                 raise CommandFailed(f"{line} keeps failing: {result.stderr.strip()}")
             time.sleep(0.5)
 
@@ -82,11 +83,7 @@ class Admin:
         return self.run(*words, recorded=False, **options)
 
     def wait(self, what: str, condition) -> None:
-        deadline = time.monotonic() + COMMAND_LIMIT_S
-        while not condition():
-            if time.monotonic() > deadline:
-                raise CommandFailed(f"waited {COMMAND_LIMIT_S} s in vain until {what}")
-            time.sleep(0.3)
+        wait_until(what, condition, COMMAND_LIMIT_S, 0.3, errors=(), fail=CommandFailed)
 
     def alter(self, topic: Topic, configs: dict[str, object]) -> None:
         self.run("topic", "alter", topic.name, *(f"--config={key}={value}" for key, value in configs.items()))

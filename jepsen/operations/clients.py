@@ -19,9 +19,9 @@ import random
 import subprocess
 import sys
 import threading
-import time
 
 from cluster import KAFKA, Cluster
+from waiting import wait_until
 
 ROLES = {
     "librdkafka": ("classic", "kip848", "share", "idempotent", "transactional"),
@@ -138,12 +138,7 @@ class Clients:
                 raise ClientFailed(f"the process of {library} has ended with {process.returncode}; see clients.log")
 
     def wait(self, what: str, condition) -> None:
-        deadline = time.monotonic() + REPLY_LIMIT_S
-        while not condition():
-            self.check_alive()
-            if time.monotonic() > deadline:
-                raise ClientFailed(f"waited {REPLY_LIMIT_S} s in vain until {what}")
-            time.sleep(0.05)
+        wait_until(what, lambda: condition() or self.check_alive(), REPLY_LIMIT_S, 0.05, errors=(), fail=ClientFailed)
 
     def start_producers(self, topics: list[str], deduplicates) -> None:
         """@deduplicates(topic) says whether a topic has once.by now. Such topics get some records twice."""

@@ -13,6 +13,7 @@ import time
 from checkers import ledger
 from cluster import CLIENT, KAFKA, Cluster
 from network import CUT, address
+from waiting import Deadline
 
 from .admin import COMMAND_LIMIT_S, Admin, CommandFailed
 from .observe import HTTP, LEDGER_GROUP
@@ -82,9 +83,9 @@ class Pair:
 
     def compare(self, side: Admin, when: str, limit_s: float = 0) -> None:
         """Records what @side has, as soon as it agrees with the ledger or the time is over."""
-        deadline = time.monotonic() + limit_s
+        deadline = Deadline(limit_s)
         while True:
-            late = time.monotonic() >= deadline
+            late = deadline.passed()
             seen = read_all(side) if side.id_of(TOPIC) else {}
             if late or not any(ledger.differences(side.cluster.recorder.ops, seen)):
                 side.record("copy", seen, when=when)

@@ -9,6 +9,7 @@ import urllib.request
 
 from cluster import Cluster
 from network import address
+from waiting import Deadline
 
 from .admin import IDLE_GROUP, Admin
 from .clients import AVRO_PREFIX
@@ -105,14 +106,14 @@ def run_fix(admin: Admin, finding: dict) -> None:
 
 def repair(admin: Admin, limit_s: float) -> None:
     """Runs the fix of each finding, until there is none or @limit_s have passed. Notes get one attempt."""
-    deadline = time.monotonic() + limit_s
+    deadline = Deadline(limit_s)
     tried: dict[tuple[str, str], float] = {}
     while True:
         result = admin.attempt("cluster", "check", "--json")
         check = json.loads(result.stdout) if result.stdout else {"healthy": False, "findings": []}
         admin.record("check", check["findings"], healthy=check["healthy"] and result.returncode == 0)
         fresh = [f for f in check["findings"] if (f["code"], f["fix"]) not in tried]
-        if (check["healthy"] and not fresh) or time.monotonic() > deadline:
+        if (check["healthy"] and not fresh) or deadline.passed():
             return
         for finding in check["findings"]:
             key = (finding["code"], finding["fix"])

@@ -14,8 +14,9 @@ A script finds the package by adding the folder `tests` to `sys.path`. Only the 
 """
 
 from . import native
-from .cluster import ALARMS, SCALE, Checker, Cluster, Node, TestFailure, check, fail, free_ports, say, tell, wait_until
+from .cluster import ALARMS, Checker, Cluster, Node, check, fail, free_ports, say, tell
 from .command import Cairn
+from .waiting import SCALE, Deadline, TestFailure, wait_until
 
 __all__ = [
     "ALARMS",
@@ -23,6 +24,7 @@ __all__ = [
     "Cairn",
     "Checker",
     "Cluster",
+    "Deadline",
     "Node",
     "TestFailure",
     "check",

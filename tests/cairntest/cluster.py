@@ -22,19 +22,14 @@ import threading
 import time
 
 from . import native
+from .waiting import SCALE, Deadline, TestFailure, wait_until  # noqa: F401 (older tests import them from here)
 
-# for slow builds: rates are divided by this, time limits are multiplied by it
-SCALE = float(os.environ.get("CAIRN_TEST_SCALE", "1"))
 # this many I/O threads on each node, and every connection that can move to them does so at once
 IO_THREADS = os.environ.get("CAIRN_TEST_IO_THREADS")
 ALARMS = ("Assertion", "Sanitizer", "runtime error:", " CORRUPT", "=CORRUPT", "fatal")
 RETRIABLE = ("NOT_LEADER", "LEADER_NOT_READY", "TIMEOUT", "UNKNOWN_OUTCOME", "NOT_FORMED", "BUSY", "INVALID_REPLICAS")
 PAGE = os.sysconf("SC_PAGE_SIZE")
 PORTS = 3  # of a node: peers, clients, Kafka's clients
-
-
-class TestFailure(Exception):
-    pass
 
 
 def check(condition, text):
@@ -53,22 +48,6 @@ def newest_version():
     """The cluster version that a new cluster of this tree's nodes reaches."""
     with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/metadata/metadata_fsm.h")) as header:
         return int(re.search(r"#define METADATA_COMMAND_VERSION (\d+)", header.read())[1])
-
-
-def wait_until(what, condition, limit_s=20.0, interval_s=0.02):
-    """Waits until the condition is true and returns its value. Connection errors count as not true yet."""
-    deadline = time.monotonic() + limit_s * max(1.0, SCALE / 2)
-    last = None
-    while True:
-        try:
-            value = condition()
-            if value:
-                return value
-        except (OSError, native.NativeError) as e:
-            last = e
-        if time.monotonic() > deadline:
-            raise TestFailure("waited %.0f s in vain: %s%s" % (limit_s, what, " (%s)" % last if last else ""))
-        time.sleep(interval_s)
 
 
 _claims = []
@@ -155,10 +134,8 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def _reap(self, limit_s):
-        try:
-            status = self.process.wait(limit_s)
-        except subprocess.TimeoutExpired:
-            raise TestFailure("node %d (pid %d) did not end in %.0f s" % (self.id, self.process.pid, limit_s))
+        wait_until("node %d (pid %d) ends" % (self.id, self.process.pid), lambda: not self.alive(), limit_s, 0.005)
+        status = self.process.returncode
         self.process = None
         self.exits.append(status)
         return status
@@ -174,10 +151,10 @@ class Node:
 
     def term(self, limit_s=30.0):
         os.kill(self.process.pid, signal.SIGTERM)
-        return self._reap(limit_s * max(1.0, SCALE / 2))
+        return self._reap(limit_s)
 
     def wait_exit(self, limit_s=20.0):
-        return self._reap(limit_s * max(1.0, SCALE / 2))
+        return self._reap(limit_s)
 
     def stop(self):
         os.kill(self.process.pid, signal.SIGSTOP)
@@ -493,13 +470,12 @@ class Checker:
             self.process.send_signal(signal.SIGTERM)
 
     def finish(self, limit_s=120.0):
-        try:
-            status = self.process.wait(limit_s * max(1.0, SCALE / 2))
-        except subprocess.TimeoutExpired:
+        if not wait_until("the checker ends", lambda: self.process.poll() is not None, limit_s, fail=None):
             self.kill()
             raise TestFailure("the checker did not end in %.0f s; %s" % (limit_s, self.progress))
         for t in self.threads:
             t.join(5)
+        status = self.process.returncode
         check(status == 0 and self.summary and self.summary["ok"],
               "the checker found violations (exit %d): %s" % (status, "; ".join(self.errors[:3])))
         return self.summary

@@ -6,7 +6,8 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from .cluster import SCALE, TestFailure, check, wait_until
+from .cluster import check
+from .waiting import SCALE, TestFailure, wait_until
 
 LIMIT_S = 120
 
@@ -72,17 +73,5 @@ class Cairn:
 
     def until(self, line, status=0, says="", stdin="", limit_s=LIMIT_S):
         """Like run(), but repeats the command until its result is as expected."""
-        failure = None
-
-        def passes():
-            nonlocal failure
-            try:
-                return [self.run(line, status, says, stdin)]
-            except TestFailure as e:
-                failure = e
-                return None
-
-        try:
-            return wait_until(f"cairn {line}", passes, limit_s, 0.2)[0]
-        except TestFailure:
-            raise TestFailure(f"after {limit_s} s, {failure}") from None
+        errors = (TestFailure, OSError)
+        return wait_until(f"cairn {line}", lambda: [self.run(line, status, says, stdin)], limit_s, 0.2, errors)[0]

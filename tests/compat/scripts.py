@@ -7,11 +7,10 @@ import pty
 import select
 import subprocess
 import termios
-import time
 import tty
 from itertools import takewhile
 
-from cairntest import check
+from cairntest import Deadline, check
 from release import Build, Release
 from session import LIMIT_S, Session
 
@@ -22,10 +21,10 @@ ANSWERS = b"n\n" * 8
 def read_terminals(terminals: list[int]) -> list[str]:
     """What each terminal shows until the programs on it have ended."""
     shown = dict.fromkeys(terminals, b"")
-    still_open, deadline = set(terminals), time.monotonic() + 2 * LIMIT_S
+    still_open, deadline = set(terminals), Deadline(2 * LIMIT_S)
     while still_open:
-        readable = select.select(list(still_open), [], [], max(0, deadline - time.monotonic()))[0]
-        check(readable, f"the step does not end: {list(shown.values())}")
+        readable = select.select(list(still_open), [], [], 1)[0]
+        check(readable or not deadline.passed(), f"the step does not end: {list(shown.values())}")
         for terminal in readable:
             try:
                 shown[terminal] += os.read(terminal, 65536)

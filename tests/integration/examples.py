@@ -6,9 +6,9 @@ import subprocess
 import threading
 import time
 
-from cluster import SCALE, Cluster, check, say
+from cluster import SCALE, Cluster, check, say, wait_until
 
-PATIENCE = 30.0 * max(1.0, SCALE / 2)
+PATIENCE = 30.0
 QUIET_S = 1.5  # longer than the longest poll of an example that prints nothing while it waits
 
 
@@ -42,14 +42,15 @@ class Example:
     def expect(self, text):
         """Waits for the next line with this text."""
         seen = []
-        deadline = time.monotonic() + PATIENCE
-        while True:
-            try:
-                seen.append(self.lines.get(timeout=max(0.01, deadline - time.monotonic())))
-            except queue.Empty:
-                check(False, "%s: waited in vain for \"%s\"; it said %s" % (self.name, text, seen))
-            if text in seen[-1]:
-                return seen[-1]
+
+        def arrived():
+            while not self.lines.empty():
+                seen.append(self.lines.get())
+                if text in seen[-1]:
+                    return True
+
+        check(wait_until(text, arrived, PATIENCE, fail=None), "%s: waited in vain for \"%s\"; it said %s" % (self.name, text, seen))
+        return seen[-1]
 
     def runs_on(self):
         time.sleep(QUIET_S)
@@ -60,7 +61,7 @@ class Example:
         if how is not None:
             self.process.send_signal(how)
         try:
-            return self.process.wait(PATIENCE)
+            return self.process.wait(PATIENCE * SCALE)
         except subprocess.TimeoutExpired:
             check(False, "%s does not end" % self.name)
 

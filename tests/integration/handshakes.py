@@ -10,7 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import native
-from cluster import SCALE, check, say, wait_until
+from cluster import SCALE, Deadline, check, say, wait_until
 from locksmith import Locksmith
 
 HELD_MAX = 3000  # connections that the attacker keeps open
@@ -139,11 +139,11 @@ def storm(port, members):
     """All connect at once. One that fails tries again after a second. Returns the number of attempts that failed."""
     waiting = collections.deque((0, member) for member in members)
     outside, failures = len(members), 0
-    deadline = time.monotonic() + 600
+    deadline = Deadline(600)
     with selectors.DefaultSelector() as selector:
         while outside > 0:
             now = time.monotonic()
-            check(now < deadline, "%d of %d clients did not get in" % (outside, len(members)))
+            check(not deadline.passed(), "%d of %d clients did not get in" % (outside, len(members)))
             while waiting and waiting[0][0] < now and time.monotonic() < now + 0.01:
                 member = waiting.popleft()[1]
                 selector.register(member.connect(port), selectors.EVENT_WRITE, member)

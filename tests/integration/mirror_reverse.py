@@ -8,7 +8,7 @@ import struct
 import time
 from pathlib import Path
 
-from cairntest import Cairn, Cluster, check, native, wait_until
+from cairntest import Cairn, Cluster, Deadline, check, native, wait_until
 from cairntest.cluster import newest_version
 from monitoring import total
 
@@ -67,8 +67,8 @@ class Producer:
         sequence = self.sequences.get((topic, partition), 0)
         self.sequences[topic, partition] = sequence + 1
         error = LEADER_NOT_READY
-        deadline = time.monotonic() + LIMIT_S
-        while error == LEADER_NOT_READY and time.monotonic() < deadline:
+        deadline = Deadline(LIMIT_S)
+        while error == LEADER_NOT_READY and not deadline.passed():
             error = self.attempt(topic, partition, value, sequence)
         same(f"the error for {value}", error, 0)
 

@@ -60,7 +60,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--build-dir", default="build/release")
     parser.add_argument("--test", action="append", choices=sorted(scenarios), metavar="NAME")
-    parser.add_argument("--seed", type=int, default=1, help="run_many.py tries fresh ones")
+    parser.add_argument("--seed", type=int, default=1, help="tests/repeat tries fresh ones")
     parser.add_argument("--list", action="store_true")
     args = parser.parse_args()
     if args.list:

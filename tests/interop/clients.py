@@ -214,14 +214,13 @@ class Program:
 
     def finish(self, limit_s=END_LIMIT_S):
         """Waits until the program has ended without an error, and returns all its lines."""
-        try:
-            status = self.process.wait(limit_s)
-        except subprocess.TimeoutExpired:
+        if not wait_until("it ends", lambda: self.process.poll() is not None, limit_s, fail=None):
             self.kill()
             raise TestFailure("%s %s did not end in %d s: %s" % (self.client.name, self.what, limit_s, self.why()))
         for t in self.threads:
             t.join(END_LIMIT_S)
         Program.running.remove(self)
+        status = self.process.returncode
         check(status in (0, -signal.SIGTERM, 128 + signal.SIGTERM) and not self.of("failed"),
               "%s %s ended with %d: %s" % (self.client.name, self.what, status, self.why()))
         return self.lines

@@ -18,7 +18,7 @@ sys.path.insert(0, str(HERE.parent))
 
 import kafka_tools_admin  # noqa: E402
 import kafka_tools_clients  # noqa: E402
-from cairntest import Cairn, Cluster, check, say  # noqa: E402
+from cairntest import Cairn, Cluster, Deadline, check, say  # noqa: E402
 from reassign import fetch  # noqa: E402
 
 VERSION = "4.4.0"
@@ -107,14 +107,14 @@ class Tools:
         """Returns the output. Runs of white space in it match one space in `says`. Many tools exit with 0 after an
         error, so an exception in the output is a failure unless `says` names one. With `wait`, the command is repeated
         until it passes."""
-        deadline = time.monotonic() + PATIENCE_S * wait
+        deadline = Deadline(PATIENCE_S * wait)
         self.count += 1
         while True:
             got, output = self.attempt(line, stdin)
             text = " ".join(output.split())
             passed = got == status and all(part in text for part in says) and (lacks is None or lacks not in text)
             passed = passed and (status != 0 or "Exception" not in text or "Exception" in "".join(says))
-            if passed or time.monotonic() >= deadline:
+            if passed or deadline.passed():
                 break
             time.sleep(0.5)
         if not passed:

@@ -22,7 +22,7 @@ LISTING = ("tests/integration/run.py", "tests/interop/run.py")  # they collect s
 NOT_REGISTERED = {
     "tests/run tests/results.py": "they run ctest",
     "tests/sim/agree tests/sim/mutants/run tests/fuzz/run": "registered in the builds with ASan, mutants or libFuzzer",
-    "tests/sim/campaign tests/integration/run_many.py jepsen/campaign jepsen/mutants": "long campaigns, run by hand",
+    "tests/sim/campaign tests/repeat jepsen/campaign jepsen/mutants": "long campaigns, run by hand",
     "tests/bench/* tests/console/figures.py": "measurements, run by hand",
     "tests/console/screenshot.py jepsen/check": "tools, run by hand",
     "tests/interop/record/* tests/interop/schema/avro_*.py tests/interop/schema/*pairs.py": (

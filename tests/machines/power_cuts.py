@@ -19,7 +19,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaExcepti
 from retention_checker import judge
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from cairntest import check, say
+from cairntest import Deadline, check, say
 
 NUMBERS = (1, 2, 3)
 LIMIT_S = 300
@@ -103,9 +103,9 @@ def write_and_cut(machines, known, totals):
             totals["acknowledged records"] += 1
 
     def write(most_bytes):
-        goal, deadline = totals["bytes"] + random.randrange(most_bytes // 8, most_bytes), time.monotonic() + LIMIT_S
+        goal, deadline = totals["bytes"] + random.randrange(most_bytes // 8, most_bytes), Deadline(LIMIT_S)
         while totals["bytes"] < goal:
-            check(time.monotonic() < deadline, "no-answer: the cluster takes no records")
+            check(not deadline.passed(), "no-answer: the cluster takes no records")
             producer.poll(0.005)
             while len(producer) < 60:
                 topic, partition = random.choice(PARTITIONS)
@@ -129,8 +129,8 @@ def read_all():
     settings = {"group.id": "none", "enable.auto.commit": False, "enable.partition.eof": True, "check.crcs": True}
     consumer = Consumer(CLIENT | settings | {"auto.offset.reset": "earliest", "fetch.wait.max.ms": 100})
     consumer.assign([TopicPartition(*key, OFFSET_BEGINNING) for key in PARTITIONS])
-    read, offsets, ended, deadline = {key: {} for key in PARTITIONS}, {}, set(), time.monotonic() + LIMIT_S
-    while len(offsets) < len(PARTITIONS) and time.monotonic() < deadline:
+    read, offsets, ended, deadline = {key: {} for key in PARTITIONS}, {}, set(), Deadline(LIMIT_S)
+    while len(offsets) < len(PARTITIONS) and not deadline.passed():
         for message in consumer.consume(1000, 0.05):
             key = message.topic(), message.partition()
             if not message.error():

@@ -11,8 +11,10 @@ import struct
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from cairntest import Deadline
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cairn-machines"
 INSIDE = "CAIRN_MACHINES_INSIDE"
@@ -166,11 +168,11 @@ class Guest:
 
     def wait(self, limit_s=300):
         """The status and the output of the last line sent to INIT's shell, or at first of the boot."""
-        deadline = time.monotonic() + limit_s
+        deadline = Deadline(limit_s)
         while not (end := re.search(rb"@@ (\d+)\r?\n", self.output)):
-            ready = select.select([self.process.stdout], [], [], max(0, deadline - time.monotonic()))[0]
+            ready = select.select([self.process.stdout], [], [], 1)[0]
             more = self.process.stdout.read(65536) if ready else b""
-            if not more:
+            if not more and (ready or deadline.passed()):
                 raise RuntimeError(f"guest {self.number} {'ended' if ready else 'is silent'}: {self.output[-2000:]}")
             self.output += more
         text, self.output = self.output[: end.start()], self.output[end.end() :]

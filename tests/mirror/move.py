@@ -11,7 +11,6 @@ import pathlib
 import re
 import subprocess
 import sys
-import time
 
 from kafka_source import TESTS, KafkaSource
 
@@ -20,7 +19,7 @@ sys.path.append(str(TESTS / "interop"))
 # isort: split
 import versus
 from clients import CACHE, Confluent2
-from cluster import TestFailure, check, say, wait_until
+from cluster import Deadline, TestFailure, check, say, wait_until
 from mirrors import Target
 
 LIMIT_S = 600
@@ -46,9 +45,9 @@ def consumer(bootstrap, group, protocol="classic"):
 
 
 def poll(reader, count):
-    messages, deadline = [], time.monotonic() + LIMIT_S
+    messages, deadline = [], Deadline(LIMIT_S)
     while len(messages) < count:
-        check(time.monotonic() < deadline, "only %d of %d records came" % (len(messages), count))
+        check(not deadline.passed(), "only %d of %d records came" % (len(messages), count))
         message = reader.poll(0.2)
         if message is not None and message.error() is None:
             messages.append(message)

@@ -12,7 +12,6 @@ import json
 import random
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -21,7 +20,7 @@ sys.path += [str(HERE.parent / name) for name in ("integration", "interop", "mir
 # isort: split
 from backup import BUILD, Cairn, url_of
 from clients import Confluent2
-from cluster import Cluster, check, say, wait_until
+from cluster import Cluster, Deadline, check, say, wait_until
 from kafka_source import java
 from s3_servers import BUCKET, SERVERS, MinIO
 
@@ -154,17 +153,17 @@ def read_with_librdkafka(cairn, starts=(0,) * PARTITIONS, halfway=lambda: None):
     )
     offsets = list(starts)
     consumer.assign([kafka.TopicPartition(TOPIC, i, offset) for i, offset in enumerate(offsets)])
-    progress = time.monotonic()
+    deadline = Deadline(LIMIT_S)
     with contextlib.closing(consumer):
         while min(offsets) < RECORDS:
-            check(time.monotonic() < progress + LIMIT_S, f"librdkafka is stuck at {offsets}")
+            check(not deadline.passed(), f"librdkafka is stuck at {offsets}")
             for message in consumer.consume(100, 0.2):
                 check(message.error() is None, f"librdkafka reports {message.error()}")
                 partition, offset = message.partition(), message.offset()
                 check(offset == offsets[partition], f"partition {partition} goes from {offsets[partition]} to {offset}")
                 check(message.value() == value_of(partition, offset), f"record {partition}:{offset} has changed")
                 offsets[partition] += 1
-                progress = time.monotonic()
+                deadline = Deadline(LIMIT_S)
                 if (partition, offset) == (0, RECORDS // 2):
                     halfway()
     say(f"librdkafka has read {(sum(offsets) - sum(starts)) * SIZE / GIB:.1f} GiB")
