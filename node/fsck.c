@@ -14,7 +14,9 @@
 #include "node/cluster/log_dirs.h"
 #include "proto/base/text.h"
 #include "raft/env/env_uv.h"
+#include "raft/wal/wal.h"
 #include "raft/wal/wal_fresh.h"
+#include "raft/wal/wal_stats.h"
 
 #define PATH_BYTES (LOG_DIRS_PATH_SIZE + 16)
 #define LOG_DIRS_FLAG "--log.dirs"

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/native/frame.h"
 
 #define PART_BYTES (FRAME_MESSAGE_MAX - 64) /* leaves room for the other fields */

@@ -8,6 +8,7 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/growth.h"
 #include "node/cluster/log_dirs.h"
+#include "node/fsm/cluster_features.h"
 
 /* ---- messages of other nodes, and events of local replicas --------------------------------------------------- */
 

@@ -2,8 +2,6 @@
 #ifndef CAIRN_CLUSTER_LIMITS_H
 #define CAIRN_CLUSTER_LIMITS_H
 
-#include "node/fsm/cluster_features.h"
-
 #define CLUSTER_TICK_MS 100
 #define CLUSTER_ALIVE_MS 3000            /* a peer counts as alive for this long after it was last heard from */
 #define CLUSTER_CLOCK_TOLERANCE_MS 10000 /* clocks that differ by less agree */

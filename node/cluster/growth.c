@@ -5,7 +5,9 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/log_dirs.h"
 #include "node/cluster/log_starts.h"
+#include "node/fsm/cluster_features.h"
 #include "raft/env/env_write_failed.h"
+#include "raft/wal/wal.h"
 
 void growth_turn(struct cluster *c)
 {

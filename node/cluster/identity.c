@@ -12,6 +12,7 @@
 #include "proto/base/mutant.h"
 #include "raft/env/env_uuid.h"
 #include "raft/transport/history.h"
+#include "raft/wal/wal.h"
 
 #define IDENTITY_MAGIC 0x44494e43u /* "CNID" */
 #define PATH_MAX_BYTES (ENV_PATH_MAX + 32)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "raft/env/env_write_failed.h"
 
 void join_registration(struct cluster *c, struct registration *r)

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "raft/group/readers.h"
+#include "raft/wal/wal.h"
 
 /* ---- callbacks of the group ---------------------------------------------------------------------------------- */
 

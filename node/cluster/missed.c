@@ -1,6 +1,7 @@
 /* Nodes tell each other which nodes they do not hear. So the leader of the metadata group knows who is missing: one
  * broken link makes no node missing. A node that hears both ends of such a link tells them that the link is cut. */
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 
 /* If the message is lost, the next one follows in a second. */
 static void tell(struct cluster *c, uint32_t node, const Cairn__Cluster__Leaders *m)

@@ -8,6 +8,7 @@
 
 #include "node/cluster/call.h"
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/cluster_features.h"
 #include "raft/group/readers.h"
 
 /* A proposal or barrier for which no struct cluster_call could be made. It is still answered, in the turn. */

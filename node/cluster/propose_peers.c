@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cluster/call.h"
+#include "node/fsm/cluster_features.h"
 
 /* ---- attempts on the leader's node --------------------------------------------------------------------------- */
 

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_write_failed.h"
+#include "raft/wal/wal.h"
 
 void metadata_renew(struct cluster *c, const char *why)
 {

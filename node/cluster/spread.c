@@ -7,6 +7,7 @@
 
 #include "node/cluster/call.h"
 #include "node/cluster/condition.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/base/cursor.h"
 
 /* ---- the proposing node ------------------------------------------------------------------------------------------ */

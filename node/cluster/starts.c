@@ -19,6 +19,7 @@
 #include "proto/base/mutant.h"
 #include "raft/env/env_write_failed.h"
 #include "raft/transport/history.h"
+#include "raft/wal/wal.h"
 
 #define STARTS_MAGIC 0x54534e43u /* "CNST" */
 

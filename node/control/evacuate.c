@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "raft/transport/quality.h"
 #include "node/control/placement.h"
 #include "node/control/recover.h"

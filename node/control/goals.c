@@ -5,6 +5,7 @@
 
 #include "node/control/control_internal.h"
 #include "node/control/placement.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 
 static int refuse(struct control_move *m, int error, const char *text)

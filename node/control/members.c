@@ -6,6 +6,7 @@
  * because it keeps its log and its vote. */
 #include "node/control/control_internal.h"
 #include "node/control/voters.h"
+#include "node/fsm/cluster_features.h"
 
 _Static_assert(METADATA_MEMBERS_MAX <= CORE_MEMBERS_MAX, "every node is a member");
 

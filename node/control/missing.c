@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "proto/base/mutant.h"
 

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "raft/env/env_uuid.h"

@@ -11,6 +11,7 @@
 
 #include "node/control/control_import.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 
 #define QUESTION_BYTES_MAX 64
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 
 #define NS_PER_MS UINT64_C(1000000)

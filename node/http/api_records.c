@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/http/api_internal.h"
 #include "node/service/schedule/schedule_delay.h"

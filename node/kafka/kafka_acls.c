@@ -1,6 +1,7 @@
 /* DescribeAcls, CreateAcls, DeleteAcls. Kafka's clients do not know rules for subjects, so only mirrors see them. */
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/schema/registry.h"
 #include "node/kafka/kafka_access.h"
 #include "node/service/access/security_settings.h"

@@ -3,6 +3,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_parts.h"
 #include "node/kafka/kafka_replicas.h"
+#include "node/service/service_status.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
 
 static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void *result, struct service_part *part)

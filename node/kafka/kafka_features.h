@@ -2,6 +2,7 @@
 #ifndef CAIRN_NODE_KAFKA_FEATURES_H
 #define CAIRN_NODE_KAFKA_FEATURES_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/kafka/kafka_internal.h"
 
 /* Tools take metadata.version for the broker's release. Cairn reports Kafka 4.0, whose levels bring the consumer

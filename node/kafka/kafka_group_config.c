@@ -1,6 +1,7 @@
 /* The configs of a group. Config KEY of group NAME is the cluster's config group.NAME.KEY. */
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/kafka/kafka_config.h"
 

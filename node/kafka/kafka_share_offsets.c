@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/kafka/kafka_batch.h"
 #include "node/kafka/kafka_group.h"
 #include "node/service/queue/service_queue.h"

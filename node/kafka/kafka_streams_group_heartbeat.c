@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/coordinator/streams_beat.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/kafka/kafka_batch.h"

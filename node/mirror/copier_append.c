@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/mirror/copier_internal.h"
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"

@@ -1,6 +1,7 @@
 /* Lists, undeletes and purges topics that are deleted but still restorable. */
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_undelete.h"
 

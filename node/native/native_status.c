@@ -2,6 +2,7 @@
 
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_upgrade.h"
+#include "node/service/service_status.h"
 
 struct status_request {
     struct native_request request;

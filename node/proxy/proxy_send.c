@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/proxy/proxy_internal.h"

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/registry/rest_internal.h"
 #include "node/service/schema/key_json.h"
 #include "node/service/service_view.h"

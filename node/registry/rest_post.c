@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "node/registry/rest_post.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 #include "proto/schema/write_rules.h"
 

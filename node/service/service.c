@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_read_replica.h"
+#include "node/service/service_status.h"
 #include "proto/base/crc32c.h"
 
 static const struct feature {

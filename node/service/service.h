@@ -140,21 +140,6 @@ const struct record_fault *service_produce_faults(const struct service_produce_p
 
 /* ---- status ----------------------------------------------------------------------------------------------------------- */
 
-struct service_status;
-struct service_status_shard {
-    struct shard_stats_op stats;
-    struct service_status *status;
-};
-struct service_status {
-    struct service *service;
-    uint32_t n;
-    uint32_t pending;
-    struct service_status_shard shards[SHARDS_MAX];
-    void (*done)(struct service_status *st); /* the request then belongs to the caller: free() it */
-    void *data;
-};
-void service_status(struct service *s, const struct service_context *ctx, struct service_status *st);
-
 /* The metadata group as its leader sees it. Errors: those of cluster_barrier(). */
 void service_quorum(struct service *s, const struct service_context *ctx, struct cluster_quorum *q);
 

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_limits.h"
 #include "node/service/service.h"
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/shard/coordinator/offsets_server.h"
 

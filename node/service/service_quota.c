@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_guard.h"
 #include "proto/auth/host.h"
 #include "proto/base/mutant.h"

@@ -6,7 +6,6 @@
 #ifndef CAIRN_SERVICE_READ_REPLICA_H
 #define CAIRN_SERVICE_READ_REPLICA_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "node/shard/partition/fetch_set.h"
 

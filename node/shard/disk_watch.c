@@ -6,6 +6,7 @@
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/group/election/resign.h"
+#include "raft/wal/wal.h"
 
 #define TICKS(ms) ((ms) / TRANSPORT_SIGNAL_MS)
 #define LATE_TICK_MS 200

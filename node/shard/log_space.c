@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/shard/shard_internal.h"
+#include "raft/wal/wal.h"
 
 #define MIB(bytes) ((bytes) >> 20)
 

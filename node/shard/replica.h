@@ -13,6 +13,8 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
+struct shard_stats;
+
 /* At the end of a turn, waiting requests continue in this order of kinds. */
 enum replica_kind_id {
     REPLICA_PARTITION,

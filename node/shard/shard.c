@@ -8,6 +8,7 @@
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
+#include "raft/wal/wal.h"
 
 #define KINDS_TELL(hook, ...)                                                                                          \
     for (size_t kind = 0; kind < REPLICA_KINDS; kind++) {                                                              \

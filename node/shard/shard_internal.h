@@ -11,7 +11,10 @@
 #include "node/shard/shard.h"
 #include "node/shard/shard_caller.h"
 #include "node/shard/shard_map.h"
+#include "node/shard/shard_stats.h"
 #include "proto/record/record_iter.h"
+
+struct wal_group_info;
 
 #define SHARD_STILL_MS 400 /* a loop that answers nothing for this long stands still */
 #define SNAPSHOT_LOG_PARTS 512          /* a group takes a snapshot after this part of log.max.bytes, if that is small */

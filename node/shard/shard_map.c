@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 struct shard_assignment {
     uint64_t group;

@@ -3,6 +3,7 @@
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <stdlib.h>
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #define LAST_PASS_MS 1000 /* a full copy ends after a pass over the new entries that took less */
 

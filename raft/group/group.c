@@ -9,6 +9,7 @@
 
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 uint32_t group_address_node(const char *address)
 {

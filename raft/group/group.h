@@ -15,10 +15,11 @@
 #include "raft/core/core.h"
 #include "raft/env/env.h"
 #include "raft/transport/transport.h"
-#include "raft/wal/wal.h"
+#include "raft/wal/wal_request.h"
 
 struct group;
 struct group_host;
+struct wal;
 
 #define GROUP_TICK_MS 50
 #define GROUP_UNCOMMITTED_MAX_BYTES (32u << 20) /* per group, proposed but not committed; above it: ERR_BUSY */

@@ -3,6 +3,7 @@
 #include "proto/base/prefetch.h"
 #include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -7,6 +7,7 @@
 #define CAIRN_GROUP_IMPORT_H
 
 #include "raft/group/group.h"
+#include "raft/wal/wal.h"
 
 /* The caller fills in the first part, and zeroes the rest. */
 struct group_import {

@@ -1,6 +1,7 @@
 #include "raft/group/invariants.h"
 
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 /* I4: only a leader that serves has proposals, and those that it has submitted are the unapplied end of its log. */
 static void check_proposals(const struct group *g, bool is_running)

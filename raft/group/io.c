@@ -1,6 +1,7 @@
 /* Reads of the shard log, for entries that are no longer in memory, and at start. The limit is for all groups together:
  * otherwise thousands of groups that start at once would use up all memory. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdlib.h>

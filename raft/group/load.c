@@ -2,6 +2,7 @@
  * shard log's index. The membership changes, which are rare, and the last entry, needed for its time, are read from the
  * log. Messages that arrive during the reads are dropped. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /* The group's write stream: passes the core's writes to the shard log, in order, and reports their completion to the
  * core. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -3,6 +3,7 @@
  * entry is sent again only if the follower has refused a message that was sent after it. */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,6 +2,7 @@
  * follower whose log is full refuses entries, and frees what its leader has freed. See README.md, "Full followers". */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 void group_host_space(struct group_host *host, enum group_space space)
 {

@@ -2,6 +2,7 @@
  * failed. */
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -10,21 +10,14 @@
 #include <stdint.h>
 
 #include "proto/base/entry.h"
-#include "proto/base/latency.h"
-#include "proto/base/uuid.h"
 #include "raft/env/env.h"
+#include "raft/wal/wal_recovery.h"
+#include "raft/wal/wal_request.h"
+#include "raft/wal/wal_tuning.h"
 
 struct wal;
 struct wal_budget;
 struct wal_group; /* one replica's part of the log: hard state, CREATED record, the positions of its entries */
-
-struct wal_tuning {
-    bool direct;            /* flushes bypass the page cache, and so do reads of a lone consumer */
-    uint64_t sort_after_ms; /* scattered files of this age are sorted when the log is quiet; 0: never */
-    uint64_t scrub_ms;      /* the scrub reads everything once in this time; 0: never */
-    uint64_t first_read_bytes; /* so much of a single replay may enter the page cache, if the disk is slow */
-    bool small_pages;       /* for tests: even the index of a tiny log goes to disk, and its runs count as long */
-};
 
 struct wal_params {
     struct env *env;
@@ -44,26 +37,6 @@ struct wal_params {
     uint32_t disk; /* from 1: logs on the same disk share threads for reads and files; 0: the common pool does that */
 };
 
-/* What recovery did, for the log line and for tests. */
-struct wal_recovery {
-    uint64_t files;
-    uint64_t flushes;
-    uint64_t entries;           /* live */
-    uint64_t bytes_read;
-    uint64_t torn_bytes;        /* dropped after the last complete flush; they were never acknowledged */
-    uint64_t stale_records;     /* left over from earlier use of recycled files; ignored */
-    uint64_t groups_damaged;    /* corrupt before the end of the log: these replicas must not vote or lead again (I6) */
-    bool all_damaged;           /* recovery could not tell which groups the corruption hit, so all count as damaged, and
-                                 * some may be missing without a trace. The log gets a new wal_uuid, so that replicas
-                                 * bound to the old one are never founded again here */
-    bool by_index;              /* the saved index was used */
-    uint64_t last_flush;        /* the number of the newest flush that was found; see wal_proven_flush() */
-    struct uuid wal_uuid;       /* identity of this shard log; part of the disk's identity */
-};
-
-/* Whether @now is the log that was @before, and has lost track of its groups since (all_damaged). */
-bool wal_lost_track(const struct uuid *before, const struct uuid *now);
-
 /* Open the log in @params->dir, or create an empty one. Recovery bypasses the page cache, tells a torn last write from
  * corruption (I6), and copies the end of the log into a new, synced file before this call returns. Then use
  * wal_group_*() to find the groups. If recovery cannot tell which groups a corruption hit, all of them are damaged
@@ -79,7 +52,6 @@ void wal_abandon(struct wal *wal);
 
 /* Begin to scrub, and to empty damaged files. @corrupt tells of entries that could not all be read (group, first and
  * n_max of @read), again and again until they are rewritten or gone. */
-struct wal_read;
 void wal_check_start(struct wal *wal, void (*corrupt)(void *data, const struct wal_read *read), void *data);
 void wal_check_stop(struct wal *wal);
 
@@ -132,22 +104,6 @@ struct wal_run {
 void wal_group_run(const struct wal_group *g, uint64_t index, struct wal_run *run);
 
 /* ---- writing -------------------------------------------------------------------------------------------------- */
-
-/* One durable write of a group. The caller embeds it, and keeps it and its references on the entries until @done.
- * Writes of one group complete in order. @done runs on the loop's thread after the flush with this write, never inside
- * a call. */
-struct wal_write {
-    struct wal_group *group;
-    bool has_hard_state;
-    uint64_t term;
-    uint64_t vote;
-    struct entry **entries; /* consecutive, with index, term and group set. They replace all entries of the group from the
-                             * first one's index on: at once for wal_read and the accessors, on disk with this write */
-    uint32_t n_entries;
-    void (*done)(struct wal_write *write);
-    struct list link; /* used by the wal */
-    void *impl[4];
-};
 
 /* Create a group: the next flush has a CREATED record, with @write's hard state and entries, if any.
  * Errors: ERR_EXISTS there is a live group or a tombstone with this id; ERR_NOMEM. */
@@ -224,25 +180,6 @@ bool wal_has_last_room(const struct wal *wal);
 
 /* ---- reading -------------------------------------------------------------------------------------------------- */
 
-#define WAL_READ_ENTRIES_MAX 512
-
-/* Read consecutive entries of a group from @first on: at least one, at most n_max, and at most bytes_max payload bytes
- * (the first entry always comes, however large). Cached entries come from memory. Others are read by a worker, which
- * checks their checksums. The caller embeds it and keeps it until @done. */
-struct wal_read {
-    uint64_t group;
-    uint64_t first;
-    uint32_t n_max; /* <= WAL_READ_ENTRIES_MAX */
-    uint32_t bytes_max;
-    bool consumer;   /* the entries are probably needed only once, unless the group has several consumers */
-    bool read_ahead; /* a read of the same size will probably continue where this one ends */
-    /* results: */
-    struct entry **entries; /* @n references; the caller releases them and frees the array with free() */
-    uint32_t n;
-    void (*done)(struct wal_read *read, int status); /* 0; ERR_NOT_FOUND not in the log; ERR_CORRUPT; ERR_IO */
-    void *impl[24];
-};
-
 /* Returns true if the entries were in memory: the results are filled in and @done will NOT run. Otherwise @done runs
  * later, exactly once, even if the group is deleted in the meantime. If an entry is replaced while the read runs, the
  * result is the entry that was in the log at the time of the call, or ERR_NOT_FOUND. */
@@ -260,42 +197,5 @@ void wal_cache_applied(struct wal_group *g, uint64_t index, bool leading);
 /* Memory is short: drop what was read ahead, and durable entries from the cache until it holds at most @max_bytes. This is
  * needed because a small entry can keep a large receive buffer alive, which the cache's own limit does not count. */
 void wal_cache_shrink(struct wal *wal, uint64_t max_bytes);
-
-/* ---- counters ------------------------------------------------------------------------------------------------- */
-
-struct wal_stats {
-    uint64_t flushes;
-    uint64_t flush_bytes;
-    uint64_t flush_ns;        /* spent in write + sync */
-    struct latency flush_latency;
-    uint64_t queue_bytes;     /* wait for the next flush */
-    uint64_t inline_flushes;  /* done on the loop itself, because the log was idle */
-    uint64_t delayed_flushes; /* waited for the other logs of the disk */
-    uint64_t disk_wait_ns;    /* spent in flushes that took longer than 10 ms */
-    uint64_t zero_bytes;      /* written ahead of flushes */
-    uint64_t records;
-    uint64_t files;
-    uint64_t files_recycled;
-    uint64_t bytes_live;
-    uint64_t bytes_carried;   /* COPY records written */
-    uint64_t bytes_total;     /* all files */
-    uint64_t files_damaged;   /* found since the start */
-    uint64_t scrub_bytes;     /* read */
-    uint64_t scrub_passes;    /* complete ones */
-    uint64_t scrub_pass_bytes; /* of the present or last pass */
-    uint64_t scrub_left_bytes;
-    uint64_t scrub_age_s;     /* since the end of the last pass, or since the start */
-    uint64_t scrub_interval_s;
-    uint64_t cache_bytes;
-    uint64_t cache_misses;    /* reads that a worker had to do */
-    uint64_t prefetch_hits;   /* reads that got entries which were read ahead */
-    uint64_t direct_reads;    /* those of @cache_misses that bypassed the page cache */
-    uint64_t disk_reads;      /* calls that read entries from files, ... */
-    uint64_t disk_read_bytes; /* ... and their bytes */
-    uint64_t pages_read;      /* of the index */
-    uint64_t files_sorted;
-};
-
-void wal_stats(const struct wal *wal, struct wal_stats *stats);
 
 #endif

@@ -13,6 +13,7 @@
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_pace.h"
+#include "raft/wal/wal_stats.h"
 
 /* ---- groups ------------------------------------------------------------------------------------------------------ */
 

@@ -14,6 +14,7 @@
 #include "proto/base/histogram.h"
 #include "raft/env/env_uv.h"
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_stats.h"
 
 #define MIB ((uint64_t)1 << 20)
 #define FILE_SIZE (64 * MIB)

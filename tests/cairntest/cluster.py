@@ -46,7 +46,7 @@ _begin = time.monotonic()
 
 def newest_version():
     """The cluster version that a new cluster of this tree's nodes reaches."""
-    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/metadata/metadata_fsm.h")) as header:
+    with open(os.path.join(os.path.dirname(__file__), "../../node/fsm/cluster_features.h")) as header:
         return int(re.search(r"#define METADATA_COMMAND_VERSION (\d+)", header.read())[1])
 
 

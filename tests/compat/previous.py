@@ -22,7 +22,7 @@ MANUAL, WHOLE = "manual", "-"
 EXPECTED = f"__import__('runpy').run_path({str(HERE / 'expected.py')!r})"
 # How tests and pages name a version, where they do so, and where it is defined.
 VERSIONS = (
-    ('"version {}"', "tests/**/*.py", "node/fsm/metadata/metadata_fsm.h", r"#define METADATA_COMMAND_VERSION (\d+)"),
+    ('"version {}"', "tests/**/*.py", "node/fsm/**/*.h", r"#define METADATA_COMMAND_VERSION (\d+)"),
     ("libcairn/{}/", "deploy/site/**/*.md", "CMakeLists.txt", r"project\(cairn VERSION (\S+)"),
 )
 
@@ -55,7 +55,8 @@ def parse(lines: list[str]) -> list[Entry]:
 def renumber(source: Path) -> None:
     """Makes the exported tests expect today's version numbers."""
     for form, files, definition, pattern in VERSIONS:
-        old, new = (form.format(re.search(pattern, (root / definition).read_text())[1]) for root in (source, ROOT))
+        texts = ("".join(path.read_text() for path in root.glob(definition)) for root in (source, ROOT))
+        old, new = (form.format(re.search(pattern, text)[1]) for text in texts)
         for path in source.glob(files):
             if old in path.read_text():
                 path.write_text(path.read_text().replace(old, new))

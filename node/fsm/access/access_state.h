@@ -6,7 +6,6 @@
 #ifndef CAIRN_FSM_ACCESS_STATE_H
 #define CAIRN_FSM_ACCESS_STATE_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/snapshot.h"
 #include "proto/auth/access.h"
 #include "proto/auth/role_list.h"

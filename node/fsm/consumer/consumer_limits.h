@@ -3,8 +3,6 @@
 #ifndef CAIRN_FSM_CONSUMER_LIMITS_H
 #define CAIRN_FSM_CONSUMER_LIMITS_H
 
-#include "node/fsm/cluster_features.h"
-
 #define CONSUMER_COMMAND_VERSION 10 /* newest command version that this program knows */
 /* bytes: group ids, protocol types and names, instance, rack and client ids. The longest string of Kafka's protocol */
 #define CONSUMER_NAME_MAX 32767

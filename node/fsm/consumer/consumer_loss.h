@@ -3,7 +3,6 @@
 #ifndef CAIRN_FSM_CONSUMER_LOSS_H
 #define CAIRN_FSM_CONSUMER_LOSS_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_types.h"
 #include "proto/base/uuid.h"
 

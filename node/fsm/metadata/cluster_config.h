@@ -4,7 +4,6 @@
 #ifndef CAIRN_FSM_CLUSTER_CONFIG_H
 #define CAIRN_FSM_CLUSTER_CONFIG_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "proto/bucket/keyring.h"

@@ -3,7 +3,6 @@
 #ifndef CAIRN_FSM_METADATA_BACKUP_H
 #define CAIRN_FSM_METADATA_BACKUP_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "proto/native/state.pb-c.h"
 

@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/partition/follow.h"
@@ -22,7 +21,6 @@
 #include "proto/native/command.pb-c.h"
 
 #define METADATA_GROUP 0            /* its group id */
-#define METADATA_COMMAND_VERSION 11 /* newest command version that this program knows */
 /* The cluster's version rises up to this one by itself, as soon as all nodes know it. Older programs do this, so it
  * must stay. Newer versions need an operator. */
 #define METADATA_AUTOMATIC_VERSION 2
@@ -50,10 +48,7 @@ struct access;
 struct metadata_fsm;
 
 /* The most members that the metadata group may have in cluster version @version. */
-static inline uint32_t metadata_members_max(uint32_t version)
-{
-    return version >= METADATA_MANY_NODES_VERSION ? METADATA_MEMBERS_MAX : METADATA_MEMBERS_OLD_MAX;
-}
+uint32_t metadata_members_max(uint32_t version);
 struct registry;
 extern const struct fsm_kind metadata_fsm_kind;
 

@@ -5,7 +5,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "proto/bucket/point.h"
 #include "proto/bucket/segment.h"
 #include "proto/native/restore.pb-c.h"

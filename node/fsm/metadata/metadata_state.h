@@ -4,6 +4,7 @@
 
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/access/session_table.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "node/fsm/metadata/metadata_changes.h"

@@ -85,3 +85,8 @@ int metadata_apply_set_cluster_version(struct metadata_fsm *m, const Cairn__Comm
     reply->value = m->cluster_version;
     return 0;
 }
+
+uint32_t metadata_members_max(uint32_t version)
+{
+    return version >= METADATA_MANY_NODES_VERSION ? METADATA_MEMBERS_MAX : METADATA_MEMBERS_OLD_MAX;
+}

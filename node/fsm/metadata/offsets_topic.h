@@ -5,7 +5,6 @@
 #ifndef CAIRN_FSM_OFFSETS_TOPIC_H
 #define CAIRN_FSM_OFFSETS_TOPIC_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 
 #define OFFSETS_TOPIC_NAME "__consumer_offsets"

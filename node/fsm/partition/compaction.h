@@ -6,8 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
-
 #define COMPACTION_SEGMENT_BYTES (1 << 20)   /* for topics that do not set segment.bytes */
 
 struct batch_index;

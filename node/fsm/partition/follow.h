@@ -6,7 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "proto/base/entry.h"
 #include "proto/base/err.h"
 

@@ -11,7 +11,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/compaction.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"

@@ -3,7 +3,6 @@
 #ifndef CAIRN_FSM_QUEUE_H
 #define CAIRN_FSM_QUEUE_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/list.h"
 #include "proto/native/command.pb-c.h"

@@ -6,6 +6,7 @@
 
 #include <utlist.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/base/crc32c.h"
 
 /* ---- contexts --------------------------------------------------------------------------------------------------- */

@@ -14,7 +14,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "node/fsm/schema/registry_index.h"
 #include "node/fsm/schema/registry_keys.h"
 #include "node/fsm/snapshot.h"

@@ -5,8 +5,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
-
 #define TIER_SEGMENT_MAX_BYTES (32 << 20)
 #define TIER_SEGMENT_MAX_MS 86400000
 

@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "node/fsm/cluster_features.h"
 #include "proto/base/err.h"
 #include "proto/native/command.pb-c.h"
 

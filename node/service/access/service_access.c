@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/access/oidc_discovery.h"
 #include "node/service/access/service_login.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_sessions.h"
 #include "node/service/access/access_internal.h"
 #include "node/service/task/task.h"

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "node/control/move_plan.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
+#include "node/shard/shard_stats.h"
 
 #define PLAIN_PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 

@@ -4,7 +4,6 @@
 #ifndef CAIRN_SERVICE_CENSUS_H
 #define CAIRN_SERVICE_CENSUS_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "proto/native/census.pb-c.h"
 

@@ -4,6 +4,7 @@
 #define CAIRN_SERVICE_DISKS_H
 
 #include "node/service/admin/service_move.h"
+#include "node/shard/shard_stats.h"
 
 struct replica_size;
 

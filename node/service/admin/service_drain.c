@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/base/mutant.h"

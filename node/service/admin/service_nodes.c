@@ -6,6 +6,7 @@
 
 #include "node/cluster/cluster_limits.h"
 #include "node/control/recover.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/service_internal.h"

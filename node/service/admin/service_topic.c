@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/admin_internal.h"

@@ -3,6 +3,7 @@
  * point offers what was deleted. README.md has the rules. */
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_internal.h"
 
 #define RESERVE_PART 4 /* it grows to this part of what the newest point needs */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"

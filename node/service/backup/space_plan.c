@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/service/backup/backup_internal.h"
+#include "raft/wal/wal.h"
 
 #define LIMIT_MAX_BYTES (UINT64_C(1) << 58) /* an unlimited log counts as this large, so that sums do not overflow */
 #define MIB (1 << 20)

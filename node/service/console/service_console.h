@@ -5,7 +5,6 @@
 #ifndef CAIRN_SERVICE_CONSOLE_H
 #define CAIRN_SERVICE_CONSOLE_H
 
-#include "node/fsm/cluster_features.h"
 #include "node/service/service.h"
 #include "node/service/service_rights.h"
 #include "proto/native/console.pb-c.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/console/console_internal.h"
 #include "node/service/task/peer.h"
 #include "proto/native/calls.h"

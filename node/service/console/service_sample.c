@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/service/console/console_internal.h"
+#include "node/shard/shard_stats.h"
 
 #define LATE_MS 20       /* after the tick, so that a timer that comes early does not miss it */
 #define RECORD_BYTES 100 /* compares how busy topics and groups are */

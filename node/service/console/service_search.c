@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/console/console_internal.h"
 #include "node/service/console/search_cursor.h"
 #include "node/service/console/search_warnings.h"

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/shard/coordinator/coordinator_loss.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/fsm/coordinator/streams_topology.h"
 #include "node/fsm/metadata/name_history.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/erase_keys.h"
 #include "node/service/admin/service_census.h"
 #include "node/service/erase/erase_internal.h"

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/control/recover.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/cluster/condition.h"
 #include "node/service/health/advice.h"

@@ -7,6 +7,7 @@
 #include "node/shard/limits/limit_report.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/schedule/schedule_report.h"
+#include "node/shard/shard_stats.h"
 #include "node/shard/tier/tier_report.h"
 
 /* X(NAME, the word in answers and metrics). The states from TARGET_DEAD on are stalled. */

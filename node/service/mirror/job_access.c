@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/access/rule_warnings.h"
 #include "node/service/access/service_access.h"
 #include "node/service/admin/mirror_ownership.h"

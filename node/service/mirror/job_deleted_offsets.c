@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/job_groups.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "node/service/queue/service_queue.h"

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/mirror_readiness.h"
 #include "node/service/service_view.h"
 #include "node/service/task/peer.h"

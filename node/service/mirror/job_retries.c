@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/job_groups.h"

@@ -1,5 +1,6 @@
 /* The part of "cairn mirror check" that sends each broker ApiVersions, DescribeLogDirs, ListGroups, and DescribeGroups
  * and DescribeConfigs for its groups. So every advertised address is tried too. */
+#include "node/fsm/cluster_features.h"
 #include "node/service/mirror/source_check.h"
 #include "proto/kafka/kafka_error.h"
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/shard/once/once.h"

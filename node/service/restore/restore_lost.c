@@ -1,6 +1,7 @@
 /* Turns the lost segments that a pass has found into the job's list, in which neighbours are one range of offsets. */
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/restore/restore_copy.h"
 
 struct lost_segment {

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_groups.h"
 #include "node/service/consumer/offset_import.h"
 #include "node/service/restore/restore_internal.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/mirror_ownership.h"

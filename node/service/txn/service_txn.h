@@ -13,7 +13,6 @@
 #define CAIRN_SERVICE_TXN_H
 
 #include "node/cluster/cluster.h"
-#include "node/fsm/cluster_features.h"
 #include "node/service/admin/service_topic.h"
 #include "node/service/service.h"
 #include "node/service/schema/service_schema.h"

@@ -2,6 +2,7 @@
  * an operator aborts. A partition does not know the transactional id, so all coordinators are asked, one at a time. If
  * one of them does not answer, the partition ends nothing. A transaction may have ended in the usual way meanwhile; the
  * marker then finds nothing with its number. */
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/service/txn/service_txn.h"

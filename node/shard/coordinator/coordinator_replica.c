@@ -8,6 +8,7 @@
 #include "node/shard/coordinator/txn_coordinator.h"
 #include "node/shard/shard_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 /* Consuming goes on while the log is full: joins and commits are small, and use the reserve. Commits stop earlier, so
  * that there is room for joins, and for what followers must take. */

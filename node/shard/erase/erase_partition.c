@@ -9,6 +9,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/group/snapshot/cut.h"
+#include "raft/wal/wal.h"
 
 /* The index of a larger extract might not fit into its head. */
 #define ERASE_PARTITION_MAX_BYTES (INT64_C(1) << 40)

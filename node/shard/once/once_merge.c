@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/shard/once/once_internal.h"
+#include "raft/wal/wal.h"
 
 /* Which ranges there are must be the same on all replicas, and so in all versions of the program. */
 #define INPUTS_MAX 8            /* files that are merged at once, ... */

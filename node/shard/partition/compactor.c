@@ -9,6 +9,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 #define PACED_STEP_BYTES (64u << 10)
 #define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */

@@ -10,6 +10,7 @@
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
 #include "raft/group/snapshot/cut.h"
+#include "raft/wal/wal.h"
 
 static struct partition *partition_of(struct replica *r)
 {

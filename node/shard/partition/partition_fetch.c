@@ -7,6 +7,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 static void fetch_try(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read(struct partition *p, struct partition_fetch *fetch);

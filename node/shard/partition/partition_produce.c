@@ -8,6 +8,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/group/election/resign.h"
+#include "raft/wal/wal.h"
 
 #define FROM(stage) (1u << PRODUCE_##stage)
 

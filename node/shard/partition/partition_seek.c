@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "raft/wal/wal.h"
 
 #define PROBE_ENTRIES 8
 #define PROBE_BYTES 4096

@@ -3,7 +3,7 @@
 #ifndef CAIRN_SHARD_PARTITION_SEEK_H
 #define CAIRN_SHARD_PARTITION_SEEK_H
 
-#include "raft/wal/wal.h"
+#include "raft/wal/wal_request.h"
 
 #define SEEK_READ_BYTES (256u << 10) /* a read finds the batch within about this many bytes */
 

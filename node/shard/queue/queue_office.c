@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/base/mutant.h"
 
 static void partition_queues_resign(struct partition *p); /* forget all that only a leader knows */

@@ -3,6 +3,7 @@
 
 #include "node/shard/tier/tier_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 #define EARLY_SEGMENT_MS 60000       /* local retention makes no segment due before its first batch has this age */
 #define TINY_SEGMENT_BYTES (1 << 20) /* while the logs have room, a smaller one ... */

@@ -7,6 +7,7 @@
  * If the throttle spares repairs, rebuild.c decides when their entries are sent. */
 #include "proto/base/mutant.h"
 #include "raft/group/snapshot/install.h"
+#include "raft/wal/wal.h"
 
 #define NS_PER_MS UINT64_C(1000000)
 

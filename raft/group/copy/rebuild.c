@@ -5,6 +5,7 @@
  * All rebuilds for a node run side by side. The one whose next entry is in the oldest file sends next. So they pass
  * through the files together, and the disk reads each file once, however many groups share it. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 static struct group_peer *waiting_peer(struct list *link)
 {

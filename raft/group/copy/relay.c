@@ -9,6 +9,7 @@
 
 #include "proto/base/cursor.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #define MESSAGE_SIZE 64
 

@@ -15,6 +15,7 @@
 #include "proto/base/mutant.h"
 #include "proto/base/set128.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 _Static_assert(CORE_MEMBERS_MAX <= SET128_SIZE, "a bit for each member");
 

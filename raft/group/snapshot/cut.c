@@ -2,6 +2,7 @@
 
 #include "proto/base/mutant.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 static bool is_open(const struct group *g)
 {

@@ -10,6 +10,7 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 #define HEAD_VERSION 1
 #define HEAD_SIZE 40 /* before the note */

@@ -14,6 +14,7 @@
 
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 /* Of the log's reserve, and more than entries may use. A follower that is full of records can delete them only by
  * installing the snapshot that has replaced them (I8). */

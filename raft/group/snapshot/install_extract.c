@@ -3,6 +3,7 @@
  * replaces a rotten entry that the other members have compacted already, a rotten extract, or the entries of a follower
  * whose log is full. */
 #include "raft/group/snapshot/install.h"
+#include "raft/wal/wal.h"
 
 #include "proto/base/mutant.h"
 

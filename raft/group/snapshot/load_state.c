@@ -1,5 +1,6 @@
 /* Finds a group's snapshots at its start, and restores the newest one. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <stdlib.h>
 

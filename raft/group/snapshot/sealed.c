@@ -1,6 +1,7 @@
 /* Each sealed file is a log of its own in the shard log, and each part is an entry. The range stands where other logs
  * have their vote and term, and the last part has a higher term. So a start finds the files without reading them. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,6 +2,7 @@
  * replica asks for the first number that it lacks, and gets the file that has it, piece by piece. Files with the same
  * range are equal, so another member can go on where one has stopped. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <inttypes.h>

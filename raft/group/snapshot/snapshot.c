@@ -1,5 +1,6 @@
 /* Takes snapshots of the state machine, and moves the start of the log to one of them. See README.md, "Snapshots". */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdlib.h>

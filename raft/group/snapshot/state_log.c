@@ -6,6 +6,7 @@
  * Now and then a snapshot has a summary, and the outline of the whole log. A start need not read what is before it. The
  * base offset of each entry is the index of the newest summary. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #include <assert.h>
 #include <stdlib.h>

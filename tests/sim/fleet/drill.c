@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/schema/registry.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/keyring/service_keyring.h"
 #include "node/service/restore/service_restore.h"
@@ -12,6 +13,7 @@
 #include "node/service/task/task.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/partition/partition_internal.h"
+#include "raft/wal/wal.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 
 #define LIMIT_NS (120 * SIM_S)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "tests/sim/fleet/fleet_age.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/shard/erase/erase.h"
 #include "node/shard/partition/partition_internal.h"

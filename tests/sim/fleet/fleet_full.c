@@ -13,6 +13,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/native/queue.pb-c.h"
 #include "proto/record/record_builder.h"
+#include "raft/wal/wal.h"
 #include "raft/wal/wal_limits.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_bank.h"

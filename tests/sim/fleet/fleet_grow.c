@@ -6,6 +6,7 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/cluster/log_dirs.h"
 #include "node/control/control.h"
+#include "raft/wal/wal.h"
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define LOST_MAX 256

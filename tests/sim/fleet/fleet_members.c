@@ -9,6 +9,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "tests/sim/fleet/fleet_internal.h"
 

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "node/cluster/condition.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/health/service_check.h"
 #include "proto/native/command.pb-c.h"
 #include "raft/transport/quality.h"

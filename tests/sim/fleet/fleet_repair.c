@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/base/crc32c.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"

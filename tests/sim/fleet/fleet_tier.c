@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/partition/erasure.h"
 #include "node/shard/partition/partition_internal.h"

@@ -9,6 +9,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/consumer/service_group.h"
 #include "node/shard/shard_internal.h"

@@ -14,6 +14,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "raft/core/core_internal.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 /* ---- log matching ---------------------------------------------------------------------------------------------------- */
 

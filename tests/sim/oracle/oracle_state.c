@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "node/shard/shard.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 
 #define COPY_SAMPLES 12 /* of states that its node shows: so long a copy is followed */
 #define SLICE_BYTES 1000

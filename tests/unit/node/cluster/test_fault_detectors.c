@@ -11,6 +11,7 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/shard/shard_internal.h"
 #include "raft/transport/quality.h"
+#include "raft/wal/wal.h"
 
 #define NODES 6          /* node 1 is the one under test */
 #define OLD_VERSION 10   /* of release 0.4.0 */

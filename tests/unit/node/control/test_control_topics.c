@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "raft/wal/wal.h"
 #include "tests/unit/node/fixture/node_fleet.h"
 
 #include "raft/transport/internal.h"

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "node/control/move_plan.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_check.h"
 
 #define NODES 8

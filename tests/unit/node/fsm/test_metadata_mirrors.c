@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/metadata/metadata_restore_job.h"

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_read_replica.h"
 #include "node/service/service_view.h"
 #include "proto/kafka/messages/describe_configs.h"

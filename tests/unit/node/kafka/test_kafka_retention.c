@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "raft/wal/wal.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 
 #define HOUR_MS 3600000

@@ -28,6 +28,7 @@
 #include "proto/kafka/messages/txn_offset_commit.h"
 #include "proto/kafka/messages/write_txn_markers.h"
 #include "proto/record/record_builder.h"
+#include "raft/wal/wal.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 

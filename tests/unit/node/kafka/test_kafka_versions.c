@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_view.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/delete_groups.h"

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "proto/kafka/messages/add_offsets_to_txn.h"
 #include "proto/kafka/messages/end_txn.h"
 #include "proto/kafka/messages/init_producer_id.h"

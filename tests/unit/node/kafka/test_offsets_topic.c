@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_view.h"

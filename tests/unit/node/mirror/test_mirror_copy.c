@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "proto/kafka/kafka_error.h"

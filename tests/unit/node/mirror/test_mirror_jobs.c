@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/access/access_state.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/fsm/queue/queue.h"
 #include "node/service/consumer/service_group.h"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/task/job.h"
 #include "proto/api/planner.h"

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/access/session_table.h"
+#include "node/fsm/cluster_features.h"
 #include "node/service/access/service_session.h"
 #include "node/service/service_guard.h"
 #include "tests/sim/world/rng.h"

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster.h"
+#include "node/fsm/cluster_features.h"
 #include "proto/native/merge.h"
 #include "proto/native/restore.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"

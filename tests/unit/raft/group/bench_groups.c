@@ -2,6 +2,7 @@
  *
  *     bench_groups idle GROUPS SECONDS     CPU of the loop, all three nodes together
  *     bench_groups load GROUPS SIZE SECONDS */
+#include "raft/wal/wal_stats.h"
 #include "tests/unit/raft/group/member.h"
 
 #include <inttypes.h>

@@ -5,6 +5,7 @@
 
 #include "raft/group/copy/copy.h"
 #include "raft/transport/transport.h"
+#include "raft/wal/wal.h"
 
 #define MEMBER_GROUPS_MAX 128
 #define MEMBER_NODES_MAX 8

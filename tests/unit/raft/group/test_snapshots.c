@@ -5,6 +5,7 @@
 
 #include "proto/base/cursor.h"
 #include "raft/group/internal.h"
+#include "raft/wal/wal_stats.h"
 
 static const struct group_snapshot_limits small = {.min_bytes = 4096, .state_percent = 10};
 

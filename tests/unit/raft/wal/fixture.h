@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_stats.h"
 #include "tests/sim/world/world.h"
 
 #define FX_DIR "/wal"
