@@ -163,7 +163,7 @@ static void look(struct fleet_hook *h)
     note_lies(n);
     /* When a shard closes, it removes its hook before its groups close. */
     if (cluster != NULL && cluster->shards != NULL && !list_empty(&h->shard->hook.link)) {
-        oracle_turn(n->cluster->oracle, n->i, n->node, h->shard);
+        oracle_turn(n->cluster->oracle, n->i, node_cluster(n->node), h->shard);
         if (h->shard->id == 0) {
             check_deaths(n);
             n->disks.may_grow = cluster->id.may_grow;
@@ -235,7 +235,7 @@ static void start(struct env *env, void *data)
     }
     node_on_refused(n->node, on_refused, n);
     if (!n->copied) {
-        oracle_node_started(c->oracle, n->i, n->node);
+        oracle_node_started(c->oracle, n->i, node_cluster(n->node));
     }
     shards = cluster_shards(node_cluster(n->node));
     for (uint32_t s = 0; s < shards_count(shards); s++) {
@@ -269,7 +269,7 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
     }
     if (!n->stopping) {
         if (!n->copied) {
-            oracle_node_ended(o, n->i, n->node);
+            oracle_node_ended(o, n->i, node_cluster(n->node));
         }
         node_abandon(n->node);
     }

@@ -187,6 +187,7 @@ struct oracle_counts {
 #undef X
 };
 
+struct cluster;
 struct metadata_fsm;
 struct node;
 struct shard;
@@ -206,11 +207,11 @@ void oracle_set_trace(struct oracle *o, bool on);
 
 /* ---- replicas ---------------------------------------------------------------------------------------------------- */
 
-/* @node was opened and has not done anything yet. What it recovered must contain everything that it had reported as
+/* A node was opened and has not done anything yet. What it recovered must contain everything that it had reported as
  * durable. @i counts from 0. */
-void oracle_node_started(struct oracle *o, unsigned i, struct node *node);
+void oracle_node_started(struct oracle *o, unsigned i, struct cluster *cluster);
 /* One of its loops ends a turn. */
-void oracle_turn(struct oracle *o, unsigned i, struct node *node, struct shard *shard);
+void oracle_turn(struct oracle *o, unsigned i, struct cluster *cluster, struct shard *shard);
 /* True if it led a partition when it was last checked. */
 bool oracle_leads(const struct oracle *o, unsigned i);
 /* It was asked to stop properly. */
@@ -223,7 +224,7 @@ void oracle_one_clock_is_off(struct oracle *o, bool one);
 /* Its disk is empty from now on; none of its replicas may ever come back. */
 void oracle_node_wiped(struct oracle *o, unsigned i);
 /* It ends: add up its counters. */
-void oracle_node_ended(struct oracle *o, unsigned i, struct node *node);
+void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster);
 
 /* True if every replica of every group that is not deleted has applied everything that is committed anywhere, and
  * all are in the same state. @n nodes; NULL: a node that is gone for good. If false, gives the first reason. */

@@ -12,7 +12,6 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/partition/partition_check.h"
 #include "node/fsm/partition/partition_state.h"
-#include "node/node.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/replica.h"
 #include "raft/group/internal.h"
@@ -125,9 +124,9 @@ void oracle_compare_copies(struct oracle *o, const struct seen_replica *r, const
 
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
 
-void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct node *node)
+void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct cluster *cluster)
 {
-    oracle_assert(o, r, "metadata_check.c", metadata_fsm_check(metadata_applied(&node_cluster(node)->metadata)));
+    oracle_assert(o, r, "metadata_check.c", metadata_fsm_check(metadata_applied(&cluster->metadata)));
 }
 
 void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct shard *shard)
@@ -146,13 +145,13 @@ void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct s
 }
 
 /* The digest is noted, so that a replica which starts from this snapshot, or installs it, is compared with it. */
-void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
+void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct cluster *cluster,
                            struct shard *shard)
 {
     uint64_t index = g->snapshots.taking != NULL ? g->snapshots.taking->at.index : g->restored;
     struct oracle_state state;
 
-    if (index > r->checked.snapshot && oracle_state(node, shard, g->id, &state)) {
+    if (index > r->checked.snapshot && oracle_state(cluster, shard, g->id, &state)) {
         r->checked.snapshot = index;
         oracle_note_state(o, r, g->applied, state.digest);
         state.kind->free(oracle_round_trip(o, r, &state));

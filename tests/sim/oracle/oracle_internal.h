@@ -293,11 +293,9 @@ void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index);
 struct seen_group *oracle_group(struct oracle *o, uint64_t id);
 bool oracle_group_doomed(const struct oracle *o, uint64_t group);
 
-struct cluster;
 struct partition_fsm;
 struct shard;
 struct group;
-struct node;
 
 /* oracle.c: makes room for the element @need. New elements are zero. */
 void *oracle_grow(void *memory, uint64_t *capacity, uint64_t need, size_t size);
@@ -313,7 +311,7 @@ void oracle_same_replica(struct seen_replica *r, uint64_t replica); /* ... excep
 void oracle_follow_base(struct oracle *o, struct seen_replica *r, uint64_t base, uint64_t term); /* 0: not known */
 void oracle_note_state(struct oracle *o, struct seen_replica *r, uint64_t applied, uint32_t digest);
 /* False: there is no such replica. */
-bool oracle_state(struct node *node, struct shard *shard, uint64_t group, struct oracle_state *out);
+bool oracle_state(struct cluster *cluster, struct shard *shard, uint64_t group, struct oracle_state *out);
 
 /* oracle_state.c: each time that a replica has applied something. */
 void oracle_follow_copy(struct oracle *o, const struct seen_replica *r, const struct group *g);
@@ -341,8 +339,8 @@ void oracle_assert(struct oracle *o, const struct seen_replica *r, const char *f
 void oracle_compare_copies(struct oracle *o, const struct seen_replica *r, const struct oracle_state *state,
                            const void *restored);
 void oracle_check_coordinator(struct oracle *o, struct seen_replica *r, struct shard *shard);
-void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct node *node);
-void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
+void oracle_check_metadata(struct oracle *o, const struct seen_replica *r, struct cluster *cluster);
+void oracle_check_snapshot(struct oracle *o, struct seen_replica *r, const struct group *g, struct cluster *cluster,
                            struct shard *shard);
 
 /* oracle_promises.c: at the end of a turn. */

@@ -103,10 +103,10 @@ static void look_recovered(void *data, struct wal_group *w)
     }
 }
 
-void oracle_node_started(struct oracle *o, unsigned i, struct node *node)
+void oracle_node_started(struct oracle *o, unsigned i, struct cluster *cluster)
 {
     struct start start = {o, i};
-    struct shards *shards = cluster_shards(node_cluster(node));
+    struct shards *shards = cluster_shards(cluster);
     struct seen_replica *r, *next;
 
     o->sessions[i]++;
@@ -176,9 +176,9 @@ void oracle_node_leaves(struct oracle *o, unsigned i)
     o->leaving[i] = true;
 }
 
-void oracle_node_ended(struct oracle *o, unsigned i, struct node *node)
+void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
 {
-    struct shards *shards = cluster_shards(node_cluster(node));
+    struct shards *shards = cluster_shards(cluster);
 
     for (uint32_t s = 0; s < shards_count(shards); s++) {
         struct shard *shard = shards_at(shards, s);
@@ -248,7 +248,7 @@ static bool group_converged(struct oracle *o, struct seen_group *all, struct nod
             return false;
         }
         r = oracle_find_replica(o, i, all->id);
-        if (r != NULL && oracle_state(nodes[i], shard, all->id, &state)) {
+        if (r != NULL && oracle_state(node_cluster(nodes[i]), shard, all->id, &state)) {
             const struct partition *p = partition_find(shard, all->id);
             oracle_note_state(o, r, g->applied, state.digest);
             if (p != NULL && g->applied == all->n_committed && !oracle_group_doomed(o, all->id)) {

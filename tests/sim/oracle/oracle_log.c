@@ -10,7 +10,6 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
 #include "node/fsm/partition/partition_fsm.h"
-#include "node/node.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/core/core_internal.h"
 #include "raft/group/internal.h"
@@ -395,13 +394,13 @@ void oracle_note_state(struct oracle *o, struct seen_replica *r, uint64_t applie
     }
 }
 
-bool oracle_state(struct node *node, struct shard *shard, uint64_t group, struct oracle_state *out)
+bool oracle_state(struct cluster *cluster, struct shard *shard, uint64_t group, struct oracle_state *out)
 {
     const struct replica *r;
 
     if (group == METADATA_GROUP) {
         out->kind = &metadata_fsm_kind;
-        out->fsm = metadata_applied(&node_cluster(node)->metadata);
+        out->fsm = metadata_applied(&cluster->metadata);
     } else {
         r = replica_find(shard, group, NULL);
         if (r == NULL) {
@@ -422,7 +421,7 @@ static bool sampled(const struct seen_group *g, uint64_t index)
     return ((g->id * 31 + index) * 0x9e3779b97f4a7c15ull) >> shift == 0;
 }
 
-static void follow_applied(struct oracle *o, struct seen_replica *r, const struct group *g, struct node *node,
+static void follow_applied(struct oracle *o, struct seen_replica *r, const struct group *g, struct cluster *cluster,
                            struct shard *shard)
 {
     struct oracle_state state;
@@ -438,10 +437,10 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
         r->group->high_watermark = partition_fsm_high_watermark(p->fsm);
     }
     if (r->key.group == METADATA_GROUP) {
-        oracle_check_metadata(o, r, node);
+        oracle_check_metadata(o, r, cluster);
     }
     oracle_follow_copy(o, r, g);
-    if (sampled(r->group, g->applied) && oracle_state(node, shard, r->key.group, &state)) {
+    if (sampled(r->group, g->applied) && oracle_state(cluster, shard, r->key.group, &state)) {
         oracle_note_state(o, r, g->applied, state.digest);
         oracle_check_copy(o, r, &state);
     }
@@ -452,7 +451,7 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
 struct turn {
     struct oracle *o;
     unsigned i;
-    struct node *node;
+    struct cluster *cluster;
     struct shard *shard;
     unsigned looks; /* so far */
 };
@@ -579,13 +578,13 @@ static void look(void *data, struct group *g)
         r->group->voters = voters;
     }
     if (r->applied != g->applied) {
-        follow_applied(o, r, g, t->node, t->shard);
+        follow_applied(o, r, g, t->cluster, t->shard);
     }
     oracle_follow_promises(o, r, g, t->shard);
     oracle_check_group(o, r, g);
     oracle_check_partition(o, r, t->shard);
     oracle_check_coordinator(o, r, t->shard);
-    oracle_check_snapshot(o, r, g, t->node, t->shard);
+    oracle_check_snapshot(o, r, g, t->cluster, t->shard);
 }
 
 /* Most turns leave most replicas alone. A replica changes only by calls of its core, by applying, or in its role. */
@@ -611,7 +610,7 @@ static void look_if_changed(void *data, struct group *g)
             oracle_check_coordinator(o, r, t->shard);
         }
         if (g->snapshots.taking != NULL) {
-            oracle_check_snapshot(o, r, g, t->node, t->shard);
+            oracle_check_snapshot(o, r, g, t->cluster, t->shard);
         }
         return;
     }
@@ -620,9 +619,9 @@ static void look_if_changed(void *data, struct group *g)
                                {g->core->calls, g->applied, g->replica, g->leading + 2u * g->ready}};
 }
 
-void oracle_turn(struct oracle *o, unsigned i, struct node *node, struct shard *shard)
+void oracle_turn(struct oracle *o, unsigned i, struct cluster *cluster, struct shard *shard)
 {
-    struct turn t = {o, i, node, shard, 0};
+    struct turn t = {o, i, cluster, shard, 0};
 
     o->counts.turns++;
     static_assert(SHARDS_MAX <= ORACLE_SHARDS_MAX, "a counter each");
@@ -630,10 +629,10 @@ void oracle_turn(struct oracle *o, unsigned i, struct node *node, struct shard *
     group_host_each(shard_host(shard), look_if_changed, &t);
     oracle_check_shard(o, i, shard);
     if (shard_is_hub(shard)) {
-        oracle_follow_founding(o, i, node_cluster(node));
+        oracle_follow_founding(o, i, cluster);
     }
-    if (shard_is_hub(shard) && cluster_formed(node_cluster(node))) {
-        const struct uuid *id = cluster_uuid(node_cluster(node));
+    if (shard_is_hub(shard) && cluster_formed(cluster)) {
+        const struct uuid *id = cluster_uuid(cluster);
         if (uuid_is_nil(&o->cluster_id)) {
             o->cluster_id = *id;
         }

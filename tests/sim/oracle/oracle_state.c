@@ -126,8 +126,8 @@ void oracle_final_states(struct oracle *o, struct node *const *nodes, unsigned n
         for (unsigned i = 0; i < n; i++) {
             const struct seen_replica *r = nodes[i] == NULL ? NULL : oracle_find_replica(o, i, all->id);
             struct oracle_state state;
-            if (r != NULL && oracle_state(nodes[i], shards_of_group(cluster_shards(node_cluster(nodes[i])), all->id),
-                                          all->id, &state)) {
+            struct cluster *c = r == NULL ? NULL : node_cluster(nodes[i]);
+            if (c != NULL && oracle_state(c, shards_of_group(cluster_shards(c), all->id), all->id, &state)) {
                 state.kind->free(oracle_round_trip(o, r, &state));
             }
         }
