@@ -123,7 +123,7 @@ int __wrap_group_found(struct group_host *host, const struct group_params *param
                                   .log = (*out)->wal};
     struct snapshot state;
 
-    oracle_founded_at(old_fleet->oracle, params->group, import.index);
+    oracle_founded_at(old_fleet->oracle, params->group, import.index, import.term);
     encode_first_state(params->group, import.index, &state);
     rv = import_sync(&import, true, NULL, NULL); /* the term */
     assert(rv == 0);

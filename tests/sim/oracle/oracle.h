@@ -230,6 +230,8 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster);
  * all are in the same state. @n nodes; NULL: a node that is gone for good. If false, gives the first reason. */
 bool oracle_converged(struct oracle *o, struct node *const *nodes, unsigned n, char *why, size_t size);
 
+/* No simulated client announces the deletion of topics, so the metadata says which groups may be gone. */
+void oracle_expect_scripts(struct oracle *o);
 /* From now on, no change of members may leave a group with fewer than two voters. */
 void oracle_expect_two_voters(struct oracle *o);
 /* True if the members of each group are voters, and each of them is the replica that its node has. */

@@ -71,6 +71,7 @@ struct seen_group {
     size_t n_leaders;
     struct seen_state *states;
     int64_t high_watermark; /* committed and applied somewhere */
+    bool purged;            /* with its topic, by the metadata of some node */
     uint32_t voters;
     /* The newest configuration that a leader knew to be committed. */
     uint64_t members[CORE_MEMBERS_MAX];
@@ -247,6 +248,8 @@ struct oracle {
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];
+    bool scripted;   /* oracle_expect_scripts() */
+    bool restores;   /* the cluster has had a job that imports logs */
     bool two_voters; /* oracle_expect_two_voters() */
     uint32_t older_version;
     bool one_clock_off; /* at most */
@@ -288,10 +291,11 @@ static inline uint64_t index_after(const struct seen_group *g, uint64_t index)
 /* The state of a partition before its first entry. The caller frees it. */
 struct partition_fsm *oracle_first_state(const struct oracle *o);
 /* The log of this group begins with a snapshot at @index, in place of entry 1. */
-void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index);
+void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index, uint64_t term);
 
 struct seen_group *oracle_group(struct oracle *o, uint64_t id);
 bool oracle_group_doomed(const struct oracle *o, uint64_t group);
+void oracle_follow_topics(struct oracle *o, const struct metadata_fsm *m); /* a node has applied changes to @m */
 
 struct partition_fsm;
 struct shard;

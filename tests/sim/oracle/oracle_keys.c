@@ -222,7 +222,7 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
     if (o->erasure != NULL && p != NULL) {
         oracle_erasure_check_replica(o, p);
     }
-    if (o->keys == NULL && p != NULL && p->settings.compaction.segment_bytes != 0 &&
+    if (o->keys == NULL && !o->scripted && p != NULL && p->settings.compaction.segment_bytes != 0 &&
         p->settings.compaction.segment_bytes != ERASURE_SEGMENT_BYTES) {
         o->keys = calloc(1, sizeof *o->keys);
         assert(o->keys != NULL);

@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/core/core_internal.h"
+#include "raft/group/import.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_invariants.h"
 
@@ -68,6 +69,9 @@ static void look_recovered(void *data, struct wal_group *w)
         }
         oracle_forget_replica(r);
         return;
+    }
+    if (o->restores && r->last == 0 && (r->group->n_committed == 0 || import_is_unfinished(&info))) {
+        return; /* an import that has not run yet has promised nothing */
     }
     if (info.term < r->durable_term || (info.term == r->durable_term && info.vote != r->durable_vote && r->durable_vote != 0)) {
         oracle_violation(o, "durability: group %" PRIu64 " on node %u: term %" PRIu64 " with a vote for %" PRIu64

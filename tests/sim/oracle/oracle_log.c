@@ -115,7 +115,7 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
     return e;
 }
 
-void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index)
+void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index, uint64_t term)
 {
     static const struct seen_entry first = {.has_crc = true, .kind = ENTRY_BARRIER, .base_offset = -1, .trim = -1};
     struct seen_group *g = oracle_group(o, group);
@@ -124,7 +124,7 @@ void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index)
         g->skipped = index - 1;
         g->n_committed = index;
         g->committed = oracle_grow(g->committed, &g->capacity, 1, sizeof *g->committed);
-        *committed_at(g, index) = (struct committed){.term = 1, .commit_term = 1, .entry = &first};
+        *committed_at(g, index) = (struct committed){.term = term, .commit_term = term, .entry = &first};
     }
 }
 
@@ -135,6 +135,9 @@ void oracle_follow_base(struct oracle *o, struct seen_replica *r, uint64_t base,
         return;
     }
     r->base = base;
+    if (o->restores && r->group->n_committed == 0 && base > 0) { /* all founders import the same snapshot */
+        oracle_founded_at(o, r->key.group, base, term);
+    }
     if (base > r->group->n_committed || (base > 0 && term != 0 && term != committed_at(r->group, base)->term)) {
         oracle_violation(o, "group %" PRIu64 ": the log of node %" PRIu64 " begins after entry %" PRIu64 ".%" PRIu64
                          ", committed are %" PRIu64, r->key.group, r->key.node + 1, base, term, r->group->n_committed);
@@ -216,6 +219,31 @@ static void check_majority(struct oracle *o, const struct seen_group *g, const s
     }
 }
 
+static void commit_next(struct oracle *o, const struct seen_replica *r, const struct group *g, uint64_t commit_term)
+{
+    struct seen_group *all = r->group;
+    uint64_t i = all->n_committed + 1;
+
+    all->committed = oracle_grow(all->committed, &all->capacity, place_of(all, i), sizeof *all->committed);
+    committed_at(all, i)->term = *term_at(r, i);
+    committed_at(all, i)->commit_term = commit_term;
+    committed_at(all, i)->event = sim_world_events(o->world);
+    committed_at(all, i)->entry = note_entry(o, r, i, *term_at(r, i), UINT64_MAX, wal_cached(g->wal, i));
+    all->n_committed = i;
+    o->counts.committed++;
+}
+
+/* What a log has before the group's first leader was imported from a backup, by all founders alike. It counts as
+ * committed: every leader must have it. A single voter has already added entries of its own term. */
+static void follow_import(struct oracle *o, const struct seen_replica *r, const struct group *g)
+{
+    bool leads = core_role(g->core) == CORE_LEADER;
+
+    for (uint64_t i = r->group->n_committed + 1; i <= r->last && !(leads && *term_at(r, i) == core_term(g->core)); i++) {
+        commit_next(o, r, g, *term_at(r, i));
+    }
+}
+
 static void follow_commit(struct oracle *o, struct seen_replica *r, const struct group *g)
 {
     struct seen_group *all = r->group;
@@ -236,13 +264,7 @@ static void follow_commit(struct oracle *o, struct seen_replica *r, const struct
         struct committed *c;
         if (i > all->n_committed) {
             assert(i == all->n_committed + 1);
-            all->committed = oracle_grow(all->committed, &all->capacity, place_of(all, i), sizeof *all->committed);
-            committed_at(all, i)->term = *term_at(r, i);
-            committed_at(all, i)->commit_term = core_term(g->core);
-            committed_at(all, i)->event = sim_world_events(o->world);
-            committed_at(all, i)->entry = note_entry(o, r, i, *term_at(r, i), UINT64_MAX, wal_cached(g->wal, i));
-            all->n_committed = i;
-            o->counts.committed++;
+            commit_next(o, r, g, core_term(g->core));
         }
         c = committed_at(all, i);
         if (c->term != *term_at(r, i)) {
@@ -438,6 +460,7 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
     }
     if (r->key.group == METADATA_GROUP) {
         oracle_check_metadata(o, r, cluster);
+        oracle_follow_topics(o, metadata_applied(&cluster->metadata));
     }
     oracle_follow_copy(o, r, g);
     if (sampled(r->group, g->applied) && oracle_state(cluster, shard, r->key.group, &state)) {
@@ -549,6 +572,9 @@ static void look(void *data, struct group *g)
     }
     if (r->last != core_last(g->core) || *term_at(r, r->last) != core_term_at(g->core, r->last)) {
         follow_log(o, r, g);
+    }
+    if (o->restores && r->group->n_leaders == 0) {
+        follow_import(o, r, g);
     }
     r->stored = core_stored(g->core) < r->last ? core_stored(g->core) : r->last;
     follow_hard_state(r, g->core);

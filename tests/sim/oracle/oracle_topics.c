@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 static struct oracle_topic *topic_of(struct oracle *o, const struct uuid *id)
@@ -74,7 +75,12 @@ bool oracle_topic_is_doomed(struct oracle *o, const struct uuid *topic)
 bool oracle_group_doomed(const struct oracle *o, uint64_t group)
 {
     struct oracle_part *p, *next;
+    const struct seen_group *g;
 
+    if (o->scripted) {
+        HASH_FIND(hh, o->groups, &group, sizeof group, g);
+        return g != NULL && g->purged;
+    }
     HASH_ITER(hh, o->parts, p, next)
     {
         if (p->group == group) {
@@ -82,6 +88,19 @@ bool oracle_group_doomed(const struct oracle *o, uint64_t group)
         }
     }
     return false;
+}
+
+void oracle_expect_scripts(struct oracle *o)
+{
+    o->scripted = true;
+}
+
+void oracle_follow_topics(struct oracle *o, const struct metadata_fsm *m)
+{
+    o->restores |= metadata_fsm_restore_job(m) != NULL;
+    for (struct seen_group *g = o->scripted ? o->groups : NULL; g != NULL; g = g->hh.next) {
+        g->purged = g->purged || metadata_fsm_group_deleted(m, g->id);
+    }
 }
 
 uint32_t oracle_setting(unsigned topic)
