@@ -5,8 +5,12 @@ foreach(part disk lies loop net swarm)
     cairn_test(test_sim_${part} SOURCES world/test_sim_${part}.c LIBS cairn_sim_env)
 endforeach()
 
-# Whole clusters on it: the node, workload clients, oracles.
-cairn_room(cairn_sim_cluster FOLDERS fleet workload oracle libcairn LIBS cairn_sim_env cairn_node cairn_client_engine)
+# Whole clusters on it. Scripted tests need only the launcher and the oracles; random runs add faults and clients.
+set(launcher fleet/fleet_node.c libcairn/real_client_group.c libcairn/real_client_oracle.c)
+cairn_room(cairn_sim_launcher SOURCES ${launcher} FOLDERS oracle LIBS cairn_sim_env cairn_node cairn_client_engine)
+file(GLOB runs CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} fleet/*.c workload/*.c libcairn/*.c)
+list(REMOVE_ITEM runs ${launcher})
+cairn_room(cairn_sim_cluster SOURCES ${runs} LIBS cairn_sim_launcher)
 add_executable(cairn-sim cairn_sim.c)
 target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 target_link_options(cairn-sim PRIVATE -Wl,--wrap=group_found) # fleet/fleet_age.c

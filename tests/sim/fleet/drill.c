@@ -145,7 +145,7 @@ static void start(struct trial *t)
     request.open_early = t->opens_early;
     request.skips_damaged = t->damaged != NULL;
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        t->drill.nodes[i].keyless_until_ns = 0;
+        t->drill.keyless_until_ns[i] = 0;
     }
     for (unsigned i = 0; drill_request(&t->drill, &request, text) != 0; i++) {
         if (i == START_ATTEMPTS) { /* the bucket has faults, and a preview does not wait for it */
@@ -200,7 +200,7 @@ static void strike(struct trial *t, enum restore_phase phase)
     struct drill *d = &t->drill;
     uint64_t kind = sim_rng_below(&d->rng, 6);
     enum sim_end how = sim_rng_below(&d->rng, 2) == 0 ? SIM_END_KILL : SIM_END_POWER;
-    struct drill_node *victim = &d->nodes[sim_rng_below(&d->rng, DRILL_NODES)];
+    struct fleet_node *victim = &d->nodes[sim_rng_below(&d->rng, DRILL_NODES)];
 
     await_phase(t, phase);
     if (kind > 2) {
@@ -220,7 +220,7 @@ static void strike(struct trial *t, enum restore_phase phase)
         }
     }
     if (encryption_is_on(&t->point->encryption)) { /* it comes back without its keys, which must cost no records */
-        victim->keyless_until_ns = sim_world_now(d->world) + sim_rng_below(&d->rng, 6 * SIM_S);
+        d->keyless_until_ns[victim->i] = sim_world_now(d->world) + sim_rng_below(&d->rng, 6 * SIM_S);
     }
     if (kind == 2) {
         sim_bucket_knobs(d->world)->down_until_ns = sim_world_now(d->world) + sim_rng_below(&d->rng, 12 * SIM_S);
@@ -231,7 +231,7 @@ static void strike(struct trial *t, enum restore_phase phase)
         sim_world_run_for(d->world, sim_rng_skewed(&d->rng, DOWN_MAX_NS));
     }
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        drill_node_start(&d->nodes[i]);
+        fleet_node_start(&d->nodes[i]);
     }
 }
 
@@ -544,5 +544,5 @@ void drill_run(struct drill_points *points, struct fleet *source)
             forget(&points->chosen[i]);
         }
     }
-    drill_close(&t.drill);
+    fleet_free(t.drill.sim);
 }

@@ -1,6 +1,5 @@
 #include "tests/sim/fleet/drill_cluster.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +9,6 @@
 #include "node/service/keyring/service_keyring.h"
 #include "node/service/restore/service_restore.h"
 #include "node/service/service_internal.h"
-#include "node/service/task/task.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
@@ -22,94 +20,31 @@
 
 /* One node may come back with an old bucket.keys.file. Several lack the keys only while Vault is down, because a key
  * that no live node has counts as lost. */
-static void give_keys(struct drill_node *n)
+static void give_keys(struct fleet_node *n)
 {
+    const struct drill *d = n->sim->config.data;
     struct keyring *ring = service_keyring(node_service(n->node));
-    uint64_t now_ns = sim_world_now(n->drill->world);
-    bool has_keys = now_ns >= n->keyless_until_ns;
+    uint64_t now_ns = sim_world_now(d->world);
+    bool has_keys = now_ns >= d->keyless_until_ns[n->i];
     unsigned keyless = 0;
 
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        keyless += now_ns < n->drill->nodes[i].keyless_until_ns;
+        keyless += now_ns < d->keyless_until_ns[i];
     }
     oracle_give_keys(n->node, has_keys);
     (void)snprintf(ring->problem, sizeof ring->problem, "%s", !has_keys && keyless > 1 ? "Vault is down" : "");
 }
 
-static void check_invariants(struct env_hook *hook)
+static void configure_node(struct fleet_node *n, struct node_params *p)
 {
-    struct drill_node *n = container_of(hook, struct drill_node, check);
+    const struct drill *d = n->sim->config.data;
+    struct cluster_params *cluster = &p->control.cluster;
 
-    if (n->node != NULL) {
-        service_check_invariants(node_service(n->node));
-        give_keys(n);
-    }
-}
-
-static void start(struct env *env, void *data)
-{
-    struct drill_node *n = data;
-    struct node_params *p = calloc(1, sizeof *p);
-    char peer[ENV_ADDRESS_MAX];
-    char errmsg[ERRMSG_SIZE];
-
-    assert(p != NULL);
-    (void)snprintf(peer, sizeof peer, "r%u:7500", n->id);
-    p->env = env;
-    p->version = "sim";
-    p->n_listeners = 1;
-    (void)snprintf(p->listeners[0].name, sizeof p->listeners[0].name, "client");
-    (void)snprintf(p->listeners[0].address, sizeof p->listeners[0].address, "r%u:9092", n->id);
-    p->memory_max_bytes = 192u << 20;
-    p->connections_max = 100;
-    p->idle_timeout_ms = 600000;
-    p->control.cluster = (struct cluster_params){
-        .data_dir = "/var/cairn",
-        .node = n->id,
-        .rack = "",
-        .peer_listen = peer,
-        .n_seeds = DRILL_NODES,
-        .tls = {.insecure = true},
-        .shards = n->drill->shards,
-        .log_file_bytes = 1u << 20,
-        .log_max_bytes = 2ull << 30,
-        .log_reserve_bytes = 16u << 20,
-        .cache_max_bytes = 256u << 10,
-        .snapshots = n->drill->source->config.snapshots,
-        .peer_receive_max_bytes = 256u << 20,
-        .retention_check_ms = 100,
-    };
-    for (unsigned i = 0; i < DRILL_NODES; i++) {
-        struct cluster_seed *seed = &p->control.cluster.seeds[i];
-        seed->node = i + 1;
-        (void)snprintf(seed->address, sizeof seed->address, "r%u:7500", i + 1);
-    }
-    if (node_open(p, &n->node, errmsg) != 0) {
-        oracle_violation(n->drill->source->oracle, "restore: r%u does not start: %s", n->id, errmsg);
-    }
-    free(p);
-    n->check.run = check_invariants;
-    env_hook_add(env, &n->check);
-}
-
-static void ended(struct sim_node *machine, enum sim_end how, void *data)
-{
-    struct drill_node *n = data;
-
-    if (how == SIM_END_FATAL) {
-        oracle_violation(n->drill->source->oracle, "restore: r%u: fatal: %s", n->id, sim_node_fatal_reason(machine));
-    }
-    if (n->node != NULL) {
-        node_abandon(n->node);
-    }
-    n->node = NULL;
-}
-
-void drill_node_start(struct drill_node *n)
-{
-    if (!sim_node_running(n->machine)) {
-        sim_node_start(n->machine, &(struct sim_program){start, ended, n});
-    }
+    cluster->tls.insecure = true;
+    cluster->log_reserve_bytes = 16U << 20;
+    cluster->cache_max_bytes = 256U << 10;
+    cluster->snapshots = d->source->config.snapshots;
+    cluster->retention_check_ms = 100;
 }
 
 void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what)
@@ -142,24 +77,23 @@ static bool is_formed(void *data)
 
 void drill_open(struct drill *d, struct fleet *source)
 {
+    static const struct fleet_ops ops = {.configure = configure_node, .turn = give_keys};
+
     *d = (struct drill){.source = source, .world = source->world};
     sim_rng_init(&d->rng, source->params->seed ^ 0xd111);
-    d->shards = 1 + (uint32_t)sim_rng_below(&d->rng, 3);
+    d->sim = fleet_open(&(struct fleet_config){.seed = source->params->seed,
+                                               .nodes = DRILL_NODES,
+                                               .world = d->world,
+                                               .trace = source->params->trace,
+                                               .ops = &ops,
+                                               .data = d});
+    d->nodes = d->sim->nodes;
+    uint32_t shards = 1 + (uint32_t)sim_rng_below(&d->rng, 3);
     for (unsigned i = 0; i < DRILL_NODES; i++) {
-        char host[SIM_HOST_MAX];
-        (void)snprintf(host, sizeof host, "r%u", i + 1);
-        d->nodes[i] = (struct drill_node){.drill = d, .machine = sim_node_new(d->world, host), .id = i + 1};
-        sim_node_make_dirs(d->nodes[i].machine, "/var");
-        drill_node_start(&d->nodes[i]);
+        d->nodes[i].shards = shards;
+        fleet_node_start(&d->nodes[i]);
     }
     drill_await(d, is_formed, d, "the second cluster has formed");
-}
-
-void drill_close(struct drill *d)
-{
-    for (unsigned i = 0; i < DRILL_NODES; i++) {
-        sim_node_kill(d->nodes[i].machine, SIM_END_KILL);
-    }
 }
 
 const struct metadata_fsm *drill_metadata(const struct drill *d)
@@ -298,12 +232,12 @@ void drill_set_key(struct drill *d)
 
 /* ---- reading ---- */
 
-static struct shard *shard_of(const struct drill_node *n, uint64_t group)
+static struct shard *shard_of(const struct fleet_node *n, uint64_t group)
 {
     return shards_of_group(cluster_shards(node_cluster(n->node)), group);
 }
 
-const struct partition *drill_replica(const struct drill_node *n, uint64_t group)
+const struct partition *drill_replica(const struct fleet_node *n, uint64_t group)
 {
     return n->node == NULL ? NULL : partition_find(shard_of(n, group), group);
 }
@@ -311,7 +245,7 @@ const struct partition *drill_replica(const struct drill_node *n, uint64_t group
 struct reading {
     struct drill *drill;
     uint64_t group;
-    struct drill_node *leader;
+    struct fleet_node *leader;
     struct shard_op *op;
     bool done;
     struct partition_fetch fetch;

@@ -1,5 +1,5 @@
-/* A second cluster in the world, into which backups are restored. The oracles of the first one do not watch it. Its
- * functions run the world until they have their result; if that takes too long, they report a violation. */
+/* A second cluster in the world, into which backups are restored. It has oracles of its own. Its functions
+ * run the world until they have their result; if that takes too long, they report a violation. */
 #ifndef CAIRN_SIM_DRILL_CLUSTER_H
 #define CAIRN_SIM_DRILL_CLUSTER_H
 
@@ -10,26 +10,16 @@
 #define DRILL_NODES 3
 #define DRILL_BUCKET_KEY "drill/" /* what the keys of its own objects begin with */
 
-struct drill_node {
-    struct drill *drill;
-    struct sim_node *machine;
-    struct node *node; /* NULL: down */
-    struct env_hook check;
-    unsigned id;
-    uint64_t keyless_until_ns;
-};
-
 struct drill {
     struct fleet *source;
     struct sim_world *world;
     struct sim_rng rng;
-    uint32_t shards;
-    struct drill_node nodes[DRILL_NODES];
+    struct sim_cluster *sim; /* the caller frees it */
+    struct fleet_node *nodes;
+    uint64_t keyless_until_ns[DRILL_NODES];
 };
 
 void drill_open(struct drill *d, struct fleet *source);
-void drill_close(struct drill *d);
-void drill_node_start(struct drill_node *n); /* unless it runs */
 void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what);
 
 void drill_set_bucket(struct drill *d); /* for the segments of tiered topics */
@@ -41,7 +31,7 @@ const struct metadata_fsm *drill_metadata(const struct drill *d);
  */
 int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char *text);
 
-const struct partition *drill_replica(const struct drill_node *n, uint64_t group); /* NULL: it has none */
+const struct partition *drill_replica(const struct fleet_node *n, uint64_t group); /* NULL: it has none */
 /* Fills in @p->fsm, ending and batches from the leader of @group. */
 void drill_read(struct drill *d, uint64_t group, struct restored_partition *p);
 int64_t drill_group_offset(struct drill *d, const char *group); /* its first one; -1: it has none */

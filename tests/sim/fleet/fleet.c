@@ -659,8 +659,7 @@ static void rot(struct fleet *c)
     oracle_trace(c->oracle, "cluster: n%u rots: %s at %" PRIu64, n->i + 1, path, at);
     sim_node_kill(n->machine, SIM_END_KILL);
     if (sim_node_flip_bit(n->machine, path, at, (unsigned)fleet_draw(c, 0, 7))) {
-        n->rotten = true;
-        oracle_node_rots(c->oracle, n->i);
+        fleet_node_rots(n);
         fleet_node_start(n);
         sim_world_run_for(c->world, SIM_S);
         heal_rot(c, n, oracle_counts(c->oracle)->rot_found - found);
@@ -707,12 +706,6 @@ static void last_faults(struct fleet *c)
     }
 }
 
-void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length)
-{
-    struct fleet *c = data;
-    oracle_trace(c->oracle, "%s: %.*s", sim_node_host(node), (int)length, line);
-}
-
 void fleet_run(const struct fleet_params *params, struct fleet_result *result)
 {
     struct fleet *c = calloc(1, sizeof *c);
@@ -724,18 +717,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     fleet_draw_config(c);
     sim_params_default(&sim);
     (params->zones ? fleet_zones_configure : fleet_draw_world)(c, &sim);
-    sim.log_level = params->trace ? LOG_DEBUG : 0;
-    sim.log_write = fleet_write_log;
-    sim.log_data = c;
-    c->world = sim_world_new(params->seed, &sim);
-    c->oracle = oracle_new(c->world, params->seed, c->n);
-    oracle_set_trace(c->oracle, params->trace);
-    c->workload.oracle = c->oracle;
-    c->workload.world = c->world;
-    fleet_age_start(c);
-    for (unsigned i = 0; i < c->n; i++) {
-        fleet_node_init(c, i);
-    }
+    fleet_launch(c, &sim);
     if (!params->zones) {
         fleet_draw_moves(c);
     }
@@ -772,8 +754,7 @@ void fleet_run(const struct fleet_params *params, struct fleet_result *result)
     result->counts = *oracle_counts(c->oracle);
     result->faults = *sim_swarm_counts(c->swarm);
     result->world = *sim_world_counts(c->world);
-    sim_world_free(c->world);
+    fleet_free(c->sim);
     sim_swarm_free(c->swarm);
-    oracle_free(c->oracle);
     free(c);
 }

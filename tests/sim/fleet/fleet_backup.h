@@ -35,7 +35,7 @@ struct fleet_backup {
 };
 
 /* All three do nothing without --backup or --tier. Only --backup restores. */
-/* After fleet_node_init(). @dense: for short runs, a point every few milliseconds. */
+/* After fleet_launch(). @dense: for short runs, a point every few milliseconds. */
 void fleet_backup_start(struct fleet *c, bool dense);
 /* The cluster has healed: a complete point must follow, and uploads must catch up. Then backups are switched off, and
  * the objects stay. */

@@ -273,7 +273,6 @@ void bank_form(struct bank *b)
     struct fleet *c = &b->fleet;
 
     for (unsigned i = 0; i < NODES; i++) {
-        fleet_node_init(c, i);
         fleet_node_start(&c->nodes[i]);
     }
     if (!sim_world_run_until_true(c->world, is_formed, c, LIMIT_NS)) {
@@ -313,20 +312,14 @@ struct bank *bank_new(const struct fleet_params *params)
     b->kinds[0] = (enum strike)fleet_draw(c, 0, STRIKES - 1);
     b->kinds[1] = (enum strike)fleet_draw(c, 0, STRIKE_LINK);
     b->percent = (unsigned)fleet_draw(c, 2, 20);
-    c->config = (struct fleet_config){.seeds = NODES, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
+    c->config = (struct fleet_settings){.seeds = NODES, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
     c->config.shards = params->seed % 8 == 7 ? 2 : 1;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 2048, .state_percent = 50};
     coordinator_config_default(&c->config.groups);
     sim_params_default(&sim);
-    sim.log_level = params->trace ? LOG_DEBUG : 0;
-    sim.log_write = fleet_write_log;
-    sim.log_data = c;
-    c->world = sim_world_new(params->seed, &sim);
-    c->oracle = oracle_new(c->world, params->seed, NODES);
-    oracle_set_trace(c->oracle, params->trace);
-    c->workload = (struct workload){.oracle = c->oracle, .world = c->world, .n_nodes = NODES, .replication = NODES};
+    c->workload = (struct workload){.n_nodes = NODES, .replication = NODES};
+    fleet_launch(c, &sim);
     fleet_draw_racks(c);
-    fleet_age_start(c);
     return b;
 }
 
@@ -348,8 +341,7 @@ void bank_end(struct bank *b, struct fleet_result *result)
                                     .shards = c->config.shards,
                                     .counts = *oracle_counts(c->oracle),
                                     .world = *sim_world_counts(c->world)};
-    sim_world_free(c->world);
-    oracle_free(c->oracle);
+    fleet_free(c->sim);
     free(b);
 }
 

@@ -3,50 +3,8 @@
 #define CAIRN_SIM_FLEET_INTERNAL_H
 
 #include "node/fsm/coordinator/coordinator.h"
-#include "node/node.h"
 #include "tests/sim/fleet/fleet.h"
-#include "tests/sim/fleet/fleet_disks.h"
-#include "tests/sim/fleet/fleet_io.h"
-#include "tests/sim/world/tls_standin.h"
-
-struct fleet;
-
-struct fleet_hook {
-    struct env_hook submitted; /* after the groups: before anything is sent */
-    struct env_hook last;
-    struct fleet_node *node;
-    struct shard *shard;
-};
-
-struct fleet_node {
-    struct fleet *cluster;
-    struct sim_node *machine;
-    unsigned i; /* from 0; node id - 1 */
-    struct node *node; /* NULL: down */
-    struct env *env;
-    struct standin certificates;
-    char kafka_advertised[32]; /* from its next start on; empty: the bound address */
-    uint64_t begun_ns; /* when it was started */
-    bool stopping;
-    bool rotten;  /* its disk has lied, so it may refuse to start */
-    bool refused; /* ... and it did refuse, or stopped */
-    unsigned refusals;
-    bool copied; /* its disk is an old copy: the others must refuse it */
-    bool wiped; /* its disk was emptied: it must refuse to be who it was */
-    /* fleet_members.c */
-    bool joined;
-    bool older;    /* it runs as the program of fleet_older_version() */
-    bool away;     /* nobody starts it */
-    bool dead;     /* ... ever again */
-    bool replaced; /* it has a new disk */
-    bool doomed;   /* it is to be decommissioned */
-    bool removed;  /* ... and it was */
-    bool expelled; /* ... and it has noticed */
-    struct fleet_hook hooks[SHARDS_MAX];
-    struct fleet_io io;
-    struct fleet_disks disks;
-    uint64_t log_max_bytes; /* from its next start on; 0: more than a run writes */
-};
+#include "tests/sim/fleet/fleet_node.h"
 
 struct fleet_members {
     struct sim_rng rng;
@@ -69,7 +27,7 @@ struct fleet_machine {
 };
 
 /* The configuration of the nodes, drawn from the seed. */
-struct fleet_config {
+struct fleet_settings {
     uint32_t shards;
     unsigned seeds; /* this many nodes found the cluster */
     uint64_t log_file_bytes;
@@ -104,16 +62,17 @@ struct fleet {
     struct sim_rng rng;
     struct sim_rng clocks;
     struct sim_rng io_rng;
+    struct sim_cluster *sim; /* has the world, the oracle and the nodes */
     struct sim_world *world;
     struct oracle *oracle;
     struct sim_swarm *swarm;
-    struct fleet_config config;
+    struct fleet_settings config;
     struct workload workload;
     struct fleet_members members;
     struct fleet_backup *backup; /* NULL: there is none */
     struct fleet_erase *erase;   /* likewise */
     unsigned n;
-    struct fleet_node nodes[ORACLE_NODES_MAX];
+    struct fleet_node *nodes;
     unsigned n_machines;
     struct fleet_machine machines[CLUSTER_MACHINES_MAX];
     bool formed; /* a node has seen that all are members */
@@ -148,9 +107,8 @@ void fleet_members_shrink(struct fleet *c); /* to one node */
 /* The cluster version from which this seed upgrades: one of the two before the current one. */
 uint32_t fleet_older_version(const struct fleet *c);
 
-void fleet_write_log(void *data, struct sim_node *node, const char *line, size_t length);
-void fleet_node_init(struct fleet *c, unsigned i);
-void fleet_node_start(struct fleet_node *n);
+/* Opens c->sim, with c->n nodes that do not run yet. */
+void fleet_launch(struct fleet *c, struct sim_params *params);
 void fleet_disk_stalls(struct fleet_node *n, bool on);
 void fleet_transfers_start(struct fleet *c, uint64_t begin_ns);
 void fleet_clocks_start(struct fleet *c, uint64_t begin_ns);
@@ -167,7 +125,6 @@ static inline bool fleet_scrubs(const struct fleet *c)
 }
 void fleet_check_sends(const struct fleet *c); /* at the end, when all nodes are down */
 bool fleet_may_lie(void *data); /* the cluster's; for sim_swarm_lies_while() */
-void fleet_node_stop(struct fleet_node *n); /* properly, as after SIGTERM */
 struct fleet_machine *fleet_machine_add(struct fleet *c, const char *host);
 void fleet_machine_start(struct fleet_machine *m);
 

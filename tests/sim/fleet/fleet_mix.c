@@ -35,7 +35,7 @@ void fleet_draw_config(struct fleet *c)
     static const uint64_t files[] = {64u << 10, 256u << 10, 1u << 20, 4u << 20};
     static const uint64_t caches[] = {4u << 10, 64u << 10, 1u << 20, 64u << 20};
     static const unsigned sizes[20] = {1, 2, 4, 5, 5, 7, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3};
-    struct fleet_config *f = &c->config;
+    struct fleet_settings *f = &c->config;
     struct workload *w = &c->workload;
 
     c->n = c->params->nodes != 0 ? c->params->nodes : sizes[fleet_draw(c, 0, 19)];
@@ -125,7 +125,7 @@ void fleet_draw_clocks(struct fleet *c)
 /* Partitions do not move where a disk loses data for good, because there may be one replica only. Drawn apart, too. */
 void fleet_draw_moves(struct fleet *c)
 {
-    const struct fleet_config *f = &c->config;
+    const struct fleet_settings *f = &c->config;
     struct sim_rng rng;
 
     sim_rng_init(&rng, c->params->seed ^ 0x30e5);
@@ -152,7 +152,7 @@ bool cluster_may(const struct fleet *c, const char *kind)
 /* Keeps only the named kinds. Those that were not drawn get a medium frequency. */
 void fleet_choose_faults(struct fleet *c, struct sim_swarm_knobs *k)
 {
-    struct fleet_config *f = &c->config;
+    struct fleet_settings *f = &c->config;
     struct sim_params *sim = sim_world_knobs(c->world);
 
     if (c->params->faults == NULL) {

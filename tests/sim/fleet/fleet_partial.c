@@ -379,7 +379,6 @@ static void start(struct partial *p)
     struct fleet *c = &p->fleet;
 
     for (unsigned i = 0; i < c->n; i++) {
-        fleet_node_init(c, i);
         c->nodes[i].certificates.has_long_chain = true;
         fleet_node_start(&c->nodes[i]);
     }
@@ -485,7 +484,7 @@ static void configure(struct partial *p, struct sim_params *sim)
     c->n = params->nodes != 0 ? params->nodes : sizes[fleet_draw(c, 0, sizeof sizes / sizeof sizes[0] - 1)];
     c->n = MAX(c->n, p->scene->nodes);
     p->victim = &c->nodes[fleet_draw(c, 0, c->n - 1)];
-    c->config = (struct fleet_config){.seeds = c->n, .log_file_bytes = 4u << 20, .cache_bytes = 16u << 20};
+    c->config = (struct fleet_settings){.seeds = c->n, .log_file_bytes = 4u << 20, .cache_bytes = 16u << 20};
     c->config.shards = (uint32_t)fleet_draw(c, 1, 2);
     c->config.probes = true;
     c->config.tls = p->scene->has_client_tls;
@@ -504,11 +503,6 @@ static void configure(struct partial *p, struct sim_params *sim)
         sim->disk.sync_min_ns = 2 * SIM_MS;
         sim->disk.sync_max_ns = 5 * SIM_MS;
     }
-    if (params->trace) {
-        sim->log_level = LOG_DEBUG;
-    }
-    sim->log_write = fleet_write_log;
-    sim->log_data = c;
 }
 
 bool fleet_run_partial(const struct fleet_params *params, const char *scene, struct fleet_result *result)
@@ -526,12 +520,7 @@ bool fleet_run_partial(const struct fleet_params *params, const char *scene, str
     }
     c->params = params;
     configure(p, &sim);
-    c->world = sim_world_new(params->seed, &sim);
-    c->oracle = oracle_new(c->world, params->seed, c->n);
-    oracle_set_trace(c->oracle, params->trace);
-    c->workload.oracle = c->oracle;
-    c->workload.world = c->world;
-    fleet_age_start(c);
+    fleet_launch(c, &sim);
     start(p);
     endure(p);
     recover(p);
@@ -545,8 +534,7 @@ bool fleet_run_partial(const struct fleet_params *params, const char *scene, str
                                     .shards = c->config.shards,
                                     .counts = *oracle_counts(c->oracle),
                                     .world = *sim_world_counts(c->world)};
-    sim_world_free(c->world);
-    oracle_free(c->oracle);
+    fleet_free(c->sim);
     free(p);
     return true;
 }

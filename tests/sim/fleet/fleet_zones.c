@@ -39,7 +39,7 @@ static unsigned first_nodes(const struct fleet *c)
 
 void fleet_zones_configure(struct fleet *c, struct sim_params *sim)
 {
-    struct fleet_config *f = &c->config;
+    struct fleet_settings *f = &c->config;
 
     fleet_set_racks(c, RACKS);
     sim_params_default(sim);
