@@ -2,7 +2,7 @@ add_library(cairn_test_member STATIC member.c)
 target_link_libraries(cairn_test_member PUBLIC cairn_flags cairn_group cairn_transport cairn_wal)
 
 foreach(test group table peer_check)
-    cairn_test(test_group_${test} SOURCES test_${test}.c LIBS cairn_test_member)
+    cairn_test(test_group_${test} SOURCES test_${test}.c LIBS cairn_test_member cairn_sim_env)
 endforeach()
 cairn_room(group_scene SOURCES scene.c LIBS cairn_test_member cairn_sim_env PkgConfig::CMOCKA)
 foreach(test scenarios copy feeding sleep snapshots)

@@ -1,25 +1,19 @@
-/* Three members on one real event loop, each with its own folder. */
+/* Three members on one event loop, each with its own folder. */
 #ifndef CAIRN_TESTS_GROUP_FLEET_H
 #define CAIRN_TESTS_GROUP_FLEET_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <cmocka.h>
 #include <unistd.h>
 
-#include "raft/env/env_uv.h"
 #include "tests/unit/raft/group/member.h"
+#include "tests/unit/raft/one_loop.h"
 
-#define LIMIT_MS 100000u
 #define NODES 3
 
 struct fleet {
+    struct one_loop loop;
     struct env *env;
     struct logger logger;
     char root[64];
@@ -30,11 +24,6 @@ struct fleet {
     uint64_t boot;
     uint64_t cache_bytes;
     bool no_timeouts; /* the election timeout is longer than any wait of a test */
-    struct timer limit;
-    struct timer poll;
-    struct env_hook hook;
-    bool (*holds)(void *data);
-    void *holds_data;
 };
 
 static inline void cluster_log(struct logger *logger, enum log_level level, const char *line, size_t length)
@@ -44,53 +33,14 @@ static inline void cluster_log(struct logger *logger, enum log_level level, cons
     }
 }
 
-static inline void cluster_expired(struct timer *timer)
-{
-    fprintf(stderr, "what was waited for did not come in %u ms\n", LIMIT_MS);
-    abort();
-}
-
-static inline void cluster_poll(struct timer *timer)
-{
-    struct fleet *c = container_of(timer, struct fleet, poll);
-    env_timer_start(c->env, &c->poll, 2);
-}
-
-static inline void cluster_turn(struct env_hook *hook)
-{
-    struct fleet *c = container_of(hook, struct fleet, hook);
-    if (c->holds != NULL && c->holds(c->holds_data)) {
-        c->holds = NULL;
-        env_loop_stop(c->env);
-    }
-}
-
 static inline void until(struct fleet *c, bool (*holds)(void *data), void *data)
 {
-    c->holds = holds;
-    c->holds_data = data;
-    env_timer_start(c->env, &c->limit, LIMIT_MS);
-    env_timer_start(c->env, &c->poll, 1);
-    env_uv_run(c->env);
-    env_timer_stop(c->env, &c->limit);
-    env_timer_stop(c->env, &c->poll);
-}
-
-struct span {
-    struct env *env;
-    uint64_t end_ms;
-};
-
-static inline bool span_over(void *data)
-{
-    struct span *s = data;
-    return env_now_ms(s->env) >= s->end_ms;
+    one_loop_until(&c->loop, holds, data);
 }
 
 static inline void run_for(struct fleet *c, uint64_t ms)
 {
-    struct span s = {.env = c->env, .end_ms = env_now_ms(c->env) + ms};
-    until(c, span_over, &s);
+    one_loop_run_for(&c->loop, ms);
 }
 
 static inline void node_up(struct fleet *c, uint32_t node)
@@ -276,30 +226,34 @@ static inline bool waiter_ended(void *data)
     return ((struct waiter *)data)->ended;
 }
 
-static inline void cluster_loop(struct fleet *c)
-{
-    assert_int_equal(env_uv_new(&(struct env_uv_params){.logger = &c->logger}, &c->env), 0);
-    timer_init(&c->limit, cluster_expired);
-    timer_init(&c->poll, cluster_poll);
-    c->hook.run = cluster_turn;
-    env_hook_add(c->env, &c->hook);
-}
-
-static inline int cluster_setup(void **state)
+static inline int members_open(void **state, bool is_real)
 {
     struct fleet *c = calloc(1, sizeof(*c));
     assert_non_null(c);
     c->logger = (struct logger){LOG_INFO, cluster_log, c};
     c->cache_bytes = 16u << 20;
-    cluster_loop(c);
-    snprintf(c->root, sizeof(c->root), "/tmp/cairn-group-XXXXXX");
-    assert_non_null(mkdtemp(c->root));
+    one_loop_open(&c->loop, &c->logger, is_real);
+    c->env = c->loop.env;
+    if (is_real) {
+        snprintf(c->root, sizeof(c->root), "/tmp/cairn-group-XXXXXX");
+        assert_non_null(mkdtemp(c->root));
+    }
     for (uint32_t i = 1; i <= NODES + 1; i++) {
         snprintf(c->dirs[i], sizeof(c->dirs[i]), "%s/n%u", c->root, i);
         assert_int_equal(env_dir_make(c->env, c->dirs[i]), 0);
     }
     *state = c;
     return 0;
+}
+
+static inline int cluster_setup(void **state)
+{
+    return members_open(state, false);
+}
+
+static inline int cluster_setup_real(void **state)
+{
+    return members_open(state, true);
 }
 
 static inline void unlink_name(void *data, const char *name)
@@ -316,16 +270,20 @@ static inline int cluster_teardown(void **state)
         if (c->up[i]) {
             node_down(c, i);
         }
-        assert_int_equal(env_dir_list(c->env, c->dirs[i], unlink_name, c->dirs[i]), 0);
-        rmdir(c->dirs[i]);
+        if (c->loop.world == NULL) {
+            assert_int_equal(env_dir_list(c->env, c->dirs[i], unlink_name, c->dirs[i]), 0);
+            rmdir(c->dirs[i]);
+        }
     }
-    rmdir(c->root);
-    env_hook_remove(&c->hook);
-    env_uv_free(c->env);
+    if (c->loop.world == NULL) {
+        rmdir(c->root);
+    }
+    one_loop_close(&c->loop);
     free(c);
     return 0;
 }
 
 #define cluster_test(function) cmocka_unit_test_setup_teardown(function, cluster_setup, cluster_teardown)
+#define cluster_real_test(function) {#function "_on_real_sockets", function, cluster_setup_real, cluster_teardown, NULL}
 
 #endif

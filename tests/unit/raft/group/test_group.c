@@ -1,4 +1,4 @@
-/* Groups over real logs, sockets and time. */
+/* Groups with their logs and transports. */
 #include "tests/unit/raft/group/fleet.h"
 
 static void three_up(struct fleet *c)
@@ -127,7 +127,6 @@ static void a_follower_refuses_and_names_the_leader(void **state)
     leader = wait_leader(c, 0);
     put(c, leader, 1, 8);
     wait_equal(c, 0);
-    /* on a busy machine, another node than 1 may lead */
     follower = &c->members[leader->member->node == 2 ? 3 : 2].groups[0];
     assert_int_equal(propose(follower, &proposal, 1, 8), ERR_NOT_LEADER);
     assert_int_equal(group_barrier(follower->g, &waiter.b), ERR_NOT_LEADER);
@@ -548,6 +547,7 @@ int main(void)
         cluster_test(a_founded_group_elects_its_preferred_replica_and_serves),
         cluster_test(many_proposals_of_a_turn_are_one_submit),
         cluster_test(more_than_fits_in_flight_waits_its_turn),
+        cluster_real_test(more_than_fits_in_flight_waits_its_turn),
         cluster_test(uncommitted_bytes_have_a_limit),
         cluster_test(a_follower_refuses_and_names_the_leader),
         cluster_test(when_the_leader_goes_another_serves_and_nothing_is_lost),

@@ -1,21 +1,14 @@
-/* Some nodes with one transport each, all on one real event loop. */
+/* Some nodes with one transport each, all on one event loop. */
 #ifndef CAIRN_TESTS_TRANSPORT_FIXTURE_H
 #define CAIRN_TESTS_TRANSPORT_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
-#include "raft/env/env_uv.h"
 #include "raft/transport/transport.h"
+#include "tests/unit/raft/one_loop.h"
 
-#define LIMIT_MS 100000u
 #define RECEIVED_MAX 8192
 
 struct received {
@@ -49,16 +42,12 @@ struct tnode {
 };
 
 struct fixture {
+    struct one_loop loop;
     struct env *env;
     struct logger logger;
     struct buf_pool *pool;
     unsigned warnings;
     char last_warning[1024];
-    struct timer limit;
-    struct timer poll;
-    struct env_hook hook;
-    bool (*holds)(void *data);
-    void *holds_data;
     struct tnode nodes[4];
 };
 
@@ -74,56 +63,14 @@ static inline void fixture_log(struct logger *logger, enum log_level level, cons
     }
 }
 
-static inline void fixture_expired(struct timer *timer)
-{
-    fprintf(stderr, "what was waited for did not come in %u ms\n", LIMIT_MS);
-    abort();
-}
-
-static inline void fixture_poll(struct timer *timer)
-{
-    struct fixture *f = container_of(timer, struct fixture, poll);
-    env_timer_start(f->env, &f->poll, 2);
-}
-
-static inline void fixture_turn(struct env_hook *hook)
-{
-    struct fixture *f = container_of(hook, struct fixture, hook);
-    if (f->holds != NULL && f->holds(f->holds_data)) {
-        f->holds = NULL;
-        env_loop_stop(f->env);
-    }
-}
-
-/* Runs the loop until @holds returns true. */
 static inline void until(struct fixture *f, bool (*holds)(void *data), void *data)
 {
-    f->holds = holds;
-    f->holds_data = data;
-    env_timer_start(f->env, &f->limit, LIMIT_MS);
-    env_timer_start(f->env, &f->poll, 1);
-    env_uv_run(f->env);
-    env_timer_stop(f->env, &f->limit);
-    env_timer_stop(f->env, &f->poll);
+    one_loop_until(&f->loop, holds, data);
 }
 
-
-struct span {
-    struct env *env;
-    uint64_t end_ms;
-};
-
-static inline bool span_over(void *data)
-{
-    struct span *s = data;
-    return env_now_ms(s->env) >= s->end_ms;
-}
-
-/* To show that something does not happen. */
 static inline void run_for(struct fixture *f, uint64_t ms)
 {
-    struct span s = {.env = f->env, .end_ms = env_now_ms(f->env) + ms};
-    until(f, span_over, &s);
+    one_loop_run_for(&f->loop, ms);
 }
 
 static inline void on_message(void *data, uint32_t node, uint64_t group, const uint8_t *header, size_t size,
@@ -210,7 +157,7 @@ static inline void transport_open_at(struct transport_params *params, const char
 }
 
 /* Node @i gets the id i + 1. @receive_max 0: a large limit. */
-static inline struct tnode *node_open(struct fixture *f, unsigned i, uint64_t receive_max)
+static inline struct tnode *tnode_open(struct fixture *f, unsigned i, uint64_t receive_max)
 {
     struct tnode *node = &f->nodes[i];
     struct transport_params params = {.env = f->env,
@@ -288,21 +235,27 @@ static inline void wait_up(struct tnode *from, struct tnode *to)
     until(from->f, is_up, pair);
 }
 
-static inline int fixture_setup(void **state)
+static inline int fixture_open(void **state, bool is_real)
 {
     struct fixture *f = calloc(1, sizeof(*f));
-    struct env_uv_params params = {.logger = &f->logger};
     assert_non_null(f);
     f->logger = (struct logger){LOG_INFO, fixture_log, f};
-    assert_int_equal(env_uv_new(&params, &f->env), 0);
+    one_loop_open(&f->loop, &f->logger, is_real);
+    f->env = f->loop.env;
     f->pool = buf_pool_new(64u << 20);
     assert_non_null(f->pool);
-    timer_init(&f->limit, fixture_expired);
-    timer_init(&f->poll, fixture_poll);
-    f->hook.run = fixture_turn;
-    env_hook_add(f->env, &f->hook);
     *state = f;
     return 0;
+}
+
+static inline int fixture_setup(void **state)
+{
+    return fixture_open(state, false);
+}
+
+static inline int fixture_setup_real(void **state)
+{
+    return fixture_open(state, true);
 }
 
 static inline int fixture_teardown(void **state)
@@ -313,8 +266,7 @@ static inline int fixture_teardown(void **state)
         node_drop_received(&f->nodes[i]);
         free(f->nodes[i].received);
     }
-    env_hook_remove(&f->hook);
-    env_uv_free(f->env);
+    one_loop_close(&f->loop);
     assert_int_equal(buf_pool_bytes_out(f->pool), 0); /* nothing leaks */
     buf_pool_free(f->pool);
     free(f);
@@ -341,5 +293,6 @@ static inline struct entry *test_entry(struct buf_pool *pool, uint64_t group, ui
 }
 
 #define fixture_test(function) cmocka_unit_test_setup_teardown(function, fixture_setup, fixture_teardown)
+#define fixture_real_test(function) {#function "_on_real_sockets", function, fixture_setup_real, fixture_teardown, NULL}
 
 #endif

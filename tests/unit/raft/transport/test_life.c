@@ -29,8 +29,8 @@ static bool is_up_again(void *data)
 
 static void pair_open(struct fixture *f, struct tnode *pair[2])
 {
-    pair[0] = node_open(f, 0, 0);
-    pair[1] = node_open(f, 1, 0);
+    pair[0] = tnode_open(f, 0, 0);
+    pair[1] = tnode_open(f, 1, 0);
     dial(pair[0], pair[1]);
     dial(pair[1], pair[0]);
     wait_up(pair[0], pair[1]);
@@ -88,7 +88,7 @@ static void a_higher_boot_counter_is_a_death(void **state)
     pair_open(f, pair);
     next->id = pair[1]->id;
     next->id.boot++;
-    node_open(f, 2, 0);
+    tnode_open(f, 2, 0);
     dial(pair[0], next);
     until(f, has_died, pair);
     until(f, is_up_again, pair);

@@ -152,7 +152,7 @@ static void is_shown_the_door(struct fixture *f, struct stranger *s)
 static void garbage_closes_with_one_line(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
 
     say(s, "GET / HTTP/1.1\r\nHost: localhost and some more\r\n\r\n", 49);
@@ -162,7 +162,7 @@ static void garbage_closes_with_one_line(void **state)
 static void absurd_lengths_close(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE];
 
@@ -174,7 +174,7 @@ static void absurd_lengths_close(void **state)
 static void anything_but_a_hello_first_closes(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE + 3];
 
@@ -186,7 +186,7 @@ static void anything_but_a_hello_first_closes(void **state)
 static void a_second_hello_closes(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE];
 
@@ -198,7 +198,7 @@ static void a_second_hello_closes(void **state)
 static void a_client_call_on_a_peer_link_closes(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE];
 
@@ -210,7 +210,7 @@ static void a_client_call_on_a_peer_link_closes(void **state)
 static void messages_that_cannot_be_read_close(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE + 16];
 
@@ -225,7 +225,7 @@ static void messages_that_cannot_be_read_close(void **state)
 static void a_frame_cut_off_is_forgotten(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE + 16];
     struct transport_stats stats;
@@ -242,7 +242,7 @@ static void a_frame_cut_off_is_forgotten(void **state)
 static void pings_are_answered(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *s = knock(f, a);
     uint8_t bytes[FRAME_HEADER_SIZE];
     struct frame_limits limits = {.message_max = 0, .payload_max = 0};
@@ -263,7 +263,7 @@ static void pings_are_answered(void **state)
 static void a_newer_link_of_a_peer_replaces_the_older(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *first = knock(f, a);
     struct stranger *second = knock(f, a);
     struct stranger *other_lane = knock(f, a);
@@ -282,7 +282,7 @@ static void a_newer_link_of_a_peer_replaces_the_older(void **state)
 static void silence_before_the_hello_has_a_limit(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     uint64_t begin = env_now_ms(f->env);
     struct stranger *s = knock(f, a);
 
@@ -295,7 +295,7 @@ static void silence_before_the_hello_has_a_limit(void **state)
 static void many_silent_strangers_keep_no_peer_out(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct stranger *silent[300]; /* more than may wait */
     struct stranger *peer;
 
@@ -336,7 +336,7 @@ static bool has_given_up(void *data)
 static void a_mute_peer_is_given_up_and_dialled_again(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct env_listener *listener = NULL;
     char errmsg[ERRMSG_SIZE];
 

@@ -1,4 +1,4 @@
-/* Transports that talk to each other over loopback. */
+/* Transports that talk to each other. */
 #include "raft/transport/internal.h"
 #include "tests/unit/raft/transport/fixture.h"
 
@@ -55,8 +55,8 @@ static void wait_down(struct tnode *from, struct tnode *to)
 
 static void pair_open(struct fixture *f, struct tnode **a, struct tnode **b)
 {
-    *a = node_open(f, 0, 0);
-    *b = node_open(f, 1, 0);
+    *a = tnode_open(f, 0, 0);
+    *b = tnode_open(f, 1, 0);
     dial(*a, *b);
     wait_up(*a, *b);
 }
@@ -92,7 +92,7 @@ static void messages_and_entries_arrive_in_order(void **state)
     assert_true(transport_peer_silent_ms(b->t, 9) == UINT64_MAX);
 }
 
-/* Each is a frame too, and a slow machine sends some during any test. */
+/* Each is a frame too. */
 static uint64_t pings_sent(const struct tnode *from, uint32_t to)
 {
     const struct peer *peer = peer_find(from->t, to);
@@ -140,7 +140,7 @@ static void cluster_messages_arrive(void **state)
 static void what_has_no_link_is_refused_at_once(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct entry *entry = test_entry(f->pool, 1, 1, 10);
 
     assert_int_equal(transport_send(a->t, 2, TRANSPORT_DATA, 1, (const uint8_t *)"x", 1, NULL, 0), ERR_CLOSED);
@@ -186,7 +186,7 @@ static void a_peer_moves(void **state)
     c = &f->nodes[2];
     c->id = b->id; /* node 2, started again at another address */
     c->id.boot++;
-    node_open(f, 2, 0);
+    tnode_open(f, 2, 0);
     assert_int_equal(transport_peer_set(a->t, 2, transport_address(c->t)), 0);
     wait_down(a, b);
     wait_up(a, c);
@@ -227,21 +227,21 @@ static void refusals(struct fixture *f, struct tnode *a, struct tnode *b, int er
 static void another_cluster_is_refused(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
     struct tnode *b;
 
     f->nodes[1].id = (struct transport_identity){.node = 2, .boot = 1};
     f->nodes[1].id.disk_id = test_uuid(2);
     f->nodes[1].id.cluster_id = test_uuid(0xDD);
-    b = node_open(f, 1, 0);
+    b = tnode_open(f, 1, 0);
     refusals(f, a, b, ERR_CLUSTER_MISMATCH);
 }
 
 static void another_node_than_meant_is_refused(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
-    struct tnode *b = node_open(f, 1, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
+    struct tnode *b = tnode_open(f, 1, 0);
 
     assert_int_equal(transport_peer_set(a->t, 3, transport_address(b->t)), 0);
     wait_refused(b, 1);
@@ -252,8 +252,8 @@ static void another_node_than_meant_is_refused(void **state)
 static void the_owner_decides_on_both_sides(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
-    struct tnode *b = node_open(f, 1, 0);
+    struct tnode *a = tnode_open(f, 0, 0);
+    struct tnode *b = tnode_open(f, 1, 0);
 
     b->admit_err = ERR_DISK_WIPED;
     refusals(f, a, b, ERR_DISK_WIPED);
@@ -275,7 +275,7 @@ static void a_lower_boot_counter_is_refused(void **state)
     c = &f->nodes[2];
     c->id = a->id; /* a copy of node 1's disk, with a start counter that is one lower */
     c->id.boot--;
-    node_open(f, 2, 0);
+    tnode_open(f, 2, 0);
     dial(c, b);
     wait_refused(b, 1);
     run_for(f, 20);
@@ -338,8 +338,8 @@ static bool is_held_back(void *data)
 static void urgent_messages_pass_while_entries_wait_for_memory(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
-    struct tnode *b = node_open(f, 1, 40u << 20); /* the sender's buffers come from the same pool */
+    struct tnode *a = tnode_open(f, 0, 0);
+    struct tnode *b = tnode_open(f, 1, 40u << 20); /* the sender's buffers come from the same pool */
     size_t held;
 
     dial(a, b);
@@ -370,8 +370,8 @@ static void urgent_messages_pass_while_entries_wait_for_memory(void **state)
 static void caches_that_keep_everything_do_not_stop_reading_for_good(void **state)
 {
     struct fixture *f = *state;
-    struct tnode *a = node_open(f, 0, 0);
-    struct tnode *b = node_open(f, 1, 1);
+    struct tnode *a = tnode_open(f, 0, 0);
+    struct tnode *b = tnode_open(f, 1, 1);
     struct buf *kept = buf_new(f->pool, 1000);
 
     dial(a, b);
@@ -397,29 +397,37 @@ static void closing_with_everything_under_way(void **state)
     node_close(b);
 }
 
+static void abandon_both(struct sim_node *machine, enum sim_end how, void *data)
+{
+    struct fixture *f = data;
+
+    for (unsigned i = 0; i < 2; i++) {
+        transport_abandon(f->nodes[i].t);
+        f->nodes[i].t = NULL;
+    }
+}
+
 static void abandoning_frees_everything(void **state)
 {
     struct fixture *f = *state;
     struct tnode *a, *b;
     struct entry *entry = test_entry(f->pool, 1, 1, 5000);
 
+    sim_node_kill(f->loop.machine, SIM_END_KILL);
+    sim_node_start(f->loop.machine, &(struct sim_program){one_loop_idle, abandon_both, f});
+    f->env = f->loop.env = sim_node_env(f->loop.machine);
     pair_open(f, &a, &b);
     assert_int_equal(transport_send(a->t, 2, TRANSPORT_DATA, 1, (const uint8_t *)"x", 1, &entry, 1), 0);
     entry_release(entry);
-    /* The loop is gone first, as after a crash. */
-    env_hook_remove(&f->hook);
-    env_uv_free(f->env);
-    transport_abandon(a->t);
-    transport_abandon(b->t);
-    a->t = b->t = NULL;
-    assert_int_equal(env_uv_new(&(struct env_uv_params){.logger = &f->logger}, &f->env), 0);
-    env_hook_add(f->env, &f->hook);
+    sim_node_kill(f->loop.machine, SIM_END_KILL);
+    assert_int_equal(buf_pool_bytes_out(f->pool), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         fixture_test(messages_and_entries_arrive_in_order),
+        fixture_real_test(messages_and_entries_arrive_in_order),
         fixture_test(five_thousand_messages_of_a_turn_are_one_frame),
         fixture_test(cluster_messages_arrive),
         fixture_test(what_has_no_link_is_refused_at_once),
