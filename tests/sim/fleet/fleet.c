@@ -1,5 +1,4 @@
-#include "tests/sim/fleet/fleet.h"
-
+/* The random run: the seed draws the cluster, its clients and its faults. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,12 +11,12 @@
 #include "raft/wal/wal_internal.h"
 #include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/fleet/fleet_backup.h"
-#include "tests/sim/fleet/fleet_erase.h"
-#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/fleet/fleet_renewals.h"
 #include "tests/sim/fleet/fleet_zones.h"
 #include "tests/sim/oracle/oracle_tier.h"
 
+#define TIER_SEEDS 8 /* one in so many ordinary seeds is tiered without --tier */
 #define SLOW_SYNC_MAX_NS (500 * SIM_MS)
 #define CUT_NS (10 * SIM_MS) /* how long a power cut may take, so that it hits each node in the middle of a write */
 #define START_NS SIM_S       /* a node that has run for this long has started */
@@ -208,12 +207,20 @@ static bool run_until(struct fleet *c, bool (*holds)(struct fleet *c), uint64_t 
     return true;
 }
 
+/* A kind without such a hook has nothing to wait for. */
+static bool client_is(const struct fleet_machine *m, unsigned k, bool fresh)
+{
+    bool (*holds)(const void *client) = fresh ? m->kinds[k]->fresh : m->kinds[k]->idle;
+
+    return m->clients[k] != NULL && (holds == NULL || holds(m->clients[k]));
+}
+
 static bool all_clients(struct fleet *c, bool fresh)
 {
     for (unsigned i = 0; i < c->n_machines; i++) {
         struct fleet_machine *m = &c->machines[i];
         for (unsigned k = 0; k < m->n; k++) {
-            if (m->clients[k] == NULL || !(fresh ? m->kinds[k]->fresh(m->clients[k]) : m->kinds[k]->idle(m->clients[k]))) {
+            if (!client_is(m, k, fresh)) {
                 return false;
             }
         }
@@ -235,7 +242,7 @@ static bool is_fresh(struct fleet *c)
             return false;
         }
     }
-    return sim_swarm_healed(c->swarm) && all_clients(c, true);
+    return (c->swarm == NULL || sim_swarm_healed(c->swarm)) && all_clients(c, true);
 }
 
 static bool is_idle(struct fleet *c)
@@ -287,8 +294,11 @@ static void describe_clients(struct fleet *c)
         for (unsigned k = 0; k < m->n; k++) {
             if (m->clients[k] == NULL) {
                 printf("waiting: %s on %s is down\n", m->kinds[k]->name, sim_node_host(m->machine));
-            } else if (!m->kinds[k]->fresh(m->clients[k]) || !m->kinds[k]->idle(m->clients[k])) {
-                m->kinds[k]->describe(m->clients[k], text, sizeof text);
+            } else if (!client_is(m, k, true) || !client_is(m, k, false)) {
+                text[0] = '\0';
+                if (m->kinds[k]->describe != NULL) {
+                    m->kinds[k]->describe(m->clients[k], text, sizeof text);
+                }
                 printf("waiting: %s on %s: %s\n", m->kinds[k]->name, sim_node_host(m->machine), text);
             }
         }
@@ -348,10 +358,6 @@ static void make_machines(struct fleet *c)
         m->kinds[m->n++] = &client_real_keeper;
         c->workload.keys_in_transactions = c->params->seed % 7 == 0;
     }
-    if (c->workload.moves) {
-        m = fleet_machine_add(c, "m0");
-        m->kinds[m->n++] = &client_mover;
-    }
 }
 
 static void make_light_machines(struct fleet *c)
@@ -361,10 +367,6 @@ static void make_light_machines(struct fleet *c)
     m->kinds[m->n++] = &client_admin;
     m->kinds[m->n++] = &client_producer_idempotent;
     m->kinds[m->n++] = c->params->seed % 3 == 0 ? &client_expiring : &client_real_keeper;
-    if (c->workload.moves) {
-        m = fleet_machine_add(c, "m0");
-        m->kinds[m->n++] = &client_mover;
-    }
     c->workload.keys_in_transactions = c->params->seed % 11 == 0;
     c->workload.partitions = 1;
     c->workload.batch_gap_ms = LIGHT_BATCH_GAP_MS;
@@ -436,7 +438,7 @@ static void safety(struct fleet *c)
     sim_world_run_until(c->world, heal_at + SIM_MS);
 }
 
-static void wait_fresh(struct fleet *c)
+void fleet_wait_fresh(struct fleet *c)
 {
     if (!run_until(c, is_fresh, FRESH_LIMIT_NS)) {
         describe_clients(c);
@@ -455,7 +457,7 @@ static uint64_t converge_limit_ns(const struct fleet *c)
     return settled_ns > now_ns + limit_ns ? settled_ns - now_ns : limit_ns;
 }
 
-static void come_to_rest(struct fleet *c)
+void fleet_come_to_rest(struct fleet *c)
 {
     char why[200];
     struct node *nodes[ORACLE_NODES_MAX];
@@ -486,17 +488,14 @@ static void quiet_day(struct fleet *c)
     sim_world_run_for(c->world, 2 * SIM_S);
     c->workload.healed_ns = sim_world_now(c->world);
     c->workload.stop = false;
-    wait_fresh(c);
-    come_to_rest(c);
+    fleet_wait_fresh(c);
+    fleet_come_to_rest(c);
 }
 
 static void liveness(struct fleet *c)
 {
     uint64_t end = c->params->seconds * SIM_S;
 
-    wait_fresh(c);
-    oracle_trace(c->oracle, "cluster: every partition has acknowledged something new");
-    fleet_renewals_wait(c);
     if (sim_world_now(c->world) < end) {
         sim_world_run_until(c->world, end);
     }
@@ -504,7 +503,7 @@ static void liveness(struct fleet *c)
         describe_clients(c);
         oracle_violation(c->oracle, "no progress: fewer than %d batches acknowledged", ACKS_LEAST);
     }
-    come_to_rest(c);
+    fleet_come_to_rest(c);
     if (c->config.quiet_day && c->config.liar == 0 &&
         !c->config.wipe) { /* after its disk has lied, a node may not be able to start */
         quiet_day(c);
@@ -523,10 +522,8 @@ static bool is_verified(struct fleet *c)
 static void verify(struct fleet *c, const char *host)
 {
     struct fleet_machine *m = fleet_machine_add(c, host);
-    struct node *nodes[ORACLE_NODES_MAX];
     uint32_t *buffer_bytes = &sim_world_knobs(c->world)->net.buffer_bytes;
     uint32_t usual = *buffer_bytes;
-    unsigned i = 0;
 
     m->kinds[m->n++] = &client_verifier;
     *buffer_bytes = VERIFY_BUFFER_BYTES;
@@ -538,6 +535,14 @@ static void verify(struct fleet *c, const char *host)
     *buffer_bytes = usual;
     client_verifier_conclude(m->clients[0]);
     oracle_real_final(c->oracle);
+    fleet_check_final(c);
+}
+
+void fleet_check_final(struct fleet *c)
+{
+    struct node *nodes[ORACLE_NODES_MAX];
+    unsigned i = 0;
+
     sim_world_run_for(c->world, CHECKED_NS);
     while (is_lost(&c->nodes[i])) {
         i++;
@@ -597,9 +602,7 @@ static void heal_rot(struct fleet *c, const struct fleet_node *rotten, uint64_t 
     for (unsigned i = 0; i < c->n; i++) {
         sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
     }
-    for (unsigned i = 0; i < c->n; i++) {
-        fleet_node_start(&c->nodes[i]);
-    }
+    fleet_start_nodes(c);
     sim_world_run_for(c->world, SIM_S);
     wait_replaced(c);
     verify(c, "v1");
@@ -706,55 +709,54 @@ static void last_faults(struct fleet *c)
     }
 }
 
-void fleet_run(const struct fleet_params *params, struct fleet_result *result)
+static void draw(struct fleet *c, struct sim_params *sim)
 {
-    struct fleet *c = calloc(1, sizeof *c);
-    struct sim_params sim;
+    struct fleet_params *params = c->params;
+    bool is_drawn = params->faults == NULL && !params->zones && !params->backup;
 
-    assert(c != NULL);
-    c->params = params;
+    params->tier = params->tier || (is_drawn && params->seed % TIER_SEEDS == TIER_SEEDS - 1);
+    params->old = params->old || (is_drawn && fleet_age_is_drawn(params->seed));
     sim_rng_init(&c->rng, params->seed ^ 0xc1c5);
     fleet_draw_config(c);
-    sim_params_default(&sim);
-    (params->zones ? fleet_zones_configure : fleet_draw_world)(c, &sim);
-    fleet_launch(c, &sim);
+    (params->zones ? fleet_zones_configure : fleet_draw_world)(c, sim);
     if (!params->zones) {
         fleet_draw_moves(c);
     }
-    (params->light ? make_light_machines : make_machines)(c);
-    fleet_renewals_start(c);
+    params->moves = c->workload.moves;
+}
+
+/* The machines start during the faults. */
+static void add_clients(struct fleet *c)
+{
+    (c->params->light ? make_light_machines : make_machines)(c);
     if (c->workload.members) {
         fleet_members_start(c);
     }
-    fleet_backup_start(c, false);
-    fleet_erase_start(c);
-    (params->zones ? fleet_zones_run : safety)(c);
+}
+
+static void strike(struct fleet *c)
+{
+    (c->params->zones ? fleet_zones_run : safety)(c);
+}
+
+static void await_progress(struct fleet *c)
+{
     if (c->workload.members) {
         fleet_members_settle(c);
     }
-    liveness(c);
-    fleet_erase_end(c);
-    fleet_backup_end(c);
+    fleet_wait_fresh(c);
+    oracle_trace(c->oracle, "cluster: every partition has acknowledged something new");
+}
+
+static void conclude(struct fleet *c)
+{
     verify(c, "v0");
-    if (!params->zones) {
+    if (!c->params->zones) {
         last_faults(c);
     }
-    c->over = true;
-    for (unsigned i = 0; i < c->n; i++) {
-        sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
-    }
-    fleet_check_sends(c);
-    fleet_backup_free(c);
-    fleet_erase_free(c);
-    result->hash = sim_world_hash(c->world);
-    result->events = sim_world_events(c->world);
-    result->virtual_ns = sim_world_now(c->world);
-    result->nodes = c->n;
-    result->shards = c->config.shards;
-    result->counts = *oracle_counts(c->oracle);
-    result->faults = *sim_swarm_counts(c->swarm);
-    result->world = *sim_world_counts(c->world);
-    fleet_free(c->sim);
-    sim_swarm_free(c->swarm);
-    free(c);
 }
+
+const struct fleet_cluster cluster_random = {
+    draw,
+    {.start = add_clients, .strike = strike, .heal = await_progress, .stop = liveness, .verify = conclude,
+     .free = fleet_check_sends}};

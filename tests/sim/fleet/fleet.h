@@ -3,6 +3,8 @@
 #ifndef CAIRN_SIM_FLEET_H
 #define CAIRN_SIM_FLEET_H
 
+#include <stdio.h>
+
 #include "tests/sim/workload/client.h"
 #include "tests/sim/world/swarm.h"
 
@@ -41,16 +43,15 @@ struct fleet_params {
                            the seed */
     bool trace;
     bool light; /* the same faults, but only the clients for storage and moves, and a short end: for large campaigns */
-    bool libcairn; /* with --queues: the members of the share group use libcairn */
-    bool grow;    /* nodes get more disks and shards, at the end together with a lost log */
     bool members; /* five nodes come, go and are healed; otherwise drawn from the seed */
-    bool moves; /* partitions move; otherwise drawn from the seed */
-    bool renewals; /* replicas move to other shards of their nodes */
     bool zones; /* @nodes in three racks, with the events of fleet_zones.c in place of drawn faults */
-    bool backup; /* fleet_backup.h */
-    bool erase;  /* fleet_erase.h */
-    bool old;    /* fleet_age.h */
-    bool tier;   /* fleet_tier.h */
+    bool mixed; /* the features share one cluster and its topics (fleet_topics.c) */
+#define FEATURE(name, role, help) bool name;
+#include "tests/sim/fleet/features.def"
+    const char *clients; /* of the bank: "old" or "new"; NULL: drawn */
+    const char *scene;   /* of the partial failure; NULL or "any": drawn */
+    bool libcairn;       /* the members of the share group use libcairn */
+    bool outage;         /* the queues have no faults, but all attempts fail for an hour */
 };
 
 struct fleet_result {
@@ -64,21 +65,15 @@ struct fleet_result {
     struct sim_world_counts world;
 };
 
+/* False: features.def has no such row, or it is excluded. */
+bool fleet_feature_add(struct fleet_params *params, const char *name);
+/* After the last one. Decides whether the run is a mix. @draws: the seed adds features, up to a total of two to four. */
+void fleet_features_choose(struct fleet_params *params, bool draws);
+void fleet_features_print(const struct fleet_params *params);
+void fleet_features_help(FILE *out);
+void fleet_pairs_print(void); /* each with the first seed whose mix has it, or with the reason why none can */
+
 /* Runs to the end. If a rule is violated, prints it and ends the program with status 1. */
-void fleet_run(const struct fleet_params *params, struct fleet_result *result);
-/* The same for a short run with a topic that has once.by (fleet_once.c). */
-void fleet_run_once(const struct fleet_params *params, struct fleet_result *result);
-void fleet_run_schedule(const struct fleet_params *params, struct fleet_result *result);
-/* The same with nodes whose logs fill up (fleet_full.c). */
-void fleet_run_full(const struct fleet_params *params, struct fleet_result *result);
-/* The same with a streams group only (fleet_streams.c). */
-void fleet_run_streams(const struct fleet_params *params, struct fleet_result *result);
-/* The same for a short run with transactions only (fleet_bank.c). @old: by clients that keep their epoch. */
-void fleet_run_bank(const struct fleet_params *params, bool old, struct fleet_result *result);
-/* The same with queues only. @outage: no faults, but all attempts fail for an hour. */
-void fleet_run_queues(const struct fleet_params *params, bool outage, struct fleet_result *result);
-/* The same with one lasting fault that leaves its node running, or with a control (fleet_partial.h). False: there is no
- * such @scene. "any" draws one. */
-bool fleet_run_partial(const struct fleet_params *params, const char *scene, struct fleet_result *result);
+void fleet_run(struct fleet_params *params, struct fleet_result *result);
 
 #endif

@@ -8,6 +8,7 @@
 #include "node/fsm/partition/partition_fsm.h"
 #include "raft/group/import.h"
 #include "raft/group/internal.h"
+#include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #define OLD_SEEDS 8 /* one in so many */
@@ -41,13 +42,9 @@ bool fleet_age_is_drawn(uint64_t seed)
     return sim_rng_below(&rng, OLD_SEEDS) == 0;
 }
 
-void fleet_age_start(struct fleet *c)
+static void make_old(struct fleet *c)
 {
     struct sim_rng rng = stream(c->params->seed, 1);
-
-    if (!c->params->old) {
-        return;
-    }
     uint64_t left_ms = sim_rng_range(&rng, 2000, c->params->seconds * UINT64_C(600)); /* while faults strike */
 
     old_fleet = c;
@@ -58,6 +55,8 @@ void fleet_age_start(struct fleet *c)
     oracle_trace(c->oracle, "cluster: offsets begin at %" PRId64 ", and uptimes pass 2^32 ms after %" PRIu64 " ms",
                  c->oracle->first_offset, left_ms);
 }
+
+const struct fleet_feature feature_old = {.configure = make_old};
 
 void fleet_age_end(void)
 {

@@ -10,6 +10,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
 #include "tests/sim/fleet/fleet_age.h"
+#include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_segments.h"
 #include "tests/sim/oracle/oracle_tier.h"
@@ -257,9 +258,12 @@ static void await_uploads(struct fleet_backup *b)
     }
 }
 
-void fleet_backup_start(struct fleet *c, bool dense)
+/* Both features share the bucket, so each of these three does its work once. */
+static void start(struct fleet *c)
 {
-    if (!c->params->backup && !c->params->tier) {
+    bool dense = c->config.is_short && !c->params->erase;
+
+    if (c->backup != NULL) {
         return;
     }
     struct fleet_backup *b = calloc(1, sizeof *b);
@@ -283,11 +287,12 @@ void fleet_backup_start(struct fleet *c, bool dense)
     }
 }
 
-void fleet_backup_end(struct fleet *c)
+/* A complete point must follow, and uploads must catch up. Then backups are switched off, and the objects stay. */
+static void verify(struct fleet *c)
 {
     struct fleet_backup *b = c->backup;
 
-    if (b == NULL) {
+    if (b->over) {
         return;
     }
     b->healed = true;
@@ -303,7 +308,7 @@ void fleet_backup_end(struct fleet *c)
     b->over = true;
 }
 
-void fleet_backup_free(struct fleet *c)
+static void restore_and_free(struct fleet *c)
 {
     if (c->backup != NULL) {
         if (c->params->tier) {
@@ -316,3 +321,12 @@ void fleet_backup_free(struct fleet *c)
         c->backup = NULL;
     }
 }
+
+static bool is_tiered(const struct fleet *c, const struct metadata_partition *p)
+{
+    return p->topic->rules.tier.enabled;
+}
+
+const struct fleet_feature feature_backup = {.start = start, .verify = verify, .free = restore_and_free};
+const struct fleet_feature feature_tier = {
+    .start = start, .verify = verify, .free = restore_and_free, .acts_on = is_tiered};

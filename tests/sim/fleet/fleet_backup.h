@@ -34,12 +34,4 @@ struct fleet_backup {
     } proposers[ORACLE_NODES_MAX];
 };
 
-/* All three do nothing without --backup or --tier. Only --backup restores. */
-/* After fleet_launch(). @dense: for short runs, a point every few milliseconds. */
-void fleet_backup_start(struct fleet *c, bool dense);
-/* The cluster has healed: a complete point must follow, and uploads must catch up. Then backups are switched off, and
- * the objects stay. */
-void fleet_backup_end(struct fleet *c);
-void fleet_backup_free(struct fleet *c); /* when all nodes are down; first restores some points (drill.h) */
-
 #endif

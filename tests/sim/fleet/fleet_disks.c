@@ -19,9 +19,11 @@ static bool has_log_dirs(const struct fleet_node *n)
 void fleet_disks_add(struct fleet_node *n)
 {
     struct fleet_disks *d = &n->disks;
+    uint32_t shards = (uint32_t)fleet_draw(n->cluster, 1, 2);
 
-    d->added += (uint32_t)fleet_draw(n->cluster, 1, 2);
-    d->added_dirs += (uint32_t)fleet_draw(n->cluster, 0, 1);
+    d->added += shards;
+    d->added_dirs += (uint32_t)fleet_draw(n->cluster, 0, !n->cluster->config.one_directory);
+    n->log_max_bytes += n->log_max_bytes != 0 ? shards * n->cluster->config.log_reserve_bytes : 0;
     d->growing = true;
     oracle_trace(n->cluster->oracle, "operator: n%u has %u more shards and %u more disks than at first", n->i + 1,
                  d->added, d->added_dirs);
@@ -64,6 +66,7 @@ void fleet_disks_prepare(struct fleet_node *n, struct cluster_params *params)
 
     if (c->config.grows && d->may_grow && !c->over && d->added < ADDED_MAX && fleet_draw(c, 0, 1) == 0) {
         fleet_disks_add(n);
+        params->log_max_bytes = n->log_max_bytes != 0 ? n->log_max_bytes : params->log_max_bytes;
     }
     d->may_grow = false; /* this start may find an empty disk */
     params->shards += d->added;

@@ -8,12 +8,15 @@
 #include "node/cluster/cluster.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/erase/erase.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/native/queue.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "tests/sim/fleet/fleet_backup.h"
+#include "tests/sim/fleet/fleet_features.h"
+#include "tests/sim/fleet/fleet_topics.h"
 #include "tests/sim/oracle/oracle_erasure.h"
 
 #define TICK_MS 20
@@ -72,21 +75,6 @@ struct fleet_erase {
     unsigned coordinators[2];
     struct record_batch_stamp producer; /* producer_id -1: it needs a new epoch, which aborts its transaction */
 };
-
-/* That of a running node which has applied all that is committed. NULL: there is none. */
-static const struct metadata_fsm *metadata_of(const struct fleet *c)
-{
-    const struct metadata_fsm *newest = NULL;
-
-    for (unsigned i = 0; i < c->n; i++) {
-        const struct metadata_fsm *m =
-            c->nodes[i].node == NULL ? NULL : cluster_metadata(node_cluster(c->nodes[i].node));
-        if (m != NULL && metadata_fsm_index(m) >= oracle_committed(c->oracle, METADATA_GROUP)) {
-            newest = m;
-        }
-    }
-    return newest;
-}
 
 /* A topic with one partition, and what its leader knows. */
 struct target {
@@ -480,7 +468,7 @@ static void search_if_complete(struct fleet_erase *e, const struct metadata_fsm 
 static void tick(void *data)
 {
     struct fleet_erase *e = data;
-    const struct metadata_fsm *m = metadata_of(e->fleet);
+    const struct metadata_fsm *m = fleet_metadata(e->fleet);
     enum topic topic = (enum topic)client_random(e->net, TOPICS);
     bool writes = e->phase == WRITING || (e->phase == WITH_OTHERS && !e->fleet->workload.stop);
     struct lane *lanes = e->lanes;
@@ -544,11 +532,8 @@ bool fleet_erase_is_held(const struct fleet *c)
     return c->erase != NULL && c->erase->searched[0] < c->erase->wanted_after;
 }
 
-void fleet_erase_start(struct fleet *c)
+static void start(struct fleet *c)
 {
-    if (!c->params->erase) {
-        return;
-    }
     struct fleet_erase *e = calloc(1, sizeof *e);
     assert(e != NULL);
     *e = (struct fleet_erase){
@@ -567,7 +552,7 @@ void fleet_erase_start(struct fleet *c)
  */
 static bool can_complete(const struct fleet *c)
 {
-    const struct metadata_fsm *m = metadata_of(c);
+    const struct metadata_fsm *m = fleet_metadata(c);
 
     for (unsigned i = 0; i < c->n; i++) {
         if (!c->nodes[i].removed && (c->nodes[i].wiped || c->nodes[i].refused || c->nodes[i].dead)) {
@@ -618,13 +603,11 @@ static void check_unwanted_replicas_hold(struct env *env, void *data)
     }
 }
 
-void fleet_erase_end(struct fleet *c)
+/* Two more rounds must complete. */
+static void verify(struct fleet *c)
 {
     struct fleet_erase *e = c->erase;
 
-    if (e == NULL) {
-        return;
-    }
     if (c->backup != NULL) {
         c->backup->healed = true;
         c->backup->fault_ns = 0;
@@ -646,11 +629,20 @@ void fleet_erase_end(struct fleet *c)
     }
 }
 
-void fleet_erase_free(struct fleet *c)
+static void close_erase(struct fleet *c)
 {
-    if (c->erase != NULL) {
-        oracle_erasure_close(c->oracle);
-        free(c->erase);
-        c->erase = NULL;
-    }
+    oracle_erasure_close(c->oracle);
+    free(c->erase);
+    c->erase = NULL;
 }
+
+static bool has_keys_to_erase(const struct fleet *c, const struct metadata_partition *part)
+{
+    unsigned leader = fleet_leader_of(c, part->group);
+    const struct partition *p = leader == 0 ? NULL : fleet_partition_on(c, leader - 1, part->group);
+
+    return p != NULL && partition_fsm_erasure(p->fsm)->n_requests > 0;
+}
+
+const struct fleet_feature feature_erase = {
+    .start = start, .verify = verify, .free = close_erase, .acts_on = has_keys_to_erase};

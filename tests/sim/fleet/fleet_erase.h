@@ -5,11 +5,6 @@
 
 #include "tests/sim/fleet/fleet_internal.h"
 
-/* All three do nothing without --erase. */
-void fleet_erase_start(struct fleet *c);
-void fleet_erase_end(struct fleet *c); /* the cluster has healed: two more rounds must complete */
-void fleet_erase_free(struct fleet *c);
-
 bool fleet_erase_is_held(const struct fleet *c); /* the last round could not complete, so keys stay pending */
 /* Whether --tier must leave this topic alone for now, so that keys can be erased from it first. */
 bool fleet_erase_keeps_local(const struct fleet *c, const char *topic);

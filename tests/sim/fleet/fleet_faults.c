@@ -219,7 +219,7 @@ static uint64_t losses(const struct fleet *c)
            world->net_timeouts + c->io_faults;
 }
 
-void fleet_check_sends(const struct fleet *c)
+void fleet_check_sends(struct fleet *c)
 {
     const struct oracle_counts *counts = oracle_counts(c->oracle);
 

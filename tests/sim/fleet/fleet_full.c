@@ -19,7 +19,7 @@
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/world/bucket.h"
 
-#define TOPIC "full"
+#define TOPIC FLEET_FULL_TOPIC
 #define PARTITIONS_MAX 3
 #define FILE_BYTES (128 << 10)
 #define RESERVE_BYTES (1 << 20)
@@ -30,6 +30,8 @@
 #define BATCH_RECORDS 4
 #define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
 #define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
+#define STEADY_STEPS 10        /* in which a mix writes the size of that room once more */
+#define RETENTION_CHECK_NS (600 * SIM_MS)
 #define TICK_MS 10
 #define REQUEST_MS 1000
 #define LIMIT_NS (40 * SIM_S)
@@ -60,7 +62,6 @@ struct lane {
 };
 
 struct full {
-    struct fleet_params params;
     struct fleet *fleet;
     enum kind kind;
     enum scene scene;
@@ -72,6 +73,7 @@ struct full {
     int64_t lane_bytes;  /* the client writes until each partition has so much */
     char setting[2][32]; /* the config that the client is to set next, and its value; empty: none */
     /* the client */
+    struct sim_node *machine;
     struct env *env;
     struct client_net *net;
     struct client_tick tick;
@@ -97,25 +99,16 @@ static const struct metadata_topic *topic_of(const struct full *f)
 static struct partition *partition_on(const struct full *f, unsigned i, unsigned number)
 {
     const struct metadata_topic *t = topic_of(f);
-    struct node *node = f->fleet->nodes[i].node;
 
-    if (t == NULL || node == NULL) {
-        return NULL;
-    }
-    uint64_t group = t->partitions[number].group;
-    return partition_find(shards_of_group(cluster_shards(node_cluster(node)), group), group);
+    return t == NULL ? NULL : fleet_partition_on(f->fleet, i, t->partitions[number].group);
 }
 
 /* From 1; 0: none. */
 static unsigned leader_of(const struct full *f, unsigned number)
 {
-    for (unsigned i = 0; i < f->fleet->n; i++) {
-        const struct partition *p = partition_on(f, i, number);
-        if (p != NULL && p->replica.ready) {
-            return i + 1;
-        }
-    }
-    return 0;
+    const struct metadata_topic *t = topic_of(f);
+
+    return t == NULL ? 0 : fleet_leader_of(f->fleet, t->partitions[number].group);
 }
 
 /* ---- the client -------------------------------------------------------------------------------------------------- */
@@ -153,18 +146,9 @@ static void on_altered(void *data, int status, const struct frame *frame)
 
 static void alter(struct full *f)
 {
-    Cairn__Native__AlterTopicRequest topic = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
-    Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
-    unsigned node = client_any_node(f->net);
+    const char *const settings[1][2] = {{f->setting[0], f->setting[1]}};
 
-    config.key = f->setting[0];
-    config.value = f->setting[1];
-    topic.name = (char[]){TOPIC};
-    topic.configs = &(Cairn__Native__KeyValue *){&config};
-    topic.n_configs = 1;
-    topic.timeout_ms = REQUEST_MS;
-    f->asking = node != 0 && client_request(f->net, node, CALL_ALTER_TOPIC, &topic.base, NULL, 0, 2 * REQUEST_MS,
-                                            on_altered, f) == 0;
+    f->asking = client_alter_topic(f->net, TOPIC, settings, 1, on_altered, f) == 0;
 }
 
 static void on_produced(void *data, int status, const struct frame *frame)
@@ -321,9 +305,14 @@ static struct shard *shard_on(const struct full *f, unsigned i, unsigned shard)
     return shards_at(cluster_shards(node_cluster(f->fleet->nodes[i].node)), shard);
 }
 
+static unsigned shards_on(const struct full *f, unsigned i)
+{
+    return f->fleet->nodes[i].node == NULL ? 0 : shards_count(cluster_shards(node_cluster(f->fleet->nodes[i].node)));
+}
+
 static bool accepts_records(const struct full *f, unsigned i)
 {
-    for (unsigned shard = 0; shard < f->fleet->config.shards; shard++) {
+    for (unsigned shard = 0; shard < shards_on(f, i); shard++) {
         if (wal_accepts(shard_wal(shard_on(f, i, shard))) != 0) {
             return false;
         }
@@ -354,7 +343,7 @@ static bool is_written(const struct full *f)
 
 static bool small_node_refuses(const struct full *f)
 {
-    for (unsigned shard = 0; f->fleet->nodes[f->small].node != NULL && shard < f->fleet->config.shards; shard++) {
+    for (unsigned shard = 0; shard < shards_on(f, f->small); shard++) {
         struct group_host_stats stats;
         group_host_stats(shard_host(shard_on(f, f->small, shard)), &stats);
         if (stats.entries_refused > 0) {
@@ -372,7 +361,7 @@ static void check_copy_room(const struct full *f)
     wal_space(shard_wal(shard_on(f, f->small, 0)), &space);
     for (unsigned i = 0; i < f->partitions; i++) {
         uint64_t bytes = (uint64_t)batch_index_bytes(&partition_on(f, f->small, i)->index);
-        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + f->fleet->config.shards * RESERVE_BYTES) {
+        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + shards_on(f, f->small) * RESERVE_BYTES) {
             oracle_violation(f->fleet->oracle, "full: a follower has no room to compact partition %u", i);
         }
     }
@@ -520,7 +509,7 @@ static void write_until(struct full *f, int64_t lane_bytes)
 static void fill_while_away(struct full *f)
 {
     struct fleet *c = f->fleet;
-    int64_t bytes = (int64_t)ROOM_BYTES / 100 * 150 + (int64_t)(c->config.shards - 1) * RESERVE_BYTES;
+    int64_t bytes = (int64_t)ROOM_BYTES / 100 * 150 + (int64_t)(shards_on(f, f->small) - 1) * RESERVE_BYTES;
 
     /* A node that has no snapshot takes none until it has learnt the cluster's version again. */
     write_until(f, (int64_t)2 * SNAPSHOT_BYTES);
@@ -582,7 +571,7 @@ static void free_space(struct full *f)
                                             [TIERED] = "local.retention.bytes",
                                             [ONCE] = "once.window.ms",
                                             [QUEUE] = "retention.bytes"};
-    uint64_t percent = fleet_draw(f->fleet, f->scene == LAGS ? 55 : 25, 60);
+    uint64_t percent = fleet_draw(f->fleet, f->scene == LAGS || f->fleet->params->mixed ? 55 : 25, 60);
 
     set(f, keys[f->kind], f->kind == COMPACTED || f->kind == ONCE ? 1000 : ROOM_BYTES / 100 * percent / f->partitions);
     if (f->kind == TIERED) {
@@ -603,22 +592,24 @@ static void set_limits(struct full *f, unsigned n_small)
         if (f->by_disk) {
             sim_node_set_disk_size(n->machine, bytes + RESERVE_BYTES + (uint64_t)c->config.shards * READY_BYTES);
         } else {
-            n->log_max_bytes = bytes + (uint64_t)c->config.shards * RESERVE_BYTES;
+            n->log_max_bytes = bytes + (uint64_t)(c->config.shards + n->disks.added) * RESERVE_BYTES;
         }
     }
 }
 
-static void run(struct bank *b, struct full *f)
+static void start(struct fleet *c)
 {
-    struct fleet *c = &b->fleet;
-    struct sim_node *client = sim_node_new(c->world, "c0");
+    struct full *f = c->full;
 
-    oracle_trace(c->oracle, "full: kind %d, scene %d, %u partitions, %u shards, n%u is small%s", f->kind, f->scene,
-                 f->partitions, c->config.shards, f->small + 1, f->by_disk ? " by its disk" : "");
-    set_limits(f, f->by_disk || f->scene == SHRINKS ? 0 : f->n_small);
-    bank_form(b);
     set_limits(f, f->by_disk || f->scene == SHRINKS ? f->n_small : 0);
-    sim_node_start(client, &(struct sim_program){client_starts, client_ended, f});
+    sim_node_start(f->machine, &(struct sim_program){client_starts, client_ended, f});
+}
+
+static void strike(struct fleet *c)
+{
+    struct full *f = c->full;
+
+    fleet_end_faults(c);
     fill(f);
     if (f->scene == SHRINKS) {
         set_limits(f, c->n);
@@ -635,19 +626,53 @@ static void run(struct bank *b, struct full *f)
         set(f, "segment.ms", 1000); /* tombstones also wait for the rest of the log to be compacted */
         await(f, tombstones_are_gone, "tombstones stay although every replica has caught up");
     }
+    c->pinned = NULL;
+}
+
+/* Retention keeps the topic at a size that fits, so it takes records for ever, whatever else was done to it. */
+static void write_on(struct full *f)
+{
+    for (unsigned step = 0; step < STEADY_STEPS; step++) {
+        write_until(f, f->lanes[0].bytes + ROOM_BYTES / STEADY_STEPS / f->partitions);
+        sim_world_run_for(f->fleet->world, RETENTION_CHECK_NS);
+        await(f, all_have_caught_up, "retention keeps what fits, but a node fills up and stays full");
+    }
+}
+
+static void verify(struct fleet *c)
+{
+    struct full *f = c->full;
+
+    if (c->params->mixed && (f->kind == DELETED || f->kind == QUEUE)) {
+        write_on(f);
+    }
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
     f->lane_bytes = INT64_MAX;
     await(f, all_are_acknowledged, "no record is acknowledged that needs the node which was full");
     f->lane_bytes = 0;
     fleet_node_start(&c->nodes[(f->small + 1) % c->n]);
-    sim_node_kill(client, SIM_END_KILL);
+    sim_node_kill(f->machine, SIM_END_KILL);
+}
+
+/* In a mix, the topic is of the kind that another feature is about. */
+static enum kind choose_kind(const struct fleet_params *params)
+{
+    const bool is_wanted[KINDS] = {
+        [COMPACTED] = params->compaction, [TIERED] = params->tier, [ONCE] = params->once, [QUEUE] = params->queues};
+
+    for (uint64_t i = params->seed; i < params->seed + KINDS; i++) {
+        if (!params->mixed || is_wanted[i % KINDS]) {
+            return (enum kind)(i % KINDS);
+        }
+    }
+    return DELETED;
 }
 
 /* Any 40 seeds in a row have each kind in each scene. */
 static void choose_scene(struct full *f, uint64_t seed)
 {
-    f->kind = (enum kind)(seed % KINDS);
+    f->kind = choose_kind(f->fleet->params);
     f->scene = (enum scene)(seed / KINDS % SCENES);
     if (f->scene == SHRINKS && f->kind != DELETED && f->kind != QUEUE) {
         f->scene = TWO_SMALL;
@@ -658,28 +683,44 @@ static void choose_scene(struct full *f, uint64_t seed)
     }
 }
 
-void fleet_run_full(const struct fleet_params *params, struct fleet_result *result)
+static void configure(struct fleet *c)
 {
-    struct full *f = calloc(1, sizeof *f);
+    struct full *f = c->full = calloc(1, sizeof *f);
 
     assert(f != NULL);
-    choose_scene(f, params->seed);
-    f->params = *params;
-    f->params.backup = false;
-    f->params.tier = f->kind == TIERED;
-    struct bank *b = bank_new(&f->params);
-    struct fleet *c = &b->fleet;
     f->fleet = c;
-    f->partitions = f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, 1, PARTITIONS_MAX);
+    c->pinned = TOPIC;
+    choose_scene(f, c->params->seed);
+    c->params->tier = c->params->tier || f->kind == TIERED;
+    f->partitions =
+        f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, c->params->mixed ? PARTITIONS_MAX : 1, PARTITIONS_MAX);
     f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
-    f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0;
-    c->config.shards = (unsigned)fleet_draw(c, 1, 2);
+    f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0 && !c->params->grow;
+    fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
     c->config.one_directory = true;
     c->config.log_file_bytes = FILE_BYTES;
     c->config.log_reserve_bytes = RESERVE_BYTES;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES};
-    c->workload.request_timeout_ms = REQUEST_MS;
-    run(b, f);
-    bank_end(b, result);
-    free(f);
+    c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
+    f->machine = sim_node_new(c->world, "filler");
+    oracle_trace(c->oracle, "full: kind %d, scene %d, %u partitions, %u shards, n%u is small%s", f->kind, f->scene,
+                 f->partitions, c->config.shards, f->small + 1, f->by_disk ? " by its disk" : "");
+    set_limits(f, f->by_disk || f->scene == SHRINKS ? 0 : f->n_small);
 }
+
+static void free_full(struct fleet *c)
+{
+    free(c->full);
+}
+
+static bool is_on_small_node(const struct fleet *c, const struct metadata_partition *p)
+{
+    return metadata_replica_on(p, c->full->small + 1) != NULL;
+}
+
+const struct fleet_feature feature_full = {.configure = configure,
+                                           .start = start,
+                                           .strike = strike,
+                                           .verify = verify,
+                                           .free = free_full,
+                                           .acts_on = is_on_small_node};

@@ -7,7 +7,7 @@
 #include "node/cluster/log_dirs.h"
 #include "node/control/control.h"
 #include "raft/wal/wal.h"
-#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_features.h"
 
 #define LOST_MAX 256
 #define ALLOWED_LIMIT_NS (60 * SIM_S)
@@ -130,3 +130,34 @@ struct fleet_node *fleet_grow_with_lost_log(struct fleet *c)
     watch(n, &lost, WATCH_NS);
     return n;
 }
+
+/* ---- in a mix ---- */
+
+static void allow_growth(struct fleet *c)
+{
+    c->config.grows = true;
+}
+
+/* Other faults need not restart any node. */
+static void grow_one(struct fleet *c)
+{
+    if (c->params->mixed) {
+        struct fleet_node *n = &c->nodes[fleet_draw(c, 0, c->n - 1)];
+        sim_node_kill(n->machine, SIM_END_KILL);
+        fleet_disks_add(n);
+        fleet_node_start(n);
+        sim_world_run_for(c->world, SIM_S);
+    }
+}
+
+static bool is_on_grown_node(const struct fleet *c, const struct metadata_partition *p)
+{
+    bool has_grown = false;
+
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        has_grown |= c->nodes[p->replicas[i].node - 1].disks.added > 0;
+    }
+    return has_grown;
+}
+
+const struct fleet_feature feature_grow = {.configure = allow_growth, .strike = grow_one, .acts_on = is_on_grown_node};

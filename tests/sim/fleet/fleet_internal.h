@@ -6,6 +6,25 @@
 #include "tests/sim/fleet/fleet.h"
 #include "tests/sim/fleet/fleet_node.h"
 
+#define FLEET_FEATURES_MAX 32
+#define FLEET_PARTITIONS_MAX 128 /* that a mix creates */
+
+enum strike { STRIKE_HAND_OVER, STRIKE_THERE_AND_BACK, STRIKE_LINK, STRIKE_ISOLATE, STRIKE_KILL, STRIKES };
+
+/* Faults that are aimed at the leader of one group (fleet_bank.h). */
+struct bank {
+    struct cluster_proposal coordinators;
+    enum strike kinds[2]; /* of this run */
+    unsigned percent;     /* of the steps are struck */
+    /* the last strike */
+    uint64_t group;
+    unsigned from; /* nodes, from 1 */
+    unsigned to;
+    unsigned cut_steps; /* until the network heals; 0: it is whole */
+    uint64_t cut_until_ns;
+    uint64_t calm_until_ns; /* --queues: no strike before */
+};
+
 struct fleet_members {
     struct sim_rng rng;
     unsigned heal_ms;
@@ -37,6 +56,7 @@ struct fleet_settings {
     struct group_snapshot_limits snapshots;
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;
+    bool is_short;  /* so restore points must follow each other within milliseconds */
     bool probes; /* the nodes probe each other's listeners */
     bool tls;    /* they have certificates, whatever the seed is */
     bool disk_errors;
@@ -58,7 +78,7 @@ struct fleet_settings {
 };
 
 struct fleet {
-    const struct fleet_params *params;
+    struct fleet_params *params; /* a run may switch more features on, until they are configured */
     struct sim_rng rng;
     struct sim_rng clocks;
     struct sim_rng io_rng;
@@ -71,6 +91,15 @@ struct fleet {
     struct fleet_members members;
     struct fleet_backup *backup; /* NULL: there is none */
     struct fleet_erase *erase;   /* likewise */
+    struct full *full;
+    struct partial *partial;
+    struct bank bank;
+    const char *pinned; /* a topic whose replicas must stay where they are for now; NULL: none */
+    unsigned n_met;
+    struct {
+        uint64_t group;
+        uint32_t features; /* a bit for each row of features.def that was active on it */
+    } met[FLEET_PARTITIONS_MAX];
     unsigned n;
     struct fleet_node *nodes;
     unsigned n_machines;
@@ -86,6 +115,22 @@ static inline bool fleet_has_tls(const struct fleet *c)
 {
     return c->config.tls || c->params->seed % 7 == 6;
 }
+
+static inline struct fleet *fleet_of(struct workload *w)
+{
+    return container_of(w, struct fleet, workload);
+}
+
+/* Renewals need a second shard. */
+static inline void fleet_set_shards(struct fleet *c, uint32_t shards)
+{
+    c->config.shards = c->params->renewals ? 2 : shards;
+}
+
+/* fleet.c: steps that mixes share with random runs. */
+void fleet_wait_fresh(struct fleet *c);   /* until every client has made progress since workload.healed_ns */
+void fleet_come_to_rest(struct fleet *c); /* ends the workload, and waits until all replicas are equal */
+void fleet_check_final(struct fleet *c);  /* the topics, their retention, and the states of all replicas */
 
 /* fleet_mix.c: what is drawn from the seed. */
 uint64_t fleet_draw(struct fleet *c, uint64_t low, uint64_t high);
@@ -123,9 +168,12 @@ static inline bool fleet_scrubs(const struct fleet *c)
 {
     return c->params->seed % 4 == 1 || c->config.lies;
 }
-void fleet_check_sends(const struct fleet *c); /* at the end, when all nodes are down */
+void fleet_check_sends(struct fleet *c); /* at the end, when all nodes are down */
 bool fleet_may_lie(void *data); /* the cluster's; for sim_swarm_lies_while() */
 struct fleet_machine *fleet_machine_add(struct fleet *c, const char *host);
 void fleet_machine_start(struct fleet_machine *m);
+/* Adds a machine with @n clients of one kind, and starts it. */
+struct fleet_machine *fleet_clients_start(struct fleet *c, const char *host, const struct client_kind *kind, unsigned n);
+void fleet_start_nodes(struct fleet *c); /* those that are down */
 
 #endif

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "node/cluster/cluster_internal.h"
-#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/fleet/fleet_internal.h"
 #include "tests/sim/fleet/fleet_zones.h"
 
@@ -146,7 +145,13 @@ void fleet_launch(struct fleet *c, struct sim_params *params)
         standin_certify_node(&n->certificates, n->id, 1, INT64_MAX);
         n->certificates.trusts_nodes = 1;
     }
-    fleet_age_start(c);
+}
+
+void fleet_start_nodes(struct fleet *c)
+{
+    for (unsigned i = 0; i < c->n; i++) {
+        fleet_node_start(&c->nodes[i]);
+    }
 }
 
 /* ---- clients ---- */
@@ -186,4 +191,15 @@ void fleet_machine_start(struct fleet_machine *m)
     if (!sim_node_running(m->machine)) {
         sim_node_start(m->machine, &program);
     }
+}
+
+struct fleet_machine *fleet_clients_start(struct fleet *c, const char *host, const struct client_kind *kind, unsigned n)
+{
+    struct fleet_machine *m = fleet_machine_add(c, host);
+
+    while (m->n < n) {
+        m->kinds[m->n++] = kind;
+    }
+    fleet_machine_start(m);
+    return m;
 }

@@ -41,7 +41,7 @@ void fleet_draw_config(struct fleet *c)
     c->n = c->params->nodes != 0 ? c->params->nodes : sizes[fleet_draw(c, 0, 19)];
     c->n = c->params->renewals && c->n < 3 ? 3 : c->n;
     f->seeds = c->n > 3 && fleet_draw(c, 0, 1) == 0 ? 3 : c->n; /* these found the cluster, and the others join */
-    f->shards = c->params->renewals ? 2 : 1 + (uint32_t)(c->params->seed & 1);
+    fleet_set_shards(c, 1 + (uint32_t)(c->params->seed & 1));
     f->snapshots.min_bytes = 256u << (c->params->seed >> 1) % 6; /* so small that each run takes many */
     f->snapshots.state_percent = 1 + (uint32_t)(c->params->seed >> 3) % 4 * 30;
     f->log_file_bytes = files[fleet_draw(c, 0, 3)];

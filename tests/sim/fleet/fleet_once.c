@@ -12,7 +12,6 @@
 #include "tests/sim/workload/charges.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/workload/timeouts.h"
-#include "tests/sim/workload/transfers.h"
 
 #define PAYERS CLUSTER_KINDS_MAX
 #define FAULTS 8
@@ -20,41 +19,28 @@
 #define LIMIT_NS (30 * SIM_S)
 #define FLUSH_BYTES_MAX (32u << 10) /* in these runs */
 
-/* NULL: the node is down. */
-static struct partition *partition_on(struct fleet *c, unsigned i)
+/* Keeps all nodes running: an orderly stop may end only now. */
+static void await(struct fleet *c, struct charges *all, bool (*reached)(struct fleet *c, struct charges *all),
+                  const char *complaint)
 {
-    struct shards *shards = c->nodes[i].node == NULL ? NULL : cluster_shards(node_cluster(c->nodes[i].node));
-    uint64_t group = container_of(c, struct bank, fleet)->group;
+    uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS;
 
-    return shards == NULL ? NULL : partition_find(shards_of_group(shards, group), group);
-}
-
-/* From 1; 0: none. */
-static unsigned leader_of(struct fleet *c)
-{
-    for (unsigned i = 0; i < c->n; i++) {
-        if (partition_on(c, i) != NULL && partition_on(c, i)->replica.ready) {
-            return i + 1;
-        }
-    }
-    return 0;
-}
-
-static void await(struct fleet *c, bool (*reached)(struct fleet *c), const char *complaint)
-{
-    for (uint64_t end_ns = sim_world_now(c->world) + LIMIT_NS; !reached(c); sim_world_run_for(c->world, 20 * SIM_MS)) {
+    for (fleet_start_nodes(c); !reached(c, all); fleet_start_nodes(c)) {
         if (sim_world_now(c->world) > end_ns) {
-            oracle_violation(c->oracle, "%s: %s", c->workload.charges->timeouts != NULL ? "schedule" : "once", complaint);
+            oracle_violation(c->oracle, "%s: %s", all->timeouts != NULL ? "schedule" : "once", complaint);
         }
+        sim_world_run_for(c->world, 20 * SIM_MS);
     }
 }
 
 /* ---- faults ------------------------------------------------------------------------------------------------------ */
 
-/* A bit flips in each file of node @i, unless a start could take that for a torn write. */
-static void rot(struct fleet *c, unsigned i)
+/* A bit flips in each file of one node, unless a start could take that for a torn write. A partition that moves may
+ * have no second replica to repair it from. */
+static void rot(struct fleet *c)
 {
-    struct partition *p = partition_on(c, i);
+    unsigned i = (unsigned)(c->params->seed % c->n);
+    struct partition *p = c->params->moves ? NULL : fleet_partition_on(c, i, c->bank.group);
 
     for (const struct sealed_file *f = p == NULL ? NULL : sealed_files(p->replica.group); f != NULL; f = f->next) {
         struct wal *wal = p->replica.shard->wal;
@@ -72,214 +58,211 @@ static void rot(struct fleet *c, unsigned i)
     }
 }
 
-static void start_all(struct fleet *c)
-{
-    for (unsigned i = 0; i < c->n; i++) {
-        fleet_node_start(&c->nodes[i]);
-    }
-}
-
-static void fault(struct bank *b)
-{
-    struct fleet *c = &b->fleet;
-    uint64_t dice = fleet_draw(c, 0, STRIKES + 4);
-
-    b->from = leader_of(c);
-    b->to = (b->from + (unsigned)fleet_draw(c, 0, 1)) % c->n + 1;
-    if (dice < STRIKES && b->from != 0) {
-        bank_strike(b, (enum strike)dice);
-    } else if (dice == STRIKES) {
-        rot(c, (unsigned)(c->params->seed % c->n));
-    } else if (dice == STRIKES + 1) {
-        for (unsigned i = 0; i < c->n; i++) {
-            sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
-        }
-    } else if (dice == STRIKES + 2 && b->from != 0) {
-        fleet_node_stop(&c->nodes[b->from - 1]);
-    } else {
-        sim_node_kill(c->nodes[b->to - 1].machine, SIM_END_POWER);
-        sim_world_run_for(c->world, fleet_draw(c, 500, 1500) * SIM_MS);
-    }
-    start_all(c);
-    sim_world_run_for(c->world, fleet_draw(c, 20 * SIM_MS, 700 * SIM_MS));
-}
-
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
 
-static bool has_topic(struct fleet *c)
+static bool has_topic(struct fleet *c, struct charges *all)
 {
-    const struct metadata_topic *t =
-        metadata_fsm_topic_named(cluster_metadata(node_cluster(c->nodes[0].node)), TRANSFERS_TOPIC);
-
-    c->workload.charges->group = t == NULL ? 0 : t->partitions[0].group;
-    return t != NULL;
+    all->group = fleet_group(c, all->topic, 0);
+    for (uint32_t i = 0; all->timeouts != NULL && i <= TIMEOUTS_TARGETS; i++) {
+        all->timeouts->groups[i] = i == 0 ? all->group : fleet_group(c, TIMEOUTS_TARGET, i - 1);
+    }
+    return all->group != 0;
 }
 
-static bool has_handed_over(struct fleet *c)
+static bool has_handed_over(struct fleet *c, struct charges *all)
 {
-    struct bank *b = container_of(c, struct bank, fleet);
-    unsigned leader = leader_of(c);
+    struct bank *b = &c->bank;
+    unsigned leader = fleet_leader_of(c, all->group);
 
-    start_all(c);
     if (leader != 0 && leader != b->to) {
+        b->group = all->group;
         b->from = leader;
-        bank_strike(b, STRIKE_HAND_OVER);
+        bank_strike(c, STRIKE_HAND_OVER);
     }
     return leader == b->to;
 }
 
-static bool all_have_paid(struct fleet *c)
+static bool all_have_paid(struct fleet *c, struct charges *all)
 {
     unsigned n = 0;
 
-    start_all(c);
-    while (n < PAYERS && client_payer.fresh(c->machines[0].clients[n])) {
+    while (n < PAYERS && client_payer.fresh(c->machines[all->machine].clients[n])) {
         n++;
     }
     return n == PAYERS;
 }
 
 /* Each replica counts the same repeats as the oracle, and has in sound files what can be there. */
-static bool is_settled(struct fleet *c)
+static bool is_settled(struct fleet *c, struct charges *all)
 {
-    bool outlasts = c->workload.charges->window_ms * SIM_MS > LIMIT_NS;
+    bool outlasts = all->window_ms * SIM_MS > LIMIT_NS;
 
-    start_all(c); /* an orderly stop may end only now */
-    charges_follow(c->workload.charges);
+    charges_follow(all);
     for (unsigned i = 0; i < c->n; i++) {
-        const struct partition *p = c->nodes[i].stopping ? NULL : partition_on(c, i);
+        const struct partition *p = c->nodes[i].stopping ? NULL : fleet_partition_on(c, i, all->group);
         const struct once_state *s = p == NULL || p->replica.failed ? NULL : once_state_of(p->fsm);
-        if (s == NULL || s->dropped != c->workload.charges->dropped || sealed_lacks(p->replica.group) ||
-            s->recent.end - s->recent.first >= s->unit || (!outlasts && sealed_files(p->replica.group) != NULL)) {
+        if (fleet_has_replica(c, i, all->group) &&
+            (s == NULL || s->dropped != all->dropped || sealed_lacks(p->replica.group) ||
+             s->recent.end - s->recent.first >= s->unit || (!outlasts && sealed_files(p->replica.group) != NULL))) {
             return false;
         }
     }
     return true;
 }
 
-static void start_payers(struct bank *b, bool (*has_topics)(struct fleet *c))
-{
-    struct fleet *c = &b->fleet;
-    struct fleet_machine *m = fleet_machine_add(c, "c0");
-
-    while (m->n < PAYERS) {
-        m->kinds[m->n++] = &client_payer;
-    }
-    fleet_machine_start(m);
-    await(c, has_topics, "the topic is not created");
-    await(c, all_have_paid, "producers do not begin");
-    b->group = c->workload.charges->group;
-}
-
-static void run(struct bank *b)
-{
-    struct fleet *c = &b->fleet;
-
-    start_payers(b, has_topic);
-    for (unsigned i = 0; i < FAULTS; i++) {
-        fault(b);
-    }
-    sim_net_heal(c->world);
-    for (unsigned node = 1; node <= c->n; node++) { /* only a leader shows what it remembers */
-        b->to = node;
-        await(c, has_handed_over, "a replica does not become the leader");
-        c->workload.healed_ns = sim_world_now(c->world);
-        await(c, all_have_paid, "a producer gets no acknowledgement");
-    }
-    c->workload.stop = true;
-    await(c, is_settled, "a replica lacks files, keeps them after their window, or has miscounted the repeats");
-}
-
-void fleet_run_once(const struct fleet_params *params, struct fleet_result *result)
+static struct charges *new_charges(struct fleet *c, const char *topic)
 {
     struct charges *all = calloc(1, sizeof *all);
-    struct bank *b = bank_new(params);
-    struct fleet *c = &b->fleet;
 
     assert(all != NULL);
     all->oracle = c->oracle;
+    all->topic = topic;
+    return all;
+}
+
+static void start_payers(struct fleet *c, struct charges *all, const struct client_kind *kind)
+{
+    all->machine = c->n_machines;
+    (void)fleet_clients_start(c, all->topic, kind, PAYERS);
+    await(c, all, has_topic, "the topic is not created");
+    await(c, all, all_have_paid, "producers do not begin");
+}
+
+static void await_payments(struct fleet *c, struct charges *all)
+{
+    c->workload.healed_ns = sim_world_now(c->world);
+    await(c, all, all_have_paid, "a producer gets no acknowledgement");
+}
+
+static void configure_once(struct fleet *c)
+{
+    struct charges *all = c->workload.charges = new_charges(c, CHARGES_TOPIC);
+
     all->window_ms = fleet_draw(c, 0, 1) == 0 ? 3600000 : (int64_t)fleet_draw(c, 1000, 5000);
     all->refuses = fleet_draw(c, 0, 3) == 0;
     all->by_header = fleet_draw(c, 0, 1) == 0;
-    c->workload.charges = all;
     c->config.cache_bytes = fleet_draw(c, 0, 1) == 0 ? 4096 : 1u << 20;
-    bank_form(b);
-    run(b);
-    bank_end(b, result);
-    free(all);
 }
+
+static void start_once(struct fleet *c)
+{
+    start_payers(c, c->workload.charges, &client_payer);
+}
+
+static void strike_once(struct fleet *c)
+{
+    c->bank.group = c->workload.charges->group;
+    for (unsigned i = 0; i < FAULTS; i++) {
+        bank_fault(c, rot);
+    }
+}
+
+static void heal_once(struct fleet *c)
+{
+    struct charges *all = c->workload.charges;
+
+    sim_net_heal(c->world);
+    for (unsigned node = 1; node <= c->n; node++) { /* only a leader shows what it remembers */
+        if (fleet_has_replica(c, node - 1, all->group)) {
+            c->bank.to = node;
+            await(c, all, has_handed_over, "a replica does not become the leader");
+            await_payments(c, all);
+        }
+    }
+}
+
+static void verify_once(struct fleet *c)
+{
+    c->workload.stop = true;
+    await(c, c->workload.charges, is_settled,
+          "a replica lacks files, keeps them after their window, or has miscounted the repeats");
+}
+
+static void free_once(struct fleet *c)
+{
+    free(c->workload.charges);
+}
+
+const struct fleet_feature feature_once = {.configure = configure_once,
+                                           .start = start_once,
+                                           .strike = strike_once,
+                                           .heal = heal_once,
+                                           .verify = verify_once,
+                                           .free = free_once,
+                                           .topics = CHARGES_TOPIC};
 
 /* ---- --schedule -------------------------------------------------------------------------------------------------- */
-
-static bool has_schedule(struct fleet *c)
-{
-    const struct metadata_topic *target =
-        metadata_fsm_topic_named(cluster_metadata(node_cluster(c->nodes[0].node)), TIMEOUTS_TARGET);
-    bool exists = has_topic(c);
-
-    c->workload.charges->timeouts->groups[0] = c->workload.charges->group;
-    for (uint32_t i = 0; target != NULL && i < TIMEOUTS_TARGETS; i++) {
-        c->workload.charges->timeouts->groups[1 + i] = target->partitions[i].group;
-    }
-    return exists;
-}
 
 static void follow_timeouts(struct sim_world *world, void *data)
 {
     struct fleet *c = data;
 
-    timeouts_follow(c->workload.charges->timeouts);
     if (!c->over) {
+        timeouts_follow(c->workload.schedules->timeouts);
         sim_world_at(world, sim_world_now(world) + SIM_MS, follow_timeouts, c);
     }
 }
 
-static bool all_have_arrived(struct fleet *c)
+static bool all_have_arrived(struct fleet *c, struct charges *all)
 {
-    start_all(c);
-    return timeouts_conclude(c->workload.charges->timeouts);
+    return timeouts_conclude(all->timeouts);
 }
 
-static void run_schedule(struct bank *b, struct timeouts *timeouts)
+static void configure_schedule(struct fleet *c)
 {
-    struct fleet *c = &b->fleet;
+    struct charges *all = c->workload.schedules = new_charges(c, TIMEOUTS_TOPIC);
 
-    start_payers(b, has_schedule);
-    follow_timeouts(c->world, c);
-    for (unsigned i = 0; i < FAULTS; i++) {
-        b->group = timeouts->groups[fleet_draw(c, 0, 1) == 0 ? 0 : fleet_draw(c, 1, TIMEOUTS_TARGETS)];
-        fault(b);
-    }
-    sim_net_heal(c->world);
-    c->workload.healed_ns = sim_world_now(c->world);
-    await(c, all_have_paid, "a producer gets no acknowledgement");
-    c->workload.stop = true;
-    await(c, all_have_arrived, "a record that is due does not arrive, or gets no tombstone");
-    c->over = true;
-}
-
-void fleet_run_schedule(const struct fleet_params *params, struct fleet_result *result)
-{
-    struct charges *all = calloc(1, sizeof *all);
-    struct timeouts *timeouts = calloc(1, sizeof *timeouts);
-    struct bank *b = bank_new(params);
-    struct fleet *c = &b->fleet;
-
-    assert(all != NULL && timeouts != NULL);
-    all->oracle = timeouts->oracle = c->oracle;
-    all->timeouts = timeouts;
-    timeouts->target_has_once = fleet_draw(c, 0, 2) == 0;
-    c->workload.charges = all;
+    all->timeouts = calloc(1, sizeof *all->timeouts);
+    assert(all->timeouts != NULL);
+    all->timeouts->oracle = c->oracle;
+    all->timeouts->target_has_once = fleet_draw(c, 0, 2) == 0;
     c->config.cache_bytes = fleet_draw(c, 0, 1) == 0 ? 4096 : 1u << 20;
-    c->config.shards = params->seed % 3 == 0 ? 2 : 1;
-    bank_form(b);
+    fleet_set_shards(c, c->params->seed % 3 == 0 ? 2 : 1);
+}
+
+static void start_schedule(struct fleet *c)
+{
     if (fleet_draw(c, 0, 3) == 0) { /* too little for the node to distrust its clock */
         unsigned node = (unsigned)fleet_draw(c, 0, c->n - 1);
         sim_node_set_clock(c->nodes[node].machine, (int64_t)fleet_draw(c, 1000, 8000), 0);
-        timeouts->tolerance_ms = MEASURED_CLOCK_MS;
+        c->workload.schedules->timeouts->tolerance_ms = MEASURED_CLOCK_MS;
     }
-    run_schedule(b, timeouts);
-    bank_end(b, result);
-    free(timeouts);
-    free(all);
+    start_payers(c, c->workload.schedules, &client_scheduler);
+    follow_timeouts(c->world, c);
 }
+
+static void strike_schedule(struct fleet *c)
+{
+    const uint64_t *groups = c->workload.schedules->timeouts->groups;
+
+    for (unsigned i = 0; i < FAULTS; i++) {
+        c->bank.group = groups[fleet_draw(c, 0, 1) == 0 ? 0 : fleet_draw(c, 1, TIMEOUTS_TARGETS)];
+        bank_fault(c, rot);
+    }
+}
+
+static void heal_schedule(struct fleet *c)
+{
+    sim_net_heal(c->world);
+    await_payments(c, c->workload.schedules);
+}
+
+static void verify_schedule(struct fleet *c)
+{
+    c->workload.stop = true;
+    await(c, c->workload.schedules, all_have_arrived, "a record that is due does not arrive, or gets no tombstone");
+}
+
+static void free_schedule(struct fleet *c)
+{
+    free(c->workload.schedules->timeouts);
+    free(c->workload.schedules);
+}
+
+const struct fleet_feature feature_schedule = {.configure = configure_schedule,
+                                               .start = start_schedule,
+                                               .strike = strike_schedule,
+                                               .heal = heal_schedule,
+                                               .verify = verify_schedule,
+                                               .free = free_schedule,
+                                               .topics = TIMEOUTS_TOPIC "," TIMEOUTS_TARGET};

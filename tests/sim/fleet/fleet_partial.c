@@ -13,7 +13,7 @@
 #include "node/service/health/service_check.h"
 #include "proto/native/command.pb-c.h"
 #include "raft/transport/quality.h"
-#include "tests/sim/fleet/fleet_age.h"
+#include "tests/sim/fleet/fleet_bank.h"
 
 #define STEP_NS (100 * SIM_MS)
 #define START_LIMIT_NS (60 * SIM_S)
@@ -25,11 +25,10 @@
 #define OPERATE_AT_NS (24 * SIM_S)
 #define REQUEST_TIMEOUT_MS 5000
 #define VISIT_MS 200
-#define NODES_MAX 7
 
 static uint64_t now_ns(const struct partial *p)
 {
-    return sim_world_now(p->fleet.world);
+    return sim_world_now(p->fleet->world);
 }
 
 /* ---- a client that keeps asking the victim ---- */
@@ -69,7 +68,7 @@ static void *visitor_start(struct env *env, struct workload *w)
     struct visitor *v = malloc(sizeof *v);
 
     assert(v != NULL);
-    *v = (struct visitor){.p = container_of(w, struct partial, fleet.workload), .net = client_net_new(env, w)};
+    *v = (struct visitor){.p = fleet_of(w)->partial, .net = client_net_new(env, w)};
     client_tick_start(&v->tick, env, VISIT_MS, visit, v);
     return v;
 }
@@ -101,7 +100,7 @@ static void change_done(struct cluster_proposal *proposal, int error, const stru
     if (error == 0 && change->revokes && p->revoked_ns == 0) {
         p->revoked_ns = now_ns(p);
         p->revoked_index = metadata_fsm_access_index(cluster_metadata(partial_cluster(change->at)));
-        oracle_trace(p->fleet.oracle, "partial: the user is deleted, at index %" PRIu64, p->revoked_index);
+        oracle_trace(p->fleet->oracle, "partial: the user is deleted, at index %" PRIu64, p->revoked_index);
     }
     free(change);
 }
@@ -115,7 +114,7 @@ static void change_begin(struct env *env, void *data)
 
 static void propose(struct partial *p, Cairn__Command__MetadataCommand *command, bool revokes)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     struct change *change = malloc(sizeof *change);
 
     assert(change != NULL);
@@ -176,11 +175,11 @@ static void require_tls(struct partial *p, const char *key)
 
 /* ---- the oracles ---- */
 
-/* The producers are the clients of the first machine. Each round begins when the last has ended. */
+/* Each round begins when the last has ended. */
 static void check_writes(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
-    const struct fleet_machine *m = &c->machines[0];
+    struct fleet *c = p->fleet;
+    const struct fleet_machine *m = p->producers;
     uint64_t waited_ns = now_ns(p) - c->workload.healed_ns;
     char text[2000];
 
@@ -203,7 +202,7 @@ static void check_writes(struct partial *p)
 
 static void check_rights(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     struct cluster *victim = partial_cluster(p->victim);
     bool hears = false;
 
@@ -228,7 +227,7 @@ static void check_blocked_shard(struct partial *p)
     if (victim == NULL || (cluster_node_condition(victim, p->victim->i + 1) & NODE_SHARD_BLOCKED) == 0) {
         p->unblocked_ns = now_ns(p);
     } else if (p->served_ns > p->unblocked_ns + STEP_NS) {
-        oracle_violation(p->fleet.oracle, "%s: node %u serves clients, although a shard is blocked", p->scene->name,
+        oracle_violation(p->fleet->oracle, "%s: node %u serves clients, although a shard is blocked", p->scene->name,
                          p->victim->i + 1);
     }
 }
@@ -246,7 +245,7 @@ static void check_advice(struct partial *p, struct check *check)
         const struct check_finding *f = &check->findings[check->n - 1];
         for (size_t i = 0; i < sizeof harmful / sizeof harmful[0]; i++) {
             if (strstr(f->fix, harmful[i]) != NULL) {
-                oracle_violation(p->fleet.oracle, "%s: all nodes run, but the advice is: %s", p->scene->name, f->fix);
+                oracle_violation(p->fleet->oracle, "%s: all nodes run, but the advice is: %s", p->scene->name, f->fix);
             }
         }
     }
@@ -259,7 +258,7 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
     static struct check check;
     bool is_named = false;
 
-    survey.n_shards = p->fleet.config.shards;
+    survey.n_shards = p->fleet->config.shards;
     check.service = node_service(n->node);
     check.survey = &survey;
     check.n = 0;
@@ -270,7 +269,7 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
         const char *name = strcasestr(f->text, "node ");
         if (p->scene->finding == NULL ||
             (name != NULL && strtoul(name + strlen("node "), NULL, 10) != p->victim->i + 1)) {
-            oracle_violation(p->fleet.oracle, "%s: node %u blames the wrong node: %s", p->scene->name, n->i + 1,
+            oracle_violation(p->fleet->oracle, "%s: node %u blames the wrong node: %s", p->scene->name, n->i + 1,
                              f->text);
         }
         is_named |= name != NULL && p->scene->finding != NULL && strcmp(f->code, p->scene->finding) == 0;
@@ -293,7 +292,7 @@ static uint64_t resignations(struct cluster *cluster)
 /* Returns whether the victim is named. */
 static bool check_blame(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     bool is_named = false;
 
     for (unsigned i = 0; i < c->n; i++) {
@@ -317,7 +316,7 @@ static bool check_blame(struct partial *p)
 /* As the other nodes see it, because a victim whose loop hangs still takes itself for the leader. */
 static void check_leads_nothing(struct partial *p)
 {
-    struct cluster *witness = partial_cluster(&p->fleet.nodes[(p->victim->i + 1) % p->fleet.n]);
+    struct cluster *witness = partial_cluster(&p->fleet->nodes[(p->victim->i + 1) % p->fleet->n]);
     uint32_t victim = p->victim->i + 1;
 
     if (witness == NULL) {
@@ -329,7 +328,7 @@ static void check_leads_nothing(struct partial *p)
         leads |= cluster_leader_of(witness, part->group, NULL) == victim;
     }
     if (leads) {
-        oracle_violation(p->fleet.oracle, "%s: node %u leads a group, although its fault lasts", p->scene->name,
+        oracle_violation(p->fleet->oracle, "%s: node %u leads a group, although its fault lasts", p->scene->name,
                          victim);
     }
 }
@@ -337,7 +336,7 @@ static void check_leads_nothing(struct partial *p)
 /* Every partition is led by its preferred node, and no node has or remembers a fault. */
 static bool is_balanced(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         struct cluster *cluster = partial_cluster(n);
         if (cluster == NULL || !cluster_is_current(cluster) || cluster_node_condition(cluster, n->i + 1) != 0 ||
             metadata_fsm_topic_named(cluster_metadata(cluster), "t0") == NULL) {
@@ -354,7 +353,7 @@ static bool is_balanced(struct partial *p)
 
 static bool has_formed(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         if (n->node == NULL || !cluster_is_current(partial_cluster(n)) ||
             metadata_fsm_version(cluster_metadata(partial_cluster(n))) != METADATA_COMMAND_VERSION) {
             return false;
@@ -367,17 +366,18 @@ static bool has_formed(struct partial *p)
 
 static void await(struct partial *p, bool (*reached)(struct partial *p), const char *complaint)
 {
-    for (uint64_t end_ns = now_ns(p) + START_LIMIT_NS; !reached(p); sim_world_run_for(p->fleet.world, STEP_NS)) {
+    for (uint64_t end_ns = now_ns(p) + START_LIMIT_NS; !reached(p); sim_world_run_for(p->fleet->world, STEP_NS)) {
         if (now_ns(p) > end_ns) {
-            oracle_violation(p->fleet.oracle, "%s: %s", p->scene->name, complaint);
+            oracle_violation(p->fleet->oracle, "%s: %s", p->scene->name, complaint);
         }
     }
 }
 
-static void start(struct partial *p)
+static void form(struct fleet *c)
 {
-    struct fleet *c = &p->fleet;
+    struct partial *p = c->partial;
 
+    p->victim = &c->nodes[p->first_victim];
     for (unsigned i = 0; i < c->n; i++) {
         c->nodes[i].certificates.has_long_chain = true;
         fleet_node_start(&c->nodes[i]);
@@ -390,8 +390,17 @@ static void start(struct partial *p)
         require_tls(p, "listener.kafka.tls");
     }
     partial_change_user(p, false);
+    if (c->params->mixed) {
+        bank_create_coordinators(c);
+    }
+}
+
+static void start(struct fleet *c)
+{
+    struct partial *p = c->partial;
     struct fleet_machine *m = fleet_machine_add(c, "c0");
 
+    p->producers = m;
     m->kinds[m->n++] = &client_producer_idempotent;
     m->kinds[m->n++] = &client_real_producer;
     if (p->scene->has_kafka_client) {
@@ -411,7 +420,7 @@ static void start(struct partial *p)
 
 static void endure(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     const struct scene *scene = p->scene;
     uint64_t leads_until_ns = scene->leads_until_ns != 0 ? scene->leads_until_ns : WRITE_LIMIT_NS;
 
@@ -454,12 +463,13 @@ static void endure(struct partial *p)
 
 static void recover(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     uint64_t healed_ns = now_ns(p);
     uint64_t written_ns;
 
     oracle_trace(c->oracle, "partial: the fault ends");
     partial_heal(p);
+    c->workload.operating = false;
     c->workload.records_max = 1;
     c->workload.healed_ns = healed_ns;
     p->write_limit_ns = WRITE_LIMIT_NS;
@@ -474,18 +484,48 @@ static void recover(struct partial *p)
     } while (written_ns == healed_ns || p->served_ns < healed_ns || !is_balanced(p));
 }
 
-static void configure(struct partial *p, struct sim_params *sim)
+static void strike(struct fleet *c)
 {
-    static const unsigned sizes[] = {3, 3, 3, 3, 4, 5, NODES_MAX};
-    struct fleet *c = &p->fleet;
-    const struct fleet_params *params = c->params;
+    endure(c->partial);
+    recover(c->partial);
+}
 
+/* The other clients of a mix have no TLS, and its nodes are few. Moves would decide what a drain may do. */
+static const struct scene *choose_scene(const struct fleet_params *params)
+{
+    if (params->scene != NULL) {
+        return partial_scene(params->scene, params->seed);
+    }
+    for (uint64_t i = params->seed;; i++) {
+        const struct scene *s = partial_scene("any", i);
+        if (!s->has_client_tls && s->nodes == 0 && !(s->has_operator && (params->moves || params->renewals))) {
+            return s;
+        }
+    }
+}
+
+static void draw(struct fleet *c, struct sim_params *sim)
+{
+    static const unsigned sizes[] = {3, 3, 3, 3, 4, 5, PARTIAL_NODES_MAX};
+    const struct fleet_params *params = c->params;
+    struct partial *p = c->partial = calloc(1, sizeof *p);
+
+    assert(p != NULL);
+    p->fleet = c;
+    p->scene = choose_scene(params);
     sim_rng_init(&c->rng, params->seed ^ 0x51c4);
     c->n = params->nodes != 0 ? params->nodes : sizes[fleet_draw(c, 0, sizeof sizes / sizeof sizes[0] - 1)];
+    if (params->mixed) {
+        c->n = params->moves && !params->full ? 4 : 3;
+    }
     c->n = MAX(c->n, p->scene->nodes);
-    p->victim = &c->nodes[fleet_draw(c, 0, c->n - 1)];
+    p->first_victim = (unsigned)fleet_draw(c, 0, c->n - 1);
     c->config = (struct fleet_settings){.seeds = c->n, .log_file_bytes = 4u << 20, .cache_bytes = 16u << 20};
-    c->config.shards = (uint32_t)fleet_draw(c, 1, 2);
+    fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
+    if (params->mixed) {
+        c->config.log_file_bytes = 256u << 10;
+        c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 16u << 10, .state_percent = 50};
+    }
     c->config.probes = true;
     c->config.tls = p->scene->has_client_tls;
     coordinator_config_default(&c->config.groups);
@@ -496,7 +536,6 @@ static void configure(struct partial *p, struct sim_params *sim)
                                     .batch_gap_ms = 150,
                                     .records_max = p->scene->is_heavy ? 100 : 16,
                                     .request_timeout_ms = REQUEST_TIMEOUT_MS};
-    sim_params_default(sim);
     sim->net.latency_max_ns = fleet_draw(c, 0, 1) == 0 ? 300 * SIM_US : 10 * SIM_MS;
     sim->net.stall_timeout_ns = 900 * SIM_S; /* as in Linux */
     if (p->scene->has_slow_syncs) {
@@ -505,36 +544,15 @@ static void configure(struct partial *p, struct sim_params *sim)
     }
 }
 
-bool fleet_run_partial(const struct fleet_params *params, const char *scene, struct fleet_result *result)
+static void free_partial(struct fleet *c)
 {
-    struct partial *p = calloc(1, sizeof *p);
-    struct sim_params sim;
-
-    assert(p != NULL);
-    struct fleet *c = &p->fleet;
-
-    p->scene = partial_scene(scene, params->seed);
-    if (p->scene == NULL || (params->nodes != 0 && params->nodes < 3) || params->nodes > NODES_MAX) {
-        free(p);
-        return false;
-    }
-    c->params = params;
-    configure(p, &sim);
-    fleet_launch(c, &sim);
-    start(p);
-    endure(p);
-    recover(p);
-    for (unsigned i = 0; i < c->n; i++) {
-        sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
-    }
-    *result = (struct fleet_result){.hash = sim_world_hash(c->world),
-                                    .events = sim_world_events(c->world),
-                                    .virtual_ns = sim_world_now(c->world),
-                                    .nodes = c->n,
-                                    .shards = c->config.shards,
-                                    .counts = *oracle_counts(c->oracle),
-                                    .world = *sim_world_counts(c->world)};
-    fleet_free(c->sim);
-    free(p);
-    return true;
+    free(c->partial);
 }
+
+static bool is_on_victim(const struct fleet *c, const struct metadata_partition *p)
+{
+    return c->partial->begin_ns != 0 && metadata_replica_on(p, c->partial->victim->i + 1) != NULL;
+}
+
+const struct fleet_cluster cluster_partial = {draw, {.start = form, .free = free_partial}};
+const struct fleet_feature feature_partial = {.start = start, .strike = strike, .acts_on = is_on_victim};

@@ -6,6 +6,7 @@
 #include "tests/sim/fleet/fleet_internal.h"
 
 #define PARTIAL_FAULT_NS (50 * SIM_S)
+#define PARTIAL_NODES_MAX 7
 
 struct partial;
 
@@ -28,8 +29,10 @@ struct scene {
 };
 
 struct partial {
-    struct fleet fleet;
+    struct fleet *fleet;
+    const struct fleet_machine *producers;
     const struct scene *scene;
+    unsigned first_victim; /* as drawn; a scene may choose another one */
     struct fleet_node *victim;
     uint64_t begin_ns;       /* of the fault */
     uint64_t write_limit_ns; /* from any moment until every partition has acknowledged a newer batch */

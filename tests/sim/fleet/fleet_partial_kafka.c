@@ -200,7 +200,7 @@ static void tick(void *data)
 
 static void *start(struct env *env, struct workload *w)
 {
-    const struct partial *p = container_of(w, struct partial, fleet.workload);
+    const struct partial *p = fleet_of(w)->partial;
     struct kafka_client *c = malloc(sizeof *c);
 
     assert(c != NULL);

@@ -32,17 +32,17 @@ struct operator_state {
 
 static uint64_t elapsed_ns(const struct partial *p)
 {
-    return p->begin_ns != 0 ? sim_world_now(p->fleet.world) - p->begin_ns : 0;
+    return p->begin_ns != 0 ? sim_world_now(p->fleet->world) - p->begin_ns : 0;
 }
 
 static void dry_run_done(struct operator_state *o, const Cairn__Native__DrainNodeResponse *r)
 {
     if (o->dry_runs > 0 && r->stopping != o->stopping) {
-        oracle_violation(o->p->fleet.oracle, "%s: without node %u, %u partitions would stop, but %u through node %u",
+        oracle_violation(o->p->fleet->oracle, "%s: without node %u, %u partitions would stop, but %u through node %u",
                          o->p->scene->name, o->target->i + 1, o->stopping, r->stopping, o->dry_runs + 1);
     }
     if (r->replicas > 0 && r->behind == r->replicas) {
-        oracle_violation(o->p->fleet.oracle, "%s: node %u runs, but through node %u none of its replicas is in sync",
+        oracle_violation(o->p->fleet->oracle, "%s: node %u runs, but through node %u none of its replicas is in sync",
                          o->p->scene->name, o->target->i + 1, o->dry_runs + 1);
     }
     o->stopping = r->stopping;
@@ -55,9 +55,9 @@ static void drain_done(struct operator_state *o, const Cairn__Native__DrainNodeR
     struct partial *p = o->p;
     bool is_victim = o->target == p->victim;
 
-    if (r->drained && p->fleet.n == 3 && !p->scene->has_kafka_client &&
-        o->target == &p->fleet.nodes[(p->victim->i + 2) % 3]) {
-        oracle_violation(p->fleet.oracle, "%s: node %u is drained, although it cannot be stopped", p->scene->name,
+    if (r->drained && p->fleet->n == 3 && !p->scene->has_kafka_client &&
+        o->target == &p->fleet->nodes[(p->victim->i + 2) % 3]) {
+        oracle_violation(p->fleet->oracle, "%s: node %u is drained, although it cannot be stopped", p->scene->name,
                          o->target->i + 1);
     }
     if (r->drained && r->leading == 0 && r->stopping == 0) {
@@ -65,7 +65,7 @@ static void drain_done(struct operator_state *o, const Cairn__Native__DrainNodeR
         o->step = OPERATOR_UNDRAINS;
     } else if (elapsed_ns(p) > o->drain_began_ns + DRAIN_LIMIT_NS) {
         if (is_victim || r->drained) {
-            oracle_violation(p->fleet.oracle, "%s: the drain of node %u fails: it leads %u groups, and %u would stop",
+            oracle_violation(p->fleet->oracle, "%s: the drain of node %u fails: it leads %u groups, and %u would stop",
                              p->scene->name, o->target->i + 1, r->leading, r->stopping);
         }
         o->step = OPERATOR_UNDRAINS;
@@ -87,7 +87,7 @@ static void response_received(void *data, int status, const struct frame *frame)
         cairn__native__drain_node_response__unpack(NULL, frame->header.message_length, frame->message);
 
     assert(r != NULL);
-    oracle_trace(o->p->fleet.oracle, "partial: operator at step %d: n%u drained=%d leading=%u stopping=%u", o->step,
+    oracle_trace(o->p->fleet->oracle, "partial: operator at step %d: n%u drained=%d leading=%u stopping=%u", o->step,
                  o->target->i + 1, r->drained, r->leading, r->stopping);
     if (o->step == OPERATOR_DRY_RUNS) {
         dry_run_done(o, r);
@@ -103,7 +103,7 @@ static void operate(void *data)
 {
     struct operator_state *o = data;
     struct partial *p = o->p;
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     Cairn__Native__DrainNodeRequest m = CAIRN__NATIVE__DRAIN_NODE_REQUEST__INIT;
     unsigned via = (p->victim->i + 1) % c->n; /* any node but the victim, which may refuse clients */
 
@@ -133,7 +133,7 @@ static void *operator_start(struct env *env, struct workload *w)
     struct operator_state *o = malloc(sizeof *o);
 
     assert(o != NULL);
-    *o = (struct operator_state){.p = container_of(w, struct partial, fleet.workload), .net = client_net_new(env, w)};
+    *o = (struct operator_state){.p = fleet_of(w)->partial, .net = client_net_new(env, w)};
     client_tick_start(&o->tick, env, LOOK_MS, operate, o);
     return o;
 }

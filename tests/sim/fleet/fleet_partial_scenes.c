@@ -23,7 +23,7 @@ typedef void (*link_fault)(struct sim_world *world, struct sim_node *from, struc
 
 static void set_links(struct partial *p, enum direction direction, link_fault fault, uint32_t value)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     for (struct fleet_node *from = c->nodes; from < c->nodes + c->n; from++) {
         for (struct fleet_node *to = c->nodes; to < c->nodes + c->n; to++) {
@@ -53,12 +53,12 @@ static void forget(struct sim_world *world, struct sim_node *from, struct sim_no
 
 static uint64_t elapsed_ns(const struct partial *p)
 {
-    return sim_world_now(p->fleet.world) - p->begin_ns;
+    return sim_world_now(p->fleet->world) - p->begin_ns;
 }
 
 static uint32_t draw_narrow(struct partial *p)
 {
-    return (uint32_t)fleet_draw(&p->fleet, 20000, 60000);
+    return (uint32_t)fleet_draw(p->fleet, 20000, 60000);
 }
 
 /* ---- faults of one node ---- */
@@ -82,7 +82,7 @@ static void mtu_both(struct partial *p)
  * without that change through no fault of their own. */
 static void mtu_to_minority(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     unsigned left = (c->n - 1) / 2;
 
     p->victim = &c->nodes[cluster_leader_of(partial_cluster(p->victim), METADATA_GROUP, NULL) - 1];
@@ -116,12 +116,12 @@ static void forgotten(struct partial *p)
 
 static void narrow_links(struct partial *p)
 {
-    set_links(p, fleet_draw(&p->fleet, 0, 1) == 0 ? OUT : BOTH, narrow, draw_narrow(p));
+    set_links(p, fleet_draw(p->fleet, 0, 1) == 0 ? OUT : BOTH, narrow, draw_narrow(p));
 }
 
 static void lossy_links(struct partial *p)
 {
-    set_links(p, (enum direction)fleet_draw(&p->fleet, OUT, BOTH), sim_net_lose, LOSS_PPM);
+    set_links(p, (enum direction)fleet_draw(p->fleet, OUT, BOTH), sim_net_lose, LOSS_PPM);
 }
 
 static void cut_off(struct partial *p)
@@ -157,7 +157,7 @@ static bool writes_to_last_shard(struct fleet_node *n)
  * hang, so the victim is a node that has records there. */
 static void hung_directory(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     for (unsigned i = 0; i < c->n && !writes_to_last_shard(p->victim); i++) {
         p->victim = &c->nodes[(p->victim->i + 1) % c->n];
@@ -176,7 +176,7 @@ static void slow_disk(struct partial *p)
 /* The links work again, but the victim does not know yet. Then the others need its vote and its log. */
 static void kill_beside_degraded(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     if (!p->has_struck && elapsed_ns(p) >= 20 * SIM_S) {
         p->has_struck = true;
@@ -208,7 +208,7 @@ static void undrain_at_the_end(struct partial *p)
 
 static void block_link(struct partial *p, bool blocked)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     struct sim_node *other = c->nodes[(p->victim->i + 1) % c->n].machine;
 
     sim_net_block(c->world, p->victim->machine, other, blocked);
@@ -219,7 +219,7 @@ static void block_link(struct partial *p, bool blocked)
 static void cut_link(struct partial *p)
 {
     block_link(p, true);
-    if (fleet_draw(&p->fleet, 0, 1) == 0) {
+    if (fleet_draw(p->fleet, 0, 1) == 0) {
         p->operate_at_ns = 200 * SIM_MS;
     }
 }
@@ -227,7 +227,7 @@ static void cut_link(struct partial *p)
 /* For 2 s of every 7. Only the default time of failure detection takes that for a failure. */
 static bool is_away(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         if (n->node != NULL) {
             cluster_transport(partial_cluster(n))->silent_ms = TRANSPORT_SILENT_MS;
         }
@@ -254,7 +254,7 @@ static void freeze(struct partial *p)
 /* In half of the runs, the victim leads the metadata. */
 static void set_clock_rate(struct partial *p, uint32_t percent)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     if (fleet_draw(c, 0, 1) == 0) {
         p->victim = &c->nodes[cluster_leader_of(partial_cluster(p->victim), METADATA_GROUP, NULL) - 1];
@@ -265,7 +265,7 @@ static void set_clock_rate(struct partial *p, uint32_t percent)
 
 static uint32_t draw_clock_factor(struct partial *p)
 {
-    return (uint32_t)MIN(fleet_draw(&p->fleet, 2, 2 * FLEET_CLOCK_FACTOR_MAX), FLEET_CLOCK_FACTOR_MAX);
+    return (uint32_t)MIN(fleet_draw(p->fleet, 2, 2 * FLEET_CLOCK_FACTOR_MAX), FLEET_CLOCK_FACTOR_MAX);
 }
 
 static void fast_clock(struct partial *p)
@@ -276,12 +276,12 @@ static void fast_clock(struct partial *p)
 /* All groups need an election, in which a vote takes longer than the victim's election timeout. */
 static void fast_candidate(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         sim_node_kill(n->machine, SIM_END_KILL);
         fleet_node_start(n);
     }
-    sim_world_run_for(p->fleet.world, SIM_MS); /* a start waits for many syncs */
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    sim_world_run_for(p->fleet->world, SIM_MS); /* a start waits for many syncs */
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         if (n != p->victim) {
             sim_node_disk_knobs(n->machine)->sync_min_ns = 150 * SIM_MS;
             sim_node_disk_knobs(n->machine)->sync_max_ns = 200 * SIM_MS;
@@ -299,7 +299,7 @@ static void slow_clock(struct partial *p)
 
 static void block_port(struct partial *p)
 {
-    sim_net_block_port(p->fleet.world, p->victim->machine, fleet_draw(&p->fleet, 0, 1) == 0 ? NATIVE_PORT : KAFKA_PORT);
+    sim_net_block_port(p->fleet->world, p->victim->machine, fleet_draw(p->fleet, 0, 1) == 0 ? NATIVE_PORT : KAFKA_PORT);
     p->write_limit_ns = CLIENT_FAULT_LIMIT_NS;
 }
 
@@ -310,7 +310,7 @@ static void advertise(struct partial *p, const char *address)
     sim_node_kill(p->victim->machine, SIM_END_KILL);
     for (int i = 0; i < 100 && (p->victim->node == NULL || !cluster_is_current(partial_cluster(p->victim))); i++) {
         fleet_node_start(p->victim);
-        sim_world_run_for(p->fleet.world, 100 * SIM_MS);
+        sim_world_run_for(p->fleet->world, 100 * SIM_MS);
     }
 }
 
@@ -319,9 +319,9 @@ static void advertise_wrong_address(struct partial *p)
 {
     char address[32];
 
-    (void)snprintf(address, sizeof address, "n%u:%d", (p->victim->i + 1) % p->fleet.n + 1, KAFKA_PORT);
+    (void)snprintf(address, sizeof address, "n%u:%d", (p->victim->i + 1) % p->fleet->n + 1, KAFKA_PORT);
     advertise(p, address);
-    p->begin_ns = sim_world_now(p->fleet.world);
+    p->begin_ns = sim_world_now(p->fleet->world);
     p->write_limit_ns = CLIENT_FAULT_LIMIT_NS;
 }
 
@@ -333,7 +333,7 @@ static void let_certificate_expire(struct partial *p)
 /* From both other replicas of a partition, so that it can have no leader that the victim reaches. */
 static void cut_two_links(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     const struct metadata_partition *part =
         metadata_fsm_topic_named(cluster_metadata(partial_cluster(p->victim)), "t0")->partitions;
 
@@ -360,8 +360,8 @@ static void flap_link(struct partial *p)
 /* The producers use the other listener. */
 static void block_all_kafka_ports(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
-        sim_net_block_port(p->fleet.world, n->machine, KAFKA_PORT);
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
+        sim_net_block_port(p->fleet->world, n->machine, KAFKA_PORT);
     }
 }
 
@@ -372,7 +372,7 @@ static void all_narrow(struct partial *p)
 
 static void starve(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     bool all = fleet_draw(c, 0, 1) == 0;
 
     for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
@@ -385,7 +385,7 @@ static void starve(struct partial *p)
 /* Each pause is too short for a finding, and the nodes' disks return at slightly different times. */
 static void pause_storage(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     if (elapsed_ns(p) % (12 * SIM_S) < 100 * SIM_MS) {
         uint64_t until_ns = sim_world_now(c->world) + fleet_draw(c, 3, 9) * SIM_S;
@@ -397,7 +397,7 @@ static void pause_storage(struct partial *p)
 
 static void set_receive_memory(struct partial *p, uint64_t bytes)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         if (n != p->victim && n->node != NULL) {
             cluster_transport(partial_cluster(n))->receive_max_bytes = bytes;
         }
@@ -409,7 +409,7 @@ static void lack_memory(struct partial *p)
 {
     bool compares = partial_cluster(p->victim)->condition.narrow.step == NARROW_COMPARING;
 
-    sim_world_knobs(p->fleet.world)->net.buffer_bytes = compares ? 512u << 10 : 8u << 10;
+    sim_world_knobs(p->fleet->world)->net.buffer_bytes = compares ? 512u << 10 : 8u << 10;
     set_receive_memory(p, compares ? RECEIVE_MAX_BYTES : 0);
 }
 
@@ -427,7 +427,7 @@ static void change_steadily(struct partial *p)
 
 static void report_falsely(struct partial *p)
 {
-    for (struct fleet_node *n = p->fleet.nodes; n < p->fleet.nodes + p->fleet.n; n++) {
+    for (struct fleet_node *n = p->fleet->nodes; n < p->fleet->nodes + p->fleet->n; n++) {
         if (n != p->victim) {
             partial_cluster(n)->metadata.fsm_writable->access_index = UINT32_MAX;
         }
@@ -436,7 +436,7 @@ static void report_falsely(struct partial *p)
 
 static void lose_quorum(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
     const struct core_config *config = group_config(cluster_metadata_group(partial_cluster(p->victim)));
     size_t left = core_config_voters(config) / 2 + 1;
 
@@ -513,7 +513,7 @@ const struct scene *partial_scene(const char *name, uint64_t seed)
 
 void partial_heal(struct partial *p)
 {
-    struct fleet *c = &p->fleet;
+    struct fleet *c = p->fleet;
 
     set_links(p, ALL_LINKS, sim_net_limit_mtu, 0);
     set_links(p, ALL_LINKS, sim_net_lose, 0);

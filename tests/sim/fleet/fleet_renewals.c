@@ -6,7 +6,8 @@
 
 #include "node/shard/shard_map.h"
 #include "proto/native/operate.pb-c.h"
-#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/fleet/fleet_features.h"
+#include "tests/sim/fleet/fleet_topics.h"
 
 #define TICK_MS 150
 #define CANCEL_EVERY 12             /* requests */
@@ -90,14 +91,24 @@ static void renewer_tick(void *data)
     struct renewer *r = data;
     const struct workload *w = &r->fleet->workload;
     uint32_t timeout_ms = w->request_timeout_ms + 500;
-    char topic[16];
+    char topic[METADATA_NAME_MAX + 1];
+    uint32_t partition;
 
-    r->ended |= w->healed_ns != 0 && sim_world_now(w->world) > w->healed_ns + AFTER_FAULTS_NS;
+    r->ended |= !w->operating && w->healed_ns != 0 && sim_world_now(w->world) > w->healed_ns + AFTER_FAULTS_NS;
     if (r->ended || r->asking > 2) {
         return;
     }
-    client_topic_name(w, (unsigned)client_random(r->net, w->n_topics), topic);
-    uint32_t partition = (uint32_t)client_random(r->net, w->partitions);
+    if (w->mixed) {
+        const struct metadata_partition *p = fleet_pick_movable(r->fleet, client_random(r->net, UINT32_MAX));
+        if (p == NULL || metadata_is_coordinator(p->group)) { /* these move only with their whole log */
+            return;
+        }
+        (void)snprintf(topic, sizeof topic, "%s", p->topic->name);
+        partition = p->partition;
+    } else {
+        client_topic_name(w, (unsigned)client_random(r->net, w->n_topics), topic);
+        partition = (uint32_t)client_random(r->net, w->partitions);
+    }
     unsigned node = draw_node(r);
     if (client_random(r->net, CANCEL_EVERY) == 0) {
         Cairn__Native__MovePartitionsRequest cancel = CAIRN__NATIVE__MOVE_PARTITIONS_REQUEST__INIT;
@@ -128,7 +139,7 @@ static void *renewer_start(struct env *env, struct workload *w)
     struct renewer *r = calloc(1, sizeof *r);
 
     assert(r != NULL);
-    r->fleet = container_of(w, struct fleet, workload);
+    r->fleet = fleet_of(w);
     r->net = client_net_new(env, w);
     client_tick_start(&r->tick, env, TICK_MS, renewer_tick, r);
     return r;
@@ -156,16 +167,23 @@ static void renewer_describe(const void *client, char *out, size_t size)
     snprintf(out, size, "renewer: asking %u", r->asking);
 }
 
-void fleet_renewals_start(struct fleet *c)
+/* A random run starts all its machines by itself. */
+static void add_operator(struct fleet *c, const char *host, const struct client_kind *kind)
+{
+    struct fleet_machine *m = fleet_machine_add(c, host);
+
+    m->kinds[m->n++] = kind;
+    if (c->params->mixed) {
+        fleet_machine_start(m);
+    }
+}
+
+static void add_renewer(struct fleet *c)
 {
     static const struct client_kind renewer = {"renewer",    renewer_start, renewer_abandon,
                                                renewer_idle, renewer_idle,  renewer_describe};
 
-    if (!c->params->renewals) {
-        return;
-    }
-    struct fleet_machine *m = fleet_machine_add(c, "r0");
-    m->kinds[m->n++] = &renewer;
+    add_operator(c, "r0", &renewer);
     if (!c->workload.moves && !c->workload.members) { /* these ask for single replicas */
         oracle_expect_two_voters(c->oracle);
     }
@@ -197,11 +215,12 @@ static const struct metadata_partition *find_moving(const struct fleet *c)
     return NULL;
 }
 
-void fleet_renewals_wait(struct fleet *c)
+/* Every renewal must end, unless a node is lost. */
+static void await_renewals(struct fleet *c)
 {
     uint64_t end_ns = sim_world_now(c->world) + END_LIMIT_NS;
 
-    while (c->params->renewals && find_moving(c) != NULL) {
+    while (find_moving(c) != NULL) {
         if (sim_world_now(c->world) >= end_ns) {
             oracle_violation(c->oracle, "no progress: the renewal in group %llu does not end",
                              (unsigned long long)find_moving(c)->group);
@@ -209,3 +228,30 @@ void fleet_renewals_wait(struct fleet *c)
         sim_world_run_for(c->world, LOOK_NS);
     }
 }
+
+static bool is_renewed(const struct fleet *c, const struct metadata_partition *p)
+{
+    bool renews = false;
+
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        renews |= p->replicas[i].renew;
+    }
+    return renews;
+}
+
+const struct fleet_feature feature_renewals = {.start = add_renewer, .heal = await_renewals, .acts_on = is_renewed};
+
+/* ---- moves between nodes ---- */
+
+static void add_mover(struct fleet *c)
+{
+    c->workload.moves = true;
+    add_operator(c, "m0", &client_mover);
+}
+
+static bool is_moved(const struct fleet *c, const struct metadata_partition *p)
+{
+    return p->moves && !is_renewed(c, p);
+}
+
+const struct fleet_feature feature_moves = {.start = add_mover, .acts_on = is_moved};

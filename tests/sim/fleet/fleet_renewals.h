@@ -5,10 +5,6 @@
 
 struct fleet;
 
-/* After the other clients' machines were added. */
-void fleet_renewals_start(struct fleet *c);
-/* After the faults: every renewal must end, unless a node is lost. */
-void fleet_renewals_wait(struct fleet *c);
 /* The node, counted from 0, whose disk is to be wiped. Without renewals it is @drawn. */
 unsigned fleet_renewals_node_to_wipe(const struct fleet *c, unsigned drawn);
 

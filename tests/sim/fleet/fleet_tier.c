@@ -10,6 +10,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/tier/tier.h"
 #include "tests/sim/fleet/fleet_erase.h"
+#include "tests/sim/fleet/fleet_topics.h"
 #include "tests/sim/oracle/oracle_tier.h"
 
 #define CAUGHT_UP_MS 3000 /* more than any segment.ms here */
@@ -33,7 +34,7 @@ static const struct metadata_topic *next_topic(const struct fleet *c, const stru
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         if (!t->rules.tier.enabled && !t->rules.compacts && !t->tiering.was_compacted &&
-            !fleet_erase_keeps_local(c, t->name)) {
+            !fleet_erase_keeps_local(c, t->name) && fleet_topic_may_tier(c, t)) {
             return t;
         }
     }

@@ -42,7 +42,6 @@ void fleet_zones_configure(struct fleet *c, struct sim_params *sim)
     struct fleet_settings *f = &c->config;
 
     fleet_set_racks(c, RACKS);
-    sim_params_default(sim);
     sim->net.latency_max_ns = 2 * SIM_MS;
     f->seeds = (c->params->seed >> 1) % 2 == 0 ? RACKS : first_nodes(c);
     f->election_timeout_ms = f->heartbeat_ms = 0;

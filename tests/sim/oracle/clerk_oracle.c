@@ -4,6 +4,7 @@
 
 #include "node/shard/queue/queue_op.h"
 #include "tests/sim/workload/clerk.h"
+#include "tests/sim/workload/removed.h"
 
 #define CLOCKS_NS (10 * SIM_MS) /* nodes round the time, and agree on it only so well */
 
@@ -153,15 +154,37 @@ void clerk_failure_dead(struct clerk_books *b, const struct record *r)
     f->dead = true;
 }
 
+static bool is_removed(const struct clerk_books *b, uint64_t group, unsigned number)
+{
+    return b->w->mixed && removed_is_allowed(b->w->oracle, group, oracle_first_offset(b->w->oracle) + number);
+}
+
+/* Only a letter that was removed first may be left out. */
+static bool are_redriven_in_order(const struct clerk_books *b)
+{
+    uint32_t next = 0;
+
+    for (unsigned i = 0; i < b->n_letters; i++) {
+        if (next < b->n_redriven && b->redriven[next] == b->letters[i]) {
+            next++;
+        } else if (!is_removed(b, b->letters_group, i)) {
+            return false;
+        }
+    }
+    return next == b->n_redriven;
+}
+
 bool clerk_complete(const struct clerk_books *b, char *text, size_t size)
 {
     for (unsigned n = 0; n < CLERK_JOBS; n++) {
         const struct clerk_failure *f = &b->failures[n % CLERK_FAILURES];
-        if ((!b->jobs[n].accept_sent && !b->jobs[n].dead) || (!f->dead && f->retries < f->failing)) {
+        bool has_ended = b->jobs[n].accept_sent || b->jobs[n].dead ||
+                         is_removed(b, b->groups[n / CLERK_OFFSETS], n % CLERK_OFFSETS);
+        if (!has_ended || (!f->dead && f->retries < f->failing)) {
             snprintf(text, size, "record %u is neither done nor dead", n);
             return false;
         }
     }
     snprintf(text, size, "%u of %u letters are redriven; they must be in order", b->n_redriven, b->n_letters);
-    return b->n_letters == b->n_redriven && memcmp(b->letters, b->redriven, b->n_letters) == 0;
+    return are_redriven_in_order(b);
 }

@@ -6,6 +6,7 @@
 #include "proto/record/record_builder.h"
 #include "tests/sim/workload/client.h"
 
+#define CHARGES_TOPIC "payments"
 #define CHARGES_PARTITIONS 2 /* all batches go to the first */
 #define CHARGES_HEADER "h"
 #define CHARGE_RECORDS_MAX 12
@@ -28,6 +29,8 @@ struct charge {
 
 struct charges {
     struct oracle *oracle;
+    const char *topic;
+    unsigned machine; /* of the payers */
     int64_t window_ms;
     bool refuses;
     bool by_header;
@@ -49,6 +52,7 @@ struct charges {
 };
 
 extern const struct client_kind client_payer; /* by turns transactional, idempotent and plain */
+extern const struct client_kind client_scheduler; /* the same, for the schedule topic */
 
 void charges_follow(struct charges *all); /* judge what was committed since the last call */
 void charges_acknowledged(struct charges *all, const struct charge *c, int64_t offset);

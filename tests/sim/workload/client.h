@@ -24,6 +24,8 @@ struct workload {
     unsigned partitions;    /* a topic */
     unsigned replication;
     const char *racks[ORACLE_NODES_MAX]; /* of each node; NULL: it has none */
+    bool mixed;             /* other workloads run too, and any topic may lose records (fleet_topics.h) */
+    bool operating;         /* in a mix, operators go on although @healed_ns is set */
     bool upgrades;          /* the cluster begins with the previous version, so clients must need nothing newer */
     bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */
@@ -34,7 +36,8 @@ struct workload {
     uint32_t request_timeout_ms;
     uint32_t delivery_timeout_ms; /* after this time a producer gives up and raises its epoch; 0: never */
     uint32_t fetch_max_bytes;
-    struct charges *charges; /* only with --once */
+    struct charges *charges;   /* only with --once */
+    struct charges *schedules; /* only with --schedule */
     struct stream_threads *stream_threads; /* only with --streams */
     enum teller_habit habit;
     bool io_threads; /* Kafka's clients name their software, so that threads take transactions, and open fetch sessions */
@@ -103,6 +106,8 @@ int client_request(struct client_net *net, unsigned node, uint16_t call, const P
 /* Ask any node for a topic with these @n settings: pairs of key and value. Errors: as above. */
 int client_create_topic(struct client_net *net, const char *name, unsigned partitions, const char *const settings[][2],
                         size_t n, client_answer_cb done, void *data) MUST_USE;
+int client_alter_topic(struct client_net *net, const char *name, const char *const settings[][2], size_t n,
+                       client_answer_cb done, void *data) MUST_USE;
 bool client_connected(struct client_net *net, unsigned node); /* dials when not */
 unsigned client_any_node(struct client_net *net);             /* a connected node, each time another one; 0: none */
 /* An answer of this partition's leader was wrong: fetch new metadata soon. */

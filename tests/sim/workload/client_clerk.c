@@ -9,7 +9,8 @@
 #include "proto/native/operate.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "tests/sim/workload/clerk.h"
-#include "tests/sim/fleet/fleet_internal.h"
+#include "tests/sim/workload/removed.h"
+#include "tests/sim/fleet/fleet_topics.h"
 
 #define TIMEOUT_MS 1500
 #define BATCH 5 /* records that are written or taken at a time */
@@ -43,8 +44,10 @@ struct clerk {
     struct real_queue *members[HANDS - MEMBER]; /* with libcairn, they work in place of those hands */
     uint32_t unfinished_max;
     unsigned batches; /* written */
+    uint64_t groups[TOPICS]; /* of their first partitions */
     int64_t offsets[READ_TOPICS]; /* counted from the first one */
     bool begun;
+    bool done;
     uint64_t quiet_ns; /* since when the queues are empty and the books complete */
 };
 
@@ -143,9 +146,16 @@ static void set_up(struct hand *h)
 {
     static const char *const allow[][2] = {{"errors.deadletterqueue.group.enable", "true"}};
 
+    for (unsigned i = 0; i < h->clerk->fleet->n; i++) {
+        if (metadata_of(h->clerk, i) == NULL) {
+            return;
+        }
+    }
     for (unsigned i = 0; i < TOPICS; i++) {
+        h->clerk->groups[i] = fleet_group(h->clerk->fleet, topics[i], 0);
         if (metadata_fsm_topic_named(metadata_of(h->clerk, 0), topics[i]) == NULL) {
-            int rv = client_create_topic(h->net, topics[i], i == JOBS ? CLERK_PARTITIONS : 1, allow, 1, on_answer, h);
+            int rv = client_create_topic(h->net, topics[i], i == JOBS ? CLERK_PARTITIONS : 1, allow,
+                                         i != JOBS || !h->clerk->books.w->mixed, on_answer, h);
             h->kind = rv == 0 ? &cairn__native__create_topic_response__descriptor : NULL;
             return;
         }
@@ -156,7 +166,21 @@ static void set_up(struct hand *h)
             return;
         }
     }
+    h->clerk->books.letters_group = h->clerk->groups[DLQ_S];
     h->clerk->begun = true;
+}
+
+static uint64_t count_removed(struct clerk *c, const char *topic, uint32_t partition)
+{
+    struct oracle *o = c->fleet->oracle;
+    uint64_t group = fleet_group(c->fleet, topic, partition);
+    uint64_t n = 0;
+    struct record r;
+
+    for (int64_t offset = 0; removed_find(o, group, offset, &r); offset = r.offset + 1) {
+        n += removed_is_allowed(o, group, r.offset);
+    }
+    return n;
 }
 
 static void described(struct hand *h, const void *message, const struct frame *frame)
@@ -167,13 +191,14 @@ static void described(struct hand *h, const void *message, const struct frame *f
 
     for (size_t i = 0; i < m->n_queues; i++) {
         quiet = quiet && m->queues[i]->lag == 0 && m->queues[i]->leader_epoch != 0;
-        if (m->queues[i]->lost > 0 ||
+        if ((m->queues[i]->lost > 0 &&
+             m->queues[i]->lost > count_removed(c, m->queues[i]->topic, m->queues[i]->partition)) ||
             (m->queues[i]->kind != QUEUE_DEAD && m->queues[i]->unfinished > c->unfinished_max)) {
             oracle_violation(c->fleet->oracle, "queues: %s has lost records, or too many", m->queues[i]->topic);
         }
     }
     c->quiet_ns = !quiet ? 0 : c->quiet_ns != 0 ? c->quiet_ns : now_ns(c);
-    c->books.w->stop = c->quiet_ns != 0 && now_ns(c) - c->quiet_ns > 500 * SIM_MS; /* readers have seen all by now */
+    c->done = c->quiet_ns != 0 && now_ns(c) - c->quiet_ns > 500 * SIM_MS; /* readers have seen all by now */
 }
 
 static void operate(struct hand *h)
@@ -198,15 +223,17 @@ static void operate(struct hand *h)
 
 static void written(struct hand *h, const void *message, const struct frame *frame)
 {
+    const Cairn__Native__ProduceResponse *m = message;
     struct clerk *c = h->clerk;
 
-    if (((const Cairn__Native__ProduceResponse *)message)->partitions[0]->error != 0) {
+    if (m->partitions[0]->error != 0) {
         return;
     }
     if (h == &c->hands[PRODUCER]) {
         c->batches++;
     } else if (client_random(h->net, 4) != 0) { /* otherwise it reports the same again, as after a crash */
         c->books.failures[h->about].reports = h->attempts[0];
+        c->books.failures[h->about].reported_offset = m->partitions[0]->base_offset;
     }
     c->books.w->on_change(c->books.w, h->group);
 }
@@ -253,7 +280,8 @@ static void report(struct hand *h)
 {
     uint8_t n = (uint8_t)client_random(h->net, CLERK_FAILURES);
     struct clerk_failure *f = &h->clerk->books.failures[n];
-    long long offset = oracle_first_offset(h->clerk->books.w->oracle) + n;
+    struct oracle *o = h->clerk->books.w->oracle;
+    long long offset = oracle_first_offset(o) + n;
     struct record_header headers[8];
     struct record_builder b;
     char text[200], *rest = text;
@@ -261,6 +289,9 @@ static void report(struct hand *h)
     int32_t count = 0;
     int rv;
 
+    if (f->reports > f->retries && !f->dead && f->reported_offset < removed_log_start(o, h->clerk->groups[O_FAILED])) {
+        f->reports = f->retries; /* retention may have deleted the report */
+    }
     if (f->reports > f->retries || f->retries >= f->failing || !aim(h, O_FAILED, 0)) {
         return;
     }
@@ -286,19 +317,44 @@ static void report(struct hand *h)
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static void fetched(struct hand *h, const void *message, const struct frame *frame)
+static int64_t next_offset(const struct hand *h)
+{
+    return oracle_first_offset(h->clerk->books.w->oracle) + h->clerk->offsets[h->about];
+}
+
+static void judge(struct hand *h, const struct record *r)
 {
     static void (*const judges[READ_TOPICS])(struct clerk_books *, const struct record *) = {
         clerk_job_dead, clerk_job_redriven, clerk_failure_dead, clerk_failure_retried};
-    struct record records[2 * CLERK_JOBS];
-    unsigned n = read_records(frame->payload, frame->header.payload_length, records, 2 * CLERK_JOBS);
     struct clerk *c = h->clerk;
 
-    for (unsigned i = 0; i < n; i++) {
-        judges[h->about](&c->books, &records[i]);
-        c->offsets[h->about] = records[i].offset + 1 - oracle_first_offset(c->books.w->oracle);
-        c->books.w->on_change(c->books.w, h->group);
+    judges[h->about](&c->books, r);
+    c->offsets[h->about] = r->offset + 1 - oracle_first_offset(c->books.w->oracle);
+    c->books.w->on_change(c->books.w, h->group);
+}
+
+static void judge_removed(struct hand *h)
+{
+    struct oracle *o = h->clerk->books.w->oracle;
+    struct record r;
+
+    while (removed_is_allowed(o, h->group, next_offset(h)) && removed_find(o, h->group, next_offset(h), &r)) {
+        judge(h, &r);
     }
+}
+
+static void fetched(struct hand *h, const void *message, const struct frame *frame)
+{
+    struct record records[2 * CLERK_JOBS];
+    unsigned n = read_records(frame->payload, frame->header.payload_length, records, 2 * CLERK_JOBS);
+
+    for (unsigned i = 0; i < n; i++) {
+        judge_removed(h);
+        if (records[i].offset >= next_offset(h)) {
+            judge(h, &records[i]);
+        }
+    }
+    judge_removed(h);
 }
 
 static void fetch(struct hand *h)
@@ -309,7 +365,7 @@ static void fetch(struct hand *h)
     h->about = (h->about + 1) % READ_TOPICS;
     h->answered = fetched;
     p.topic_id = (ProtobufCBinaryData){sizeof h->id, h->id.bytes};
-    p.offset = oracle_first_offset(h->clerk->books.w->oracle) + h->clerk->offsets[h->about];
+    p.offset = next_offset(h);
     m.partitions = &(Cairn__Native__FetchPartition *){&p};
     m.n_partitions = 1;
     if (aim(h, h->about, 0)) {
@@ -394,7 +450,7 @@ static void tick(void *data)
             (!c->begun ? set_up : i < MEMBER ? steps[i] : work)(&c->hands[i]);
         }
     }
-    if (c->books.w->healed_ns == 0 && clerk_complete(&c->books, NULL, 0)) {
+    if (!c->books.w->mixed && c->books.w->healed_ns == 0 && clerk_complete(&c->books, NULL, 0)) {
         c->books.w->healed_ns = now_ns(c);
     }
 }
@@ -412,7 +468,7 @@ static void *start(struct env *env, struct workload *w)
     c->books.backoff_max_ms = outage ? 300000 : 200;
     c->unfinished_max = !outage && c->fleet->params->seed % 2 == 1 ? 9 : UINT32_MAX;
     for (unsigned n = 0; n < CLERK_JOBS; n++) {
-        c->books.jobs[n].key = (uint8_t)(env_random(env) % 7);
+        c->books.jobs[n].key = (uint8_t)(env_random(env) % 7 + w->mixed); /* compaction needs keys */
         c->books.jobs[n].failing = outage || env_random(env) % 2 == 0 ? 0 : 1 + (uint32_t)(env_random(env) % 6);
     }
     for (unsigned n = 0; n < CLERK_FAILURES; n++) {
@@ -444,7 +500,7 @@ static void abandon(void *client)
 
 static bool idle(const void *client)
 {
-    return ((const struct clerk *)client)->books.w->stop;
+    return ((const struct clerk *)client)->done;
 }
 
 static void describe(const void *client, char *out, size_t size)

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "proto/native/operate.pb-c.h"
-#include "tests/sim/workload/client.h"
+#include "tests/sim/fleet/fleet_topics.h"
 
 #define TICK_MS 20
 #define LOOK_MS 300
@@ -30,6 +30,11 @@ struct mover {
     bool raising; /* the last request sets a high throttle, and ends a pause */
     bool raised;
 };
+
+static bool is_moving(const struct mover *m)
+{
+    return m->w->mixed ? m->w->operating : m->w->healed_ns == 0;
+}
 
 static void later(struct mover *m, uint64_t low_ms, uint64_t high_ms)
 {
@@ -110,6 +115,15 @@ static void move_some(struct mover *m)
     unsigned n = client_random(m->net, 4) == 0 ? 0 : 1 + (unsigned)client_random(m->net, most);
     char name[16];
 
+    if (m->w->mixed) {
+        const struct fleet *c = fleet_of(m->w);
+        const struct metadata_partition *p = fleet_pick_movable(c, client_random(m->net, UINT32_MAX));
+        if (p != NULL) { /* I5 is for partitions that have a majority beside a sick node */
+            bool keeps_number = metadata_is_coordinator(p->group) || (c->params->partial && n != 0);
+            move(m, p->topic->name, p->partition, keeps_number ? m->w->replication : n);
+        }
+        return;
+    }
     if (topic == m->w->n_topics) { /* they keep their number of replicas, because nobody looks after them in the end */
         move(m, "__consumer_offsets", (unsigned)client_random(m->net, COORDINATORS), m->w->replication);
         return;
@@ -141,7 +155,7 @@ static void pace(struct mover *m)
     Cairn__Native__ClusterConfigRequest request = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__KeyValue changes[4];
     Cairn__Native__KeyValue *pointers[4];
-    uint64_t row = m->w->healed_ns == 0 ? 1 + client_random(m->net, 4) : 0;
+    uint64_t row = is_moving(m) ? 1 + client_random(m->net, 4) : 0;
     unsigned at = client_any_node(m->net);
 
     for (unsigned i = 0; i < 4; i++) {
@@ -157,7 +171,7 @@ static void pace(struct mover *m)
     m->asking += at != 0 && client_request(m->net, at, CALL_CLUSTER_CONFIG, &request.base, NULL, 0, m->w->request_timeout_ms + 500, on_paced, m) == 0;
 }
 
-static void look_after(struct mover *m, unsigned topic, const Cairn__Native__TopicInfo *info)
+static void look_after(struct mover *m, const Cairn__Native__TopicInfo *info)
 {
     for (size_t i = 0; i < info->n_partitions && i < PARTITIONS_MAX; i++) {
         const Cairn__Native__PartitionInfo *p = info->partitions[i];
@@ -167,9 +181,7 @@ static void look_after(struct mover *m, unsigned topic, const Cairn__Native__Top
         }
         m->missing++;
         if (!right) {
-            char name[16];
-            client_topic_name(m->w, topic, name);
-            move(m, name, p->partition, m->w->replication);
+            move(m, info->name, p->partition, m->w->replication);
         }
     }
 }
@@ -190,7 +202,7 @@ static void on_metadata(void *data, int status, const struct frame *frame)
         if (answer->topics[i]->error != 0) {
             m->missing++; /* it is being made */
         } else {
-            look_after(m, (unsigned)i, answer->topics[i]);
+            look_after(m, answer->topics[i]);
         }
     }
     m->arrived = m->missing == 0;
@@ -209,7 +221,7 @@ static void look(struct mover *m)
         pointers[t] = names[t];
     }
     request.topics = pointers;
-    request.n_topics = m->w->n_topics;
+    request.n_topics = m->w->mixed ? 0 : m->w->n_topics;
     if (at != 0) {
         m->asking += client_request(m->net, at, CALL_METADATA, &request.base, NULL, 0, m->w->request_timeout_ms,
                                     on_metadata, m) == 0;
@@ -264,11 +276,11 @@ static void mover_tick(void *data)
         return;
     }
     /* After the faults it is repeated, because an earlier request may arrive late. */
-    if (m->w->healed_ns == 0 ? client_random(m->net, 6) == 0 : !m->raised || !m->undrained) {
+    if (is_moving(m) ? client_random(m->net, 6) == 0 : !m->raised || !m->undrained) {
         pace(m);
         later(m, LOOK_MS, 2 * LOOK_MS);
     }
-    if (m->w->healed_ns == 0) {
+    if (is_moving(m)) {
         move_some(m);
         later(m, 50, 1200);
     } else if (!m->arrived) {

@@ -281,7 +281,7 @@ static void check_topic(struct client_net *net, unsigned topic, const Cairn__Nat
 
     snprintf(setting, sizeof setting, "%u", oracle_setting(topic));
     if (info->n_partitions != net->w->partitions || (info->replication != net->w->replication && !net->w->moves) ||
-        (info->n_configs != 3 && !is_tiered(info)) ||
+        (info->n_configs != 3 && !is_tiered(info) && !(net->w->mixed && info->n_configs > 3)) ||
         strcmp(info->configs[0]->key, ORACLE_SETTING) != 0 || strcmp(info->configs[0]->value, setting) != 0) {
         oracle_violation(net->w->oracle,
                          "topic %s: told with %zu partitions, %u replicas each, %zu settings (%s), made with %u, %u "
@@ -478,27 +478,51 @@ void client_net_abandon(struct client_net *net)
     free(net);
 }
 
+struct settings {
+    Cairn__Native__KeyValue configs[16];
+    Cairn__Native__KeyValue *pointers[16];
+};
+
+static Cairn__Native__KeyValue **fill_settings(struct settings *s, const char *const settings[][2], size_t n)
+{
+    assert(n <= 16);
+    for (size_t i = 0; i < n; i++) {
+        cairn__native__key_value__init(&s->configs[i]);
+        s->configs[i].key = (char *)(uintptr_t)settings[i][0];
+        s->configs[i].value = (char *)(uintptr_t)settings[i][1];
+        s->pointers[i] = &s->configs[i];
+    }
+    return s->pointers;
+}
+
 int client_create_topic(struct client_net *net, const char *name, unsigned partitions, const char *const settings[][2],
                         size_t n, client_answer_cb done, void *data)
 {
     Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
-    Cairn__Native__KeyValue configs[16];
-    Cairn__Native__KeyValue *pointers[16];
     unsigned node = client_any_node(net);
+    struct settings memory;
 
-    assert(n <= 16);
-    for (size_t i = 0; i < n; i++) {
-        cairn__native__key_value__init(&configs[i]);
-        configs[i].key = (char *)(uintptr_t)settings[i][0];
-        configs[i].value = (char *)(uintptr_t)settings[i][1];
-        pointers[i] = &configs[i];
-    }
     m.name = (char *)(uintptr_t)name;
     m.partitions = partitions;
     m.replication = net->w->replication;
-    m.configs = pointers;
+    m.configs = fill_settings(&memory, settings, n);
     m.n_configs = n;
     m.timeout_ms = net->w->request_timeout_ms;
     return node == 0 ? ERR_BUSY
                      : client_request(net, node, CALL_CREATE_TOPIC, &m.base, NULL, 0, m.timeout_ms + 500, done, data);
+}
+
+int client_alter_topic(struct client_net *net, const char *name, const char *const settings[][2], size_t n,
+                       client_answer_cb done, void *data)
+{
+    Cairn__Native__AlterTopicRequest m = CAIRN__NATIVE__ALTER_TOPIC_REQUEST__INIT;
+    unsigned node = client_any_node(net);
+    struct settings memory;
+
+    m.name = (char *)(uintptr_t)name;
+    m.configs = fill_settings(&memory, settings, n);
+    m.n_configs = n;
+    m.timeout_ms = net->w->request_timeout_ms;
+    return node == 0 ? ERR_BUSY
+                     : client_request(net, node, CALL_ALTER_TOPIC, &m.base, NULL, 0, 2 * m.timeout_ms, done, data);
 }

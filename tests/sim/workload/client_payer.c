@@ -15,6 +15,7 @@
 #include "tests/sim/workload/timeouts.h"
 
 #define TICK_MS 40
+#define MIXED_TICK_MS 120 /* these runs are longer */
 #define REQUEST_MS 400
 #define TRANSACTION_MS 60000
 #define TIMEOUTS_TRANSACTION_MS 3000 /* the last ones are left open, and hold up deliveries */
@@ -204,7 +205,7 @@ static void produce(struct payer *p)
     uint8_t batch[TELLER_REQUEST_MAX];
     struct kafka_produce_request_partition partition = {.records = encode(p->all, p->charge, batch)};
     struct kafka_produce_request_topic topic = {
-        .name = kafka_string(TRANSFERS_TOPIC), .partition_data = &partition, .partition_data_count = 1};
+        .name = kafka_string(p->all->topic), .partition_data = &partition, .partition_data_count = 1};
     struct kafka_produce_request m = {transaction_of(p), -1, REQUEST_MS, &topic, 1};
 
     p->charge->attempts++;
@@ -222,7 +223,7 @@ static void create_topic(struct payer *p)
         {kafka_string("retention.bytes"), kafka_string("1000")},
         {kafka_string("retention.ms"), kafka_string("-1")},
     };
-    struct kafka_create_topics_request_topic topic = {.name = kafka_string(TRANSFERS_TOPIC),
+    struct kafka_create_topics_request_topic topic = {.name = kafka_string(p->all->topic),
                                                       .num_partitions = CHARGES_PARTITIONS,
                                                       .replication_factor = (int16_t)p->t.w->replication,
                                                       .configs = configs,
@@ -247,7 +248,7 @@ static void create_schedule(struct payer *p)
     };
     bool is_target = p->all->timeouts->groups[1] == 0;
     struct kafka_create_topics_request_topic topic = {
-        .name = kafka_string(is_target ? TIMEOUTS_TARGET : TRANSFERS_TOPIC),
+        .name = kafka_string(is_target ? TIMEOUTS_TARGET : p->all->topic),
         .num_partitions = is_target ? TIMEOUTS_TARGETS : 1,
         .replication_factor = (int16_t)p->t.w->replication,
         .configs = is_target ? &once : configs,
@@ -286,16 +287,17 @@ static void tick(void *data)
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
 
-static void *start(struct env *env, struct workload *w)
+static void *start(struct env *env, struct workload *w, struct charges *all)
 {
     struct payer *p = calloc(1, sizeof *p);
 
     assert(p != NULL);
-    p->all = w->charges;
+    p->all = all;
     p->manner = p->all->payers % MANNERS;
-    snprintf(p->id, sizeof p->id, "payer-%u", p->all->payers++);
+    snprintf(p->id, sizeof p->id, "%s-%u", all->timeouts != NULL ? "timer" : "payer", p->all->payers++);
     p->t = (struct teller){.env = env,
                            .w = w,
+                           .topic = all->topic,
                            .trouble_percent = 4,
                            .request_ms = REQUEST_MS,
                            .exists = true,
@@ -305,7 +307,7 @@ static void *start(struct env *env, struct workload *w)
                            .self = {.id = -1, .epoch = -1}};
     channels_open(&p->t);
     p->t.channels[TO_COORDINATOR].unreliable = false; /* --bank looks into that */
-    client_tick_start(&p->t.tick, env, TICK_MS, tick, p);
+    client_tick_start(&p->t.tick, env, w->mixed ? MIXED_TICK_MS : TICK_MS, tick, p);
     return p;
 }
 
@@ -322,4 +324,16 @@ static bool fresh(const void *client)
     return p->acked_ns > p->t.w->healed_ns;
 }
 
-const struct client_kind client_payer = {.name = "payer", .start = start, .abandon = abandon, .fresh = fresh};
+static void *start_payer(struct env *env, struct workload *w)
+{
+    return start(env, w, w->charges);
+}
+
+static void *start_scheduler(struct env *env, struct workload *w)
+{
+    return start(env, w, w->schedules);
+}
+
+const struct client_kind client_payer = {.name = "payer", .start = start_payer, .abandon = abandon, .fresh = fresh};
+const struct client_kind client_scheduler = {
+    .name = "scheduler", .start = start_scheduler, .abandon = abandon, .fresh = fresh};

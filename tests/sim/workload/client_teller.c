@@ -22,6 +22,7 @@
 #define TIMEOUT_MS 10000 /* of a transaction */
 #define REST_MS 20
 #define ABORT_PERCENT 35
+#define KEYS 20 /* in a mix, so that records can be compacted and erased */
 
 static const struct habit {
     int16_t produce; /* versions of requests */
@@ -227,6 +228,7 @@ static void produce(struct teller *t, struct channel *c, const struct identity *
     struct kafka_produce_request_partition p;
     struct record_builder b;
     uint8_t batch[256];
+    uint8_t key = (uint8_t)(value[1] % KEYS);
     uint8_t *bytes;
     size_t size;
     int rv;
@@ -235,7 +237,7 @@ static void produce(struct teller *t, struct channel *c, const struct identity *
         return;
     }
     record_builder_init(&b, batch, sizeof batch);
-    rv = record_builder_append(&b, NULL, -1, value, sizeof value, NULL, 0, env_wall_ms(t->env));
+    rv = record_builder_append(&b, &key, t->w->mixed ? 1 : -1, value, sizeof value, NULL, 0, env_wall_ms(t->env));
     assert(rv == 0);
     stamp.producer_id = as->id;
     stamp.producer_epoch = as->epoch;
@@ -420,6 +422,7 @@ static void *start(struct env *env, struct workload *w)
     assert(t != NULL);
     t->env = env;
     t->w = w;
+    t->topic = TRANSFERS_TOPIC;
     t->habit = &habits[w->habit];
     t->trouble_percent = w->on_step != NULL ? 5 + (unsigned)teller_random(t, 20) : 2;
     t->request_ms = w->on_step != NULL ? 20 + (uint32_t)teller_random(t, 200) : REQUEST_MS;

@@ -9,6 +9,8 @@
 #include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/offset_fetch.h"
+#include "tests/sim/fleet/fleet_topics.h"
+#include "tests/sim/workload/removed.h"
 #include "tests/sim/workload/teller.h"
 
 /* ---- the topic --------------------------------------------------------------------------------------------------- */
@@ -69,7 +71,7 @@ static void look(struct teller *t)
     }
     kafka_metadata_request_init(&m);
     kafka_metadata_request_topic_init(&named);
-    named.name = kafka_string(TRANSFERS_TOPIC);
+    named.name = kafka_string(t->topic);
     m.topics = &named;
     m.topics_count = 1;
     channel_ask(c, teller_any_node(t, c), KAFKA_API_METADATA, 4, &m, on_metadata);
@@ -114,6 +116,22 @@ static bool is_aborted(const struct kafka_fetch_response_partition *p, const str
     return false;
 }
 
+/* The reader goes on to @end. What it has not got before that must have been removed, or its transfer is torn. */
+static void pass_over(struct teller *t, int64_t end)
+{
+    uint64_t group = t->groups[t->account];
+    int64_t *offset = &t->offset[t->account];
+    struct record r;
+
+    for (; t->w->mixed && *offset < end && removed_find(t->w->oracle, group, *offset, &r) && r.offset < end;
+         *offset = r.offset + 1) {
+        if (removed_is_allowed(t->w->oracle, group, r.offset) && removed_find(t->w->oracle, group, r.offset, &r)) {
+            transfers_removed(&t->transfers, &r);
+        }
+    }
+    *offset = end > *offset ? end : *offset;
+}
+
 static void read_batches(struct teller *t, const struct kafka_fetch_response_partition *p)
 {
     const uint8_t *at = p->records.data;
@@ -138,9 +156,7 @@ static void read_batches(struct teller *t, const struct kafka_fetch_response_par
                 transfers_read(&t->transfers, t->w->oracle, t->account, &record);
             }
         }
-        if (record_batch_offset_next(&h) > t->offset[t->account]) {
-            t->offset[t->account] = record_batch_offset_next(&h);
-        }
+        pass_over(t, record_batch_offset_next(&h));
         at += h.size;
         left -= h.size;
     }
@@ -154,8 +170,13 @@ static void on_fetched(struct teller *t, const void *response)
 
     t->fetch_session = r == NULL ? 0 : r->session_id;
     if (p != NULL && p->error_code == KAFKA_ERROR_OFFSET_OUT_OF_RANGE) {
-        oracle_violation(t->w->oracle, "teller: account %u would reset its offset %" PRId64, t->account,
-                         t->offset[t->account]);
+        int64_t start = removed_log_start(t->w->oracle, t->groups[t->account]);
+        if (start <= t->offset[t->account]) {
+            oracle_violation(t->w->oracle, "teller: account %u would reset its offset %" PRId64, t->account,
+                             t->offset[t->account]);
+        }
+        pass_over(t, start);
+        return;
     }
     if (p == NULL || p->error_code != 0) {
         t->leaders[t->account] = 0;
@@ -187,6 +208,9 @@ static void read_on(struct teller *t)
 
     if (!channel_is_free(&t->channels[FOR_RECORDS]) || t->leaders[t->account] == 0) {
         return;
+    }
+    if (t->groups[t->account] == 0) {
+        t->groups[t->account] = fleet_group(fleet_of(t->w), TRANSFERS_TOPIC, t->account);
     }
     kafka_fetch_request_init(&m);
     kafka_fetch_request_topic_init(&topic);

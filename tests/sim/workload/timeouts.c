@@ -9,8 +9,8 @@
 #include "proto/base/entry.h"
 #include "proto/base/murmur2.h"
 #include "proto/record/record_marker.h"
+#include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/oracle/oracle_internal.h"
-#include "tests/sim/workload/transfers.h"
 
 #define KEYS 16
 #define DELAY_MAX_MS 200
@@ -106,7 +106,7 @@ static uint32_t target_of(uint16_t key)
 
 static void arrived(struct timeouts *all, uint32_t partition, const struct record *record)
 {
-    int64_t offset = number_in(*record, "scheduled_from", TRANSFERS_TOPIC "/0/") - all->oracle->first_offset;
+    int64_t offset = number_in(*record, "scheduled_from", TIMEOUTS_TOPIC "/0/") - all->oracle->first_offset;
     struct timeout_record *r = offset >= 0 && offset < all->end ? &all->records[offset] : NULL;
 
     if (r == NULL || r->fate != TIMEOUT_COMMITTED || r->write < 0 || all->writes[r->write].due_ms == 0) {
@@ -174,6 +174,12 @@ static bool is_schedule(const struct timeouts *all, const struct timeout_record 
     return r->fate == TIMEOUT_COMMITTED && r->write >= 0 && all->writes[r->write].due_ms != 0;
 }
 
+/* Then it need not arrive. */
+static bool is_erased(const struct timeouts *all, const struct timeout_record *r)
+{
+    return oracle_is_erased(all->oracle, all->groups[0], all->oracle->first_offset + (r - all->records));
+}
+
 /* @next is the next committed record of the same key. */
 static void judge(struct timeouts *all, const struct timeout_record *r, const struct timeout_record *next)
 {
@@ -206,7 +212,7 @@ bool timeouts_conclude(struct timeouts *all)
         if (is_schedule(all, r) && next[r->key] != NULL) {
             judge(all, r, next[r->key]);
         }
-        is_done = is_done && (!is_schedule(all, r) || next[r->key] != NULL);
+        is_done = is_done && (!is_schedule(all, r) || next[r->key] != NULL || is_erased(all, r));
         next[r->key] = r->fate == TIMEOUT_COMMITTED ? r : next[r->key];
     }
     return is_done;

@@ -5,6 +5,7 @@
 
 #include "tests/sim/workload/charges.h"
 
+#define TIMEOUTS_TOPIC "timeouts"
 #define TIMEOUTS_TARGET "expired"
 #define TIMEOUTS_TARGETS 2 /* its partitions; the schedule topic has one */
 #define TIMEOUTS_BATCH_MAX 4

@@ -44,6 +44,14 @@ void transfers_read(struct transfers *t, struct oracle *o, unsigned account, con
     transfer->seen |= (uint8_t)(1u << value[2]);
 }
 
+void transfers_removed(struct transfers *t, const struct record *record)
+{
+    uint64_t value[3];
+
+    memcpy(value, record->value, sizeof value);
+    t->v[value[1]].removed |= (uint8_t)(1u << value[2]);
+}
+
 void transfers_offset_read(struct transfers *t, struct oracle *o, int64_t offset)
 {
     if (offset < 0) {
@@ -75,7 +83,7 @@ int64_t transfers_torn(const struct transfers *t)
 {
     for (uint32_t i = 0; i < t->n; i++) {
         const struct transfer *x = &t->v[i];
-        if (is_committed(x) && x->seen != 3) {
+        if (is_committed(x) && (x->seen | x->removed) != 3) {
             return i;
         }
     }

@@ -15,6 +15,7 @@ struct transfer {
     uint8_t fate;
     bool offset_seen;
     uint8_t seen; /* one bit for each of its two records */
+    uint8_t removed; /* the same for those that may be missing */
     bool has_offset; /* it commits its number as the offset of a consumer group */
     uint64_t begun_ns;
 };
@@ -34,6 +35,8 @@ static inline struct transfer *transfers_present(struct transfers *t)
 unsigned transfers_record(const struct transfers *t, int part, uint64_t value[3]);
 /* @record was read as committed. */
 void transfers_read(struct transfers *t, struct oracle *o, unsigned account, const struct record *record);
+/* Retention, compaction or erasure may have removed @record. */
+void transfers_removed(struct transfers *t, const struct record *record);
 /* @offset was read as the group's; -1: it has none. */
 void transfers_offset_read(struct transfers *t, struct oracle *o, int64_t offset);
 /* The offset of the last transaction that has one and is certainly committed. -1: none. */
