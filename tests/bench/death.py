@@ -3,8 +3,8 @@
 
     tests/bench/death.py                      20 times kill -9, a line for each client that is installed
     tests/bench/death.py --fault crash        SIGABRT
-    tests/bench/death.py --fault power        SIGSTOP: the node falls silent, and its connections stay open. Add
-                                              --only libcairn: Kafka's clients wait for their own timeouts
+    tests/bench/death.py --fault power        SIGSTOP: the node falls silent, and its connections stay open. Repeat
+                                              it with --kills 1, or librdkafka is not made to reconnect each time
     tests/bench/death.py --fault hand-over    SIGTERM: the node hands over what it leads
     tests/bench/death.py --kills 5 --partitions 3000
                                               with that many other partitions on the same nodes
@@ -12,6 +12,8 @@
                                               clients that keep a leader or coordinator until it leaves the broker list.
                                               They need Maven and a JDK, Go, and PostgreSQL
     tests/bench/death.py --only franz-go-txn  transactional producers of franz-go 1.20, with MetadataMaxAge at 5 s
+    tests/bench/death.py --only libcairn --only consumer
+                                              a librdkafka consumer of what libcairn writes
     tests/bench/death.py --cairnd PATH        another build of the node
 
 One record is sent every 2 ms, to the partitions of a topic in turn. The gap is the longest time without an acknowledgement
@@ -157,16 +159,12 @@ class FranzTransactions(Franz):
     verb = "transactions"
 
 
-class Debezium(Writer):
-    """Debezium runs all the time, and has a topic of its own. This reads what it writes."""
-
-    @classmethod
-    def prepare(cls, stack, cluster):
-        debezium.start(stack, cluster, PARTITIONS)
+class Reader(Writer):
+    """A librdkafka consumer of what others write."""
 
     def __init__(self, cluster, topic):
         import confluent_kafka
-        super().__init__(debezium.TOPIC)
+        super().__init__(topic)
         self.consumer = confluent_kafka.Consumer({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0,
                                                   "group.id": topic, "enable.auto.commit": False})
         self.consumer.assign([confluent_kafka.TopicPartition(self.topic, partition, confluent_kafka.OFFSET_END)
@@ -180,6 +178,17 @@ class Debezium(Writer):
 
     def end(self):
         self.consumer.close()
+
+
+class Debezium(Reader):
+    """Debezium runs all the time, and has a topic of its own."""
+
+    @classmethod
+    def prepare(cls, stack, cluster):
+        debezium.start(stack, cluster, PARTITIONS)
+
+    def __init__(self, cluster, topic):
+        super().__init__(cluster, debezium.TOPIC)
 
 
 class Message(ctypes.Structure):
@@ -256,7 +265,7 @@ def measure(cluster, kinds, fault, number):
 
 def main():
     clients = {"libcairn": Native, "librdkafka": Kafka, "Java": Java, "Java-admin": JavaAdmin, "franz-go": Franz,
-               "franz-go-txn": FranzTransactions, "Debezium": Debezium}
+               "franz-go-txn": FranzTransactions, "Debezium": Debezium, "consumer": Reader}
     build = os.path.join(HERE, "..", "..", "build", "release")
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--fault", choices=list(FAULTS), default="kill")
