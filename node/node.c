@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/outages.h"
 #include "node/descriptors.h"
 #include "node/http/http.h"
 #include "node/native/native_inside.h"
@@ -149,6 +150,11 @@ static bool enforce(void *data)
     return control_configure(n->control);
 }
 
+static uint32_t take_outage(void *data)
+{
+    return cluster_take_outage(node_cluster(data));
+}
+
 int node_open(const struct node_params *params, struct node **out, char *errmsg)
 {
     struct conns_params conns_params = {
@@ -198,7 +204,8 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
                                           .loops = params->control.cluster.shards + params->io.count};
     n->open_files = params->open_files;
     conns_params.places = params->descriptors_max != 0 ? client_places : NULL;
-    conns_params.places_data = n;
+    conns_params.take_outage = params->keeps_connections ? NULL : take_outage;
+    conns_params.data = n;
     conns_params.io = n->io;
     conns_params.delegate_after = params->io.threshold_bytes_per_s == 0 ? 1 : CONN_DELEGATE_AFTER;
     control_params->cluster.io = n->io;

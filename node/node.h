@@ -33,6 +33,7 @@ struct node_params {
     uint32_t socket_buffer_bytes; /* of clients' sockets; 0: the kernel chooses */
     struct conn_gate gate;
     bool probes_listeners;    /* it probes the listeners of other nodes, and they probe its own */
+    bool keeps_connections;   /* kafka.failover.reconnect is false */
     const char *admin_listen; /* whoever can connect here is an administrator: "unix:PATH"; NULL: nowhere */
     struct service_security security;
     struct keyring_params keyring;

@@ -83,6 +83,9 @@ void node_metrics(void *conns, struct metrics_text *text)
     metrics_value(text, "cairn_connections_evicted_total", METRICS_COUNTER,
                   "Client connections that were closed because other clients needed their memory or place.",
                   (int64_t)s.evicted);
+    metrics_value(text, "cairn_connections_failover_closed_total", METRICS_COUNTER,
+                  "librdkafka connections that were closed so that the client finds new leaders.",
+                  (int64_t)s.failover_closed);
     metrics_value(text, "cairn_client_received_bytes_total", METRICS_COUNTER, "Bytes received from clients.",
                   (int64_t)s.bytes_in);
     metrics_value(text, "cairn_client_sent_bytes_total", METRICS_COUNTER, "Bytes sent to clients.",

@@ -64,6 +64,11 @@ struct cluster_peer {
     uint32_t missed[METADATA_MEMBERS_MAX]; /* nodes that it does not hear; 0: none */
     uint64_t missed_ms;                    /* when it said so */
     uint64_t delivered_bytes;              /* on its data lane, when narrow.c last looked */
+    struct peer_outage {                   /* see outages.h; 0: never */
+        uint64_t deposed_ms;  /* when it last lost a leadership */
+        uint64_t reported_ms; /* by cluster_take_outage() */
+        uint64_t backoff_ms;  /* from then until the next report */
+    } outage;
     struct ask_parts {                     /* what has arrived of a question or answer that comes in parts */
         uint64_t id;
         uint8_t *bytes;
@@ -453,6 +458,7 @@ struct cluster {
     struct cluster_peer *peers;
     bool peers_changed;
     uint64_t missed_ms; /* when to tell next which nodes this one does not hear */
+    uint64_t next_outage_ms; /* cluster_take_outage() reports nothing before then */
     struct link_cut link_cut;
     struct condition condition;
     struct starts starts;

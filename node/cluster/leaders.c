@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/outages.h"
 #include "node/shard/shard_map.h"
 
 /* How far a promotion or a restore raises a term. Elections raise it less, and a forced recovery more. */
@@ -81,6 +82,9 @@ void leaders_note(struct cluster *c, uint64_t group, uint64_t term, uint32_t nod
     }
     /* calls to the metadata group try other nodes anyway */
     resigned = node == 0 && l->node == c->node && group != METADATA_GROUP;
+    if (node != l->node) {
+        outages_note_deposed(c, group, l->node);
+    }
     c->leaders.own += node == c->node;
     c->leaders.own -= l->node == c->node;
     ROUTING_WRITE(c->shards, l->term) = term;
@@ -118,6 +122,7 @@ static void leader_resigned(struct cluster *c, uint64_t group, uint64_t term, ui
     struct leader *l = find(c, group);
 
     if (l != NULL && l->node == node && node != c->node && (term == 0 || term >= l->term)) {
+        outages_note_deposed(c, group, node);
         ROUTING_WRITE(c->shards, l->term) = term != 0 ? term : l->term;
         ROUTING_WRITE(c->shards, l->node) = 0;
     }

@@ -38,6 +38,7 @@ struct conns *conns_alloc(const struct conns_params *params, struct conns *hub)
     timer_init(&c->sweep, conn_sweep);
     timer_init(&c->retry, retry_paused);
     timer_init(&c->expel, conn_expel);
+    timer_init(&c->reconnect, conn_reconnect_tick);
     c->serve.run = conn_serve;
     list_init(&c->serve.link);
     c->hook.run = conn_turn;
@@ -61,6 +62,7 @@ void conns_stop(struct conns *c)
     env_timer_stop(c->env, &c->sweep);
     env_timer_stop(c->env, &c->retry);
     env_timer_stop(c->env, &c->expel);
+    env_timer_stop(c->env, &c->reconnect);
 }
 
 static void conns_free(struct conns *c)
@@ -228,6 +230,7 @@ static void add_counts(struct conns_stats *stats, const struct conn_counts *coun
     stats->malformed += counts->malformed;
     stats->timed_out += counts->timed_out;
     stats->evicted += counts->evicted;
+    stats->failover_closed += counts->failover_closed;
     stats->bytes_in += counts->bytes_in;
     stats->bytes_out += counts->bytes_out;
     stats->paused += counts->paused;

@@ -63,6 +63,8 @@ struct conns;
 #define CONN_DELEGATE_DOUBLINGS_MAX 10
 #define CONN_DELEGATE_IDLE_MS 2000 /* without bytes in or out; then it comes back */
 
+#define CONN_RECONNECTS_PER_S 1000 /* connections that a thread closes after an outage; see conn_reconnect.c */
+
 #define CONN_NEWCOMER_MAX_BYTES (64u << 10) /* that a client may send before it has authenticated, plus a token */
 
 /* Limits for clients that have not completed TLS and authentication. 0: no limit. */
@@ -89,7 +91,8 @@ struct conns_params {
     uint64_t memory_max_bytes;
     uint32_t connections_max;
     uint32_t (*places)(void *data); /* a second limit: the connections that have descriptors now; may be NULL */
-    void *places_data;
+    uint32_t (*take_outage)(void *data); /* see cluster_take_outage(); NULL: clients are never made to reconnect */
+    void *data;
     uint32_t socket_buffer_bytes; /* of clients' sockets; 0: the kernel chooses */
     uint32_t idle_timeout_ms; /* 0: never */
     struct conn_gate gate;
@@ -119,6 +122,7 @@ struct conns_stats {
     uint64_t malformed; /* closed because of malformed bytes */
     uint64_t timed_out;
     uint64_t evicted; /* closed because other clients needed their memory or place */
+    uint64_t failover_closed; /* closed so that the client finds the new leaders */
     uint64_t bytes_in, bytes_out;
     uint64_t memory_bytes; /* of all buffers of the node that are in use */
     uint64_t memory_max_bytes;

@@ -36,6 +36,7 @@ static void hand_over(struct conn *from, struct conn *to)
     to->u.kafka.reader = from->u.kafka.reader;
     from->u.kafka.reader = empty;
     kafka_session_hand_over(&from->u.kafka.session, &to->u.kafka.session);
+    to->close_at_ms = from->close_at_ms;
     from->pending = false;
     from->frame_ms = 0;
     from->moving = false;

@@ -59,7 +59,7 @@ struct conn_host {
 
 /* Each thread counts for itself, and the hub reads the sums. */
 struct conn_counts {
-    _Atomic uint64_t malformed, timed_out, evicted, bytes_in, bytes_out, paused;
+    _Atomic uint64_t malformed, timed_out, evicted, failover_closed, bytes_in, bytes_out, paused;
 };
 
 /* The connections of the hub, or the delegates on one I/O thread. */
@@ -87,6 +87,7 @@ struct conns {
     /* All threads use the hub's: */
     _Atomic size_t coming_bytes;    /* what of @promised_bytes is not used yet */
     _Atomic size_t shared_requests; /* under way beyond CONN_REQUESTS_OWN of their connections */
+    _Atomic uint64_t reconnect_age; /* older connections have seen a recent outage; 0: there was none */
     uint64_t place_said_ms;
     struct conn_host hosts[CONN_HOSTS];
     struct env_hook serve; /* handles requests */
@@ -94,6 +95,8 @@ struct conns {
     struct timer sweep;
     struct timer retry; /* on an I/O thread, while connections wait for memory, which other threads free */
     struct timer expel;
+    struct timer reconnect;
+    uint64_t reconnect_until_ms;
     bool expel_fenced;
     uint64_t expel_revision; /* of the metadata, when @expel was last started */
     uint32_t sweeps;
@@ -109,6 +112,7 @@ struct conns {
     void (*closed)(void *data);
     void *closed_data;
     struct env_message close_message;
+    uint8_t discarded[16U << 10]; /* see conn.close_at_ms */
 };
 
 #define CONN_BATCH_IOV 256 /* iovecs per write */
@@ -169,6 +173,8 @@ struct conn {
     bool doomed; /* must be closed, because there was no memory for an answer or for the reason in @doom */
     const char *doom;
     const char *expelled; /* why it is closed at the next look; NULL: it stays */
+    /* Not 0: what arrives is discarded, and it is closed once its requests are answered, but not before this time. */
+    uint64_t close_at_ms;
     bool closed; /* closed by this node; the memory is freed when socket and session have ended */
     bool socket_gone;
     bool session_idle;
@@ -256,6 +262,10 @@ size_t conn_kafka_lookahead(const struct conn *conn, uint8_t **base);
 void conn_expel_watch(struct conns *c); /* in each turn */
 void conn_expel_soon(struct conns *c);
 void conn_expel(struct timer *timer);
+
+/* conn_reconnect.c */
+void conn_reconnect_sweep(struct conns *c);
+void conn_reconnect_tick(struct timer *timer);
 
 /* conn_share.c */
 void conn_share_sweep(struct conns *c);

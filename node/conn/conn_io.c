@@ -170,6 +170,11 @@ static void on_alloc(struct env_conn *socket, void *data, uint8_t **base, size_t
         conn_probe_alloc(conn, base, len);
         return;
     }
+    if (conn->close_at_ms != 0) {
+        *base = conn->conns->discarded;
+        *len = sizeof conn->conns->discarded;
+        return;
+    }
     *len = 0;
     if (!list_empty(&conn->serve)) {
         conn->reading = false; /* until its frames are handled */
@@ -237,14 +242,16 @@ static void on_read(struct env_conn *socket, void *data, ssize_t n)
     conn_touch(conn);
     conn->conns->counts.bytes_in += (uint64_t)n;
     conn->moved += (uint64_t)n;
-    conn->door->commit(conn, (size_t)n);
-    conn_received(conn);
+    if (conn->close_at_ms == 0) {
+        conn->door->commit(conn, (size_t)n);
+        conn_received(conn);
+    }
 }
 
 static size_t on_missing(void *data)
 {
     const struct conn *conn = data;
-    return conn->door->missing(conn);
+    return conn->close_at_ms == 0 ? conn->door->missing(conn) : 0;
 }
 
 const struct stream_ops conn_ops = {
@@ -464,6 +471,7 @@ void conn_sweep(struct timer *timer)
     if (!c->on_thread) {
         conn_gate_sweep(c);
     }
+    conn_reconnect_sweep(c);
     conn_share_sweep(c);
     if (c->lines_left_out > 0) {
         log_event(c->env->logger, LOG_WARN, "clients_closed", "not_logged=%u", c->lines_left_out);

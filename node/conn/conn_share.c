@@ -78,7 +78,7 @@ static void relieve(struct conns *c, size_t wanted)
 
 static uint32_t places(const struct conns *c)
 {
-    uint32_t with_descriptors = c->params.places != NULL ? c->params.places(c->params.places_data) : UINT32_MAX;
+    uint32_t with_descriptors = c->params.places != NULL ? c->params.places(c->params.data) : UINT32_MAX;
 
     return MIN(with_descriptors, c->params.connections_max);
 }

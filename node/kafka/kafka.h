@@ -84,6 +84,7 @@ struct kafka_session {
     struct fetch_session *fetch_session; /* that one, while the connection changes threads */
     uint64_t opened_ms;
     bool carries_records; /* it has had a request that produces or fetches */
+    bool must_stay;       /* closing it would lose records (acks 0) or release those of a share consumer */
     const char *leaving;  /* not NULL: no request begins, and the connection ends after the last answer, for this reason */
     struct share_client shares;
     bool names_software;   /* in ApiVersions 3 or later */
@@ -102,6 +103,8 @@ void kafka_session_init_like(struct kafka_session *session, const struct kafka_s
 void kafka_session_depart(struct kafka_session *session);
 void kafka_session_hand_over(struct kafka_session *from, struct kafka_session *to);
 void kafka_session_arrive(struct kafka_session *session);
+/* Whether closing the connection helps its client to find new leaders: WORKAROUND_RECONNECT_AFTER_OUTAGE. */
+bool kafka_session_needs_reconnect(const struct kafka_session *session);
 /* Answer the fetches that wait for records now, because a later request waits for them. */
 void kafka_session_end_waits(struct kafka_session *session);
 /* Begin the request that waits, if it may begin. Errors: ERR_NOT_FOUND no request waits, or it must wait longer;

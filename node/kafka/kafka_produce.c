@@ -324,6 +324,7 @@ int kafka_produce(struct kafka_request *r)
         return 0;
     }
     p->n = s->n_parts; /* the other partitions already have their answer */
+    r->session->must_stay |= s->m.acks == 0;
     /* The client's timeout counts only with acks -1 (all). With acks 0 and 1, many clients send 0. */
     if (s->m.acks == ACKS_ALL) {
         kafka_limit(r, s->m.timeout_ms > 0 ? s->m.timeout_ms : 1);

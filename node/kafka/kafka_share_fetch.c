@@ -228,6 +228,7 @@ static int begin(struct kafka_request *r, const struct kafka_share_fetch_request
     if (s == NULL) {
         return ERR_NOMEM;
     }
+    r->session->must_stay = true;
     s->request = r;
     s->batch_size = m->batch_size;
     s->share = (struct service_share){

@@ -66,6 +66,8 @@ void kafka_session_hand_over(struct kafka_session *from, struct kafka_session *t
     }
     from->is_held = false;
     to->throttled_until_ms = from->throttled_until_ms;
+    to->carries_records |= from->carries_records;
+    to->must_stay |= from->must_stay;
     to->failed_fetches = from->failed_fetches;
     to->fetch_session_id = from->fetch_session_id;
     to->fetch_session = from->fetch_session;

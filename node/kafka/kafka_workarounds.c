@@ -19,13 +19,20 @@ static const struct {
 #undef X
 };
 
-/* session->client is "software/version/client id", or only the client id. Confluent's bindings send their own names. */
+static bool begins_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* session->client is "software/version/client id", or only the client id. Bindings may send their own names. Most then
+ * have "rdkafka" in the name or, like Karafka, in the version. */
 static unsigned recognize(const struct kafka_session *session)
 {
     const char *found = strstr(session->client, "rdkafka");
 
     if ((found != NULL && found < session->client + strcspn(session->client, "/")) ||
-        strncmp(session->client, "confluent-kafka", strlen("confluent-kafka")) == 0) {
+        strstr(session->who.software_version, "rdkafka") != NULL || begins_with(session->client, "confluent-kafka") ||
+        begins_with(session->who.software, "ClickHouse")) {
         return LIBRDKAFKA | (session->names_software ? NAMED_LIBRDKAFKA : UNNAMED);
     }
     return session->names_software ? NONE : UNNAMED;
@@ -35,4 +42,12 @@ bool kafka_needs(const struct kafka_request *r, enum kafka_workaround workaround
 {
     return r->version >= rows[workaround].version_min &&
            (r->version <= rows[workaround].version_max || (recognize(r->session) & rows[workaround].software) != 0);
+}
+
+/* Connections to coordinators stay. After losing one, librdkafka may ask the silent node where the coordinator is, and
+ * its group's session or its transaction would time out meanwhile. */
+bool kafka_session_needs_reconnect(const struct kafka_session *session)
+{
+    return session->carries_records && !session->must_stay &&
+           (recognize(session) & rows[WORKAROUND_RECONNECT_AFTER_OUTAGE].software) != 0;
 }

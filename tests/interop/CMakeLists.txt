@@ -32,6 +32,7 @@ set_tests_properties(interop_java-3 interop_java-3_all interop_java-4 interop_ja
 interop_test(librdkafka Python3::Interpreter ${here}/run.py ${build} --client confluent-kafka-python --scenario=leader_loss)
 set_tests_properties(interop_librdkafka PROPERTIES LABELS "interop;default")
 interop_test(once /usr/bin/python3 ${here}/once.py ${build} rules files)
+interop_test(power_loss /usr/bin/python3 ${here}/power_loss.py ${CMAKE_BINARY_DIR})
 interop_test(schedule /usr/bin/python3 ${here}/schedule.py ${CMAKE_BINARY_DIR})
 interop_test(rest_proxy /usr/bin/python3 ${here}/rest_proxy.py ${CMAKE_BINARY_DIR})
 interop_test(security Python3::Interpreter ${here}/security.py ${build} librdkafka)

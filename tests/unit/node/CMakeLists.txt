@@ -40,7 +40,7 @@ foreach(test service/test_service service/test_service_group service/test_upgrad
     cairn_test(${name} SOURCES ${test}.c LIBS cairn_test_door)
 endforeach()
 foreach(part kafka kafka_admin kafka_absent kafka_brokers kafka_records kafka_validation kafka_retention kafka_txn
-        kafka_versions kafka_defaults kafka_fields kafka_tools kafka_workarounds)
+        kafka_versions kafka_defaults kafka_fields kafka_reconnect kafka_tools kafka_workarounds)
     cairn_test(test_${part} SOURCES kafka/test_${part}.c LIBS cairn_test_door)
 endforeach()
 cairn_test(test_kafka_bulk SOURCES kafka/test_kafka_bulk.c LIBS cairn_test_door)

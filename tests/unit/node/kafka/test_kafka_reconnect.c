@@ -1,0 +1,215 @@
+/* Which connections the other nodes close after a node's outage, when, and how (node/conn/conn_reconnect.c). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/cluster/condition.h"
+#include "node/cluster/outages.h"
+#include "node/conn/conn_internal.h"
+#include "proto/kafka/messages/api_versions.h"
+#include "tests/unit/node/fixture/kafka_socket.h"
+
+#define CLIENTS 8
+#define NOTICE_MS 7000
+#define TEST(name) cmocka_unit_test_teardown(name, teardown)
+
+static struct door d;
+static struct uuid topic;
+static struct kafka_socket clients[CLIENTS];
+static struct kafka_socket *const k = &clients[0];
+static unsigned survivor; /* it leads partition 0 */
+static unsigned victim;   /* it leads partition 1 */
+
+static void open_cluster(void)
+{
+    door_defaults(&d);
+    d.io_threads = 2;
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 3, 3, &topic), 0);
+    door_run(&d, 5000);
+    survivor = door_leader(&d, &topic, 0);
+    victim = door_leader(&d, &topic, 1);
+    assert_int_not_equal(survivor, victim);
+}
+
+static int teardown(void **state)
+{
+    for (int i = 0; i < CLIENTS; i++) {
+        kafka_socket_close(&clients[i]);
+    }
+    door_close(&d);
+    return 0;
+}
+
+static struct conns *conns(void)
+{
+    return node_conns(d.nodes[survivor - 1].node);
+}
+
+static struct conns_stats stats(void)
+{
+    struct conns_stats s;
+
+    conns_stats(conns(), &s);
+    return s;
+}
+
+static void open_as(struct kafka_socket *client, const char *software, const char *version)
+{
+    struct kafka_api_versions_request m;
+    struct kafka_api_versions_response r;
+
+    kafka_socket_close(client);
+    kafka_socket_open(client, &d, survivor);
+    kafka_api_versions_request_init(&m);
+    m.client_software_name = kafka_string(software);
+    m.client_software_version = kafka_string(version);
+    assert_true(kafka_socket_ask(client, KAFKA_API_API_VERSIONS, 3, &m, &r));
+}
+
+static void open_fetching(struct kafka_socket *client, const char *software, const char *version)
+{
+    open_as(client, software, version);
+    assert_true(kafka_socket_ping(client));
+}
+
+static void cut_power(void)
+{
+    sim_node_kill(d.nodes[victim - 1].machine, SIM_END_POWER);
+}
+
+static void only_librdkafka_is_disconnected_after_a_power_loss(void **state)
+{
+    struct kafka_produce_request_partition p = {0};
+    struct kafka_produce_request_topic t = {.name = kafka_string("t"), .partition_data = &p, .partition_data_count = 1};
+    uint8_t batch[256];
+
+    open_cluster();
+    open_fetching(&clients[0], "librdkafka", "2.0.2");
+    open_fetching(&clients[1], "confluent-kafka-go", "2.16.0");
+    open_fetching(&clients[2], "karafka", "v2.4.0-rdkafka-ruby-v0.15.1");
+    open_fetching(&clients[3], "apache-kafka-java", "4.4.0");
+    open_fetching(&clients[4], "", "");
+    open_as(&clients[5], "librdkafka", "2.0.2"); /* without records, like a connection to a coordinator */
+    open_fetching(&clients[6], "librdkafka", "2.0.2");
+    p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
+    kafka_socket_send(&clients[6], KAFKA_API_PRODUCE, 9,
+                      &(struct kafka_produce_request){kafka_string(NULL), 0, 1000, &t, 1}); /* acks 0 */
+    kafka_socket_send_fetch(k, kafka_socket_fetch(60000), "t", 1);                          /* a long poll */
+    cut_power();
+    door_run(&d, NOTICE_MS);
+    assert_int_equal(kafka_socket_fetched(k, NULL), 0);
+
+    open_fetching(&clients[7], "librdkafka", "2.0.2"); /* it has reconnected */
+    door_run(&d, 2 * (uint64_t)OUTAGE_BACKOFF_MIN_MS);
+    for (int i = 0; i < CLIENTS; i++) {
+        assert_int_equal(clients[i].conn->ended, i < 3);
+    }
+    assert_int_equal(stats().failover_closed, 3);
+}
+
+static void check_each_written_record_is_acknowledged(bool on_thread)
+{
+    struct kafka_produce_response r;
+    int64_t acknowledged = 0;
+
+    open_cluster();
+    conns()->params.delegate_after = on_thread ? 1 : UINT32_MAX - 1;
+    open_fetching(k, "librdkafka", "2.16.0");
+    cut_power();
+    sim_net_slow(d.world, d.nodes[survivor - 1].machine, d.nodes[6 - survivor - victim - 1].machine, 150 * SIM_MS);
+    for (int ms = 0; !k->conn->ended; ms += 20) { /* so several requests are always under way */
+        assert_true(ms < NOTICE_MS + 1000);
+        kafka_socket_send_record(k, "t", 0, 10);
+        door_run(&d, 20);
+    }
+    assert_int_equal(conns()->counts.failover_closed, !on_thread);
+    assert_int_equal(stats().failover_closed, 1);
+    while (kafka_socket_produced(k, &r) == 0) {
+        assert_int_equal(r.responses[0].partition_responses[0].base_offset, acknowledged++);
+    }
+    assert_true(acknowledged > 100);
+
+    open_as(k, "librdkafka", "2.16.0");
+    kafka_socket_send_record(k, "t", 0, 10);
+    assert_int_equal(kafka_socket_produced(k, &r), 0);
+    assert_int_equal(r.responses[0].partition_responses[0].base_offset, acknowledged);
+}
+
+static void each_written_record_is_acknowledged_on_the_hub(void **state)
+{
+    check_each_written_record_is_acknowledged(false);
+}
+
+static void each_written_record_is_acknowledged_on_an_io_thread(void **state)
+{
+    check_each_written_record_is_acknowledged(true);
+}
+
+static void an_unreachable_listener_counts_as_an_outage(void **state)
+{
+    open_cluster();
+    open_fetching(k, "librdkafka", "2.16.0");
+    cluster_set_listener_unreachable(node_cluster(d.nodes[victim - 1].node), true);
+    assert_true(door_until_ended(k->conn, 15000));
+    assert_int_not_equal(door_leader(&d, &topic, 1), victim);
+}
+
+static bool victim_is_down(void *unused)
+{
+    return !sim_node_running(d.nodes[victim - 1].machine);
+}
+
+static void a_stop_or_a_crash_closes_nothing(void **state)
+{
+    open_cluster();
+    open_fetching(k, "librdkafka", "2.16.0");
+    door_stop(&d, victim);
+    assert_true(door_until(&d, victim_is_down, NULL, 20000));
+    sim_net_partition(d.world, UINT64_C(1) << sim_node_id(d.nodes[victim - 1].machine)); /* it is switched off */
+    assert_false(door_until_ended(k->conn, 20000));
+    sim_net_heal(d.world);
+    door_start(&d, victim);
+    door_run(&d, 30000);
+    assert_int_equal(door_leader(&d, &topic, 1), victim);
+    door_kill(&d, victim);
+    assert_false(door_until_ended(k->conn, 20000));
+}
+
+static void a_flapping_node_closes_connections_less_and_less_often(void **state)
+{
+    unsigned outages = 0;
+
+    open_cluster();
+    open_fetching(k, "librdkafka", "2.16.0");
+    for (uint64_t end_ns = sim_world_now(d.world) + 400 * SIM_S; sim_world_now(d.world) < end_ns;) {
+        if (door_leader(&d, &topic, 1) == victim) {
+            outages++;
+            cut_power();
+            door_run(&d, NOTICE_MS);
+            door_start(&d, victim);
+        }
+        door_run(&d, 1000);
+        if (k->conn->ended) {
+            open_fetching(k, "librdkafka", "2.16.0");
+        }
+    }
+    assert_true(outages > 6);
+    assert_int_equal(stats().failover_closed, 3); /* at once, after a minute, and after two more */
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(only_librdkafka_is_disconnected_after_a_power_loss),
+        TEST(each_written_record_is_acknowledged_on_the_hub),
+        TEST(each_written_record_is_acknowledged_on_an_io_thread),
+        TEST(an_unreachable_listener_counts_as_an_outage),
+        TEST(a_stop_or_a_crash_closes_nothing),
+        TEST(a_flapping_node_closes_connections_less_and_less_often),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
