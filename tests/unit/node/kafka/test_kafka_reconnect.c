@@ -120,9 +120,10 @@ static void check_each_written_record_is_acknowledged(bool on_thread)
     conns()->params.delegate_after = on_thread ? 1 : UINT32_MAX - 1;
     open_fetching(k, "librdkafka", "2.16.0");
     cut_power();
-    sim_net_slow(d.world, d.nodes[survivor - 1].machine, d.nodes[6 - survivor - victim - 1].machine, 150 * SIM_MS);
-    for (int ms = 0; !k->conn->ended; ms += 20) { /* so several requests are always under way */
-        assert_true(ms < NOTICE_MS + 1000);
+    /* Requests take longer than a connection lingers, so many are under way when it is to be closed. */
+    sim_net_slow(d.world, d.nodes[survivor - 1].machine, d.nodes[6 - survivor - victim - 1].machine, 450 * SIM_MS);
+    for (int ms = 0; !k->conn->ended; ms += 20) {
+        assert_true(ms < 2 * NOTICE_MS);
         kafka_socket_send_record(k, "t", 0, 10);
         door_run(&d, 20);
     }
