@@ -132,6 +132,7 @@ static void choose_purged(struct wal *wal)
  * for that: the rest of the current file may be the room that the copies need. */
 static void choose(struct wal *wal)
 {
+    bool has_purged = wal->carry.purging;
     struct wal_space space;
     uint64_t now_ms;
 
@@ -146,6 +147,10 @@ static void choose(struct wal *wal)
     wal->carry.sorting = false;
     wal->carry.purging = false;
     choose_rotten(wal, &space, now_ms);
+    /* A purge gets every other turn, because a busy log can have nearly empty files all the time. */
+    if (!wal->carry.active && !has_purged) {
+        choose_purged(wal);
+    }
     if (!wal->carry.active) {
         choose_emptiest(wal, &space, now_ms);
     }

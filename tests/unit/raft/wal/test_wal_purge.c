@@ -136,6 +136,36 @@ static void appends_do_not_make_it_pause_for_the_time_since_the_last_round(void 
     }
 }
 
+static bool is_purging(void *data)
+{
+    return ((struct purging *)data)->fx.wal->carry.purging;
+}
+
+/* In a busy log, there are always more of them. */
+static void it_does_not_wait_for_the_cleaning_of_nearly_empty_files(void **state)
+{
+    struct purging *p = *state;
+    const struct wal *wal = p->fx.wal;
+    unsigned nearly_empty = 0;
+
+    p->within_ms = 100000000;
+    assert_true(fx_call(&p->fx, ask, p));
+    for (unsigned i = 0; i < 2 * WAL_CARRY_FILES_MAX; i++) {
+        fx_append(&p->fx, DEAD, fx_info(&p->fx, DEAD).last_index + 1, 50, 1, ENTRY_BYTES);
+        fx_append(&p->fx, LIVE, fx_info(&p->fx, LIVE).last_index + 1, 1, 1, 10);
+    }
+    fx_trim(&p->fx, DEAD, fx_info(&p->fx, DEAD).last_index + 1);
+    p->within_ms = 0;
+    assert_true(fx_call(&p->fx, ask, p));
+    assert_true(sim_world_run_until_true(p->fx.world, is_purging, p, 10 * SIM_S));
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        nearly_empty += wal->slots[s] != NULL && wal->slots[s]->live_entries == 1;
+    }
+    assert_in_range(nearly_empty, WAL_CARRY_FILES_MAX / 2, 2 * WAL_CARRY_FILES_MAX);
+    assert_in_range(purge_for(p, 25), 1, 24);
+    assert_int_equal(count_dead(p), 0);
+}
+
 static void an_unreadable_entry_holds_it_up(void **state)
 {
     struct purging *p = *state;
@@ -181,6 +211,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(it_takes_its_time_and_goes_on_after_a_start),
         TEST(appends_do_not_make_it_pause_for_the_time_since_the_last_round),
+        TEST(it_does_not_wait_for_the_cleaning_of_nearly_empty_files),
         TEST(an_unreadable_entry_holds_it_up),
         TEST(a_start_on_a_full_disk_that_reuses_an_old_file_begins_again),
     };
