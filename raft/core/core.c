@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "raft/core/core_internal.h"
+#include "raft/core/core_late_votes.h"
 
 /* Cairn reads the public fields of struct raft and depends on the library's internal behaviour. So it requires exactly
  * this release, with which the simulation was run. A newer release must be simulated first. */
@@ -461,6 +462,11 @@ void core_retry_within(struct core *core, uint32_t ms)
     if (core->raft.state == RAFT_CANDIDATE && raft_timeout(&core->raft) > due) {
         core->raft.election_timer_start -= raft_timeout(&core->raft) - due;
     }
+}
+
+bool core_has_late_votes(const struct core *core)
+{
+    return core->raft.state == RAFT_CANDIDATE && core->extra_timeouts > 0;
 }
 
 void core_wait_again(struct core *core)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "raft/core/core_late_votes.h"
 #include "raft/env/env_progress.h"
 #include "raft/group/internal.h"
 
@@ -143,7 +144,11 @@ static void follow_change(struct group *g, const struct change *change)
         return;
     }
     if (core_role(g->core) == CORE_CANDIDATE && nodes_lives(g->host, change->node) && has_member_on(g, change->node)) {
-        stand_node_returned(g);
+        /* To a node whose clock is fast, its peers seem to return more often than they can vote. A new term would void
+         * the votes that are under way (rule 25 of raft/core), and only a new link can have lost the request. */
+        if (change->relinked || !core_has_late_votes(g->core)) {
+            stand_node_returned(g);
+        }
         return;
     }
     leader = core_config_find(core_config(g->core), core_leader(g->core));

@@ -245,6 +245,26 @@ static void two_candidates_that_meet_again_wait_for_no_timeout(void **state)
     }
 }
 
+/* By its clock, the voter falls silent and returns between any two pings. */
+static void a_candidate_with_a_fast_clock_waits_for_a_slow_voter(void **state)
+{
+    for (unsigned i = 0; i < 5; i++) {
+        struct scene *s = scene_new(160 + i, 1);
+        uint32_t dead = asleep(s)->member->node;
+        uint32_t fast = (dead % SCENE_NODES) + 1;
+        struct sim_disk_knobs *slow = sim_node_disk_knobs(s->machines[(fast % SCENE_NODES) + 1]);
+        uint64_t begin = sim_world_now(s->world);
+
+        slow->sync_min_ns = 150 * SIM_MS;
+        slow->sync_max_ns = 200 * SIM_MS;
+        sim_node_kill(s->machines[dead], SIM_END_POWER);
+        sim_node_set_clock_rate(s->machines[fast], 1200);
+        (void)scene_leader(s, dead);
+        assert_in_range((sim_world_now(s->world) - begin) / SIM_MS, 0, 4000);
+        scene_free(s);
+    }
+}
+
 static void put_batch(struct scene *s, struct mgroup *mg)
 {
     struct scene_act a = {.mg = mg, .size = 100, .is_batch = true};
@@ -608,6 +628,7 @@ int main(void)
         cmocka_unit_test(a_node_that_cannot_reach_the_leader_does_not_replace_it),
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
+        cmocka_unit_test(a_candidate_with_a_fast_clock_waits_for_a_slow_voter),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_after_an_election),
         cmocka_unit_test(a_crowded_host_sleeps_again_after_two_heartbeats),
