@@ -245,6 +245,7 @@ static void fetch_confirm(struct partition *p, struct partition_fetch *fetch)
 {
     int rv;
     assert(!fetch->confirmed);
+    fetch->oversized_read = NULL; /* afterwards it would find that taken, whenever its turn has come */
     fetch->barrier.done = fetch_confirmed;
     rv = group_barrier(p->replica.group, &fetch->barrier);
     if (rv != 0) {
@@ -546,6 +547,7 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch, bo
         fetch_finish(fetch, 0);
         return;
     }
+    fetch->oversized_read = NULL; /* the later reads of a search come after those of all other partitions */
     /* Reads from the disk need memory. If there is none, they wait in order, except for small batches. A search that
      * has begun does not: it would begin again, and many searches could keep each other from ever ending. */
     if (room == 0 && on_disk && is_first && !is_small_read(shard, log, index)) {

@@ -10,8 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/cluster.h"
 #include "node/service/fetch/fetch_session.h"
 #include "proto/record/record_batch.h"
+#include "raft/group/internal.h"
+#include "raft/wal/wal.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 
@@ -286,6 +289,30 @@ static void only_one_batch_exceeds_the_limit_of_its_partition(void **state)
     EXPECT("1@1", "2:0-2+0");
     EXPECT("2@1", "3:0-2+0");
     EXPECT("3@1", "0:0-2+1");
+}
+
+/* Each shard reads only one such batch from its disk. A leader that has to be confirmed comes last to that. */
+static void a_partition_that_needs_a_barrier_keeps_its_turn_for_a_large_batch(void **state)
+{
+    struct cluster *cluster = node_cluster(d.nodes[0].node);
+    struct shards *shards = cluster_shards(cluster);
+    uint64_t group = metadata_fsm_topic(cluster_metadata(cluster), &c.topic_id)->partitions[2].group;
+    char expected[16];
+
+    c.partition_max_bytes = 100;
+    open_session();
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        append(i);
+    }
+    EXPECT("", "0:0-1+0 1:0-1 2:0-1 3:0-1");
+    for (uint32_t turn = 1; turn <= 2 * PARTITIONS; turn++) {
+        for (uint32_t i = 0; i < shards_count(shards); i++) {
+            wal_cache_shrink(shard_wal(shards_at(shards, i)), 0);
+        }
+        group_unconfirm(group_host_find(shard_host(shards_of_group(shards, group)), group));
+        (void)snprintf(expected, sizeof expected, "%u:0-1+0", turn % PARTITIONS);
+        EXPECT("", expected);
+    }
 }
 
 static void without_a_session_a_large_batch_comes_first_and_in_turn(void **state)
@@ -592,6 +619,7 @@ int main(void)
         TEST(partitions_take_turns_in_a_small_response),
         TEST(min_bytes_does_not_exceed_a_limit),
         TEST(only_one_batch_exceeds_the_limit_of_its_partition),
+        TEST(a_partition_that_needs_a_barrier_keeps_its_turn_for_a_large_batch),
         TEST(without_a_session_a_large_batch_comes_first_and_in_turn),
         TEST(records_that_a_quota_held_back_come_later),
         TEST(a_fetch_waits_for_min_bytes_of_all_shards),
