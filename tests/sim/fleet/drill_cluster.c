@@ -13,6 +13,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
 #include "tests/sim/oracle/oracle_encryption.h"
+#include "tests/sim/oracle/oracle_internal.h"
 
 #define LIMIT_NS (120 * SIM_S)
 
@@ -249,9 +250,6 @@ struct reading {
     struct shard_op *op;
     bool done;
     struct partition_fetch fetch;
-    struct shard_op log_op;
-    struct wal_read read;
-    int status;
 };
 
 static bool has_leader(void *data)
@@ -318,28 +316,6 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
     }
 }
 
-static void on_log_read(struct wal_read *read, int status)
-{
-    struct reading *r = container_of(read, struct reading, read);
-
-    r->status = status;
-    shard_op_complete(&r->log_op);
-}
-
-static void read_log(struct shard *shard, struct shard_op *op)
-{
-    struct reading *r = container_of(op, struct reading, log_op);
-
-    if (wal_read(shard_wal(shard), &r->read)) {
-        on_log_read(&r->read, 0);
-    }
-}
-
-static void on_log_op(struct shard_op *op)
-{
-    container_of(op, struct reading, log_op)->done = true;
-}
-
 static uint64_t applied_of(const struct reading *r)
 {
     struct group_info info;
@@ -351,26 +327,18 @@ static uint64_t applied_of(const struct reading *r)
 void drill_read(struct drill *d, uint64_t group, struct restored_partition *p)
 {
     struct reading r = {.drill = d, .group = group};
-    uint64_t next = p->index + 1;
+    const struct seen_group *g = oracle_group(d->sim->oracle, group);
 
     fetch_all(&r, &p->batches);
-    while (next <= applied_of(&r)) {
-        r.read = (struct wal_read){.group = group, .first = next, .n_max = 1, .bytes_max = 1, .done = on_log_read};
-        r.log_op = (struct shard_op){.run = read_log, .done = on_log_op};
-        run_op(&r, &r.log_op);
-        if (r.status != 0) {
-            p->is_cut = true;
-            break;
-        }
-        entry_list_add(&p->ending, r.read.entries[0]);
-        free((void *)r.read.entries);
-        next++;
+    p->is_cut = p->index <= g->skipped || p->index > applied_of(&r);
+    for (uint64_t index = p->index + 1; !p->is_cut && index <= applied_of(&r); index++) {
+        entry_list_add(&p->ending, oracle_committed_entry(g, index));
     }
-    p->is_cut = p->is_cut || next != applied_of(&r) + 1;
     p->fsm = drill_replica(r.leader, group)->fsm;
     struct wal_group_info log;
     wal_group_info(wal_group_find(shard_wal(shard_of(r.leader, group)), group), &log);
     p->first_index = log.first_index;
+    p->has_extract = drill_replica(r.leader, group)->index.extract.end > 0;
 }
 
 int64_t drill_group_offset(struct drill *d, const char *group)

@@ -49,9 +49,7 @@ static void make_old(struct fleet *c)
 
     old_fleet = c;
     sim_world_knobs(c->world)->uptime_ns = (LIMIT_32 - left_ms) * SIM_MS;
-    if (!c->params->erase) { /* its oracle counts records from offset 0 */
-        c->oracle->first_offset = draw_below_limit(&rng, RECORDS_LEFT_MAX);
-    }
+    c->oracle->first_offset = draw_below_limit(&rng, RECORDS_LEFT_MAX);
     oracle_trace(c->oracle, "cluster: offsets begin at %" PRId64 ", and uptimes pass 2^32 ms after %" PRIu64 " ms",
                  c->oracle->first_offset, left_ms);
 }

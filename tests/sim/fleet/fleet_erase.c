@@ -68,6 +68,11 @@ struct fleet_erase {
     char hold[ERRMSG_SIZE]; /* the last one that the status has named */
     unsigned purges;
     bool has_erased; /* a key of JOBS */
+    struct {
+        uint64_t group;
+        bool is_job;
+        uint8_t key[ERASURE_KEY_SIZE];
+    } erasing; /* the last request */
     uint64_t read_group;
     int64_t read_offset;
     int64_t held;        /* the offset that the queue's member has to acknowledge */
@@ -289,26 +294,33 @@ static void delete_records(struct lane *lane, struct target *t)
     }
     m.partitions = &(Cairn__Native__DeleteRecordsPartition *){&part};
     m.n_partitions = 1;
+    oracle_delete_requested(lane->erase->fleet->oracle, t->group, part.offset);
     ask(lane, t->leader, CALL_DELETE_RECORDS, &m.base, (struct iovec){0}, NULL);
 }
 
 static void on_erased(struct fleet_erase *e, const struct frame *frame)
 {
-    e->has_erased = e->has_erased || frame != NULL;
+    if (frame != NULL) {
+        oracle_erase_acknowledged(e->fleet->oracle, e->erasing.group, e->erasing.key, sizeof e->erasing.key);
+        e->has_erased = e->has_erased || e->erasing.is_job;
+    }
 }
 
-static void erase_key(struct lane *lane, enum topic topic)
+static void erase_key(struct lane *lane, const struct target *t)
 {
     Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
-    uint8_t key[ERASURE_KEY_SIZE];
+    struct fleet_erase *e = lane->erase;
 
-    draw_key(lane->erase, topic, false, key);
+    e->erasing.group = t->group;
+    e->erasing.is_job = t->topic == JOBS;
+    draw_key(e, t->topic, false, e->erasing.key);
+    oracle_erase_requested(e->fleet->oracle, t->group, e->erasing.key, sizeof e->erasing.key);
     m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
-    m.topics = &(char *){TEXT(topics[topic].name)};
+    m.topics = &(char *){TEXT(topics[t->topic].name)};
     m.n_topics = 1;
-    m.keys = &(ProtobufCBinaryData){sizeof key, key};
+    m.keys = &(ProtobufCBinaryData){sizeof e->erasing.key, e->erasing.key};
     m.n_keys = 1;
-    ask(lane, 0, CALL_ERASE, &m.base, (struct iovec){0}, topic == JOBS ? on_erased : NULL);
+    ask(lane, 0, CALL_ERASE, &m.base, (struct iovec){0}, on_erased);
 }
 
 static void purge(struct lane *lane, struct target *t)
@@ -438,7 +450,7 @@ static void change(struct lane *lane, struct target *t)
     } else if (dice < 10 && t->topic == TEMPORARY && e->purges < PURGES_MAX) {
         purge(lane, t);
     } else if (dice >= 94 && t->topic <= PROFILES) {
-        erase_key(lane, t->topic);
+        erase_key(lane, t);
     } else if (dice < 30 && t->topic == JOBS) {
         take(lane, t);
     } else if (dice < 20 && t->topic == PROFILES) {

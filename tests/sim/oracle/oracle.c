@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/fsm/partition/partition_state.h"
+#include "tests/sim/oracle/oracle_history.h"
 
 /* ---- failing and tracing --------------------------------------------------------------------------------------------- */
 
@@ -66,9 +67,9 @@ struct oracle *oracle_new(struct sim_world *world, uint64_t seed, unsigned nodes
 
 void oracle_free(struct oracle *o)
 {
+    oracle_unwatch_writes(o);
     oracle_log_free(o);
     oracle_copies_free(o);
-    oracle_keys_free(o);
     oracle_records_free(o);
     oracle_answers_free(o);
     free(o);
@@ -126,6 +127,7 @@ struct seen_group *oracle_group(struct oracle *o, uint64_t id)
         assert(g != NULL);
         g->id = id;
         g->high_watermark = o->first_offset;
+        g->shortest_retention = (struct retention_limits){-1, -1};
         HASH_ADD(hh, o->groups, id, sizeof g->id, g);
     }
     return g;
@@ -216,6 +218,7 @@ void oracle_log_free(struct oracle *o)
             free(s);
         }
         HASH_DEL(o->groups, g);
+        oracle_history_free(g->history);
         free(g->committed);
         free(g->leaders);
         free(g);

@@ -15,8 +15,23 @@
 
 #define ORACLE_NODES_MAX 128
 
+/* How often an oracle has judged a case, and how often it could not. ORACLES.md says what each one's cases are.
+ * tests/sim/run fails if one has skipped more than a tenth of them. */
+#define ORACLE_CASES(X, oracle) X(oracle##_judged) X(oracle##_skipped)
+
 /* X(name): events that the runs must meet. tests/sim/run adds them up over all seeds. */
 #define ORACLE_COUNTS(X)                                                                                               \
+    ORACLE_CASES(X, majority)                                                                                          \
+    ORACLE_CASES(X, votes)                                                                                             \
+    ORACLE_CASES(X, answers)                                                                                           \
+    ORACLE_CASES(X, compaction)                                                                                        \
+    ORACLE_CASES(X, retention)                                                                                         \
+    ORACLE_CASES(X, erasure)                                                                                           \
+    ORACLE_CASES(X, tiering)                                                                                           \
+    ORACLE_CASES(X, backup)                                                                                            \
+    ORACLE_CASES(X, cut)                                                                                               \
+    ORACLE_CASES(X, restore)                                                                                           \
+    ORACLE_CASES(X, restored_state)                                                                                    \
     X(turns)                                                                                                           \
     X(elections)          /* leaders seen, all groups */                                                               \
     X(leader_changes)     /* ... beside each group's first */                                                          \
@@ -41,7 +56,6 @@
     X(restore_cuts)                                                                                                    \
     X(restore_lost_segments)                                                                                           \
     X(restored_records)                                                                                                \
-    X(restored_digests)                                                                                                \
     X(restored_transfers)                                                                                              \
     X(restored_commits)                                                                                                \
     X(restored_aborts)                                                                                                 \
@@ -335,12 +349,18 @@ void oracle_node_replaced(struct oracle *o, unsigned i);
 void oracle_older_programs(struct oracle *o, uint32_t version); /* 0: none runs */
 uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest index, on any node */
 
+/* The workload is about to ask for the erasure of this key from the partition's topic; such a request has succeeded. */
+void oracle_erase_requested(struct oracle *o, uint64_t group, const void *bytes, size_t size);
+void oracle_erase_acknowledged(struct oracle *o, uint64_t group, const void *bytes, size_t size);
+/* It is about to send DeleteRecords. @offset -1: up to the high watermark. */
+void oracle_delete_requested(struct oracle *o, uint64_t group, int64_t offset);
+
 /* ---- compaction (oracle_keys.c) ---------------------------------------------------------------------------------- */
 
 #define ORACLE_KEYS_TOPIC "keys"
 #define ORACLE_KEYS 40 /* a key is one byte below this */
 
-/* A reader of committed records has got these batches for the offsets [begin, end). */
+/* A reader of the committed records of that topic has got these batches for the offsets [begin, end). */
 void oracle_keys_read(struct oracle *o, const uint8_t *bytes, size_t size, int64_t begin, int64_t end);
 int64_t oracle_keys_end(struct oracle *o); /* the high watermark of the compacted partition */
 

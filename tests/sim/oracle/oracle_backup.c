@@ -75,7 +75,7 @@ static void check_entry(struct walk *w, const struct entry *entry)
     const struct seen_group *g = oracle_group(w->backup->oracle, w->row->group);
     const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
 
-    if (c == NULL || c->term != entry->term || (c->entry->has_crc && c->entry->crc != entry->crc) ||
+    if (c == NULL || c->term != entry->term || c->entry->crc != entry->crc ||
         (w->index != UINT64_MAX && entry->index != w->index + 1)) {
         oracle_violation(w->backup->oracle,
                          "backup: point %" PRIu64 " has entry %" PRIu64 ".%" PRIu64 " of group %" PRIu64
@@ -331,7 +331,7 @@ static void add_point(struct oracle_backup *b, const struct object_name *name, c
     b->points[at] = point;
     oracle_trace(b->oracle, "backup: point %" PRIu64 " after %" PRIu64 ", %s, oldest %" PRIu64, name->point,
                  point->previous.name.point, point->complete ? "complete" : "incomplete", point->oldest);
-    if (at + 1 < b->n_points) {
+    if (!ORACLE_JUDGES(b->oracle, backup, at + 1 == b->n_points)) {
         return; /* it has arrived late and is on no chain, so its objects may be gone */
     }
     previous = oracle_backup_previous(b, point);

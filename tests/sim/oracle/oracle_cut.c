@@ -85,7 +85,7 @@ static void check_decided(struct oracle *o, const struct point *point, const str
     uint32_t ids[IDS_MAX];
     size_t n = 0;
 
-    for (uint64_t i = last; i > g->skipped && n < IDS_MAX && committed_at(g, i)->entry->has_crc; i--) {
+    for (uint64_t i = last; i > g->skipped && n < IDS_MAX; i--) {
         const struct seen_txn *txn = &committed_at(g, i)->entry->txn;
         size_t k = 0;
         while (k < n && ids[k] != txn->id) {
@@ -99,6 +99,7 @@ static void check_decided(struct oracle *o, const struct point *point, const str
             complain(o, point, g, i, "the commit is decided, but not listed");
         }
     }
+    (void)ORACLE_JUDGES(o, cut, n < IDS_MAX);
 }
 
 static void check_group(struct oracle *o, const struct point *point, const struct point_row *row, struct cut_times t)

@@ -12,8 +12,7 @@
 #include "node/fsm/queue/queue.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal_internal.h"
-#include "tests/sim/oracle/oracle_internal.h"
-#include "tests/sim/oracle/oracle_restore.h"
+#include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/world/bucket.h"
 
 #define WATCHED_MAX 64
@@ -27,12 +26,13 @@ struct deleted {
     UT_hash_handle hh;
 };
 
+/* The markers of the record at the same position of the partition's history. */
 struct watched_record {
-    uint8_t key[ERASURE_KEY_SIZE];
-    uint64_t value; /* 0: a tombstone, a transaction's marker, or a repeat that was dropped */
+    uint64_t key;
+    uint64_t value; /* 0: a tombstone */
     uint64_t once_hash;
     bool is_deleted;
-    bool is_erased;
+    bool has_deleted_key;
 };
 
 struct watched {
@@ -42,9 +42,9 @@ struct watched {
     bool is_purged;
     uint64_t index; /* the committed entries up to here are taken */
     struct partition_fsm *fsm;
-    struct watched_record *records; /* by offset */
+    struct watched_record *records;
     uint64_t capacity;
-    int64_t end;
+    size_t n;
     uint64_t hashes[ERASE_PENDING_REQUESTS_MAX]; /* one of each pending request */
 };
 
@@ -90,11 +90,6 @@ static struct watched *find_watched(const struct oracle *o, uint64_t group)
     return NULL;
 }
 
-bool oracle_erasure_watches(const struct oracle *o, uint64_t group)
-{
-    return find_watched(o, group) != NULL;
-}
-
 void oracle_erasure_watch(struct oracle *o, uint64_t group, bool compacts)
 {
     if (find_watched(o, group) == NULL) {
@@ -102,8 +97,7 @@ void oracle_erasure_watch(struct oracle *o, uint64_t group, bool compacts)
         assert(w != NULL && o->erasure->n < WATCHED_MAX);
         w->group = group;
         w->compacts = compacts;
-        w->index = 1; /* it only names the founders */
-        w->fsm = partition_fsm_new();
+        w->fsm = oracle_first_state(o);
         o->erasure->watched[o->erasure->n++] = w;
     }
 }
@@ -159,59 +153,57 @@ static void delete_record(struct oracle *o, struct watched_record *r, const char
     }
 }
 
-static void take_record(struct oracle *o, struct watched *w, const struct record *record)
-{
-    struct watched_record *r = &w->records[record->offset];
-    const struct once_state *once = once_state_of(w->fsm);
-    struct deleted *key = find_deleted(o, marker_at(record->key + 1));
-    struct once_value value;
-
-    memcpy(r->key, record->key, sizeof r->key);
-    r->value = record->value_length < 0 ? 0 : marker_at(record->value);
-    r->once_hash = once != NULL && once_hash(&once->rule, once->secret, record, &value) ? value.hash[0] : 0;
-    for (struct watched_record *old = w->records; w->compacts && old < r; old++) {
-        if (memcmp(old->key, r->key, sizeof r->key) == 0) {
-            delete_record(o, old, "a value that was replaced", 0);
-        }
-    }
-    if (w->compacts && r->value == 0) {
-        note_deleted(o, marker_at(r->key + 1), "the key of a tombstone", 0);
-    } else if (key != NULL) {
-        key->index = UINT64_MAX; /* a request has come late */
-    }
-}
-
 static void take_batch(struct oracle *o, struct watched *w, const struct entry *entry)
 {
+    const struct once_state *once = once_state_of(w->fsm);
     struct record_iter it;
     struct record record;
     int rv = record_iter_init(&it, entry->data, entry->length, oracle_real_scratch(o));
 
     assert(rv == 0);
-    for (; w->end < record_batch_offset_next(&it.batch); w->end++) {
-        w->records = oracle_grow(w->records, &w->capacity, (uint64_t)w->end, sizeof *w->records);
-        w->records[w->end] = (struct watched_record){0};
-    }
     while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &record)) {
-        take_record(o, w, &record);
+        struct deleted *key = find_deleted(o, marker_at(record.key + 1));
+        struct once_value value;
+        w->records = oracle_grow(w->records, &w->capacity, w->n, sizeof *w->records);
+        w->records[w->n++] = (struct watched_record){
+            .key = marker_at(record.key + 1),
+            .value = record.value_length < 0 ? 0 : marker_at(record.value),
+            .once_hash = once != NULL && once_hash(&once->rule, once->secret, &record, &value) ? value.hash[0] : 0};
+        if (key != NULL) {
+            key->index = UINT64_MAX; /* a request has come late */
+        }
+    }
+}
+
+/* What the entries up to w->index have deleted. The last of them has the time @time_ms. */
+static void find_deletions(struct oracle *o, struct watched *w, int64_t time_ms)
+{
+    const struct history *h = oracle_history(o, w->group);
+
+    assert(h->n == w->n);
+    for (size_t at = 0; at < w->n; at++) {
+        const struct history_record *real = &h->records[at];
+        struct watched_record *r = &w->records[at];
+        if (real->offset < h->log_start) {
+            delete_record(o, r, "a record before the log start", time_ms);
+        } else if (real->erasure != NULL) {
+            delete_record(o, r, "a record whose key was erased", time_ms);
+        } else if (w->compacts && real->replaced_at != INT64_MAX) {
+            delete_record(o, r, "a value that was replaced", 0);
+        }
+        if (w->compacts && real->is_tombstone && real->fate == HISTORY_COMMITTED && real->key->last == at + 1 &&
+            !r->has_deleted_key) {
+            r->has_deleted_key = true;
+            note_deleted(o, r->key, "the key of a tombstone", 0);
+        }
     }
 }
 
 /* @n_before requests were pending before the command. */
-static void take_command(struct oracle *o, struct watched *w, const struct entry *entry, uint32_t n_before)
+static void take_command(struct oracle *o, struct watched *w, uint32_t n_before)
 {
     const struct partition_erasure *e = partition_fsm_erasure(w->fsm);
 
-    for (int64_t at = 0; at < w->end; at++) {
-        struct watched_record *r = &w->records[at];
-        if (at < partition_fsm_log_start(w->fsm)) {
-            delete_record(o, r, "a record before the log start", entry->time_ms);
-        }
-        if (e->n_requests > n_before && erase_keys_match(&e->requests[n_before].keys, r->key, sizeof r->key)) {
-            r->is_erased = true;
-            delete_record(o, r, "a record whose key was erased", entry->time_ms);
-        }
-    }
     for (uint32_t i = 0; i + e->n_requests < n_before; i++) {
         note_deleted(o, w->hashes[i], "the hash of a key that was erased", 0);
     }
@@ -219,30 +211,33 @@ static void take_command(struct oracle *o, struct watched *w, const struct entry
         w->hashes[i] = e->requests[i].keys.hashes[0].words[0];
     }
     queues_for_each (q, partition_fsm_queues(w->fsm)) {
-        if (q->lost > 0 && partition_fsm_log_start(w->fsm) == 0) {
+        if (q->lost > 0 && partition_fsm_log_start(w->fsm) == o->first_offset) {
             oracle_violation(o, "erasure: a queue of group %" PRIu64 " counts erased records as lost", w->group);
         }
     }
 }
 
-/* It stops at an entry that no node had in memory when it was looked at. */
 static void catch_up(struct oracle *o, struct watched *w)
 {
     const struct seen_group *g = oracle_group(o, w->group);
 
-    while (w->index < g->n_committed && committed_at(g, index_after(g, w->index))->entry->has_crc) {
+    if (w->index == g->n_committed) {
+        return;
+    }
+    while (w->index < g->n_committed) {
         w->index = index_after(g, w->index);
-        struct entry *entry = oracle_committed_entry(committed_at(g, w->index), w->index);
+        struct entry *entry = oracle_committed_entry(g, w->index);
         uint32_t n_requests = partition_fsm_erasure(w->fsm)->n_requests;
         int rv = partition_fsm_apply(w->fsm, entry);
         assert(rv == 0);
         if (entry->kind == ENTRY_BATCH) {
             take_batch(o, w, entry);
         } else if (entry->kind == ENTRY_COMMAND) {
-            take_command(o, w, entry, n_requests);
+            take_command(o, w, n_requests);
         }
         entry_release(entry);
     }
+    find_deletions(o, w, committed_at(g, w->index)->entry->time_ms);
 }
 
 void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m)
@@ -253,17 +248,18 @@ void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m)
         catch_up(o, w);
         w->is_purged = w->is_purged || (w->exists && !exists);
         w->exists = w->exists || exists;
-        for (int64_t at = 0; w->is_purged && at < w->end; at++) {
+        for (size_t at = 0; w->is_purged && at < w->n; at++) {
             delete_record(o, &w->records[at], "a record of a purged topic", 0);
         }
     }
 }
 
-bool oracle_is_erased(const struct oracle *o, uint64_t group, int64_t offset)
+bool oracle_is_erased(struct oracle *o, uint64_t group, int64_t offset)
 {
-    const struct watched *w = find_watched(o, group);
+    const struct history *h = oracle_history(o, group);
+    size_t at = history_find(h, offset);
 
-    return w != NULL && (offset >= w->end || w->records[offset].is_erased); /* the first: it cannot be judged */
+    return at < h->n && h->records[at].offset == offset && h->records[at].erasure != NULL;
 }
 
 /* ---- judging ----------------------------------------------------------------------------------------------------- */
@@ -281,39 +277,20 @@ void oracle_erasure_check_replica(struct oracle *o, const struct partition *p)
     }
 }
 
-static void check_gap(struct oracle *o, const struct watched *w, int64_t begin, int64_t end)
-{
-    for (int64_t at = begin; at < end; at++) {
-        if (w->records[at].value != 0 && !w->records[at].is_deleted) {
-            oracle_violation(o, "erasure: group %" PRIu64 " has lost the record at offset %" PRId64, w->group, at);
-        }
-        o->counts.erasure_gaps += w->records[at].is_erased;
-    }
-}
-
 void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const uint8_t *bytes, size_t size)
 {
-    struct watched *w = find_watched(o, group);
-    struct record_iter it;
-    struct record r;
+    struct holding holding = {.who = "a reader of uncommitted records", .next = offset};
+    struct history *h = oracle_history(o, group);
 
-    catch_up(o, w);
-    for (size_t at = 0; at < size && w->index == oracle_group(o, group)->n_committed; at += it.batch.size) {
-        if (record_iter_init(&it, bytes + at, size - at, oracle_real_scratch(o)) != 0 ||
-            !record_batch_intact(bytes + at, it.batch.size) || record_batch_offset_next(&it.batch) > w->end) {
-            oracle_violation(o, "erasure: group %" PRIu64 " returns a batch that is damaged or not committed", group);
+    for (size_t at = 0; at < size;) {
+        struct record_batch_header batch = holding_add(o, h, &holding, bytes + at, size - at);
+        if (record_batch_offset_next(&batch) > h->group->high_watermark) {
+            oracle_violation(o, "erasure: group %" PRIu64 " returns a batch that is not committed", group);
         }
-        while (!record_batch_is_control(&it.batch) && record_iter_next(&it, &r)) {
-            if (w->records[r.offset].value != (r.value_length < 0 ? 0 : marker_at(r.value))) {
-                oracle_violation(o, "erasure: group %" PRIu64 " has another record at offset %" PRId64, group,
-                                 r.offset);
-            }
-            check_gap(o, w, offset, r.offset);
-            offset = r.offset >= offset ? r.offset + 1 : offset;
-        }
-        check_gap(o, w, offset, record_batch_offset_next(&it.batch));
-        offset = record_batch_offset_next(&it.batch);
+        holding_end(o, h, &holding, record_batch_offset_next(&batch));
+        at += batch.size;
     }
+    o->counts.erasure_judged += size > 0;
 }
 
 struct search {
@@ -360,6 +337,7 @@ void oracle_erasure_search(struct oracle *o, const ErasureRound *round, struct s
 {
     struct search s = {o, round, node, ""};
 
+    o->counts.erasure_judged++;
     o->counts.erasure_searches += o->erasure->deleted != NULL;
     if (node != NULL) {
         (void)sim_node_list(node, "/", search_name, &s);

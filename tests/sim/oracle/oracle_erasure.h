@@ -8,18 +8,16 @@
 #include "tests/sim/oracle/oracle.h"
 
 #define ERASURE_KEY_SIZE 9
-#define ERASURE_SEGMENT_BYTES 777 /* by this, oracle_keys.c knows the compacted topic that is not its own */
 
 void oracle_erasure_open(struct oracle *o);
 void oracle_erasure_close(struct oracle *o);
 
 /* Watch this partition from its first entry on. Repeating it does no harm. */
 void oracle_erasure_watch(struct oracle *o, uint64_t group, bool compacts);
-bool oracle_erasure_watches(const struct oracle *o, uint64_t group);
 /* Take in what was committed since the last call. @m is any node's metadata. */
 void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m);
 void oracle_erasure_deleted(struct oracle *o, uint64_t marker, const char *what); /* outside of partitions */
-bool oracle_is_erased(const struct oracle *o, uint64_t group, int64_t offset);    /* by its key */
+bool oracle_is_erased(struct oracle *o, uint64_t group, int64_t offset); /* by its key, in any partition */
 
 /* After each turn in which it has changed. */
 struct partition;

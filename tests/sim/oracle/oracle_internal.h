@@ -5,8 +5,20 @@
 #define HASH_NONFATAL_OOM 1 /* as the code under test has it */
 #include <uthash.h>
 
+#include "node/fsm/partition/retention.h"
 #include "raft/core/core_config.h"
 #include "tests/sim/oracle/oracle.h"
+
+/* Counts a case of the oracle @name as judged or as skipped, and returns @can_judge. */
+#define ORACLE_JUDGES(o, name, can_judge)                                                                              \
+    oracle_count_case(&(o)->counts.name##_judged, &(o)->counts.name##_skipped, (can_judge))
+
+static inline bool oracle_count_case(uint64_t *judged, uint64_t *skipped, bool can_judge)
+{
+    *judged += can_judge;
+    *skipped += !can_judge;
+    return can_judge;
+}
 
 /* The state of a transactional id that a coordinator's entry stores. */
 struct seen_txn {
@@ -16,7 +28,7 @@ struct seen_txn {
     int64_t number;
 };
 
-/* An entry as it was first seen on any node, by (group, index, term). */
+/* An entry as its leader has proposed it, by (group, index, term). */
 struct seen_entry {
     struct {
         uint64_t index;
@@ -24,15 +36,12 @@ struct seen_entry {
     } key;
     uint64_t prev_term; /* of the entry before it; UINT64_MAX: not known */
     uint32_t crc;
-    bool has_crc;
     uint8_t kind;
     int64_t base_offset;
     int64_t time_ms;
     uint32_t length;
-    uint8_t *payload;  /* of a partition's entry */
-    int64_t newest_ms; /* of a batch: the time that retention counts from */
-    int64_t trim;      /* the log start that a partition's command asks for; -1: another entry */
-    uint64_t event;    /* of the world, in which it was first seen */
+    uint8_t *payload;
+    uint64_t event; /* of the world, in which a turn first ended with it; 0: none has */
     struct seen_txn txn;
     bool is_queue_command;
     uint64_t backup_floor; /* that a PointTaken commits; 0: another entry */
@@ -81,6 +90,8 @@ struct seen_group {
     uint64_t members_term; /* of that leader */
     uint64_t removed[CORE_MEMBERS_MAX]; /* the last replicas that such a configuration has lost */
     uint32_t n_removed;
+    struct retention_limits shortest_retention; /* that its topic has ever had */
+    struct history *history;                    /* oracle_history.h; NULL: no oracle has needed it */
     UT_hash_handle hh;
 };
 
@@ -232,7 +243,10 @@ struct last_look {
 struct oracle {
     struct oracle_tier *tier; /* NULL: no topic is tiered */
     struct oracle_erasure *erasure; /* NULL: nothing is erased */
-    struct oracle_keys *keys; /* NULL: no partition is compacted */
+    const struct seen_group *keys; /* of ORACLE_KEYS_TOPIC; NULL: there is none */
+    struct oracle *next;           /* oracle_entries.c */
+    const struct sim_node *machines[ORACLE_NODES_MAX];
+    uint64_t topics_index; /* of the metadata, when oracle_note_topics() was last called */
     struct sim_world *world;
     uint64_t seed;
     unsigned nodes;
@@ -327,12 +341,21 @@ void oracle_check_copy(struct oracle *o, const struct seen_replica *r, const str
 void *oracle_round_trip(struct oracle *o, const struct seen_replica *r, const struct oracle_state *state);
 void oracle_copies_free(struct oracle *o);
 
-/* oracle_retention.c: keep what retention goes by. */
+/* oracle_entries.c. @env is a loop of node @i. */
 struct entry;
+struct env;
+void oracle_watch_writes(struct oracle *o, unsigned i, struct env *env);
+void oracle_unwatch_writes(struct oracle *o);
+struct seen_entry *oracle_record_entry(struct oracle *o, struct seen_group *g, const struct entry *entry);
+struct seen_entry *oracle_find_entry(const struct seen_group *g, uint64_t index, uint64_t term); /* NULL: none */
+struct entry *oracle_committed_entry(const struct seen_group *g, uint64_t index);                /* a new copy */
+
+/* oracle_retention.c: whenever the metadata has a new state. */
+void oracle_note_topics(struct oracle *o, const struct metadata_fsm *m);
+
+/* oracle_keys.c */
 struct partition;
 void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p);
-void oracle_keys_free(struct oracle *o);
-void oracle_note_content(const struct seen_group *g, struct seen_entry *e, const struct entry *entry);
 void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const struct entry *entry); /* oracle_cut.c */
 
 /* oracle_invariants.c: at the end of a turn. */

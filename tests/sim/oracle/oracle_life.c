@@ -113,6 +113,7 @@ void oracle_node_started(struct oracle *o, unsigned i, struct cluster *cluster)
     struct shards *shards = cluster_shards(cluster);
     struct seen_replica *r, *next;
 
+    oracle_watch_writes(o, i, shard_env(shards_at(shards, 0)));
     o->sessions[i]++;
     o->leaving[i] = false;
     o->counts.node_starts++;

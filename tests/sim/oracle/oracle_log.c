@@ -1,5 +1,4 @@
 /* Checks replicas from inside: the safety properties of Raft, and equal states. */
-#include "tests/sim/oracle/oracle_backup.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #include <assert.h>
@@ -28,14 +27,9 @@ void oracle_one_clock_is_off(struct oracle *o, bool one)
 /* The leaders' clocks jump, the entries' time does not go back: retention and expiry go by it. */
 static void check_time(struct oracle *o, const struct seen_replica *r, const struct seen_entry *e)
 {
-    const struct seen_entry *before;
-    struct seen_entry key;
+    const struct seen_entry *before = oracle_find_entry(r->group, e->key.index - 1, e->prev_term);
 
-    memset(&key, 0, sizeof key);
-    key.key.index = e->key.index - 1;
-    key.key.term = e->prev_term;
-    HASH_FIND(hh, r->group->entries, &key.key, sizeof key.key, before);
-    if (before != NULL && before->has_crc && before->time_ms > e->time_ms) {
+    if (before != NULL && before->time_ms > e->time_ms) {
         oracle_violation(o, "group %" PRIu64 " entry %" PRIu64 ".%" PRIu64 " on node %" PRIu64 " is of time %" PRId64
                          ", the one before it of %" PRId64, r->group->id, e->key.index, e->key.term, r->key.node + 1,
                          e->time_ms, before->time_ms);
@@ -47,41 +41,20 @@ static void check_time(struct oracle *o, const struct seen_replica *r, const str
     }
 }
 
-/* The epoch and offset in the batch, which readers rely on. */
-static void check_stamps(struct oracle *o, const struct seen_replica *r, const struct entry *entry)
-{
-    struct record_batch_header h = {0};
-
-    if (entry->kind == ENTRY_BATCH &&
-        (record_batch_peek(entry->data, entry->length, &h) != 0 || h.size != entry->length ||
-         h.base_offset != entry->base_offset || (uint64_t)h.leader_epoch != entry->term)) {
-        oracle_violation(o, "group %" PRIu64 " entry %" PRIu64 ".%" PRIu64 " on node %" PRIu64 ": a batch of epoch %d at offset %" PRId64
-                         " in an entry at %" PRId64, r->group->id, entry->index, entry->term, r->key.node + 1,
-                         h.leader_epoch, h.base_offset, entry->base_offset);
-    }
-}
-
 /* Raft's log matching: the same index and term means the same entry, and the same entries before it. */
 static const struct seen_entry *note_entry(struct oracle *o, const struct seen_replica *r, uint64_t index, uint64_t term,
                                            uint64_t prev_term, const struct entry *entry)
 {
     struct seen_group *g = r->group;
-    struct seen_entry *e;
-    struct seen_entry key;
+    bool is_cached = entry != NULL && entry->term == term && entry->index == index;
+    struct seen_entry *e = oracle_find_entry(g, index, term);
 
-    memset(&key, 0, sizeof key);
-    key.key.index = index;
-    key.key.term = term;
-    HASH_FIND(hh, g->entries, &key.key, sizeof key.key, e);
-    if (e == NULL) {
-        e = calloc(1, sizeof *e);
-        assert(e != NULL);
-        e->key.index = index;
-        e->key.term = term;
-        e->event = sim_world_events(o->world);
-        e->prev_term = UINT64_MAX;
-        HASH_ADD(hh, g->entries, key, sizeof e->key, e);
+    if (e == NULL && !is_cached) {
+        oracle_violation(o, "group %" PRIu64 ": node %" PRIu64 " has entry %" PRIu64 ".%" PRIu64 ", which nobody has proposed",
+                         g->id, r->key.node + 1, index, term);
     }
+    e = e != NULL ? e : oracle_record_entry(o, g, entry); /* written before the node's first start had ended */
+    e->event = e->event != 0 ? e->event : sim_world_events(o->world);
     if (prev_term != UINT64_MAX) {
         if (e->prev_term != UINT64_MAX && e->prev_term != prev_term) {
             oracle_violation(o, "log matching: group %" PRIu64 " entry %" PRIu64 ".%" PRIu64 " on node %" PRIu64
@@ -90,8 +63,8 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
         }
         e->prev_term = prev_term;
     }
-    if (entry != NULL && entry->term == term && entry->index == index) {
-        if (e->has_crc && (e->crc != entry->crc || e->kind != entry->kind || e->base_offset != entry->base_offset)) {
+    if (is_cached) {
+        if (e->crc != entry->crc || e->kind != entry->kind || e->base_offset != entry->base_offset) {
             oracle_violation(o, "log matching: group %" PRIu64 " entry %" PRIu64 ".%" PRIu64 " on node %" PRIu64
                              " has other bytes than elsewhere: kind %u crc %08x offset %" PRId64 ", not kind %u crc %08x "
                              "offset %" PRId64, g->id, index, term, r->key.node + 1, entry->kind, entry->crc,
@@ -101,24 +74,14 @@ static const struct seen_entry *note_entry(struct oracle *o, const struct seen_r
             oracle_violation(o, "group %" PRIu64 " entry %" PRIu64 ".%" PRIu64 " on node %" PRIu64
                              ": the payload does not have its checksum", g->id, index, term, r->key.node + 1);
         }
-        e->has_crc = true;
-        e->crc = entry->crc;
-        e->kind = entry->kind;
-        e->base_offset = entry->base_offset;
-        e->time_ms = entry->time_ms;
-        e->backup_floor = oracle_backup_floor_of(g->id, entry);
-        oracle_note_content(g, e, entry);
-        oracle_note_command(g, e, entry);
-        check_time(o, r, e);
-        check_stamps(o, r, entry);
-        oracle_check_version(o, g->id, entry);
     }
+    check_time(o, r, e);
     return e;
 }
 
 void oracle_founded_at(struct oracle *o, uint64_t group, uint64_t index, uint64_t term)
 {
-    static const struct seen_entry first = {.has_crc = true, .kind = ENTRY_BARRIER, .base_offset = -1, .trim = -1};
+    static const struct seen_entry first = {.kind = ENTRY_BARRIER, .base_offset = -1};
     struct seen_group *g = oracle_group(o, group);
 
     if (g->n_committed == 0) {
@@ -214,7 +177,7 @@ static void check_majority(struct oracle *o, const struct seen_group *g, const s
         }
         durable += end >= index && *term_at(r, index) == term;
     }
-    if (g->voters > 0 && durable < g->voters / 2 + 1) {
+    if (ORACLE_JUDGES(o, majority, g->voters > 0) && durable < g->voters / 2 + 1) {
         oracle_violation(o, "group %" PRIu64 ": entry %" PRIu64 ".%" PRIu64 " is committed on node %" PRIu64
                          ", but durable on %u of %u voters only", g->id, index, term, by->key.node + 1, durable, g->voters);
     }
@@ -258,7 +221,7 @@ static void follow_commit(struct oracle *o, struct seen_replica *r, const struct
         oracle_violation(o, "group %" PRIu64 ": node %" PRIu64 " has commit %" PRIu64 " beyond its log's end %" PRIu64,
                          all->id, r->key.node + 1, commit, r->last);
     }
-    if (commit > all->n_committed) {
+    if (commit > all->n_committed && commit > 1) { /* all founders begin with entry 1 */
         check_majority(o, all, r, commit, *term_at(r, commit), core_config(g->core));
     }
     for (uint64_t i = index_after(all, r->commit); i <= commit; i++) {
@@ -294,7 +257,7 @@ static void check_votes(struct oracle *o, const struct seen_replica *leader, uin
                      (r->gone.term == term && r->gone.vote == replica);
         }
     }
-    if (g->voters > 1 && votes < g->voters / 2 + 1) {
+    if (ORACLE_JUDGES(o, votes, g->voters > 0) && g->voters > 1 && votes < g->voters / 2 + 1) {
         oracle_violation(o, "group %" PRIu64 ": node %" PRIu64 " leads in term %" PRIu64 " on %u durable votes of %u voters",
                          g->id, leader->key.node + 1, term, votes, g->voters);
     }

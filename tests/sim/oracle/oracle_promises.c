@@ -142,7 +142,7 @@ void oracle_answered(struct oracle *o, const struct oracle_part *part, unsigned 
 {
     const struct leadership *l = part->group == 0 ? NULL : leadership_of(o, part, leader_epoch);
 
-    if (part->group != 0 && (l == NULL || l->node + 1 != node)) {
+    if (ORACLE_JUDGES(o, answers, part->group != 0) && (l == NULL || l->node + 1 != node)) {
         oracle_violation(o, "group %" PRIu64 " partition %u: node %u answers in epoch %" PRIu64 ", in which it does not lead",
                          part->group, part->key.partition, node, leader_epoch);
     }
@@ -214,7 +214,7 @@ void oracle_check_epochs(struct oracle *o, const struct seen_group *g, unsigned 
     int64_t next = partition_fsm_high_watermark(fsm);
     int64_t end = next;
 
-    for (uint64_t k = g->n_committed; k > g->skipped && committed_at(g, k)->entry->has_crc; k--) {
+    for (uint64_t k = g->n_committed; k > g->skipped; k--) {
         const struct committed *c = committed_at(g, k);
         next = c->entry->kind == ENTRY_BATCH ? c->entry->base_offset : next;
         if (k > g->skipped + 1 && committed_at(g, k - 1)->term == c->term) {

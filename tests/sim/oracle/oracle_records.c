@@ -257,9 +257,9 @@ static void place(struct oracle *o, struct oracle_stream *s, uint32_t seq, int64
 /* An acknowledged batch is committed: a leader has shown this in a turn that ended before the answer left. */
 void oracle_check_committed(struct oracle *o, const struct oracle_part *p, int64_t end, const char *what)
 {
-    const struct seen_group *g = p->group != 0 ? oracle_group(o, p->group) : NULL; /* the real client does not know
-                                                                                      it */
-    if (g != NULL && end > g->high_watermark) {
+    const struct seen_group *g = p->group != 0 ? oracle_group(o, p->group) : NULL; /* libcairn does not know it */
+
+    if (ORACLE_JUDGES(o, answers, g != NULL) && end > g->high_watermark) {
         oracle_violation(o, "group %" PRIu64 " partition %u: %s up to offset %" PRId64 ", committed and applied anywhere is %" PRId64,
                          p->group, p->key.partition, what, end, g->high_watermark);
     }

@@ -6,14 +6,12 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/transactions.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/record_marker.h"
-#include "tests/sim/oracle/oracle_erasure.h"
-#include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/oracle_history.h"
 
 #define NO_PRODUCER (-1)
 
@@ -45,7 +43,6 @@ struct seen_record {
     int64_t offset;
     int64_t producer; /* whose open transaction has it */
     bool aborted;
-    bool tombstone;
     uint32_t key;
     uint32_t value;
     uint64_t transfer[3]; /* the value, if it has this size */
@@ -92,7 +89,6 @@ static void add_batch(struct oracle *o, struct records *r, const struct entry *e
         struct seen_record *seen = &r->items[r->n++];
         seen->offset = record.offset;
         seen->producer = is_raw && record_batch_is_transactional(&it.batch) ? it.batch.producer_id : NO_PRODUCER;
-        seen->tombstone = record.value_length < 0;
         seen->key = crc_of(record.key, record.key_length);
         seen->value = crc_of(record.value, record.value_length);
         if (record.value_length == sizeof seen->transfer) {
@@ -111,16 +107,6 @@ static struct records restored_records(struct oracle *o, const struct restored_p
     return r;
 }
 
-static bool is_compacted(const struct records *source, uint64_t i, int64_t compacted_end)
-{
-    bool gone = source->items[i].tombstone;
-
-    for (uint64_t later = i + 1; later < source->n && source->items[later].offset < compacted_end && !gone; later++) {
-        gone = !source->items[later].aborted && source->items[later].key == source->items[i].key;
-    }
-    return gone && source->items[i].offset < compacted_end;
-}
-
 static bool is_lost(const struct partition_fsm *fsm, int64_t offset)
 {
     const struct tier_segment *segment = tier_find(partition_fsm_tier(fsm), offset);
@@ -131,6 +117,9 @@ static bool is_lost(const struct partition_fsm *fsm, int64_t offset)
 static void compare_records(struct oracle *o, const struct restored_partition *p, const struct records *source)
 {
     struct records restored = restored_records(o, p);
+    const struct history *h = oracle_history(o, p->source_group);
+    int64_t compacted = partition_fsm_marks(p->fsm)->end; /* a restore holds back the other marks */
+    struct history_moment point = {point_row(p->point, p->source_group)->index, compacted, compacted};
     int64_t log_start = partition_fsm_log_start(p->fsm);
     uint64_t at = 0;
 
@@ -146,38 +135,19 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
             }
             at++;
         } else if (!want->aborted && want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
-                   !oracle_is_erased(o, p->source_group, want->offset) &&
-                   !is_compacted(source, i, partition_fsm_marks(p->fsm)->end)) {
+                   !history_may_lack(&h->records[history_find(h, want->offset)], &point)) {
             violation(o, p, "offset %" PRId64 " is missing", want->offset);
         }
     }
     if (at < restored.n) {
         violation(o, p, "offset %" PRId64 " is not the source's", restored.items[at].offset);
     }
+    o->counts.restore_judged++;
     o->counts.restored_records += restored.n;
     free(restored.items);
 }
 
 /* ---- the state ---- */
-
-struct entry *oracle_committed_entry(const struct committed *c, uint64_t index)
-{
-    const struct seen_entry *seen = c->entry;
-    struct buf *buf = buf_new(NULL, seen->length + 1);
-
-    assert(buf != NULL && (seen->length == 0 || seen->payload != NULL));
-    if (seen->length > 0) {
-        memcpy(buf->data, seen->payload, seen->length);
-    }
-    struct entry *entry = entry_new(seen->kind, buf, buf->data, seen->length);
-    assert(entry != NULL);
-    buf_release(buf);
-    entry->index = index;
-    entry->term = c->term;
-    entry->time_ms = seen->time_ms;
-    entry->base_offset = seen->base_offset;
-    return entry;
-}
 
 static void apply(struct oracle *o, const struct restored_partition *p, struct partition_fsm *fsm,
                   const struct entry *entry)
@@ -243,7 +213,7 @@ static bool is_open_at(const struct seen_group *g, uint64_t index, int64_t produ
     for (; index > g->skipped; index--) {
         const struct seen_entry *e = committed_at(g, index)->entry;
         struct record_batch_header batch;
-        if (e->kind == ENTRY_BATCH && e->payload != NULL && record_batch_peek(e->payload, e->length, &batch) == 0 &&
+        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
             batch.producer_id == producer_id) {
             return !record_batch_is_control(&batch);
         }
@@ -263,15 +233,6 @@ bool oracle_point_awaits_markers(struct oracle *o, const struct point *point)
     return false;
 }
 
-/* The oracle misses entries that leave a small cache within one turn. */
-static bool has_seen_all(const struct seen_group *g, uint64_t index)
-{
-    while (index > g->skipped && committed_at(g, index)->entry->has_crc) {
-        index--;
-    }
-    return index <= g->skipped;
-}
-
 /* @fsm is the source's state at the point. */
 static void check_deleted_records(struct oracle *o, const struct restored_partition *p, const struct point_row *row,
                                   const struct partition_fsm *fsm)
@@ -281,9 +242,7 @@ static void check_deleted_records(struct oracle *o, const struct restored_partit
     if (p->index == row->index && row->log_start > partition_fsm_log_start(fsm)) {
         violation(o, p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start);
     }
-    /* A restore skips no entry after an extract, which a round of erasure may have made too. */
-    bool may_have_extract = partition_fsm_marks(fsm)->end > 0 || partition_fsm_erasure(fsm)->index > 0;
-    for (uint64_t index = p->first_index; index <= p->index && !may_have_extract; index++) {
+    for (uint64_t index = p->first_index; index <= p->index && !p->has_extract; index++) {
         const struct seen_entry *e = committed_at(g, index)->entry;
         struct record_batch_header batch;
         if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
@@ -300,13 +259,10 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     struct records source = {0};
 
     assert(row != NULL && p->index <= row->index && row->index <= g->n_committed);
-    if (!has_seen_all(g, p->index)) {
-        return;
-    }
     struct partition_fsm *fsm = p->index == 0 ? partition_fsm_new() : oracle_first_state(o);
     assert(fsm != NULL);
     for (uint64_t index = g->skipped + 1; index <= p->index; index++) {
-        struct entry *entry = oracle_committed_entry(committed_at(g, index), index);
+        struct entry *entry = oracle_committed_entry(g, index);
         apply(o, p, fsm, entry);
         if (entry->kind == ENTRY_BATCH) {
             add_batch(o, &source, entry, true);
@@ -335,8 +291,8 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
     if (p->segments_end == 0) {
         check_deleted_records(o, p, row, fsm);
     }
-    if (p->index > 0 && !p->is_cut && p->segments_end == 0) {
-        o->counts.restored_digests++;
+    /* A state that was made from segments is one that the source never had. */
+    if (p->index > 0 && p->segments_end == 0 && ORACLE_JUDGES(o, restored_state, !p->is_cut)) {
         compare_digests(o, p, fsm);
     }
     free(source.items);

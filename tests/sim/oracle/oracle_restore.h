@@ -14,9 +14,6 @@ struct entry_list {
 void entry_list_add(struct entry_list *list, struct entry *entry); /* takes the reference */
 void entry_list_free(struct entry_list *list);
 
-struct committed;
-struct entry *oracle_committed_entry(const struct committed *c, uint64_t index); /* of a partition; a new copy */
-
 struct restored_partition {
     const struct point *point;
     uint64_t source_group;
@@ -24,8 +21,9 @@ struct restored_partition {
     int64_t segments_end;            /* not 0: damage ends it, but its segments reach further, up to this offset */
     const struct partition_fsm *fsm; /* of its leader */
     uint64_t first_index;            /* of its log */
+    bool has_extract;                /* then a restore skips no entry of the log */
     struct entry_list ending;        /* the applied entries after the source's */
-    bool is_cut;                     /* ... but a snapshot has replaced them, so its state cannot be compared */
+    bool is_cut;                     /* ... but a snapshot has replaced some, so its state cannot be compared */
     struct entry_list batches;       /* what a consumer with read_committed gets */
 };
 
@@ -33,7 +31,7 @@ struct restored_partition {
 bool oracle_point_awaits_markers(struct oracle *o, const struct point *point);
 
 /* The state must be the one that the source's entries and the ending give. The records must be the source's committed
- * ones at the same offsets, apart from those that retention or compaction have deleted, and those of
+ * ones at the same offsets, apart from those that retention, compaction or erasure had removed, and those of
  * segments whose loss was accepted. */
 void oracle_check_restored(struct oracle *o, const struct restored_partition *p);
 

@@ -4,110 +4,207 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/partition/retention.h"
-#include "proto/record/record_batch.h"
-#include "tests/sim/oracle/oracle_erasure.h"
-#include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/oracle/oracle_history.h"
+
+struct batch {
+    const struct seen_entry *entry;
+    struct record_batch_header header;
+    const struct history_record *begin;
+    const struct history_record *end;
+};
 
 /* The committed batches of one partition, in order. */
 struct kept {
-    const struct seen_entry **batches;
+    struct history *history;
+    struct history_moment at;
+    struct batch *batches;
     size_t n;
-    size_t begin;  /* the first one that is not deleted */
-    int64_t bytes; /* of those from @begin on */
-    int64_t batch_max;
+    size_t begin; /* the first one that is not wholly deleted */
 };
 
-void oracle_note_content(const struct seen_group *g, struct seen_entry *e, const struct entry *entry)
+/* A leader may still count erased records until the partition has forgotten the request. The rest of a compressed
+ * batch is compressed anew, so only its size without compression is known. */
+static int64_t bytes_at_most(const struct batch *b, const struct history_moment *at)
 {
-    struct record_batch_header h = {.max_timestamp = -1};
-    Cairn__Command__PartitionCommand *c;
+    int64_t bytes = RECORD_BATCH_HEADER_SIZE;
+    bool is_touched = false;
 
-    e->length = entry->length;
-    e->trim = -1;
-    if (g->id == METADATA_GROUP || metadata_is_coordinator(g->id)) {
-        return;
+    for (const struct history_record *r = b->begin; r < b->end; r++) {
+        bool is_erased = r->erasure != NULL && history_may_lack(r, at);
+        is_touched = is_touched || is_erased;
+        bytes += is_erased && !r->is_tombstone && r->erasure->done_index <= at->index ? 0 : r->size_bytes;
     }
-    if (e->payload == NULL && entry->length > 0) {
-        e->payload = malloc(entry->length);
-        assert(e->payload != NULL);
-        memcpy(e->payload, entry->data, entry->length);
+    if (!is_touched) {
+        return b->entry->length;
     }
-    if (entry->kind == ENTRY_BATCH && record_batch_peek(entry->data, entry->length, &h) == 0) {
-        e->newest_ms = h.max_timestamp >= 0 && h.max_timestamp < entry->time_ms ? h.max_timestamp : entry->time_ms;
-    } else if (entry->kind == ENTRY_COMMAND) {
-        c = cairn__command__partition_command__unpack(NULL, entry->length, entry->data);
-        assert(c != NULL);
-        if (c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM) {
-            e->trim = c->trim->offset;
-        }
-        cairn__command__partition_command__free_unpacked(c, NULL);
-    }
+    return record_batch_codec(&b->header) == CODEC_NONE ? bytes : MAX(bytes, b->entry->length);
 }
 
-/* The log start goes to @trim->trim. */
-static void check_trim(struct oracle *o, const struct seen_group *g, const struct metadata_topic_rules *rules,
-                       struct kept *k, const struct seen_entry *trim)
+/* The batch without the records that compaction and erasure may have removed. */
+struct rest {
+    int64_t bytes_at_least;
+    int64_t newest_ms; /* retention counts from it; INT64_MIN: nothing is left */
+};
+
+static struct rest rest_of(const struct batch *b, const struct history_moment *at)
 {
-    while (k->begin < k->n && k->batches[k->begin]->base_offset < trim->trim) {
-        const struct seen_entry *b = k->batches[k->begin++];
-        int64_t age_ms = trim->time_ms - b->newest_ms;
-        bool unread = trim->time_ms - b->time_ms <= rules->retention_ms && rules->retention_ms <= RETENTION_STAY_MS;
-        k->bytes -= b->length;
-        if (!(rules->retention_bytes >= 0 && k->bytes >= rules->retention_bytes) &&
-            !(rules->retention_ms >= 0 && age_ms > rules->retention_ms && !unread)) {
+    int64_t appended_ms = b->entry->time_ms;
+    struct rest rest = {0, INT64_MIN};
+    bool is_whole = b->begin < b->end || b->header.base_offset >= at->compacted; /* markers go too */
+
+    for (const struct history_record *r = b->begin; r < b->end; r++) {
+        if (history_may_lack(r, at)) {
+            is_whole = false;
+            continue;
+        }
+        rest.bytes_at_least += record_batch_codec(&b->header) == CODEC_NONE ? r->size_bytes : 0;
+        rest.newest_ms = MAX(rest.newest_ms, MIN(r->timestamp_ms, appended_ms));
+    }
+    if (is_whole) {
+        int64_t newest_ms = b->header.max_timestamp;
+        return (struct rest){b->entry->length, newest_ms >= 0 ? MIN(newest_ms, appended_ms) : appended_ms};
+    }
+    return rest;
+}
+
+/* A request to delete up to the end explains one command. */
+static bool was_requested(struct history *h, uint64_t index, int64_t offset)
+{
+    struct history_deletion *to_end = NULL;
+
+    for (struct history_deletion *d = h->deletions; d != NULL; d = d->next) {
+        if (d->index < index && d->offset == offset && !d->is_to_end) {
+            return true;
+        }
+        to_end = to_end == NULL && d->index < index && d->is_to_end && d->offset <= offset ? d : to_end;
+    }
+    if (to_end != NULL) {
+        to_end->index = UINT64_MAX;
+    }
+    return to_end != NULL;
+}
+
+/* The log start goes to @offset at the time @now_ms. */
+static void check_trim(struct oracle *o, const struct seen_group *g, struct kept *k, int64_t offset, int64_t now_ms)
+{
+    const struct retention_limits *limits = &g->shortest_retention;
+    bool is_requested = false;
+    int64_t bytes = 0;
+
+    for (size_t i = k->begin; i < k->n; i++) {
+        bytes += bytes_at_most(&k->batches[i], &k->at);
+    }
+    for (size_t i = k->begin; i < k->n && k->batches[i].header.base_offset < offset; i++) {
+        const struct batch *b = &k->batches[i];
+        int64_t newest_ms = rest_of(b, &k->at).newest_ms;
+        bool unread = now_ms - b->entry->time_ms <= limits->ms && limits->ms <= RETENTION_STAY_MS;
+        bool is_old = limits->ms >= 0 && newest_ms < now_ms - limits->ms && (!unread || newest_ms == INT64_MIN);
+        bytes -= bytes_at_most(b, &k->at);
+        k->begin += record_batch_offset_next(&b->header) <= offset;
+        if (is_requested || is_old || (limits->bytes >= 0 && bytes >= limits->bytes)) {
+            o->counts.expired += !is_requested;
+            continue;
+        }
+        is_requested = was_requested(k->history, k->at.index, offset);
+        if (!is_requested && newest_ms != INT64_MIN) {
             oracle_violation(o,
                              "retention: group %" PRIu64 ": the batch at offset %" PRId64
                              " was deleted when it was %" PRId64 " ms old, %" PRId64
                              " ms after its append, and %" PRId64 " bytes came behind it; allowed are %" PRId64
                              " ms and %" PRId64 " bytes",
-                             g->id, b->base_offset, age_ms, trim->time_ms - b->time_ms, k->bytes, rules->retention_ms,
-                             rules->retention_bytes);
+                             g->id, b->header.base_offset, now_ms - newest_ms, now_ms - b->entry->time_ms, bytes,
+                             limits->ms, limits->bytes);
         }
-        o->counts.expired++;
     }
     o->counts.trims++;
+    o->counts.retention_judged++;
 }
 
-static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_topic_rules *rules)
+static void check_size(struct oracle *o, const struct seen_group *g, const struct kept *k,
+                       const struct metadata_topic_rules *rules)
 {
-    struct kept k = {.batches = calloc(place_of(g, g->n_committed) + 1, sizeof *k.batches)};
+    int64_t batch_max = 0;
+    int64_t bytes = 0;
+
+    for (size_t i = 0; i < k->n; i++) {
+        batch_max = MAX(batch_max, k->batches[i].entry->length);
+        bytes += i < k->begin ? 0 : rest_of(&k->batches[i], &k->at).bytes_at_least;
+    }
+    if (bytes > rules->retention_bytes + (rules->retention_bytes / 50) + (2 * batch_max) +
+                    rules->tier.segment_bytes) { /* only whole segments are deleted */
+        oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id, bytes,
+                         rules->retention_bytes);
+    }
+    o->counts.retention_judged++;
+}
+
+static void add_batch(struct kept *k, const struct seen_entry *e)
+{
+    struct batch *b = &k->batches[k->n++];
+    int rv = record_batch_peek(e->payload, e->length, &b->header);
+
+    assert(rv == 0);
+    b->entry = e;
+    b->begin = k->history->records + history_find(k->history, b->header.base_offset);
+    b->end = k->history->records + history_find(k->history, record_batch_offset_next(&b->header));
+}
+
+static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_fsm *m)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(m, g->id);
+    struct kept k = {.history = oracle_history(o, g->id),
+                     .batches = calloc(place_of(g, g->n_committed) + 1, sizeof *k.batches)};
 
     assert(k.batches != NULL);
-    for (uint64_t i = g->skipped + 1; i <= g->n_committed; i++) {
-        const struct seen_entry *e = committed_at(g, i)->entry;
-        if (e == NULL || !e->has_crc) {
-            goto out; /* nobody had it in memory when it was looked at: no sum would be right */
-        }
+    for (k.at.index = g->skipped + 1; k.at.index <= g->n_committed; k.at.index++) {
+        const struct seen_entry *e = committed_at(g, k.at.index)->entry;
+        Cairn__Command__PartitionCommand *c = history_command(e);
         if (e->kind == ENTRY_BATCH) {
-            k.batches[k.n++] = e;
-            k.bytes += e->length;
-            k.batch_max = e->length > k.batch_max ? e->length : k.batch_max;
-        } else if (e->trim >= 0) {
-            check_trim(o, g, rules, &k, e);
+            add_batch(&k, e);
+        } else if (c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT) {
+            k.at = (struct history_moment){k.at.index, c->compact->end, c->compact->expired};
+        } else if (c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM) {
+            check_trim(o, g, &k, c->trim->offset, e->time_ms);
+        }
+        cairn__command__partition_command__free_unpacked(c, NULL);
+    }
+    if (p != NULL) {
+        struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic); /* those of the cluster's version */
+        if (rules.retention_bytes >= 0) {
+            check_size(o, g, &k, &rules);
         }
     }
-    if (rules->retention_bytes >= 0 && !rules->compacts && /* there the limit is for what compaction has left */
-        k.bytes > rules->retention_bytes + rules->retention_bytes / 50 + 2 * k.batch_max +
-                      rules->tier.segment_bytes) { /* only whole segments are deleted */
-        oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id,
-                         k.bytes, rules->retention_bytes);
-    }
-out:
     free(k.batches);
+}
+
+static int64_t shorter(int64_t a, int64_t b)
+{
+    return a < 0 || b < 0 ? MAX(a, b) : MIN(a, b);
+}
+
+void oracle_note_topics(struct oracle *o, const struct metadata_fsm *m)
+{
+    metadata_for_each_partition (p, m) {
+        if (metadata_is_coordinator(p->group)) {
+            continue;
+        }
+        struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic);
+        struct seen_group *g = oracle_group(o, p->group);
+        g->shortest_retention.ms = shorter(g->shortest_retention.ms, rules.retention_ms);
+        g->shortest_retention.bytes = shorter(g->shortest_retention.bytes, rules.retention_bytes);
+        o->keys = p->partition == 0 && strcmp(p->topic->name, ORACLE_KEYS_TOPIC) == 0 ? g : o->keys;
+    }
 }
 
 void oracle_final_retention(struct oracle *o, const struct metadata_fsm *m)
 {
-    const struct seen_group *g, *next;
-
-    HASH_ITER (hh, o->groups, g, next) {
-        const struct metadata_partition *p = metadata_fsm_partition_of_group(m, g->id);
-        if (p != NULL && !metadata_is_coordinator(g->id) && !oracle_erasure_watches(o, g->id)) {
-            struct metadata_topic_rules rules = metadata_fsm_rules(m, p->topic); /* those of the cluster's version */
-            check_group(o, g, &rules);
+    for (const struct seen_group *g = o->groups; g != NULL; g = g->hh.next) {
+        if (g->id != METADATA_GROUP && !metadata_is_coordinator(g->id)) {
+            check_group(o, g, m);
         }
     }
 }

@@ -9,7 +9,6 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/restored.h"
 #include "tests/sim/oracle/oracle_internal.h"
-#include "tests/sim/oracle/oracle_restore.h"
 #include "tests/sim/world/bucket.h"
 
 #define KEY_SIZE (sizeof ORACLE_BUCKET_KEY + SEGMENT_NAME_SIZE)
@@ -50,7 +49,6 @@ static void note_list(struct segment_history *h)
     }
 }
 
-/* NULL: the oracle has missed one of the group's entries. */
 static struct segment_history *history_of(struct oracle_backup *b, uint64_t group)
 {
     const struct seen_group *g = oracle_group(b->oracle, group);
@@ -65,15 +63,15 @@ static struct segment_history *history_of(struct oracle_backup *b, uint64_t grou
         *h = (struct segment_history){.next = b->histories, .group = group, .fsm = oracle_first_state(b->oracle)};
         b->histories = h;
     }
-    while (h->index < g->n_committed && committed_at(g, index_after(g, h->index))->entry->has_crc) {
+    while (h->index < g->n_committed) {
         h->index = index_after(g, h->index);
-        struct entry *entry = oracle_committed_entry(committed_at(g, h->index), h->index);
+        struct entry *entry = oracle_committed_entry(g, h->index);
         int rv = restored_apply_without_once(h->fsm, entry);
         assert(rv == 0);
         entry_release(entry);
         note_list(h);
     }
-    return h->index == g->n_committed ? h : NULL;
+    return h;
 }
 
 void oracle_segments_add_point(struct oracle_backup *b, const struct point *point)
@@ -82,7 +80,7 @@ void oracle_segments_add_point(struct oracle_backup *b, const struct point *poin
         const struct point_tier *tier = &point->tiers[i];
         const struct point_row *row = point_row(point, tier->group);
         struct segment_history *h = history_of(b, tier->group);
-        for (uint64_t k = 0; h != NULL && row != NULL && k < h->n; k++) {
+        for (uint64_t k = 0; row != NULL && k < h->n; k++) {
             struct listed_segment *s = &h->segments[k];
             if (s->added > row->index || s->dropped <= row->index) {
                 continue;
@@ -122,7 +120,8 @@ void oracle_segments_check(struct oracle_backup *b)
     char key[KEY_SIZE];
 
     for (struct segment_history *h = b->histories; h != NULL; h = h->next) {
-        bool exists = point_tier(newest, h->group) != NULL && history_of(b, h->group) != NULL;
+        bool exists = point_tier(newest, h->group) != NULL;
+        (void)history_of(b, h->group);
         for (uint64_t i = 0; i < h->n; i++) {
             const struct listed_segment *s = &h->segments[i];
             bool is_listed = exists && s->dropped == UINT64_MAX;
@@ -148,12 +147,12 @@ static bool is_unused(struct oracle_backup *b, const char *key)
     }
     const struct segment_history *h = history_of(b, group);
     bool exists = point_tier(oracle_backup_newest(b), group) != NULL;
-    for (uint64_t i = h == NULL ? 0 : h->n_dropped; h != NULL && exists && i < h->n; i++) {
+    for (uint64_t i = h->n_dropped; exists && i < h->n; i++) {
         if (h->segments[i].name.id == name.id) {
             return false;
         }
     }
-    return h != NULL;
+    return true;
 }
 
 void oracle_segments_await_no_leak(struct oracle_backup *b)

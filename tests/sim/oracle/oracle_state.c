@@ -60,23 +60,17 @@ void *oracle_round_trip(struct oracle *o, const struct seen_replica *r, const st
     return fsm;
 }
 
-/* Apply what the replica has applied since. The shard log's memory has the newest entries; if one is missing the copy
- * ends. */
+/* Apply what the replica has applied since. */
 static void advance(struct oracle *o, struct copied_state *copy, const struct group *g)
 {
     while (copy->applied < g->applied) {
-        const struct entry *entry = wal_cached(g->wal, copy->applied + 1);
-        int rv;
-        if (entry == NULL) {
-            copy->kind->free(copy->fsm);
-            copy->fsm = NULL;
-            return;
-        }
-        rv = copy->kind->apply(copy->fsm, entry);
+        struct entry *entry = oracle_committed_entry(oracle_group(o, copy->group), copy->applied + 1);
+        int rv = copy->kind->apply(copy->fsm, entry);
         if (rv != 0) {
             oracle_violation(o, "group %" PRIu64 ": a restored state does not take entry %" PRIu64 ": %s", copy->group,
                              entry->index, err_text(rv));
         }
+        entry_release(entry);
         copy->applied++;
     }
 }

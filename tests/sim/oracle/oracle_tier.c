@@ -13,6 +13,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/oracle/oracle_backup.h"
 #include "tests/sim/oracle/oracle_encryption.h"
+#include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/world/bucket.h"
 
 /* What the replicas of a partition have applied, taken together. */
@@ -69,22 +70,18 @@ static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s,
                      s->ref.name.begin, s->ref.name.end, what);
 }
 
-static const struct sim_bucket_object *need(struct oracle *o, uint64_t group, const struct tier_segment *s)
+static const struct sim_bucket_object *find_object(struct oracle *o, uint64_t group, const struct tier_segment *s)
 {
     char name[SEGMENT_NAME_SIZE];
     char key[sizeof ORACLE_BUCKET_KEY + SEGMENT_NAME_SIZE];
 
     snprintf(key, sizeof key, ORACLE_BUCKET_KEY "%s", segment_name_format(&o->cluster_id, group, &s->ref.name, name));
-    const struct sim_bucket_object *object = sim_bucket_find(o->world, key);
-    if (object == NULL) {
-        fail(o, group, s, "it is committed, but not in the bucket");
-    }
-    return object;
+    return sim_bucket_find(o->world, key);
 }
 
 /* ---- a new segment ----------------------------------------------------------------------------------------------- */
 
-enum outcome { OUTCOME_UNKNOWN, OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
+enum outcome { OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
 
 /* What became of the transaction of @batch, which is in entry @index. A copy in an extract has an index of its own. */
 static enum outcome outcome_of(const struct seen_group *g, uint64_t index, const struct record_batch_header *batch)
@@ -93,11 +90,8 @@ static enum outcome outcome_of(const struct seen_group *g, uint64_t index, const
         const struct seen_entry *e = committed_at(g, i)->entry;
         struct record_marker marker;
         struct record_batch_header h;
-        if (e->has_crc && (e->kind != ENTRY_BATCH || e->base_offset <= batch->base_offset)) {
+        if (e->kind != ENTRY_BATCH || e->base_offset <= batch->base_offset) {
             continue;
-        }
-        if (!e->has_crc) {
-            return OUTCOME_UNKNOWN; /* nobody had it in memory when it was looked at */
         }
         if (record_batch_peek(e->payload, e->length, &h) == 0 && record_batch_is_control(&h) &&
             record_marker_read(e->payload, e->length, &marker) == 0 && marker.producer_id == batch->producer_id) {
@@ -122,21 +116,19 @@ static const char *check_transaction(const struct seen_group *g, const struct se
     if (outcome == OUTCOME_OPEN) {
         return "it has a batch of an open transaction";
     }
-    return outcome != OUTCOME_UNKNOWN && listed != (outcome == OUTCOME_ABORTED)
-               ? "its footer lists a committed transaction, or lacks an aborted one"
-               : NULL;
+    return listed != (outcome == OUTCOME_ABORTED) ? "its footer lists a committed transaction, or lacks an aborted one"
+                                                  : NULL;
 }
 
 static const char *check_batch(const struct seen_group *g, const struct segment_footer *footer,
                                const struct entry *entry, int64_t *offset)
 {
     const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
-    bool is_copied = entry->index >= ENTRY_EXTRACT_INDEX; /* by a plain pass: oracle_erasure.c judges its records */
+    bool is_copied = entry->index >= ENTRY_EXTRACT_INDEX; /* by a plain pass, so only its records can be compared */
     struct record_batch_header h;
 
-    if (!is_copied && (c == NULL || c->term != entry->term ||
-                       (c->entry->has_crc && (c->entry->length != entry->length ||
-                                              memcmp(c->entry->payload, entry->data, entry->length) != 0)))) {
+    if (!is_copied && (c == NULL || c->term != entry->term || c->entry->length != entry->length ||
+                       memcmp(c->entry->payload, entry->data, entry->length) != 0)) {
         return "it has a batch that was not committed";
     }
     if (record_batch_peek(entry->data, entry->length, &h) != 0 || h.base_offset != *offset) {
@@ -149,11 +141,17 @@ static const char *check_batch(const struct seen_group *g, const struct segment_
 
 static void check_segment(struct oracle *o, uint64_t group, const struct tier_segment *s)
 {
-    const struct sim_bucket_object *object = need(o, group, s);
+    const struct sim_bucket_object *object = find_object(o, group, s);
+    struct holding holding = {.who = "a segment", .next = s->ref.name.begin, .erased = LACKS_ALL_ERASURES};
+    struct history *history = oracle_history(o, group);
     struct segment_footer *footer = NULL;
     int64_t offset = s->ref.name.begin;
     int64_t bytes = 0;
 
+    if (object == NULL) {
+        fail(o, group, s, "it is committed, but not in the bucket");
+        return;
+    }
     if (object->size != segment_size(&s->ref) || segment_check(&s->ref, object->data) != 0 ||
         segment_footer_read(&s->ref, object->data + s->ref.footer_offset, &footer) != 0) {
         fail(o, group, s, "its object cannot be read");
@@ -179,9 +177,11 @@ static void check_segment(struct oracle *o, uint64_t group, const struct tier_se
             if (broken != NULL) {
                 fail(o, group, s, broken);
             }
+            (void)holding_add(o, history, &holding, entry.data, entry.length);
             bytes += entry.length;
         }
     }
+    holding_end(o, history, &holding, s->ref.name.end);
     if (offset != s->ref.name.end || bytes != s->summary.bytes) {
         fail(o, group, s, "its batches have another end or size");
     }
@@ -231,15 +231,17 @@ void oracle_tier_follow(struct oracle *o, const struct partition *p)
 {
     const struct tier_state *t = partition_fsm_tier(p->fsm);
 
-    if (o->tier == NULL || t->epoch == 0 || oracle_group_doomed(o, p->replica.id)) {
+    if (o->tier == NULL || t->epoch == 0) {
         return;
     }
     struct tiered_group *g = group_of(o, p->replica.id);
     g->local_start = MAX(g->local_start, t->local_start);
     g->checked_end = MAX(g->checked_end, partition_fsm_log_start(p->fsm));
     for (const struct tier_segment *s = tier_find(t, g->checked_end); s != NULL; s = tier_find(t, g->checked_end)) {
-        check_segment(o, g->id, s);
-        o->tier->segments++;
+        if (ORACLE_JUDGES(o, tiering, !oracle_group_doomed(o, g->id) || find_object(o, g->id, s) != NULL)) {
+            check_segment(o, g->id, s);
+            o->tier->segments++;
+        }
         g->checked_end = s->ref.name.end;
     }
     check_local_part(o, p);

@@ -98,6 +98,10 @@ void oracle_expect_scripts(struct oracle *o)
 void oracle_follow_topics(struct oracle *o, const struct metadata_fsm *m)
 {
     o->restores |= metadata_fsm_restore_job(m) != NULL;
+    if (!o->scripted && metadata_fsm_index(m) > o->topics_index) {
+        o->topics_index = metadata_fsm_index(m);
+        oracle_note_topics(o, m);
+    }
     for (struct seen_group *g = o->scripted ? o->groups : NULL; g != NULL; g = g->hh.next) {
         g->purged = g->purged || metadata_fsm_group_deleted(m, g->id);
     }
