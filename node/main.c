@@ -511,6 +511,7 @@ static int run(struct program *p)
     files = raise_files_limit();
     p->params.descriptors_max = files < UINT32_MAX ? (uint32_t)files : 0;
     p->params.open_files = env_uv_open_files;
+    p->params.accept_pauses = env_uv_accept_pauses;
     if (files < p->config.connections_max + FILES_SPARE) {
         log_event(&p->logger, LOG_WARN, "open_files_limit_low", "limit=%" PRIu64 " wanted=%" PRIu32, files,
                   p->config.connections_max + FILES_SPARE);

@@ -117,6 +117,7 @@ static int bind_all(struct node *n, const struct node_params *params, struct clu
         cluster->tls.addresses[i] = n->addresses[i];
         snprintf(told->name, sizeof told->name, "%s", l->name);
         advertised_address(l, n->addresses[i], told->address);
+        told->is_bound_address = l->advertised[0] == '\0' || strcmp(l->advertised, l->address) == 0;
         told->kafka = l->protocol == CONN_KAFKA;
     }
     cluster->n_listeners = params->n_listeners;
@@ -231,7 +232,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     cluster_on_enforce(control_cluster(n->control), enforce, n);
     service_secure(n->service, &params->security);
     if (params->probes_listeners) {
-        service_probes_enable(n->service);
+        service_probes_enable(n->service, params->accept_pauses);
     }
     service_keyring_open(n->service, &params->keyring);
     service_set_topic_defaults(n->service, params->control.default_partitions, params->control.default_replication,

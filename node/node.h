@@ -30,6 +30,7 @@ struct node_params {
     uint32_t connections_max;
     uint32_t descriptors_max;     /* the open-files limit; 0: none */
     uint32_t (*open_files)(void); /* with such a limit: how many files the process has open */
+    uint32_t (*accept_pauses)(void); /* how often no descriptor was free for a connection; may be NULL */
     uint32_t socket_buffer_bytes; /* of clients' sockets; 0: the kernel chooses */
     struct conn_gate gate;
     bool probes_listeners;    /* it probes the listeners of other nodes, and they probe its own */

@@ -36,6 +36,7 @@ struct cluster_listener {
     char name[32];
     char address[ENV_ADDRESS_MAX]; /* advertised to clients */
     bool kafka;                    /* it speaks Kafka's protocol */
+    bool is_bound_address;         /* @address is the one on which it listens */
 };
 
 /* Callbacks to the room above, on the hub's thread. */

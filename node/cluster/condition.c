@@ -97,7 +97,7 @@ static uint32_t judge_certificate(const struct cluster *c)
     if (!lacks_certificate_in(c, 0)) {
         return 0;
     }
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !MUTANT(EXPIRED_CERTIFICATE_LEADS); i++) {
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m) && !c->condition.knows_clients; i++) {
         const struct transport_report *report = transport_peer_report(c->transport, metadata_fsm_node_at(m, i)->node);
         if (report != NULL && report->revision != 0 && (report->condition & NODE_CERTIFICATE_ENDING) == 0) {
             return NODE_CERTIFICATE_INVALID | NODE_LISTENER_UNREACHABLE;
@@ -256,7 +256,8 @@ void cluster_set_stopping(struct cluster *c)
     c->condition.stopping = true;
 }
 
-void cluster_set_listener_unreachable(struct cluster *c, bool unreachable)
+void cluster_set_listener_verdict(struct cluster *c, bool unreachable, bool knows_clients)
 {
     c->condition.listener_unreachable = unreachable;
+    c->condition.knows_clients = knows_clients;
 }

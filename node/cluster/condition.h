@@ -20,7 +20,7 @@ enum node_condition {
     NODE_RECOVERING = 128,           /* it has or lately had a fault of its own, so it gets no leadership back */
     NODE_FLAPPING = 1 << 14,         /* most peers lose it for a moment, again and again */
     NODE_STOPPING = 256,             /* not a fault: it received SIGTERM */
-    NODE_LISTENER_UNREACHABLE = 512, /* nobody can connect to one of its listeners, which works on other nodes */
+    NODE_LISTENER_UNREACHABLE = 512, /* clients use one of its listeners on other nodes, and cannot use it here */
     NODE_CERTIFICATE_INVALID = 1024, /* a listener requires TLS, and the certificate has expired or is missing */
     NODE_CERTIFICATE_ENDING = 2048   /* not a fault: that is so now, or will be within CERTIFICATE_ENDING_MS */
 };
@@ -43,6 +43,8 @@ bool cluster_is_cut_off(const struct cluster *c);
 /* While this is set, the node resigns as if it were degraded. For a drained node whose hand-overs fail. */
 void cluster_set_resigning(struct cluster *c, bool resigning);
 void cluster_set_stopping(struct cluster *c);
-void cluster_set_listener_unreachable(struct cluster *c, bool unreachable);
+/* From node/service/health/listener_rule.h. Unless all peers report their clients (@knows_clients), a certificate that
+ * is not valid is taken to harm some. */
+void cluster_set_listener_verdict(struct cluster *c, bool unreachable, bool knows_clients);
 
 #endif

@@ -69,6 +69,7 @@ struct condition {
     bool resigning;
     bool stopping;
     bool listener_unreachable;
+    bool knows_clients;
     uint32_t recovery_ticks; /* how long it waits after this fault, ... */
     uint32_t left_ticks;     /* ... and what is left of that */
     uint32_t relapse_ticks;  /* a fault before these have passed doubles the wait */

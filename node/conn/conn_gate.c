@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/conn/conn_internal.h"
+#include "node/service/health/listener_usage.h"
 #include "node/service/health/service_probes.h"
 #include "node/service/service_rights.h"
 
@@ -81,6 +82,26 @@ void conn_gate_init(struct conn *conn, unsigned port)
     }
 }
 
+/* An I/O thread has only busy producers and consumers. Their activity does not show on the hub. */
+void conn_gate_report(struct conn *conn)
+{
+    struct conns *c = conn->conns;
+
+    if (c->on_thread || c->closing) {
+        return;
+    }
+    if (conn->delegate != NULL) {
+        service_identity_note_use(conn->who, SERVICE_USE_RECORDS);
+    }
+    struct client_activity activity = {.opened_ms = conn->opened_ms,
+                                       .active_ms = conn->delegate != NULL ? env_now_ms(c->env) : conn->last_ms,
+                                       .is_kafka = conn->door == &conn_kafka_door,
+                                       .began_tls = conn->stream.tls != NULL,
+                                       .has_ended = conn->closed};
+
+    service_note_client(c->service, &conn->entry, activity);
+}
+
 void conn_gate_leave(struct conn *conn)
 {
     forget_newcomer(conn);
@@ -154,6 +175,7 @@ void conn_gate_sweep(struct conns *c)
     list_for_each_safe (pos, &c->open) {
         struct conn *conn = list_entry(pos, struct conn, link);
         bool open = conn->stream.state == STREAM_OPEN && !conn->probe.has_begun;
+        conn_gate_report(conn);
         if (open && !service_client_stays(c->service, &conn->entry, reason) &&
             !service_is_changing(c->service, conn->ctx)) {
             conn_close(conn, reason);

@@ -228,6 +228,7 @@ bool conn_backlogged(const struct conn *conn);
 
 /* conn_gate.c */
 void conn_gate_init(struct conn *conn, unsigned port); /* may close the connection */
+void conn_gate_report(struct conn *conn); /* tells the service whether its client succeeds */
 void conn_gate_leave(struct conn *conn);
 void conn_gate_reenter(struct conn *conn); /* it has a new session; may close the connection */
 const struct tls_context *conn_gate_context(void *conn); /* these two are of struct stream_ops */

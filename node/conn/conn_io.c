@@ -123,6 +123,7 @@ void conn_close(struct conn *conn, const char *reason)
                   stream_peer(conn->io), log_quote(client, sizeof client, conn->client),
                   log_quote(quoted, sizeof quoted, reason));
     }
+    conn_gate_report(conn);
     conn_leave(conn);
     conn->session_idle = conn->door->session_close(conn);
     stream_close(conn->io, socket_closed, conn);

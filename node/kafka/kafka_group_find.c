@@ -2,6 +2,7 @@
 #include "node/kafka/kafka_group.h"
 #include "node/kafka/kafka_txn.h"
 #include "node/service/service_ids.h"
+#include "node/service/health/listener_usage.h"
 #include "proto/kafka/messages/find_coordinator.h"
 
 #define KEY_TYPE_GROUP 0
@@ -23,6 +24,7 @@ static void fill(struct kafka_request *r, const struct service_find_coordinator 
     if (error == 0 && !kafka_endpoint(r, f->node, &out->host, &out->port)) {
         error = ERR_LEADER_NOT_READY;
     }
+    service_note_referral(r->service, &r->ctx, error == 0 ? f->node : 0);
     out->node_id = (int32_t)f->node;
     if (error != 0) {
         out->node_id = -1;

@@ -50,5 +50,7 @@ static bool fill(const struct kafka_parts *p, const void *asked, void *result, c
 int kafka_list_offsets(struct kafka_request *r)
 {
     static const struct kafka_parts_api api = {SERVICE_LIST_OFFSETS, .ask = ask, .fill = fill};
+
+    service_identity_note_use(&r->session->who, SERVICE_USE_RECORDS);
     return kafka_parts(r, &api);
 }

@@ -10,6 +10,7 @@
 #include "node/kafka/kafka_replicas.h"
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/consumer/service_group.h"
+#include "node/service/health/listener_usage.h"
 #include "proto/kafka/messages/metadata.h"
 
 /* longest wait for current metadata: a topic may have been created a moment ago on another node */
@@ -80,6 +81,7 @@ static bool fill_partition(struct kafka_request *r, const struct metadata_partit
         name_history_replaced_index(service_metadata(r->service), p->topic) != 0) {
         out->leader_epoch = -1;
     }
+    service_note_referral(r->service, &r->ctx, leader);
     out->partition_index = (int32_t)p->partition;
     out->leader_id = leader == 0 ? -1 : (int32_t)leader;
     out->error_code = leader == 0 ? KAFKA_ERROR_LEADER_NOT_AVAILABLE : 0;
@@ -241,7 +243,9 @@ static bool fill_asked_topics(struct state *s, struct kafka_metadata_response *r
         if (t != NULL && !fill_topic(s, t, out)) {
             return false;
         }
-        if (t == NULL) {
+        if (t != NULL) {
+            service_identity_note_use(&s->r->session->who, SERVICE_USE_TOPICS);
+        } else {
             out->error_code = refused ? KAFKA_ERROR_TOPIC_AUTHORIZATION_FAILED : why_missing(s, i);
             out->name = s->m.topics[i].name;
             if (!refused && !by_id(&s->m.topics[i]) && !fill_operations(s, out)) {

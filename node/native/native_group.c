@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/service/health/listener_usage.h"
+
 static void group_request_free(struct native_request *request)
 {
     struct group_request *r = container_of(request, struct group_request, request);
@@ -119,6 +121,7 @@ static void find_answer(struct find_request *r)
         info->group = r->message->groups[i];
         info->error = (uint32_t)r->finds[i].error;
         info->node = r->finds[i].error == 0 ? r->finds[i].node : 0;
+        service_note_referral(session->service, &session->ctx, info->node);
         info->address = (char *)(uintptr_t)service_address(session->service, &session->ctx, info->node);
     }
     response.n_coordinators = r->message->n_groups;

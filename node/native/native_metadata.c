@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_topic.h"
+#include "node/service/health/listener_usage.h"
 
 static void set_client(struct native_session *session, const Cairn__Native__HelloRequest *m)
 {
@@ -247,6 +248,17 @@ static int add_topic(Cairn__Native__MetadataResponse *response, Cairn__Native__T
     return *bytes > FRAME_MESSAGE_MAX ? ERR_TOO_BIG : 0;
 }
 
+static void note_lookup(struct metadata_request *r, const struct metadata_topic *t)
+{
+    struct native_session *session = r->request.session;
+
+    service_identity_note_use(&session->who, SERVICE_USE_TOPICS);
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        service_note_referral(session->service, &r->request.ctx,
+                              service_leader_of(session->service, t->partitions[i].group, NULL));
+    }
+}
+
 static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataResponse *response)
 {
     struct service *s = r->request.session->service;
@@ -275,6 +287,9 @@ static int collect_topics(struct metadata_request *r, Cairn__Native__MetadataRes
         const struct metadata_topic *t = metadata_fsm_topic_named(m, r->message->topics[i]);
         int error = service_authorize(s, ctx, ACL_TOPIC, r->message->topics[i]);
         error = error == 0 && t == NULL ? unknown : error;
+        if (error == 0 && r->message->for_records) {
+            note_lookup(r, t);
+        }
         rv = add_topic(response,
                        error != 0 ? unknown_topic(r->message->topics[i], error) : native_topic_info(s, ctx, t), &bytes);
     }

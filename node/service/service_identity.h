@@ -27,6 +27,14 @@ enum service_proof {
 };
 
 /* It holds a reference: copy it with service_identity_copy(), and end it with service_identity_release(). */
+/* What a client has done on its connection. Each value includes those before it. */
+enum service_use {
+    SERVICE_USE_ANY,
+    SERVICE_USE_TOPICS,  /* it has looked for the leaders of certain topics, as a producer or consumer does */
+    SERVICE_USE_RECORDS, /* it has produced or fetched, or has asked a leader for offsets in Kafka's protocol */
+    SERVICE_USES
+};
+
 struct service_identity {
     char principal[SERVICE_PRINCIPAL_SIZE]; /* the user's name, without Kafka's "User:" */
     char alias[SERVICE_PRINCIPAL_SIZE];     /* a certificate's @principal as Kafka spells it, if that differs */
@@ -46,6 +54,7 @@ struct service_identity {
     bool needs_sasl; /* it cannot connect to such a listener */
     /* after its first call (service_admit()) */
     bool admitted;
+    enum service_use use;
     bool one_request; /* of HTTP: its connection is counted elsewhere */
     unsigned n_counted;
     struct quota_bucket *counted[2]; /* the quotas for which it counts as a connection */
@@ -56,6 +65,11 @@ struct service_identity {
 };
 
 extern const struct service_identity service_identity_node; /* for what this node does by itself */
+
+static inline void service_identity_note_use(struct service_identity *who, enum service_use use)
+{
+    who->use = use > who->use ? use : who->use;
+}
 
 /* An anonymous client on a plain connection. */
 void service_identity_init(struct service_identity *who);

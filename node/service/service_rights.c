@@ -320,6 +320,9 @@ int service_admit(struct service *s, const struct service_context *ctx, struct s
         return rv;
     }
     who->admitted = true;
+    if ((ctx->call->flags & (SERVICE_PRODUCES | SERVICE_FETCHES)) != 0) {
+        service_identity_note_use(who, SERVICE_USE_RECORDS);
+    }
     rv = (ctx->call->flags & SERVICE_BY_ITEM) != 0 ? 0 : service_authorize(s, ctx, ACL_CLUSTER, ACL_CLUSTER_NAME);
     if (rv != 0) {
         snprintf(text, ERRMSG_SIZE, "user %.100s is not authorized for \"%s\" on the cluster", who->principal,

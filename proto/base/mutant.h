@@ -431,6 +431,8 @@
     X(UNREACHABLE_NODE_LEADS, "a node keeps leading although nobody can reach one of its listeners")                   \
     X(PROBE_ACCEPTS_ANY_NODE, "a listener counts as reachable although another node answers at its address")           \
     X(PROBE_WITHOUT_COMPARISON, "a listener counts as faulty although it is unreachable on all nodes")                 \
+    X(LISTENER_IGNORES_CLIENTS, "new clients that succeed do not refute the failed probes of a listener")              \
+    X(UNUSED_LISTENER_RESIGNS, "a node resigns for a listener that no client uses")                                    \
     X(EXPIRED_CERTIFICATE_LEADS, "a node keeps leading although its certificate has expired")                          \
     X(CUT_LINK_KEEPS_CLIENTS, "a node keeps clients to which it cannot name a leader behind a cut link")               \
     X(FENCED_NODE_SERVES, "a node that lacks a change of users goes on serving clients")                               \

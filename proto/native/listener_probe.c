@@ -65,25 +65,31 @@ struct probe_result probe_decode_response(const uint8_t response[PROBE_RESPONSE_
 
 const char *probe_failure_text(const Cairn__Native__ProbedListener *listener, char text[PROBE_TEXT_SIZE])
 {
-    switch (listener->outcome) {
-    case PROBE_TIMEOUT:
-        return "no response in time";
-    case PROBE_REFUSED:
-        return "the connection is refused";
-    case PROBE_UNKNOWN_HOST:
-        return "the host name does not resolve";
-    case PROBE_OTHER_PROGRAM:
-        return "another program answers there";
-    case PROBE_OTHER_CLUSTER:
-        return "another cluster answers there";
-    case PROBE_OTHER_LISTENER:
-        return "another listener of that node answers there";
-    case PROBE_WRONG_CERTIFICATE:
-        return "the certificate does not name this host";
-    case PROBE_OTHER_NODE:
+    static const char *const texts[] = {
+        [PROBE_TIMEOUT] = "no response in time",
+        [PROBE_REFUSED] = "the connection is refused",
+        [PROBE_UNKNOWN_HOST] = "the host name does not resolve",
+        [PROBE_OTHER_PROGRAM] = "another program answers there",
+        [PROBE_OTHER_CLUSTER] = "another cluster answers there",
+        [PROBE_OTHER_LISTENER] = "another listener of that node answers there",
+        [PROBE_WRONG_CERTIFICATE] = "the certificate does not name this host",
+        [PROBE_NO_DESCRIPTORS] = "it has run out of file descriptors, and accepts no connections",
+        [PROBE_NO_LISTENER] = "it has no listener with this name",
+        [PROBE_LOOPBACK] = "it advertises a loopback address, which other machines cannot use",
+        [PROBE_NOT_KAFKA] = "its listener with this name does not speak Kafka's protocol",
+        [PROBE_REQUIRES_TLS] = "it requires TLS, and other nodes do not",
+        [PROBE_NO_TLS] = "it has no valid certificate, or TLS is off there",
+        [PROBE_OTHER_CA] = "its certificate lacks an intermediate CA or is from another CA, and handshakes fail",
+        [PROBE_OTHER_CLIENT_CA] = "it does not trust the same CAs for client certificates",
+        [PROBE_REQUIRES_LOGIN] = "it requires authentication, and other nodes do not",
+        [PROBE_NO_KEYS] = "it has not loaded the OAuth provider's keys (JWKS), so it accepts no token",
+        [PROBE_OTHER_KEYS] = "its OAuth keys (JWKS), issuer or audience differ, and logins fail"};
+
+    if (listener->outcome == PROBE_OTHER_NODE) {
         (void)snprintf(text, PROBE_TEXT_SIZE, "node %u answers there", listener->answered_node);
         return text;
-    default:
-        return "the connection fails or is closed";
     }
+    bool is_known = listener->outcome < sizeof texts / sizeof texts[0] && texts[listener->outcome] != NULL;
+
+    return is_known ? texts[listener->outcome] : "the connection fails or is closed";
 }

@@ -36,9 +36,20 @@ enum probe_outcome {
     PROBE_OTHER_CLUSTER,
     PROBE_OTHER_NODE,
     PROBE_OTHER_LISTENER,
-    /* A node says these two of its own listener. Its certificate lacks the advertised host, and ... */
-    PROBE_WRONG_CERTIFICATE, /* ... clients probably verify it */
-    PROBE_HOST_NOT_NAMED     /* ... nothing suggests that they do, so this is no failure */
+    /* A node says the rest of its own listener, by comparison with its peers. */
+    PROBE_WRONG_CERTIFICATE, /* its certificate lacks the advertised host, and clients fail */
+    PROBE_HOST_NOT_NAMED,    /* the same, but it is no failure. Nodes of release 0.5.0 compare this */
+    PROBE_NO_DESCRIPTORS,
+    PROBE_NO_LISTENER,
+    PROBE_LOOPBACK,
+    PROBE_NOT_KAFKA,
+    PROBE_REQUIRES_TLS,
+    PROBE_NO_TLS,
+    PROBE_OTHER_CA,
+    PROBE_OTHER_CLIENT_CA,
+    PROBE_REQUIRES_LOGIN,
+    PROBE_NO_KEYS,
+    PROBE_OTHER_KEYS
 };
 
 struct probe_result {

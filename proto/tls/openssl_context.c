@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/crc32c.h"
 #include "proto/base/text.h"
 #include "proto/tls/openssl.h"
 
@@ -159,6 +160,30 @@ static void narrow(struct tls_context *c, const STACK_OF(X509) *chain)
     }
 }
 
+/* As far as a client gets from the first certificate of @chain, whatever the order of the others. */
+static X509 *end_of_chain(const STACK_OF(X509) *chain)
+{
+    X509 *last = sk_X509_value(chain, 0);
+
+    for (int depth = 0; depth < CHAIN_DEPTH_MAX; depth++) {
+        for (int i = 1; i < sk_X509_num(chain); i++) {
+            last = X509_check_issued(sk_X509_value(chain, i), last) == X509_V_OK ? sk_X509_value(chain, i) : last;
+        }
+    }
+    return last;
+}
+
+/* The CA that a client must trust, and which a server need not have: its name, and the id of its key. */
+static uint64_t issuer_hash(const STACK_OF(X509) *chain)
+{
+    X509 *last = end_of_chain(chain);
+    bool is_root = (X509_get_extension_flags(last) & EXFLAG_SI) != 0;
+    const ASN1_OCTET_STRING *id = is_root ? X509_get0_subject_key_id(last) : X509_get0_authority_key_id(last);
+    uint32_t id_hash = id != NULL ? crc32c(0, ASN1_STRING_get0_data(id), (size_t)ASN1_STRING_length(id)) : 0;
+
+    return (uint64_t)id_hash << 32 | (uint32_t)X509_issuer_name_hash(last);
+}
+
 static int take_certificate(struct openssl_context *c, struct parts *p)
 {
     STACK_OF(X509) *chain = p->lists[TLS_CERTIFICATE];
@@ -180,6 +205,7 @@ static int take_certificate(struct openssl_context *c, struct parts *p)
         return REFUSE(p, TLS_CERTIFICATE, "the certificate's name has more than %d bytes", TLS_NAME_SIZE - 1);
     }
     c->base.hosts = openssl_hosts(own);
+    c->base.issuer = issuer_hash(chain); /* verify_own() replaces it by the hash of the key */
     taken = SSL_CTX_use_certificate(c->ctx, own) == 1 && SSL_CTX_use_PrivateKey(c->ctx, p->key) == 1;
     for (int i = 1; taken && i < sk_X509_num(chain); i++) {
         taken = SSL_CTX_add1_chain_cert(c->ctx, sk_X509_value(chain, i)) == 1;
@@ -228,9 +254,8 @@ static int take_authorities(struct openssl_context *c, struct parts *p)
             (named && SSL_CTX_add_client_CA(c->ctx, one) != 1)) {
             return REFUSE(p, TLS_TRUSTED, "%s", openssl_reason());
         }
-        if (role == TLS_PEER) {
-            c->base.trusted[c->base.n_trusted++] = key_hash(one);
-        }
+        c->base.trusted[(unsigned)i % TLS_AUTHORITIES_MAX] += key_hash(one);
+        c->base.n_trusted = MIN(c->base.n_trusted + 1, TLS_AUTHORITIES_MAX);
         c->base.trusted_until_ms = MIN(c->base.trusted_until_ms, until_ms);
         last_ms = MAX(last_ms, until_ms);
     }

@@ -51,7 +51,7 @@ struct tls_context {
     char *hosts;                 /* its DNS names and IP addresses, separated by commas; NULL: there are none */
     int64_t from_ms, until_ms;   /* the certificate and its chain are valid in this time */
     int64_t trusted_until_ms;    /* when the first trusted authority expires; INT64_MAX: there is none */
-    /* TLS_PEER only: hashes of the authorities' keys, which show whether two nodes would accept each other */
+    /* Hashes of CAs: the one that the other side must trust, and the trusted ones (with too many, several in one) */
     uint64_t issuer;
     uint64_t trusted[TLS_AUTHORITIES_MAX];
     uint32_t n_trusted;

@@ -15,6 +15,8 @@ int env_uv_new(const struct env_uv_params *params, struct env **out) MUST_USE;
 int64_t env_uv_wall_ms(void); /* as env_wall_ms(), for a program without a loop */
 
 uint32_t env_uv_open_files(void); /* how many struct env_file this process has. Any thread. */
+/* How often a listener of this process has found no file descriptor for a connection. Any thread. */
+uint32_t env_uv_accept_pauses(void);
 
 /* Run the loop on the calling thread until env_loop_stop(). */
 void env_uv_run(struct env *env);

@@ -37,6 +37,13 @@ struct env_listener {
     struct listener_socket sockets[];
 };
 
+static _Atomic uint32_t accept_pauses;
+
+uint32_t env_uv_accept_pauses(void)
+{
+    return accept_pauses;
+}
+
 static void on_readable(uv_poll_t *handle, int status, int events);
 
 static void resume(struct timer *timer)
@@ -58,6 +65,7 @@ static void pause_accept(struct listener_socket *s, int errnum)
         log_event(e->env.logger, LOG_WARN, "accept_paused", "address=%s errno=%d hint=raise_the_limit_of_open_files",
                   s->address, errnum);
     }
+    accept_pauses += errnum == EMFILE || errnum == ENFILE;
     uv_poll_stop(&s->poll);
     env_timer_start(&e->env, &listener->pause, ENV_UV_ACCEPT_PAUSE_MS);
 }

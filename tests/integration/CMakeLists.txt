@@ -81,7 +81,8 @@ scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shri
           two_full_nodes full_follower_retention deaf_readers mirror_switchover mirror_equal
           mirror_switchover_obstacles standby_permissions standby_pause standby_outage
           every_right_by_role roles_in_copies)
-scenarios("" unreachable_listener check_probes_listeners expired_certificate)
+scenarios("" unreachable_listener check_probes_listeners expired_certificate missing_listener)
+scenarios(full no_descriptors incomplete_chain missing_token_keys)
 scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit full_with_node_down)
 scenarios(full full_follower_rebalanced)
 scenarios(slow move_between_disks full_disk_advice)

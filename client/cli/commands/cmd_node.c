@@ -7,6 +7,8 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "client/src/admin/admin_answer.h"
+#include "proto/native/native.pb-c.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */
@@ -44,6 +46,8 @@ static bool can_stop(const struct cairn_drain_info *info)
 /* Says what stands in the way. */
 static int refuse(const struct cairn_drain_info *info, int64_t node)
 {
+    const Cairn__Native__DrainNodeResponse *answer = admin_answer_of(info);
+
     if (info->leading > 0) {
         fprintf(stderr,
                 "cairn: node %lld still leads %u partitions (the metadata group counts as one): no other replica has "
@@ -62,6 +66,9 @@ static int refuse(const struct cairn_drain_info *info, int64_t node)
             fprintf(stderr, " %s", info->names[i]);
         }
         fprintf(stderr, "%s\n", info->name_count < info->stopping ? " ..." : "");
+    }
+    if (answer->excluded[0] != '\0') {
+        fprintf(stderr, "Other nodes cannot take over: %s.\n", escaped(answer->excluded));
     }
     return EXIT_FAILED;
 }

@@ -10,7 +10,7 @@
 #include "proto/native/restore.pb-c.h"
 
 /* The response that @result was made of, and belongs to. For lists of topics, groups and nodes, descriptions of topics
- * and groups, lags, surveys and the status. */
+ * and groups, lags, surveys, drains and the status. */
 void *admin_answer_of(const void *result);
 
 /* cairn_admin_node_status() of all other live nodes of @cluster at once. @statuses has a NULL for each node, which stays

@@ -1,38 +1,24 @@
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "client/src/admin/admin_result.h"
 #include "proto/native/native.pb-c.h"
 
-static struct cairn_drain_info *info_build(const Cairn__Native__DrainNodeResponse *in)
+/* Takes over @in. */
+static struct cairn_drain_info *info_build(Cairn__Native__DrainNodeResponse *in)
 {
-    size_t size = ADMIN_ROUND(sizeof(struct cairn_drain_info)) + ADMIN_ROUND(in->n_names * sizeof(char *));
-    struct admin_memory m;
-    struct cairn_drain_info *info;
-    const char **names;
+    struct cairn_drain_info *info = admin_result_new(&in->base, sizeof *info);
 
-    for (size_t i = 0; i < in->n_names; i++) {
-        size += ADMIN_ROUND(strlen(in->names[i]) + 1);
+    if (info != NULL) {
+        *info = (struct cairn_drain_info){.drained = in->drained,
+                                          .replicas = in->replicas,
+                                          .leading = in->leading,
+                                          .behind = in->behind,
+                                          .stopping = in->stopping,
+                                          .single = in->single,
+                                          .single_names = in->single_names,
+                                          .names = (const char *const *)in->names,
+                                          .name_count = in->n_names};
     }
-    size += ADMIN_ROUND(strlen(in->single_names) + 1);
-    if (!admin_memory_init(&m, size)) {
-        return NULL;
-    }
-    info = admin_memory_take(&m, sizeof *info); /* first: freeing it frees all */
-    names = admin_memory_take(&m, in->n_names * sizeof *names);
-    for (size_t i = 0; i < in->n_names; i++) {
-        names[i] = admin_memory_text(&m, in->names[i]);
-    }
-    *info = (struct cairn_drain_info){.drained = in->drained,
-                                      .replicas = in->replicas,
-                                      .leading = in->leading,
-                                      .behind = in->behind,
-                                      .stopping = in->stopping,
-                                      .single = in->single,
-                                      .single_names = admin_memory_text(&m, in->single_names),
-                                      .names = names,
-                                      .name_count = in->n_names};
     return info;
 }
 
@@ -62,11 +48,10 @@ int cairn_admin_drain_node(struct cairn_client *client, uint32_t node, enum cair
         return rv;
     }
     *info = info_build(answer);
-    cairn__native__drain_node_response__free_unpacked(answer, NULL);
     return *info != NULL ? 0 : error_set(error, ERR_NOMEM, "%s: out of memory", what);
 }
 
 void cairn_drain_info_free(struct cairn_drain_info *info)
 {
-    free(info);
+    admin_result_free(info);
 }

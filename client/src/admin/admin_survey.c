@@ -159,6 +159,17 @@ static bool has_listener(Cairn__Native__ProbedListener **listeners, size_t n, co
     return false;
 }
 
+/* Nodes of release 0.5.0 do not say whether clients use a listener. */
+static bool is_in_use(const Cairn__Native__SurveyResponse *whole, const char *name)
+{
+    bool is_used = false;
+
+    for (size_t i = 0; i < whole->n_listeners; i++) {
+        is_used |= !whole->listeners[i]->is_unused && strcmp(whole->listeners[i]->name, name) == 0;
+    }
+    return is_used;
+}
+
 static bool add_probe_findings(Cairn__Native__SurveyResponse *whole, Cairn__Native__ProbedListener **probed, size_t n,
                                const char *required)
 {
@@ -171,7 +182,8 @@ static bool add_probe_findings(Cairn__Native__SurveyResponse *whole, Cairn__Nati
         enum cairn_severity severity = is_required ? CAIRN_SEVERITY_WARNING : CAIRN_SEVERITY_NOTE;
 
         if (leads_to_other_node(whole, l)) {
-            ok = add_finding(whole, CAIRN_SEVERITY_ERROR, "listener_unreachable_here", PROBE_FIX_OTHER_NODE,
+            severity = is_required || is_in_use(whole, l->name) ? CAIRN_SEVERITY_ERROR : CAIRN_SEVERITY_NOTE;
+            ok = add_finding(whole, severity, "listener_unreachable_here", PROBE_FIX_OTHER_NODE,
                              "Node %u is unreachable from this machine on its listener \"%s\" at %.100s: %s", l->node,
                              l->name, l->address, probe_failure_text(l, why));
         } else if (probe_has_failed(l->outcome) &&

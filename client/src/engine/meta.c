@@ -463,6 +463,7 @@ static void meta_ask(struct engine *engine)
     struct meta *meta = &engine->meta;
     Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
 
+    m.for_records = true;
     m.topics = malloc(meta->portion_max * sizeof *m.topics);
     meta->asked_again = false;
     while (m.topics != NULL && m.n_topics < meta->portion_max && !list_empty(&meta->round)) {

@@ -52,7 +52,7 @@ const drain = ({node, drained}) => change({
         ['Bytes moved', `None: it keeps its ${many(d.replicas, 'replica')}`],
         ['Clients', 'They find the new leaders automatically'],
         !drained && ['If it then stops', d.stopping + d.single ? `${many(d.stopping + d.single, 'partition')} would go offline` : 'All partitions stay online']],
-      warning: !drained && d.stopping + d.single > 0 && `Affected: ${d.names.join(' ')}${d.single_names}`,
+      warning: !drained && d.stopping + d.single > 0 && `Affected: ${d.names.join(' ')}${d.single_names}${d.stopping && d.excluded ? `. Other nodes cannot take over: ${d.excluded}.` : ''}`,
       command: `cairn node ${drained ? 'undrain' : 'drain'} ${node}`,
       run: () => (drained ? remove : post)(path).then(() => `${drained ? 'Undrained' : 'Draining'} node ${node}.`),
     }

@@ -59,8 +59,9 @@ struct member {
     bool broken[METADATA_NODES_MAX]; /* its link to the member with that index */
     bool serves;                     /* it has clients, to which it must name the leaders */
     bool votes;
-    bool leads;          /* if all its links worked */
-    uint32_t apart_from; /* a node that serves and cannot reach it; 0: none */
+    bool leads;           /* if all its links worked */
+    uint32_t apart_from;  /* a node that serves and cannot reach it; 0: none */
+    const char *excluded; /* why it cannot take over, as in "is drained"; NULL: nothing is known against it */
 };
 
 struct judgement {
@@ -73,6 +74,7 @@ struct judgement {
     char name_texts[NAMES_MAX][NAME_SIZE];
     char single_names[(NAMES_MAX + 1) * NAME_SIZE];
     char obstacle[ERRMSG_SIZE];
+    char excluded[4 * ERRMSG_SIZE];
     uint32_t n_members;
     struct member members[]; /* ascending, as in the metadata */
 };
@@ -107,6 +109,29 @@ static bool is_running(const struct service *s, const struct judgement *j, const
     return is_heard;
 }
 
+static const char *why_excluded(bool runs, uint32_t condition, bool is_drained)
+{
+    static const struct {
+        uint32_t bits;
+        const char *why;
+    } faults[] = {{NODE_STOPPING, "is stopping"},
+                  {NODE_LINKS_BAD, "has stuck or slow links"},
+                  {NODE_DISK_HANGS | NODE_SHARD_BLOCKED, "has a disk that hangs"},
+                  {NODE_FLAPPING, "keeps losing contact with the other nodes"},
+                  {NODE_OUTDATED, "lacks changes of the metadata"},
+                  {NODE_LISTENER_UNREACHABLE, "has a listener that clients cannot use"}};
+
+    if (!runs) {
+        return "is down or does not answer";
+    }
+    for (size_t i = 0; !is_drained && i < sizeof faults / sizeof faults[0]; i++) {
+        if ((condition & faults[i].bits) != 0) {
+            return faults[i].why;
+        }
+    }
+    return is_drained ? "is drained" : NULL;
+}
+
 static void rate_members(struct service *s, struct judgement *j)
 {
     struct cluster *c = service_cluster(s);
@@ -120,6 +145,7 @@ static void rate_members(struct service *s, struct judgement *j)
         m->serves = works && (condition & NODE_DEGRADED) == 0;
         m->votes = works && !n->drained; /* another drained node may have been told already that it can stop */
         m->leads = m->votes && m->serves;
+        m->excluded = n != NULL && m->node != j->node ? why_excluded(is_running(s, j, m), condition, n->drained) : NULL;
     }
     for (struct member *a = j->members; a < end; a++) {
         bool is_suspect = a->links == LINKS_UNKNOWN && cluster_node_link_cut(c, a->node);
@@ -196,16 +222,54 @@ static bool find_successor(struct service *s, struct judgement *j, const struct 
     return found;
 }
 
+/* For a group that is in the way of the drain: what is wrong with its members that are otherwise healthy. */
+static void explain_members(struct service *s, const struct rest *rest)
+{
+    for (uint32_t i = 0; i < rest->n; i++) {
+        struct member *m = rest->members[i];
+        if (m->excluded != NULL) {
+            continue;
+        }
+        if (m->apart_from != 0) {
+            m->excluded = "has a broken link to another node";
+        } else if (cluster_log_full(service_cluster(s), m->node, rest->group)) {
+            m->excluded = "has a full log";
+        } else if (metadata_fsm_node(service_metadata(s), m->node)->leaving) {
+            m->excluded = "is being decommissioned";
+        } else if (!rest->level[i]) {
+            m->excluded = "has replicas that are not in sync";
+        }
+    }
+}
+
+static void list_excluded(struct judgement *j)
+{
+    size_t at = 0;
+
+    for (const struct member *m = j->members; m < j->members + j->n_members; m++) {
+        if (m->excluded != NULL && at + ERRMSG_SIZE > sizeof j->excluded) {
+            (void)snprintf(j->excluded + at, sizeof j->excluded - at, "; and more");
+        } else if (m->excluded != NULL) {
+            at += (size_t)snprintf(j->excluded + at, sizeof j->excluded - at, "%snode %u %s", at > 0 ? "; " : "",
+                                   m->node, m->excluded);
+        }
+    }
+}
+
 static void judge_group(struct service *s, struct judgement *j, const struct rest *rest)
 {
     Cairn__Native__DrainNodeResponse *r = &j->response;
     bool leads = rest->voters > 1 && cluster_leader_of(service_cluster(s), rest->group, NULL) == j->node;
     bool has_successor = find_successor(s, j, rest);
+    bool stops = !survives(j, rest, false);
 
     r->leading += leads;
     /* If the followers of the drained node lag, it may be unable to send its log. The drain would cure that. */
     r->blocked |= !survives(j, rest, leads) || (leads && !has_successor);
-    if (!survives(j, rest, false) && r->stopping++ < NAMES_MAX) {
+    if (stops || (leads && !has_successor)) {
+        explain_members(s, rest);
+    }
+    if (stops && r->stopping++ < NAMES_MAX) {
         j->names[r->n_names] = j->name_texts[r->n_names];
         (void)snprintf(j->names[r->n_names++], NAME_SIZE, "%s/%u", rest->topic, rest->partition);
     }
@@ -313,6 +377,8 @@ static void judge_when_known(struct task *t, void *data)
     j->response.names = j->names;
     j->response.single_names = j->single_names;
     j->response.obstacle = j->obstacle;
+    list_excluded(j);
+    j->response.excluded = j->excluded;
     peer_respond(t, &j->response);
 }
 

@@ -4,7 +4,6 @@
 
 #include "node/cluster/condition.h"
 #include "node/service/health/service_check.h"
-#include "node/service/health/service_probes.h"
 #include "node/service/service_internal.h"
 #include "node/shard/disk_watch.h"
 #include "raft/transport/quality.h"
@@ -16,34 +15,6 @@
 #define FIX_FLAPPING "check its network link (dmesg; ip -s link), and whether its machine or its process freezes"
 #define FIX_SLOW "check the disk and what else uses it (iostat -x 1), or get a faster volume"
 #define FIX_HANGS "check the disk (dmesg; iostat -x 1); if it does not recover, stop that node with kill -9"
-
-static void check_listeners(struct check *c, uint32_t node)
-{
-    const Cairn__Native__ListenerReport *report = service_listener_report(c->service, node);
-    char why[PROBE_TEXT_SIZE];
-
-    for (size_t i = 0; report != NULL && i < report->n_listeners; i++) {
-        const Cairn__Native__ProbedListener *l = report->listeners[i];
-        if (l->outcome == PROBE_WRONG_CERTIFICATE) {
-            check_add(c, CHECK_ERROR, "certificate_wrong_host",
-                      "cairn cluster cert --dir DIR --node ID=HOST,HOST --renew, and copy the files to its tls.dir; "
-                      "but if that has a server.crt, replace this file",
-                      "Node %u has a certificate that does not name the host of its listener \"%s\" at %s, so clients "
-                      "that verify host names cannot connect",
-                      node, l->name, l->address);
-        } else if (l->outcome == PROBE_OTHER_NODE) {
-            check_add(c, CHECK_ERROR, "listener_unreachable", PROBE_FIX_OTHER_NODE,
-                      "Node %u is unreachable on its listener \"%s\" at %s: %s", node, l->name, l->address,
-                      probe_failure_text(l, why));
-        } else if (probe_has_failed(l->outcome)) {
-            check_add(c, CHECK_ERROR, "listener_unreachable",
-                      "check advertised.listeners in its cairnd.conf, and the firewalls, DNS records and load "
-                      "balancers for that address",
-                      "Node %u is unreachable on its listener \"%s\" at %s, which works on other nodes: %s", node,
-                      l->name, l->address, probe_failure_text(l, why));
-        }
-    }
-}
 
 /* While @node is away, its report expires. */
 static bool is_flapping(const struct check *c, uint32_t node, uint32_t condition)

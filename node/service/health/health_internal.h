@@ -2,6 +2,7 @@
 #ifndef CAIRN_SERVICE_HEALTH_INTERNAL_H
 #define CAIRN_SERVICE_HEALTH_INTERNAL_H
 
+#include "node/service/health/listener_usage.h"
 #include "node/service/service_internal.h"
 #include "node/shard/limits/limit_report.h"
 
@@ -36,6 +37,8 @@ struct health_feature {
     uint64_t next_new_group;  /* replaces it at @settle_ms */
     uint64_t settle_ms;
     bool probes_listeners;
+    uint32_t (*accept_pauses)(void); /* see service_probes_enable() */
+    struct listener_usage usage[METADATA_LISTENERS_MAX];
     uint32_t connections; /* see service_note_connections() */
     uint32_t connections_max;
     struct limit_use http; /* see service_note_http() */

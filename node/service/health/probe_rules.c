@@ -11,7 +11,6 @@
 struct comparison {
     uint32_t probed;  /* neighbors that have the listener */
     uint32_t working; /* those of them on which it was reached */
-    uint32_t steady;  /* those of the working ones that have shown no sign of a fault for a while */
     uint32_t failing; /* those on which it has not worked for long enough to be sure */
     uint32_t remote;  /* those at whose address any node but this one has answered */
 };
@@ -45,8 +44,6 @@ static struct comparison compare(const struct probe_peers *peers, const struct p
 
             c.probed++;
             c.working += works;
-            c.steady += works && h->misrouted.rounds == 0 && h->misrouted.calm_rounds >= PROBE_FAULT_ROUNDS &&
-                        !probe_has_failed(p->report->listeners[i]->outcome);
             c.failing += is_misrouted || h->rounds > PROBE_FAULT_ROUNDS;
             c.remote += h->was_reached || (h->misrouted.rounds > 0 && h->misrouted.node != peers->self);
         }
@@ -176,90 +173,38 @@ struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i)
                                      h->was_reached && h->rounds <= PROBE_FAULT_ROUNDS ? PROBE_REACHED : PROBE_NONE};
 }
 
-/* What the peers say about one listener of this node. */
-struct testimony {
-    bool is_reached;
-    struct probe_result misrouted;
-    struct probe_result failure;
-};
+bool probe_rules_is_misrouted(const struct probe_peer *peer, const char *name)
+{
+    size_t i = find_listener(peer->report->listeners, peer->report->n_listeners, name);
 
-/* A peer that has never reached the listener may be in another network, so its word counts only if this node reaches
- * the same listener on most of its neighbors. An answer of another node needs no comparison, unless the peer has
- * answered itself and no probe of this node leaves its machine either, as with "localhost" in containers. */
-static struct testimony hear_peers(struct probe_peers *peers, uint32_t i, const char *name)
+    return i < peer->report->n_listeners && peer->history[i].misrouted.rounds > 0;
+}
+
+/* An answer of another node counts even if some probes succeed, as behind a load balancer. The exception is a peer that
+ * has answered itself while no probe of this node leaves its machine either, as with "localhost" in containers. A
+ * suspicion ends only if a peer reaches the listener, or if it fails on all nodes. */
+struct probe_result probe_rules_suspect(const struct probe_peers *peers, const char *name, struct probe_result last)
 {
     struct comparison own = compare(peers, NULL, name, PROBE_FAULT_ROUNDS);
-    bool works_on_only_peer = compare(peers, NULL, name, 1).working > 0;
-    struct testimony t = {0};
+    struct probe_result found = {0};
 
-    for (struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
+    for (const struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
         size_t at = p->report != NULL ? find_listener(p->report->results, p->report->n_results, name) : 0;
         if (p->report == NULL || at == p->report->n_results) {
             continue;
         }
         struct probe_result result = {(enum probe_outcome)p->report->results[at]->outcome,
                                       p->report->results[at]->answered_node};
-        bool has_reached = (p->has_reached >> i & 1) != 0;
-        bool counts = own.probed == 1 ? works_on_only_peer : has_reached || 2 * own.working > own.probed;
 
-        if (result.outcome == PROBE_REACHED) {
-            p->has_reached |= 1U << i;
-            t.is_reached = true;
-        } else if (result.outcome == PROBE_OTHER_NODE) {
-            if (result.answered_node != p->node || has_reached || own.remote > 0) {
-                t.misrouted = result;
+        if (result.outcome == PROBE_OTHER_NODE) {
+            if (result.answered_node != p->node || own.remote > 0) {
+                return result;
             }
-        } else if (probe_has_failed(result.outcome) && counts && t.failure.outcome == PROBE_NONE) {
-            t.failure = result;
+        } else if (result.outcome == PROBE_REACHED || found.outcome == PROBE_NONE) {
+            found = result;
         }
     }
-    return t;
-}
-
-/* A fault ends only if a peer reaches the listener, or if it fails on all nodes. */
-struct probe_verdict probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name,
-                                       struct probe_verdict last)
-{
-    struct testimony t = hear_peers(peers, i, name);
-    struct comparison own = compare(peers, NULL, name, PROBE_FAULT_ROUNDS);
     bool fails_everywhere = own.failing == own.probed && !lacks_reports(peers);
 
-    if (t.misrouted.outcome != PROBE_NONE) {
-        return (struct probe_verdict){t.misrouted, own.steady > 0 || (last.resigns && !fails_everywhere)};
-    }
-    if (t.is_reached) {
-        return (struct probe_verdict){0};
-    }
-    if (t.failure.outcome != PROBE_NONE) {
-        return (struct probe_verdict){t.failure, true};
-    }
-    return fails_everywhere ? (struct probe_verdict){0} : last;
-}
-
-/* Clients can switch the check of host names off. They are taken to verify them if the certificates of most other nodes
- * name their hosts, or if that of this node did so until it was replaced and one other still does. */
-bool probe_rules_judge_naming(const struct probe_peers *peers, uint32_t nodes, const char *name, bool lacks_host,
-                              struct probe_naming *naming)
-{
-    uint32_t named = 0;
-
-    if (!lacks_host) {
-        *naming = (struct probe_naming){.had_name = true};
-        return false;
-    }
-    for (const struct probe_peer *p = peers->items; p < peers->items + peers->n; p++) {
-        size_t i = p->report != NULL ? find_listener(p->report->listeners, p->report->n_listeners, name) : 0;
-        if (p->report != NULL && i < p->report->n_listeners) {
-            uint32_t outcome = p->report->listeners[i]->outcome;
-            named += outcome != PROBE_WRONG_CERTIFICATE && outcome != PROBE_HOST_NOT_NAMED;
-        }
-    }
-    if (named > 0 && (naming->had_name || 2 * named >= nodes)) {
-        naming->rounds = MIN(naming->rounds + 1, PROBE_FAULT_ROUNDS);
-    } else if (named == 0 && !lacks_reports(peers)) {
-        *naming = (struct probe_naming){0};
-    } else if (naming->rounds < PROBE_FAULT_ROUNDS) {
-        naming->rounds = 0;
-    }
-    return naming->rounds == PROBE_FAULT_ROUNDS;
+    return found.outcome == PROBE_NONE && probe_has_failed(last.outcome) && !fails_everywhere ? last : found;
 }

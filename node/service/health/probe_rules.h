@@ -1,6 +1,6 @@
-/* Decides from the results of probes whether a listener is faulty. Many listeners cannot be reached from inside the
- * cluster at all, or only from a part of it, so a failed probe alone proves nothing. Times are counted in rounds, so a
- * pause of this node does not count. No I/O here. */
+/* Decides from the results of probes whether a listener is suspected; listener_rule.h decides whether it is faulty.
+ * Many listeners cannot be reached from inside the cluster at all, so a probe fails only by comparison with other
+ * nodes. Times are counted in rounds, so a pause of this node does not count. No I/O here. */
 #ifndef CAIRN_SERVICE_PROBE_RULES_H
 #define CAIRN_SERVICE_PROBE_RULES_H
 
@@ -36,7 +36,6 @@ struct probe_peer {
     bool is_neighbor;
     bool is_away;         /* it is down or has just started, so its report may still come */
     uint32_t was_reached; /* a bit for each of its listeners that this node has reached, also before a restart */
-    uint32_t has_reached; /* a bit for each listener of this node that the peer has ever reached */
     struct probe_history history[METADATA_LISTENERS_MAX]; /* in the order of the report's listeners */
 };
 
@@ -46,29 +45,15 @@ struct probe_peers {
     struct probe_peer items[METADATA_NODES_MAX]; /* by ascending id */
 };
 
-/* About one listener of this node. */
-struct probe_verdict {
-    struct probe_result fault; /* PROBE_NONE: it has none */
-    bool resigns;              /* clients would be better off on another node */
-};
-
-/* Whether the certificate of this node names the host of one listener. */
-struct probe_naming {
-    bool had_name;
-    uint32_t rounds; /* for which its lack has looked like a fault */
-};
-
 /* Chooses the neighbors among the peers with a report, and counts the round that has just ended. */
 void probe_rules_next_round(struct probe_peers *peers);
 void probe_rules_record(struct probe_history *history, struct probe_result result);
 /* These two are about the listener with the index @i in the report of @peer. */
 bool probe_rules_is_due(const struct probe_peers *peers, const struct probe_peer *peer, size_t i);
 struct probe_result probe_rules_result(const struct probe_peer *peer, size_t i); /* to report; PROBE_NONE: unclear */
-/* From the peers' reports: the verdict that follows @last for this node's listener with the index @i. */
-struct probe_verdict probe_rules_judge(struct probe_peers *peers, uint32_t i, const char *name,
-                                       struct probe_verdict last);
-/* For each round of a listener that requires TLS, in a cluster of @nodes: whether its certificate is a fault. */
-bool probe_rules_judge_naming(const struct probe_peers *peers, uint32_t nodes, const char *name, bool lacks_host,
-                              struct probe_naming *naming);
+/* Whether other nodes have lately answered at the address of the listener @name of @peer, which has a report. */
+bool probe_rules_is_misrouted(const struct probe_peer *peer, const char *name);
+/* What the peers' probes say about this node's listener @name, after @last: a failure, PROBE_REACHED or PROBE_NONE. */
+struct probe_result probe_rules_suspect(const struct probe_peers *peers, const char *name, struct probe_result last);
 
 #endif

@@ -60,6 +60,8 @@ void check_restore(struct check *c);
 void check_damage(struct check *c);
 /* check_holds.c */
 void check_holds(struct check *c);
+/* check_listeners.c */
+void check_listeners(struct check *c, uint32_t node);
 /* check_schedules.c */
 void check_schedules(struct check *c);
 /* check_sick.c */

@@ -3,19 +3,17 @@
 
 #include <string.h>
 
-#include "node/cluster/condition.h"
-#include "node/cluster/ports.h"
 #include "node/service/health/health_internal.h"
+#include "node/service/health/listener_review.h"
 #include "node/service/health/probe_conn.h"
-#include "node/service/health/probe_rules.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
-#include "proto/base/mutant.h"
 #include "proto/native/merge.h"
 
 #define REPORT_ROUNDS_MAX 3      /* an older report is dropped */
 #define FIRST_REPORT_MS 30000    /* a peer that has run for so long without a report does not take part */
 #define PAUSE_ROUNDS 5           /* of service_probes_pause() */
+#define STARVED_ROUNDS 5         /* a lack of file descriptors explains failed probes for so long */
 #define FIRST_PROGRAM_VERSION 11 /* programs that know only older cluster versions ignore reports */
 
 typedef Cairn__Native__ListenerReport Report;
@@ -29,12 +27,10 @@ struct listener_list {
 struct probes {
     struct probe_conns conns;
     struct probe_peers peers;
-    struct listener_list listeners; /* of this node */
-    struct probe_verdict verdicts[METADATA_LISTENERS_MAX];
-    struct probe_naming namings[METADATA_LISTENERS_MAX];
-    uint32_t n_listeners;
-    Report own;            /* has them, except during a pause, and no results */
-    uint32_t pause_rounds; /* that are left */
+    struct listener_review review;
+    uint32_t pause_rounds;   /* that are left */
+    uint32_t starved_rounds; /* likewise */
+    uint32_t accept_pauses;  /* as last counted */
 };
 
 static struct probes *probes_of(const struct service *s)
@@ -68,7 +64,7 @@ static void drop_outdated_report(const struct service *s, struct probe_peer *p)
     if (p->report_rounds > REPORT_ROUNDS_MAX ||
         !cluster_node_up_for(service_cluster(s), p->node, (uint32_t)(env_now_ms(s->env) - p->report_ms))) {
         message_free(p->report);
-        *p = (struct probe_peer){.node = p->node, .was_reached = p->was_reached, .has_reached = p->has_reached};
+        *p = (struct probe_peer){.node = p->node, .was_reached = p->was_reached};
     }
 }
 
@@ -112,9 +108,15 @@ static void record_for_others(struct probe_peers *peers, const char *address, ui
 
 static void probe_done(struct probe_conns *conns, uint32_t node, const char *listener, struct probe_result result)
 {
-    struct probe_peers *peers = &container_of(conns, struct probes, conns)->peers;
+    struct probes *all = container_of(conns, struct probes, conns);
+    struct probe_peers *peers = &all->peers;
     struct probe_peer *p = find_peer(peers, node);
 
+    for (uint32_t i = 0; node == peers->self && i < all->review.n; i++) {
+        if (strcmp(all->review.listeners[i]->name, listener) == 0) {
+            all->review.items[i].reaches_itself = result.outcome == PROBE_REACHED;
+        }
+    }
     for (size_t i = 0; p != NULL && p->report != NULL && i < p->report->n_listeners; i++) {
         if (strcmp(p->report->listeners[i]->name, listener) != 0) {
             continue;
@@ -142,58 +144,27 @@ static void age_reports(const struct service *s, struct probe_peers *peers)
     peers->n = kept;
 }
 
-/* Bad links also fail probes, and have their own finding. */
-static struct probe_verdict judge_listener(struct service *s, struct probes *all, uint32_t i)
+static void review_listeners(struct service *s, struct probes *all)
 {
-    struct cluster *cluster = service_cluster(s);
-    const char *name = all->listeners.items[i].name;
-    struct probe_verdict *verdict = &all->verdicts[i];
-    char text[ERRMSG_SIZE];
-    bool lacks_host = cluster_certificate_lacks_host(cluster, i, text);
-    struct probe_verdict next = probe_rules_judge(&all->peers, i, name, *verdict);
+    uint32_t accept_pauses = s->health->accept_pauses != NULL ? s->health->accept_pauses() : 0;
 
-    if (verdict->fault.outcome != PROBE_NONE ||
-        (cluster_node_condition(cluster, all->peers.self) & NODE_LINKS_BAD) == 0) {
-        *verdict = next;
+    if (accept_pauses != all->accept_pauses) {
+        all->accept_pauses = accept_pauses;
+        all->starved_rounds = STARVED_ROUNDS;
     }
-    if (cluster_port(cluster, i)->mode != TLS_REQUIRED) {
-        all->namings[i] = (struct probe_naming){0};
-    } else if (probe_rules_judge_naming(&all->peers, metadata_fsm_nodes(service_metadata(s)), name, lacks_host,
-                                        &all->namings[i]) &&
-               verdict->fault.outcome == PROBE_NONE) {
-        return (struct probe_verdict){{.outcome = PROBE_WRONG_CERTIFICATE}, true};
-    }
-    if (lacks_host && verdict->fault.outcome == PROBE_NONE) {
-        return (struct probe_verdict){{.outcome = PROBE_HOST_NOT_NAMED}, false};
-    }
-    return *verdict;
-}
-
-static void judge_listeners(struct service *s, struct probes *all)
-{
-    bool is_paused = all->pause_rounds > 0;
-    bool resigns = false;
-
-    all->pause_rounds -= is_paused;
-    all->own.n_listeners = is_paused ? 0 : all->n_listeners;
-    if (is_paused) {
-        memset(all->verdicts, 0, sizeof all->verdicts);
-    }
-    for (uint32_t i = 0; i < all->n_listeners; i++) {
-        Listener *l = &all->listeners.items[i];
-        struct probe_verdict verdict = is_paused ? (struct probe_verdict){0} : judge_listener(s, all, i);
-        bool is_new = probe_has_failed(verdict.fault.outcome) && !probe_has_failed(l->outcome);
-        char text[PROBE_TEXT_SIZE];
-
-        l->outcome = verdict.fault.outcome;
-        l->answered_node = verdict.fault.answered_node;
-        resigns |= verdict.resigns;
-        if (is_new) {
-            log_event(s->env->logger, LOG_ERROR, "listener_unreachable", "listener=%s address=%s text=\"%s\"", l->name,
-                      l->address, probe_failure_text(l, text));
+    all->review.lacks_descriptors = all->starved_rounds > 0;
+    all->starved_rounds -= all->starved_rounds > 0;
+    all->review.is_paused = all->pause_rounds > 0;
+    all->pause_rounds -= all->pause_rounds > 0;
+    listener_review_run(&all->review, &all->peers);
+    for (uint32_t i = 0; i < all->review.n; i++) {
+        struct reviewed_listener *l = &all->review.items[i];
+        if (probe_has_failed(l->probed.outcome)) {
+            probe_conns_start(&all->conns, &l->announced);
+        } else {
+            l->reaches_itself = false;
         }
     }
-    cluster_set_listener_unreachable(service_cluster(s), resigns && !MUTANT(UNREACHABLE_NODE_LEADS));
 }
 
 /* The call belongs to the instance, so that a peer that does not respond delays no round. */
@@ -201,8 +172,9 @@ static void send_report(struct task *instance, struct probes *all, uint32_t node
 {
     const struct probe_peer *p = find_peer(&all->peers, node);
     struct listener_list results;
-    Report report = all->own;
+    Report report = all->review.report;
 
+    listener_review_address_to(&all->review, node);
     report.results = results.pointers;
     for (size_t i = 0; p != NULL && p->is_neighbor && i < p->report->n_listeners; i++) {
         struct probe_result result = probe_rules_result(p, i);
@@ -223,7 +195,7 @@ static void run_round(struct task *t)
     probe_conns_expire(&all->conns);
     age_reports(t->service, &all->peers);
     probe_rules_next_round(&all->peers);
-    judge_listeners(t->service, all);
+    review_listeners(t->service, all);
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         const struct metadata_node *n = metadata_fsm_node_at(m, i);
         if (n->node != all->peers.self && n->version_max >= FIRST_PROGRAM_VERSION &&
@@ -244,21 +216,11 @@ static void probes_init(struct task *t)
 {
     struct cluster *cluster = service_cluster(t->service);
     struct probes *all = t->state;
-    const struct cluster_listener *listeners = cluster_listeners(cluster, &all->n_listeners);
 
     all->conns = (struct probe_conns){.env = t->service->env, .cluster = *cluster_uuid(cluster), .done = probe_done};
     list_init(&all->conns.items);
     all->peers.self = cluster_self(cluster);
-    all->own = (Report)CAIRN__NATIVE__LISTENER_REPORT__INIT;
-    all->own.listeners = all->listeners.pointers;
-    for (uint32_t i = 0; i < all->n_listeners; i++) {
-        Listener *l = &all->listeners.items[i];
-        *l = (Listener)CAIRN__NATIVE__PROBED_LISTENER__INIT;
-        l->node = all->peers.self;
-        l->name = (char *)(uintptr_t)listeners[i].name;
-        l->address = (char *)(uintptr_t)listeners[i].address;
-        all->listeners.pointers[i] = l;
-    }
+    listener_review_init(&all->review, t->service);
 }
 
 static void probes_stop(struct task *t)
@@ -291,8 +253,9 @@ const struct job_kind listener_probes_job = {
     .instance = {.size = sizeof(struct probes), .init = probes_init, .stop = probes_stop, .free = probes_free},
 };
 
-void service_probes_enable(struct service *s)
+void service_probes_enable(struct service *s, uint32_t (*accept_pauses)(void))
 {
+    s->health->accept_pauses = accept_pauses;
     s->health->probes_listeners = true;
 }
 
@@ -310,7 +273,7 @@ const Report *service_listener_report(const struct service *s, uint32_t node)
     struct probes *all = probes_of(s);
 
     if (all == NULL || node == all->peers.self) {
-        return all != NULL ? &all->own : NULL;
+        return all != NULL ? &all->review.report : NULL;
     }
     const struct probe_peer *p = find_peer(&all->peers, node);
 

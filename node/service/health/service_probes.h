@@ -1,7 +1,8 @@
 /* Nodes probe each other's advertised listeners, because no other traffic shows that clients cannot connect. In each
- * round, a node sends every peer a report with its own listeners, and with the results of its probes of that peer. It
- * probes only addresses from such reports, so a node with an older program, or without probes, is never probed. Each
- * node judges its own listeners (probe_rules.h), and gives up its leaderships while one is faulty. Hub thread. */
+ * round, a node sends every peer a report with its own listeners and their use, and with the results of its probes of
+ * that peer. It probes only addresses from such reports, so a node with an older program, or without probes, is never
+ * probed. Each node reviews its own listeners (listener_review.h), and gives up its leaderships while one is faulty.
+ * Hub thread. */
 #ifndef CAIRN_SERVICE_PROBES_H
 #define CAIRN_SERVICE_PROBES_H
 
@@ -9,7 +10,8 @@
 
 struct service;
 
-void service_probes_enable(struct service *s);
+/* @accept_pauses counts how often no file descriptor was free for a connection. It may be NULL. */
+void service_probes_enable(struct service *s, uint32_t (*accept_pauses)(void));
 /* This node is at a limit of its connections, so a probe would be refused or take the place of a client. Its reports
  * name no listeners for a while. */
 void service_probes_pause(struct service *s);

@@ -267,7 +267,8 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
     check_own_condition(&check);
     for (const struct check_finding *f = check.findings; f < check.findings + check.n; f++) {
         const char *name = strcasestr(f->text, "node ");
-        if (p->scene->finding == NULL ||
+        bool is_allowed = p->scene->note != NULL && strcmp(f->code, p->scene->note) == 0 && f->severity == CHECK_NOTE;
+        if ((p->scene->finding == NULL && !is_allowed) ||
             (name != NULL && strtoul(name + strlen("node "), NULL, 10) != p->victim->i + 1)) {
             oracle_violation(p->fleet->oracle, "%s: node %u blames the wrong node: %s", p->scene->name, n->i + 1,
                              f->text);

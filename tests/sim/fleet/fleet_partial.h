@@ -15,6 +15,7 @@ struct scene {
     void (*begin)(struct partial *p);
     void (*step)(struct partial *p); /* every 100 ms while it lasts; may be NULL */
     const char *finding;             /* that must name the victim, unless the victim counts as down; NULL: none may */
+    const char *note;                /* in a control: a finding that may name the victim, but only as a note */
     unsigned nodes;                  /* at least; 0: any number */
     bool has_kafka_client;           /* fleet_partial_kafka.c */
     bool has_client_tls;             /* the Kafka listener requires TLS */

@@ -365,6 +365,20 @@ static void block_all_kafka_ports(struct partial *p)
     }
 }
 
+/* Without a Kafka client. */
+static void block_unused_port(struct partial *p)
+{
+    sim_net_block_port(p->fleet->world, p->victim->machine, KAFKA_PORT);
+}
+
+/* The native clients keep their connections, and the Kafka client makes new ones. */
+static void admit_only_clients(struct partial *p)
+{
+    sim_net_pass_firewalls(p->fleet->machines[0].machine);
+    sim_net_pass_firewalls(p->fleet->machines[1].machine);
+    sim_net_block_port(p->fleet->world, p->victim->machine, fleet_draw(p->fleet, 0, 1) == 0 ? NATIVE_PORT : KAFKA_PORT);
+}
+
 static void all_narrow(struct partial *p)
 {
     set_links(p, ALL_LINKS, narrow, draw_narrow(p));
@@ -492,6 +506,9 @@ static const struct scene scenes[] = {
     {"fast_clock", fast_clock, .changes_clocks = true},
     {"fast_candidate", fast_candidate, .changes_clocks = true},
     {"slow_clock", slow_clock, .changes_clocks = true},
+    {"unused_port_blocked", block_unused_port, .note = "listener_unreachable"},
+    {"unused_wrong_address", advertise_wrong_address, .note = "listener_unreachable"},
+    {"only_clients_admitted", admit_only_clients, .note = "listener_unreachable", .has_kafka_client = true},
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 

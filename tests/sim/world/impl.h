@@ -94,6 +94,7 @@ struct sim_node {
     size_t id;
     char host[SIM_HOST_MAX];
     unsigned blocked_port; /* 0: none */
+    bool passes_firewalls; /* it connects to blocked ports */
     struct sim_rng rng; /* what the program draws */
     struct sim_disk disk;
     struct sim_disk *copy; /* of an earlier time; NULL: none */

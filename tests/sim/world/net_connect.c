@@ -257,7 +257,7 @@ static void syn_fire(struct sim_world *world, struct sim_event *event)
         return;
     }
     if (sim_net_blocked(world, from, to) || sim_net_blocked(world, to, from) ||
-        (to->blocked_port != 0 && c->port == to->blocked_port)) {
+        (to->blocked_port != 0 && c->port == to->blocked_port && !from->passes_firewalls)) {
         syn_again(world, event);
         c->retry_ns *= 2;
         return;

@@ -97,6 +97,11 @@ void sim_net_forget(struct sim_world *world, struct sim_node *from, struct sim_n
     }
 }
 
+void sim_net_pass_firewalls(struct sim_node *node)
+{
+    node->passes_firewalls = true;
+}
+
 void sim_net_block_port(struct sim_world *world, struct sim_node *node, unsigned port)
 {
     char address[ENV_ADDRESS_MAX];
@@ -105,7 +110,7 @@ void sim_net_block_port(struct sim_world *world, struct sim_node *node, unsigned
     (void)snprintf(address, sizeof address, "%s:%u", node->host, port);
     list_for_each (l, &world->pairs) {
         struct sim_pair *pair = list_entry(l, struct sim_pair, link);
-        if (strcmp(pair->points[0].peer, address) == 0) {
+        if (strcmp(pair->points[0].peer, address) == 0 && !pair->points[0].node->passes_firewalls) {
             pair->points[0].out.forgotten = true;
             pair->points[1].out.forgotten = true;
         }

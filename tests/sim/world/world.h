@@ -271,6 +271,7 @@ void sim_net_lose(struct sim_world *world, struct sim_node *from, struct sim_nod
 void sim_net_forget(struct sim_world *world, struct sim_node *from, struct sim_node *to);
 /* A firewall drops all packets to this port of @node, and forgets the open connections for good. @port 0 ends that. */
 void sim_net_block_port(struct sim_world *world, struct sim_node *node, unsigned port);
+void sim_net_pass_firewalls(struct sim_node *node); /* blocked ports do not affect its connections from now on */
 /* Resets all connections between the two nodes, whatever is under way. */
 void sim_net_reset(struct sim_world *world, struct sim_node *a, struct sim_node *b);
 /* @a sees its connections with @b as reset; @b does not notice. Bytes that were under way to @b arrive @late_ns

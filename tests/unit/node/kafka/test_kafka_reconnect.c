@@ -154,7 +154,7 @@ static void an_unreachable_listener_counts_as_an_outage(void **state)
 {
     open_cluster();
     open_fetching(k, "librdkafka", "2.16.0");
-    cluster_set_listener_unreachable(node_cluster(d.nodes[victim - 1].node), true);
+    cluster_set_listener_verdict(node_cluster(d.nodes[victim - 1].node), true, true);
     assert_true(door_until_ended(k->conn, 15000));
     assert_int_not_equal(door_leader(&d, &topic, 1), victim);
 }

@@ -285,7 +285,7 @@ static void sample_a_group(const struct job_kind *kind)
 static void probe_listeners(const struct job_kind *kind)
 {
     for (unsigned i = 0; i < d.n; i++) {
-        service_probes_enable(service_of(i));
+        service_probes_enable(service_of(i), NULL);
     }
     AWAIT(was_cancelled() && has_succeeded(kind) && service_listener_report(service_of(0), 2) != NULL);
 }

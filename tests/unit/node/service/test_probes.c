@@ -1,5 +1,5 @@
-/* The probes of listeners: their rules as a table, and what a listener does with a probe. cairn-sim --partial checks
- * what clients gain from them. */
+/* The probes of listeners: which listeners they suspect, and what a listener does with a probe.
+ * test_listener_rule.c has what follows from a suspicion. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,13 +21,12 @@
 /* Each node has one listener. The index is the node's id less 1. */
 static struct model_node {
     struct probe_peers peers;
-    struct probe_verdict verdict;
+    struct probe_result suspicion;
     Cairn__Native__ListenerReport reports[NODES_MAX]; /* from the others */
     Cairn__Native__ProbedListener results[NODES_MAX];
     Cairn__Native__ProbedListener *pointers[NODES_MAX];
 } nodes[NODES_MAX];
-static unsigned resigning; /* a bit for each node, in the last round */
-static size_t turn;        /* of the load balancer */
+static size_t turn; /* of the load balancer */
 static char name[] = "kafka";
 static Cairn__Native__ProbedListener listener = {.name = name};
 static Cairn__Native__ProbedListener *listeners[] = {&listener};
@@ -81,13 +80,12 @@ static struct probe_result probe(const char *layout, size_t from, size_t to)
     return (struct probe_result){at == to ? PROBE_REACHED : PROBE_OTHER_NODE, (uint32_t)at + 1};
 }
 
-/* Returns a bit for each node that is faulty in this round. */
+/* Returns a bit for each node that is suspected in this round. */
 static unsigned run_round(const char *layout)
 {
     size_t n = strlen(layout);
-    unsigned faulty = 0;
+    unsigned suspected = 0;
 
-    resigning = 0;
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < n; k++) {
             if (k != i) {
@@ -96,10 +94,9 @@ static unsigned run_round(const char *layout)
             }
         }
         probe_rules_next_round(&nodes[i].peers);
-        nodes[i].verdict = layout[i] != '-' ? probe_rules_judge(&nodes[i].peers, 0, name, nodes[i].verdict)
-                                            : (struct probe_verdict){0};
-        faulty |= (unsigned)(nodes[i].verdict.fault.outcome != PROBE_NONE) << i;
-        resigning |= (unsigned)nodes[i].verdict.resigns << i;
+        nodes[i].suspicion = layout[i] != '-' ? probe_rules_suspect(&nodes[i].peers, name, nodes[i].suspicion)
+                                              : (struct probe_result){0};
+        suspected |= (unsigned)probe_has_failed(nodes[i].suspicion.outcome) << i;
         for (size_t k = 0; k < n; k++) {
             struct probe_peer *p = k != i ? peer_of(i, k) : NULL;
             struct probe_result result = p != NULL ? probe_rules_result(p, 0) : (struct probe_result){0};
@@ -110,14 +107,14 @@ static unsigned run_round(const char *layout)
             }
         }
     }
-    return faulty;
+    return suspected;
 }
 
-static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
+static void a_listener_is_suspected_only_if_it_works_elsewhere(void **state)
 {
     static const struct {
         const char *layouts[4]; /* one after the other */
-        unsigned faulty;        /* at the end; no other node may ever be */
+        unsigned suspected;     /* at the end; no other node may ever be */
         unsigned earlier;       /* unless it is one of these */
     } rows[] = {
         {{"..."}, 0, 0},
@@ -129,20 +126,20 @@ static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
         {{"xxx"}, 0, 0},
         {{"...", "xxx", "..."}, 0, 0},
         {{"xxx", "xxx", "..x"}, 4, 0},
-        {{".xx"}, 0, 0}, /* only one node can be reached from inside */
+        {{".xx"}, 6, 0}, /* only one node can be reached from inside */
         {{"...", ".xx"}, 6, 0},
         {{"...xx"}, 24, 0},
         {{"...", "..o"}, 0, 0},
-        {{"aab"}, 0, 0},
-        {{"aaabb", "aaab-"}, 0, 0},
+        {{"aab"}, 4, 0},
+        {{"aaabb", "aaab-"}, 8, 0},
         {{"aaaabbbbb"}, 0, 0},
         {{"abcabcabc"}, 0, 0},
         {{"x.......x"}, 257, 0},
         {{"..", ".t"}, 0, 0},
         {{"..", ".x"}, 2, 0},
-        {{"..", "xx"}, 0, 0},
+        {{"..", "xx"}, 3, 0},
         {{"...", "-..", "-.x"}, 4, 0},
-        {{".xx", ".x-"}, 0, 0},
+        {{".xx", ".x-"}, 2, 4},
         {{"...", "..o", "-.o"}, 0, 0},
         {{".11"}, 6, 0}, /* a copied config */
         {{".1"}, 2, 0},
@@ -155,87 +152,51 @@ static void a_listener_is_faulty_only_if_it_works_elsewhere(void **state)
 
     for (size_t i = 0; i < ROWS(rows); i++) {
         unsigned ever = 0;
-        unsigned faulty = 0;
+        unsigned suspected = 0;
 
         open_model(strlen(rows[i].layouts[0]));
         for (const char *const *layout = rows[i].layouts; *layout != NULL; layout++) {
             for (int round = 0; round < PROBE_RETRY_ROUNDS + 2 * PROBE_FAULT_ROUNDS; round++) {
-                faulty = run_round(*layout);
-                ever |= faulty;
+                suspected = run_round(*layout);
+                ever |= suspected;
             }
         }
-        if (faulty != rows[i].faulty || ever != (rows[i].faulty | rows[i].earlier)) {
-            fail_msg("row %zu: the faulty nodes are %#x, and were %#x", i, faulty, ever);
+        if (suspected != rows[i].suspected || ever != (rows[i].suspected | rows[i].earlier)) {
+            fail_msg("row %zu: the suspected nodes are %#x, and were %#x", i, suspected, ever);
         }
     }
 }
 
-static void a_verdict_holds_while_other_nodes_change(void **state)
+static void a_suspicion_holds_while_other_nodes_change(void **state)
 {
     static const struct {
-        const char *layouts[5]; /* the verdict is reached in the first, and holds in every round of the others */
-        unsigned faulty;
-        unsigned resigning;
+        const char *layouts[5]; /* the suspicion arises in the first, and holds in every round of the others */
+        unsigned suspected;
         unsigned later; /* nodes that get a fault of their own meanwhile */
     } rows[] = {
-        {{"..2", "-.2", "--2", "-.2"}, 4, 4, 0},
-        {{"..x", "-.x", "--x", "..x"}, 4, 4, 0},
-        {{"..t", ".-t", "..t"}, 4, 4, 0},
-        {{"..x", ".xx"}, 4, 4, 2},
-        {{".11", "-11", ".11"}, 6, 6, 0},
-        {{"***", "***", "***", "***"}, 7, 0, 0},
-        {{"231", "231"}, 7, 0, 0},
+        {{"..2", "-.2", "--2", "-.2"}, 4, 0},
+        {{"..x", "-.x", "--x", "..x"}, 4, 0},
+        {{"..t", ".-t", "..t"}, 4, 0},
+        {{"..x", ".xx"}, 4, 2},
+        {{".11", "-11", ".11"}, 6, 0},
+        {{"***", "***", "***", "***"}, 7, 0},
+        {{"231", "231"}, 7, 0},
     };
 
     for (size_t i = 0; i < ROWS(rows); i++) {
         open_model(3);
         for (size_t k = 0; rows[i].layouts[k] != NULL; k++) {
             for (int round = 0; round < 2 * PROBE_CALM_ROUNDS; round++) {
-                unsigned faulty = run_round(rows[i].layouts[k]) & ~rows[i].later;
-                resigning &= ~rows[i].later;
-                if (k > 0 && (faulty != rows[i].faulty || resigning != rows[i].resigning)) {
-                    fail_msg("row %zu, layout %zu: %#x are faulty, and %#x resign", i, k, faulty, resigning);
+                unsigned suspected = run_round(rows[i].layouts[k]) & ~rows[i].later;
+                if (k > 0 && suspected != rows[i].suspected) {
+                    fail_msg("row %zu, layout %zu: %#x are suspected", i, k, suspected);
                 }
-                assert_int_equal(resigning & ~rows[i].resigning, 0);
             }
         }
     }
 }
 
-static void a_missing_host_name_is_a_fault_only_beside_certificates_with_theirs(void **state)
-{
-    static const struct {
-        const char *peers[3]; /* one after the other: each names its host (.), lacks it (x), or is down (-) */
-        bool had_name;
-        bool is_fault;
-    } rows[] = {{{".."}, false, true},       {{"xx"}, false, false},     {{".x"}, false, false},
-                {{".-"}, false, false},      {{".x"}, true, true},       {{".-"}, true, true},
-                {{"..", "--"}, false, true}, {{"..", "xx"}, true, false}};
-    static Cairn__Native__ProbedListener unnamed = {.name = name, .outcome = PROBE_HOST_NOT_NAMED};
-    static Cairn__Native__ProbedListener *unnamed_list[] = {&unnamed};
-
-    for (size_t i = 0; i < ROWS(rows); i++) {
-        struct probe_naming naming = {.had_name = rows[i].had_name};
-        bool is_fault = false;
-
-        open_model(3);
-        for (const char *const *peers = rows[i].peers; *peers != NULL; peers++) {
-            for (size_t k = 1; k < 3; k++) {
-                char kind = (*peers)[k - 1];
-                nodes[0].reports[k].listeners = kind == 'x' ? unnamed_list : listeners;
-                peer_of(0, k)->report = kind != '-' ? &nodes[0].reports[k] : NULL;
-                peer_of(0, k)->is_away = kind == '-';
-            }
-            for (int round = 0; round < PROBE_FAULT_ROUNDS; round++) {
-                is_fault = probe_rules_judge_naming(&nodes[0].peers, 3, name, true, &naming);
-            }
-        }
-        assert_int_equal(is_fault, rows[i].is_fault);
-        assert_false(probe_rules_judge_naming(&nodes[0].peers, 3, name, false, &naming));
-    }
-}
-
-static void a_short_outage_is_no_fault(void **state)
+static void a_short_outage_is_not_suspected(void **state)
 {
     open_model(3);
     for (int round = 0; round < 10 * PROBE_FAULT_ROUNDS; round++) {
@@ -271,7 +232,7 @@ static void open_cluster(void)
 {
     door_open(&d, 3);
     for (unsigned i = 0; i < d.n; i++) {
-        service_probes_enable(node_service(d.nodes[i].node));
+        service_probes_enable(node_service(d.nodes[i].node), NULL);
     }
     door_run(&d, 10000);
 }
@@ -340,10 +301,9 @@ static void a_node_without_probes_is_not_probed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_listener_is_faulty_only_if_it_works_elsewhere),
-        cmocka_unit_test(a_verdict_holds_while_other_nodes_change),
-        cmocka_unit_test(a_missing_host_name_is_a_fault_only_beside_certificates_with_theirs),
-        cmocka_unit_test(a_short_outage_is_no_fault),
+        cmocka_unit_test(a_listener_is_suspected_only_if_it_works_elsewhere),
+        cmocka_unit_test(a_suspicion_holds_while_other_nodes_change),
+        cmocka_unit_test(a_short_outage_is_not_suspected),
         cmocka_unit_test(a_response_names_the_node_only_to_its_own_cluster),
         cmocka_unit_test(only_malformed_probes_are_logged),
         cmocka_unit_test(a_node_at_its_connection_limit_is_not_probed),
