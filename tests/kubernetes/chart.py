@@ -387,6 +387,29 @@ class Chart(unittest.TestCase):
         variable = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
         self.assertIn(variable, pod_of(render())["containers"][0]["env"])
 
+    def test_extra_variables_replace_the_charts(self):
+        """Each name appears once, and the values are those of a list in which the last one counts."""
+
+        def expanded(variables):
+            values = {}
+
+            def reference(match):
+                return values.get(match[1], match[0]) if match[1] else "$"
+
+            for v in variables:
+                values[v["name"]] = re.sub(r"\$\$|\$\((\w+)\)", reference, v.get("value", str(v.get("valueFrom"))))
+            return values
+
+        settings = f"{DECLARED},ingress.host=a.example.com,external.type=NodePort,external.host=n{{n}}.example.com"
+        config = {"config": '{"oauth.issuer": "$(HOST)"}'}
+        for key, *where in ("extraEnv", "StatefulSet", "cairn"), ("apply.extraEnv", "Job", "cairn-apply"):
+            own = pod_of(render(settings, config), *where)["containers"][0]["env"]
+            names = [v["name"] for v in own if not v["name"].startswith("CAIRND_") or v["name"] == "CAIRND_HTTP_HOSTS"]
+            extra = [{"name": name, "value": f"$(NAMESPACE) $({name}) $$({name})"} for name in ("FIRST", *names)]
+            got = pod_of(render(settings, config | {key: json.dumps(extra)}), *where)["containers"][0]["env"]
+            self.assertEqual(len(expanded(got)), len(got))
+            self.assertLessEqual(expanded(own + extra).items(), expanded(got).items())
+
     def test_alerts_follow_the_job(self):
         objects = render(MONITORED + ",monitoring.job=logs")
         rules = [rule for group in objects["PrometheusRule", "cairn"]["spec"]["groups"] for rule in group["rules"]]

@@ -152,7 +152,7 @@ serviceAccount:
 #     console.oidc.redirect.url: https://cairn.example.com/
 #   extraVolumes: [{name: oidc, secret: {secretName: cairn-oidc}}]
 #   extraVolumeMounts: [{name: oidc, mountPath: /etc/cairn/oidc, readOnly: true}]
-extraEnv: []
+extraEnv: [] # a variable that the chart also sets, such as POD_IP, gets this value
 extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -41,6 +41,20 @@ that allows for this, such as (.Values.bucket).url. */}}
 {{- with first . }}{{ toYaml . | nindent (last $) }}{{ end -}}
 {{- end -}}
 
+{{/* A container's variables: the chart's own as text, followed by a list from the values. Server-side apply refuses a
+name that appears twice. So where the list has one of the chart's names, the chart's variable gets the prefix CHART_, and
+so do the references up to there. An escaped $$(NAME) is no reference. */}}
+{{- define "cairn.env" -}}
+{{- $text := first . | replace "$$" "\x00" }}
+{{- range last . }}
+{{- $renamed := regexReplaceAll (printf "(?m)^( *- \\{?name: )(%s)([, ]|$)" (regexQuoteMeta .name)) $text "${1}CHART_${2}${3}" }}
+{{- $isOwn := ne $renamed $text }}
+{{- $text = print $renamed (toYaml (list .) | nindent 12 | replace "$$" "\x00") }}
+{{- if $isOwn }}{{ $text = replace (printf "$(%s)" .name) (printf "$(CHART_%s)" .name) $text }}{{ end }}
+{{- end }}
+{{- replace "\x00" "$$" $text }}
+{{- end -}}
+
 {{- define "cairn.disks" -}}
 {{- .Values.persistence.disks | default 1 -}}
 {{- end -}}

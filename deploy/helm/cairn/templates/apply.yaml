@@ -85,12 +85,7 @@ spec:
             {{- end }}
           {{- end }}
           env:
-            - name: NAMESPACE
-              valueFrom:
-                fieldRef: {fieldPath: metadata.namespace}
-            - {name: STATEFULSET, value: {{ quote $name }}}
-            - {name: CAIRN_BOOTSTRAP, value: "{{ $name }}.$(NAMESPACE).svc:7400"}
-            {{- include "cairn.items" (list $apply.extraEnv 12) }}
+            {{- include "cairn.env" (list (include "cairn.applyVariables" .) $apply.extraEnv) }}
           resources: {{ $apply.resources | default dict | toJson }}
           volumeMounts:
             - {name: pod, mountPath: /etc/cairn/pod, readOnly: true}
@@ -115,4 +110,12 @@ spec:
         - {name: cairn-admin, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
         {{- include "cairn.items" (list $apply.extraVolumes 8) }}
+{{- end }}
+
+{{- define "cairn.applyVariables" }}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - {name: STATEFULSET, value: {{ quote .Release.Name }}}
+            - {name: CAIRN_BOOTSTRAP, value: "{{ .Release.Name }}.$(NAMESPACE).svc:7400"}
 {{- end }}

@@ -1,6 +1,5 @@
 {{- $name := .Release.Name }}
 {{- $labels := include "cairn.labels" . }}
-{{- $external := .Values.external }}
 {{- $bucket := .Values.bucket | default dict }}
 {{- $secrets := dict "admin" (.Values.admin).secret "bucket" $bucket.credentialsSecret "bucket-keys" $bucket.keysSecret }}
 {{- $disks := include "cairn.disks" . | int }}
@@ -60,53 +59,7 @@ spec:
           {{- include "cairn.container" . | nindent 10 }}
           command: [bash, /etc/cairn/pod/run.sh]
           env:
-            - name: POD_NUMBER
-              valueFrom:
-                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            - name: POD_ZONE # empty where Kubernetes does not copy this label to pods
-              valueFrom:
-                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            - name: POD_IP
-              valueFrom:
-                fieldRef: {fieldPath: status.podIP}
-            - name: NAMESPACE
-              valueFrom:
-                fieldRef: {fieldPath: metadata.namespace}
-            - name: MACHINE
-              valueFrom:
-                fieldRef: {fieldPath: spec.nodeName}
-            - name: MEMORY_LIMIT_BYTES
-              valueFrom:
-                resourceFieldRef: {resource: limits.memory}
-            - {name: VOLUME_REQUEST_BYTES, value: "{{ include "cairn.bytes" .Values.persistence.size }}"}
-            - {name: DISKS, value: "{{ $disks }}"}
-            - {name: STATEFULSET, value: {{ quote $name }}}
-            - {name: DOMAIN, value: "{{ $name }}.$(NAMESPACE).svc"}
-            - {name: HOST, value: "{{ $name }}-$(POD_NUMBER).$(DOMAIN)"}
-            - {name: REBALANCE, value: "{{ .Values.rebalanceOnScaleUp }}"}
-            {{- if ne $external.type "None" }}
-            - {name: EXTERNAL_HOST, value: {{ $external.host | replace "{n}" "$(POD_NUMBER)" | quote }}}
-            {{- end }}
-            {{- if eq $external.type "NodePort" }}
-            - {name: CLIENT_NODE_PORT_BASE, value: "{{ int $external.nodePorts.client }}"}
-            - {name: KAFKA_NODE_PORT_BASE, value: "{{ int $external.nodePorts.kafka }}"}
-            {{- end }}
-            # configure.sh writes it. With an emptyDir, "kubectl drain" and autoscalers would refuse to evict the pod.
-            - {name: CAIRND_CONFIG, value: /dev/shm/cairnd.conf}
-            - {name: CAIRND_CLUSTER_SEEDS, value: "{{ include "cairn.seeds" . }}"}
-            - {name: CAIRND_INSECURE, value: "{{ not $tls.enabled }}"}
-            - {name: CAIRND_DATA_DIR, value: /var/lib/cairn/data} # the volume itself belongs to root
-            - {name: CAIRN_BOOTSTRAP, value: "unix:$(CAIRND_DATA_DIR)/admin.sock"}
-            {{- $config := deepCopy (.Values.config | default dict) }}
-            {{- with (.Values.ingress).host }}
-            {{- $_ := set $config "http.hosts" (list (get $config "http.hosts") . | compact | join ",") }}
-            {{- end }}
-            {{- range $key, $value := $config }}
-            - name: CAIRND_{{ $key | replace "." "_" | upper }}
-              {{- /* Kubernetes would expand $(NAME), and turn $$ into $. */}}
-              value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | toJson }}
-            {{- end }}
-            {{- include "cairn.items" (list .Values.extraEnv 12) }}
+            {{- include "cairn.env" (list (include "cairn.nodeVariables" .) .Values.extraEnv) }}
           {{- if or $bucket.credentialsSecret .Values.extraEnvFrom }}
           envFrom:
             {{- with $bucket.credentialsSecret }}
@@ -168,3 +121,54 @@ spec:
         resources:
           requests: {storage: {{ $.Values.persistence.size }}}
     {{- end }}
+
+{{- define "cairn.nodeVariables" }}
+            {{- $name := .Release.Name }}
+            {{- $external := .Values.external }}
+            - name: POD_NUMBER
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            - name: POD_ZONE # empty where Kubernetes does not copy this label to pods
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: POD_IP
+              valueFrom:
+                fieldRef: {fieldPath: status.podIP}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: MACHINE
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+            - name: MEMORY_LIMIT_BYTES
+              valueFrom:
+                resourceFieldRef: {resource: limits.memory}
+            - {name: VOLUME_REQUEST_BYTES, value: "{{ include "cairn.bytes" .Values.persistence.size }}"}
+            - {name: DISKS, value: "{{ include "cairn.disks" . | int }}"}
+            - {name: STATEFULSET, value: {{ quote $name }}}
+            - {name: DOMAIN, value: "{{ $name }}.$(NAMESPACE).svc"}
+            - {name: HOST, value: "{{ $name }}-$(POD_NUMBER).$(DOMAIN)"}
+            - {name: REBALANCE, value: "{{ .Values.rebalanceOnScaleUp }}"}
+            {{- if ne $external.type "None" }}
+            - {name: EXTERNAL_HOST, value: {{ $external.host | replace "{n}" "$(POD_NUMBER)" | quote }}}
+            {{- end }}
+            {{- if eq $external.type "NodePort" }}
+            - {name: CLIENT_NODE_PORT_BASE, value: "{{ int $external.nodePorts.client }}"}
+            - {name: KAFKA_NODE_PORT_BASE, value: "{{ int $external.nodePorts.kafka }}"}
+            {{- end }}
+            # configure.sh writes it. With an emptyDir, "kubectl drain" and autoscalers would refuse to evict the pod.
+            - {name: CAIRND_CONFIG, value: /dev/shm/cairnd.conf}
+            - {name: CAIRND_CLUSTER_SEEDS, value: "{{ include "cairn.seeds" . }}"}
+            - {name: CAIRND_INSECURE, value: "{{ not .Values.tls.enabled }}"}
+            - {name: CAIRND_DATA_DIR, value: /var/lib/cairn/data} # the volume itself belongs to root
+            - {name: CAIRN_BOOTSTRAP, value: "unix:$(CAIRND_DATA_DIR)/admin.sock"}
+            {{- $config := deepCopy (.Values.config | default dict) }}
+            {{- with (.Values.ingress).host }}
+            {{- $_ := set $config "http.hosts" (list (get $config "http.hosts") . | compact | join ",") }}
+            {{- end }}
+            {{- range $key, $value := $config }}
+            - name: CAIRND_{{ $key | replace "." "_" | upper }}
+              {{- /* Kubernetes would expand $(NAME), and turn $$ into $. */}}
+              value: {{ kindIs "string" $value | ternary $value (toJson $value) | replace "$" "$$" | toJson }}
+            {{- end }}
+{{- end }}
