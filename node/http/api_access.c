@@ -85,7 +85,22 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const Cairn__Native__UserDocument *)a)->name, ((const Cairn__Native__UserDocument *)b)->name);
 }
 
-/* Everybody who has a password or is an administrator, by name or by a role. */
+/* Adds @name if only a role makes it an administrator, and it has no password. False: out of memory. */
+static bool add_role_admin(Cairn__Native__UserList *list, const struct access *a, const char *name)
+{
+    const char *role = admin_role_of(a, name);
+    bool is_listed = list->n_role_admins > 0 && strcmp(list->role_admins[list->n_role_admins - 1]->name, name) == 0;
+    bool has_password =
+        access_credential(a, name, SCRAM_SHA_256) != NULL || access_credential(a, name, SCRAM_SHA_512) != NULL;
+
+    if (role[0] == '\0' || is_listed || has_password) {
+        return true;
+    }
+    Cairn__Native__RoleAdmin *admin = message_add(list, "role_admins");
+    return api_set_text(admin, "name", name) && api_set_text(admin, "admin_role", role);
+}
+
+/* Users have a password, or were made administrators by name. */
 json_t *api_users(struct api_call *c)
 {
     Cairn__Native__UserList *list = message_new(c->route->shown);
@@ -100,8 +115,8 @@ json_t *api_users(struct api_call *c)
     for (size_t i = 0; ok && i < all->n_admins; i++) {
         ok = all->admins[i]->role[0] != '\0' || add_user(list, &a, all->admins[i]->user);
     }
-    for (size_t i = 0; ok && i < all->n_members; i++) {
-        ok = admin_role_of(&a, all->members[i]->user)[0] == '\0' || add_user(list, &a, all->members[i]->user);
+    for (size_t i = 0; ok && i < all->n_members; i++) { /* they are sorted by user */
+        ok = add_role_admin(list, &a, all->members[i]->user);
     }
     if (ok) {
         message_sort(list, "users", by_name, true);

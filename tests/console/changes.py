@@ -221,8 +221,9 @@ def roles(s):
     users = s.api("users")
     same("the users", users, json.loads(s.cairn("user list --json")))
     same("the roles", s.api("roles"), json.loads(s.cairn("role list --json")))
-    by_role = [user["name"] for user in users["users"] if user["admin_role"]]
-    same("the administrators by role", (by_role, users["admin_roles"]), (["nia"], ["night"]))
+    same("the users' names", [user["name"] for user in users["users"] if user["name"] in ("nia", "ned")], [])
+    same("the administrators by role", users["role_admins"], [{"name": "nia", "admin_role": "night"}])
+    same("the administrators' roles", users["admin_roles"], ["night"])
     s.api("roles/night/revoke", "POST", {"admin": True})
     s.api("roles/night/revoke", "POST", {"admin": True}, status=404)
     same("who can delete", grants("?operation=delete"), admins[2:])

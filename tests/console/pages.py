@@ -552,9 +552,10 @@ class Tour:
 
     def roles(self):
         b, s = self.b, self.s
-        s.cairn("role add night-shift --admin")
+        s.cairn("role add night-shift nia --admin")
         b.visit("users")
-        b.shows("is an administrator too: night-shift")
+        b.shows("is an administrator too: night-shift", "are administrators by role: nia (night-shift)")
+        s.cairn("role revoke night-shift nia")
         b.visit("roles")
         b.shows("night-shift yes")
         b.press("Add to role")

@@ -120,10 +120,22 @@ def other_threads_and_nodes(cluster, node, issuer):
 def administrators(cluster, issuer):
     cluster.cairn("user create olga")
     cluster.cairn("user list", 0, "by role")
+    cluster.cairn("role add ops pia")
+    cluster.cairn("role add temps pia")
+    cluster.cairn("user list", 0, '"pia" has no password, and is an administrator by the role "ops"')
     web = Http(cluster.nodes[1])
     web.bearer(issuer.token("olga"))
     users = web.ask("", method="GET", target="/api/v1/users").all("body")[0]
     same("the users", json.loads(users), json.loads(cluster.cairn("user list --json", 0, '"admin_role": "ops"')))
+    listed = json.loads(users)
+    same(
+        "the members",
+        [m for m in listed["role_admins"] if m["name"] in ("olga", "pia")],
+        [{"name": "pia", "admin_role": "ops"}],
+    )
+    check("pia" not in [user["name"] for user in listed["users"]], "a member of a role is listed as a user")
+    cluster.cairn("role revoke ops pia")
+    cluster.cairn("role revoke temps pia")
     blocking = "olga --alter cluster", "--role ops --all cluster", "'*' --alter cluster"
     for rule in *blocking, "olga --alter cluster --host 10.0.0.0/8", "olga --all t --describe cluster":
         cluster.cairn(f"acl deny {rule}")

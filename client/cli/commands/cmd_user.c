@@ -349,30 +349,34 @@ static int find_admin_role(struct cli *cli, const struct cairn_access *all, cons
     return rv;
 }
 
-static int by_name(const void *a, const void *b)
+/* Appends {name, admin_role} for each administrator by role who is no user, and so has a certificate or a token. */
+static int list_role_admins(struct cli *cli, const struct cairn_access *all, json_t *list, struct cairn_error *error)
 {
-    return strcmp(((const struct cairn_user *)a)->name, ((const struct cairn_user *)b)->name);
-}
+    size_t n;
+    const struct cairn_role_member *members = cairn_access_members(all, &n); /* sorted by user */
+    int rv = 0;
 
-/* The users, and the other members of roles, who log in with a certificate or a token. NULL: out of memory. */
-static struct cairn_user *users_and_members(const struct cairn_access *all, size_t *n)
-{
-    size_t n_members;
-    const struct cairn_role_member *members = cairn_access_members(all, &n_members);
-    struct cairn_user *users = calloc(all->user_count + n_members + 1, sizeof *users);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        const char *name = members[i].user;
+        char role[ACCESS_PRINCIPAL_SIZE];
 
-    for (*n = 0; users != NULL && *n < all->user_count; ++*n) {
-        users[*n] = all->users[*n];
-    }
-    for (size_t i = 0; users != NULL && i < n_members; i++) { /* they are sorted by user */
-        if ((i == 0 || strcmp(members[i].user, members[i - 1].user) != 0) && !has_user(all, members[i].user)) {
-            users[(*n)++].name = members[i].user;
+        if ((i > 0 && strcmp(name, members[i - 1].user) == 0) || has_user(all, name)) {
+            continue;
+        }
+        rv = find_admin_role(cli, all, name, role, error);
+        if (role[0] == '\0') {
+            continue;
+        }
+        json_t *one = json_object();
+        json_text_set(one, "name", name);
+        json_text_set(one, "admin_role", role);
+        json_array_append_new(list, one);
+        if (!cli->json) {
+            fprintf(stderr, "cairn: \"%s\" has no password, and is an administrator", escaped(name));
+            fprintf(stderr, " by the role \"%s\"\n", escaped(role));
         }
     }
-    if (users != NULL) {
-        qsort(users, *n, sizeof *users, by_name);
-    }
-    return users;
+    return rv;
 }
 
 static int run_list(struct cli *cli, const struct command *command, int argc, char **argv)
@@ -391,25 +395,16 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
                                 &error) != 0) {
         return cli_fail(&error);
     }
-    size_t n;
-    struct cairn_user *users = users_and_members(all, &n);
-    if (users == NULL) {
-        cairn_access_free(all);
-        fprintf(stderr, "cairn: out of memory\n");
-        return EXIT_FAILED;
-    }
     struct table *table = table_new(titles, "lll");
     json_t *list = json_array();
     json_t *admin_roles = json_array();
+    json_t *role_admins = json_array();
     rv = 0;
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        const struct cairn_user *u = &users[i];
+    for (size_t i = 0; rv == 0 && i < all->user_count; i++) {
+        const struct cairn_user *u = &all->users[i];
         char role[ACCESS_PRINCIPAL_SIZE];
 
         rv = find_admin_role(cli, all, u->name, role, &error);
-        if (!u->admin && !u->scram_sha_256 && !u->scram_sha_512 && role[0] == '\0') {
-            continue;
-        }
         json_t *one = json_pack("{s:b, s:b, s:b}", "admin", u->admin, "scram_sha_256", u->scram_sha_256,
                                 "scram_sha_512", u->scram_sha_512);
         json_text_set(one, "name", u->name);
@@ -421,6 +416,9 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (rv == 0 && !cli->json) {
         table_print(table, cli);
     }
+    if (rv == 0) {
+        rv = list_role_admins(cli, all, role_admins, &error);
+    }
     for (size_t i = 0; rv == 0 && cairn_access_admin_role(all, i) != NULL; i++) {
         const char *role = escaped(cairn_access_admin_role(all, i));
         json_array_append_new(admin_roles, json_string(role));
@@ -429,9 +427,9 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         }
     }
     if (rv == 0 && cli->json) {
-        json_print(json_pack("{s:O, s:O}", "users", list, "admin_roles", admin_roles));
+        json_print(json_pack("{s:O, s:O, s:O}", "users", list, "admin_roles", admin_roles, "role_admins", role_admins));
     }
-    free(users);
+    json_decref(role_admins);
     json_decref(admin_roles);
     json_decref(list);
     table_free(table);
@@ -477,6 +475,8 @@ const struct command command_user_list = {
     .name = "user list",
     .summary = "List the users who have a password or are administrators",
     .examples = "  cairn user list\n",
+    .notes = "Members of administrator roles who are no such users are named on standard error, and in the JSON field "
+             "role_admins.",
     .run = run_list,
 };
 

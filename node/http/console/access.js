@@ -27,13 +27,15 @@ const deleteUser = name => erase('user', name, path(name), 'user',
   () => ({warning: 'Its connections and sessions are closed, and its allow ACLs deleted. Deny ACLs stay.'}))
 
 export function users() {
-  const answer = use('users'), {users: all, admin_roles: roles} = answer.data ?? {}
+  const answer = use('users'), {users: all, admin_roles: roles, role_admins: members} = answer.data ?? {}
   return listPage('user', answer, all, ['Name', u => u.name], button('Create…', needsOnCluster('alter', () => editUser(null, all?.length === 0))), [
     column('Name', '', 'name'), ['Administrator', '', u => u.admin ? 'yes' : u.admin_role ? 'by role' : 'no', 'admin'],
     ['Password', '', u => [256, 512].filter(n => u['scram_sha_' + n]).map(n => 'SCRAM-SHA-' + n).join(', ')],
     actions(u => [action('Edit', u.name, needsOnCluster('alter', () => editUser(u))), ' ', action('Delete', u.name, needsOnCluster('alter', () => deleteUser(u.name)))]),
   ], 'user list', [aclWarnings(), note(roles?.length > 0 && html`Everybody whose token has one of these
-    <a href="#/roles">roles</a> is an administrator too: ${commas(roles)}.`, 'info')])
+    <a href="#/roles">roles</a> is an administrator too: ${commas(roles)}.`, 'info'),
+  note(members?.length > 0 && html`These members have no password, and are administrators by role:
+    ${commas(members.map(m => `${m.name} (${m.admin_role})`))}.`, 'info')])
 }
 
 // Kafka's tools can create ACLs whose * looks like a wildcard. They are spelled as in proto/auth/acl_text.c.
