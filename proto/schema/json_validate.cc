@@ -1,6 +1,9 @@
 /* Valijson evaluates the keywords, but its parser is not used: that knows only draft 7, ignores what it does not know,
  * and matches patterns with std::regex, which can take exponential time. This file builds Valijson's constraints from
- * the parsed schema, matches patterns with RE2, and bounds the depth and the work. */
+ * the parsed schema, matches patterns with RE2, and bounds the depth and the work.
+ *
+ * Valijson builds the path of every value that it visits, which takes most of its time. So the common keywords have a
+ * plain test, and for them Valijson only explains why a value is invalid. */
 #include "proto/schema/json_validate.h"
 
 #include <algorithm>
@@ -9,16 +12,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
-#include "proto/schema/json_validate_adapter.h"
+#include "proto/schema/json_validate_run.h"
 #include "proto/schema/json_validate_values.h"
 #include "proto/schema/record_limits.h"
 
 #include <re2/re2.h>
-#include <valijson/schema.hpp>
-#include <valijson/validation_results.hpp>
-#include <valijson/validator.hpp>
 
 extern "C" {
 #include "proto/schema/encrypt_rules.h"
@@ -29,85 +30,15 @@ extern "C" {
 namespace
 {
 
-namespace vc = valijson::constraints;
+using namespace json_run;
 using namespace json_values;
-using json_adapter::Adapter;
-using json_adapter::spend;
-using valijson::Subschema;
-using Results = valijson::ValidationResults;
-using Path = std::vector<std::string>; /* "<root>", "[items]", "[0]" */
-using Check = std::function<bool(json_t *value, const Path &path, Results *results)>;
+using Test = std::function<bool(json_t *value)>;
+using Subschemas = std::vector<const Subschema *>;
 
 constexpr size_t STEPS_MIN = 100000;
 constexpr size_t STEPS_PER_BYTE = 64;
-constexpr unsigned DEPTH_MAX = 200; /* subschemas inside each other, also through "$ref" */
 constexpr int64_t PATTERN_MAX_BYTES = 1 << 20;
 constexpr size_t PATTERNS_MAX = 256;
-
-/* The state of the validation on this thread. */
-thread_local struct {
-    unsigned depth;
-    bool assumed;            /* the result of a keyword that is not supported */
-    const char *unsupported; /* the last such keyword that was met */
-} run;
-
-class Callback : public vc::PolyConstraint
-{
-  public:
-    explicit Callback(const Check *function) : check(function)
-    {
-    }
-    bool validate(const valijson::adapters::Adapter &target, const Path &path, Results *results) const override
-    {
-        return (*check)(static_cast<const Adapter &>(target).json, path, results);
-    }
-
-  private:
-    Constraint *cloneInto(void *memory) const override
-    {
-        return new (memory) Callback(check);
-    }
-    size_t sizeOf() const override
-    {
-        return sizeof *this;
-    }
-    const Check *check;
-};
-
-bool fail(const Path &path, Results *results, const std::string &why)
-{
-    if (results != nullptr) {
-        results->pushError(path, why);
-    }
-    return false;
-}
-
-bool satisfies(const Subschema *schema, json_t *value, Results *results = nullptr)
-{
-    return valijson::Validator().validate(*schema, Adapter(value), results);
-}
-
-/* Validates one level deeper, and passes on only the first error. */
-bool descend(const Subschema *schema, json_t *value, const Path &path, Results *results)
-{
-    spend(1);
-    if (results != nullptr && results->numErrors() > 0) {
-        return true; /* the verdict stands, and Valijson would store an error for each further item */
-    }
-    if (++run.depth > DEPTH_MAX) {
-        throw std::length_error("the value or the schema is nested too deeply: the limit is " +
-                                std::to_string(DEPTH_MAX) + " levels");
-    }
-    std::unique_ptr<Results> inner = results != nullptr ? std::make_unique<Results>() : nullptr;
-    bool valid = satisfies(schema, value, inner.get());
-    run.depth--;
-    if (!valid && inner != nullptr && inner->numErrors() > 0 && results->numErrors() == 0) {
-        Path whole = path;
-        whole.insert(whole.end(), inner->begin()->context.begin() + 1, inner->begin()->context.end());
-        results->pushError(whole, inner->begin()->description);
-    }
-    return valid;
-}
 
 } // namespace
 
@@ -160,7 +91,7 @@ class Builder
         return json_object_get(at.schema, keyword);
     }
 
-    void add(const vc::Constraint &constraint)
+    void add(const Callback &constraint)
     {
         v.all.addConstraintToSubschema(constraint, at.into);
     }
@@ -178,11 +109,11 @@ class Builder
     }
 
     /* Adds a test whose error quotes @keyword from the schema. */
-    void expect(const char *keyword, std::function<bool(json_t *)> test)
+    void expect(const char *keyword, Test test)
     {
         const json_t *wanted = get(keyword);
         add(callback([keyword, wanted, test = std::move(test)](json_t *value, const Path &path, Results *results) {
-            spend(1);
+            spend_quick(1);
             bool valid = test(value);
             if (!valid && results != nullptr && results->numErrors() == 0) {
                 fail(path, results,
@@ -193,19 +124,30 @@ class Builder
     }
 
     /* @type: the only kind of value that the keyword applies to. */
-    void expect(const char *keyword, const vc::Constraint &constraint, int type = -1)
+    void expect(const char *keyword, const vc::Constraint &constraint, json_type type)
     {
         expect(keyword, [schema = only(constraint), type](json_t *value) {
-            int own = json_exact_is_number(value) ? JSON_REAL : json_typeof(value);
-            return (type >= 0 && own != type) || satisfies(schema, value);
+            json_type own = json_exact_is_number(value) ? JSON_REAL : json_typeof(value);
+            return own != type || evaluate(schema, value);
         });
     }
 
-    /* Adds a constraint that reports the errors of its subschemas. */
-    void apply(const vc::Constraint &constraint, json_type type)
+    /* Adds a constraint that reports the errors of its subschemas. @quick gives the same verdict without them. */
+    void apply(const vc::Constraint &constraint, json_type type, Test quick = nullptr)
     {
-        add(callback([schema = only(constraint), type](json_t *value, const Path &, Results *results) {
-            return json_typeof(value) != type || satisfies(schema, value, results);
+        add(callback(
+            [schema = only(constraint), type, quick = std::move(quick)](json_t *value, const Path &, Results *results) {
+                if (json_typeof(value) != type) {
+                    return true;
+                }
+                return quick && results == nullptr ? quick(value) : evaluate(schema, value, results);
+            }));
+    }
+
+    void add_all(Subschemas all)
+    {
+        add(callback([all = std::move(all)](json_t *value, const Path &, Results *results) {
+            return std::all_of(all.begin(), all.end(), [&](auto *one) { return satisfies(one, value, results); });
         }));
     }
 
@@ -259,21 +201,18 @@ class Builder
                         (at.rebased ? " below a nested \"$id\"" : ", which is not among the schema's references"));
             return;
         }
-        vc::AllOfConstraint all;
-        all.addSubschema(subschema(target, document));
-        add(all);
+        add_all({subschema(target, document)});
     }
 
     void add_type()
     {
-        vc::TypeConstraint types;
+        std::set<TypeTest> types;
         const json_t *type = get("type");
         bool integer = false;
         for (size_t i = 0; i < (json_is_array(type) ? json_array_size(type) : 1); i++) {
             const char *name = json_exact_string(json_is_array(type) ? json_array_get(type, i) : type);
-            try {
-                types.addNamedType(vc::TypeConstraint::jsonTypeFromString(std::string(name != nullptr ? name : "")));
-            } catch (const std::runtime_error &) {
+            types.insert(type_test(name != nullptr ? name : ""));
+            if (types.count(nullptr) > 0) {
                 unsupported("\"type\": " + shown(type));
                 return;
             }
@@ -281,9 +220,9 @@ class Builder
         }
         /* Since draft 6, 1.0 is an integer. */
         auto is_integer = draft_of(at.document) == 4 ? json_number_is_written_as_integer : json_number_is_whole;
-        expect("type", [schema = only(types), integer, is_integer](json_t *value) {
+        expect("type", [types, integer, is_integer](json_t *value) {
             return (integer && json_exact_is_number(value) && (json_is_integer(value) || is_integer(value))) ||
-                   satisfies(schema, value);
+                   std::any_of(types.begin(), types.end(), [value](TypeTest has_type) { return has_type(value); });
         });
     }
 
@@ -370,21 +309,45 @@ class Builder
         }
     }
 
+    Subschemas subschemas(const json_t *array)
+    {
+        Subschemas all;
+        for (size_t i = 0; i < json_array_size(array); i++) {
+            all.push_back(subschema(json_array_get(array, i)));
+        }
+        return all;
+    }
+
+    static Test items_test(const Subschemas &first, const Subschema *others)
+    {
+        return [first, others](json_t *array) {
+            bool valid = true;
+            for (size_t i = 0; valid && i < json_array_size(array); i++) {
+                spend_quick(1);
+                valid = satisfies(i < first.size() ? first[i] : others, json_array_get(array, i));
+            }
+            return valid;
+        };
+    }
+
     void add_arrays()
     {
         const json_t *items = get("items");
         const json_t *prefix = json_is_array(items) ? items : get("prefixItems");
         if (json_array_size(prefix) > 0) {
             vc::LinearItemsConstraint tuple;
-            for (size_t i = 0; i < json_array_size(prefix); i++) {
-                tuple.addItemSubschema(subschema(json_array_get(prefix, i)));
+            const Subschemas first = subschemas(prefix);
+            const Subschema *others = subschema(prefix == items ? get("additionalItems") : items);
+            for (const Subschema *item : first) {
+                tuple.addItemSubschema(item);
             }
-            tuple.setAdditionalItemsSubschema(subschema(prefix == items ? get("additionalItems") : items));
-            apply(tuple, JSON_ARRAY);
+            tuple.setAdditionalItemsSubschema(others);
+            apply(tuple, JSON_ARRAY, items_test(first, others));
         } else if (items != nullptr) {
             vc::SingularItemsConstraint list;
-            list.setItemsSubschema(subschema(json_is_array(items) ? get("additionalItems") : items));
-            apply(list, JSON_ARRAY);
+            const Subschema *each = subschema(json_is_array(items) ? get("additionalItems") : items);
+            list.setItemsSubschema(each);
+            apply(list, JSON_ARRAY, items_test({}, each));
         }
         if (get("contains") != nullptr && get("minContains") == nullptr) {
             vc::ContainsConstraint contains;
@@ -396,13 +359,22 @@ class Builder
         }
     }
 
+    static std::set<std::string> names_in(const json_t *array)
+    {
+        std::set<std::string> names;
+        for (size_t i = 0; i < json_array_size(array); i++) {
+            if (json_exact_string(json_array_get(array, i)) != nullptr) {
+                names.insert(json_exact_string(json_array_get(array, i)));
+            }
+        }
+        return names;
+    }
+
     static vc::RequiredConstraint required(const json_t *names)
     {
         vc::RequiredConstraint all;
-        for (size_t i = 0; i < json_array_size(names); i++) {
-            if (json_exact_string(json_array_get(names, i)) != nullptr) {
-                all.addRequiredProperty(json_exact_string(json_array_get(names, i)));
-            }
+        for (const std::string &name : names_in(names)) {
+            all.addRequiredProperty(name);
         }
         return all;
     }
@@ -458,17 +430,26 @@ class Builder
     void add_objects()
     {
         if (json_is_array(get("required"))) {
-            apply(required(get("required")), JSON_OBJECT);
+            apply(required(get("required")), JSON_OBJECT, [names = names_in(get("required"))](json_t *object) {
+                return std::all_of(names.begin(), names.end(), [&](auto &name) { return member(object, name); });
+            });
         } else if (json_is_true(get("required"))) {
             unsupported("\"required\": true, which belongs to draft 3");
         }
         if (json_is_object(get("properties"))) {
             vc::PropertiesConstraint properties;
+            std::map<std::string, const Subschema *> named;
             for (const auto &[name, schema] : members("properties")) {
-                properties.addPropertySubschema(name, property(name, schema.json));
+                named[name] = property(name, schema.json);
+                properties.addPropertySubschema(name, named[name]);
             }
             properties.setAdditionalPropertiesSubschema(v.all.emptySubschema());
-            apply(properties, JSON_OBJECT);
+            apply(properties, JSON_OBJECT, [named](json_t *object) {
+                return std::all_of(named.begin(), named.end(), [&](auto &one) {
+                    json_t *value = member(object, one.first);
+                    return value == nullptr || satisfies(one.second, value);
+                });
+            });
         }
         if (get("patternProperties") != nullptr || get("additionalProperties") != nullptr ||
             get("propertyNames") != nullptr) {
@@ -491,37 +472,29 @@ class Builder
         return {json_is_object(get(keyword)) ? get(keyword) : nullptr};
     }
 
-    template <typename C> C combination(const char *keyword)
-    {
-        C all;
-        for (size_t i = 0; i < json_array_size(get(keyword)); i++) {
-            all.addSubschema(subschema(json_array_get(get(keyword), i)));
-        }
-        return all;
-    }
-
     void add_combinations()
     {
         if (get("allOf") != nullptr) {
-            add(combination<vc::AllOfConstraint>("allOf"));
+            add_all(subschemas(get("allOf")));
         }
         if (get("anyOf") != nullptr) {
-            expect("anyOf", combination<vc::AnyOfConstraint>("anyOf"));
+            expect("anyOf", [all = subschemas(get("anyOf"))](json_t *value) {
+                return std::any_of(all.begin(), all.end(), [&](auto *one) { return satisfies(one, value); });
+            });
         }
         if (get("oneOf") != nullptr) {
-            expect("oneOf", combination<vc::OneOfConstraint>("oneOf"));
+            expect("oneOf", [all = subschemas(get("oneOf"))](json_t *value) {
+                return std::count_if(all.begin(), all.end(), [&](auto *one) { return satisfies(one, value); }) == 1;
+            });
         }
         if (get("not") != nullptr) {
-            vc::NotConstraint negation;
-            negation.setSubschema(subschema(get("not")));
-            expect("not", negation);
+            expect("not", [negated = subschema(get("not"))](json_t *value) { return !satisfies(negated, value); });
         }
         if (get("if") != nullptr) {
-            vc::ConditionalConstraint condition;
-            condition.setIfSubschema(subschema(get("if")));
-            condition.setThenSubschema(subschema(get("then")));
-            condition.setElseSubschema(subschema(get("else")));
-            add(condition);
+            add(callback([condition = subschema(get("if")), then = subschema(get("then")),
+                          otherwise = subschema(get("else"))](json_t *value, const Path &, Results *results) {
+                return satisfies(satisfies(condition, value) ? then : otherwise, value, results);
+            }));
         }
     }
 

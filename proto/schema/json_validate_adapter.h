@@ -30,13 +30,33 @@ inline thread_local size_t steps_left;
 inline thread_local size_t steps_taken;
 inline thread_local record_budget *budget; /* of the batch; may be null */
 
-inline void spend(size_t steps)
+/* @cost: for the batch's budget, which stands for time. */
+inline void spend(size_t steps, size_t cost)
 {
-    if (steps > steps_left || !record_budget_spend(budget, JSON_STEP_COST * steps)) {
+    if (steps > steps_left || (cost > 0 && !record_budget_spend(budget, cost))) {
         throw std::length_error("validating it takes too many steps");
     }
     steps_left -= steps;
     steps_taken += steps;
+}
+
+inline void spend(size_t steps)
+{
+    spend(steps, JSON_STEP_COST * steps);
+}
+
+/* For steps that allocate nothing, and only follow a pointer or look up a name. */
+inline void spend_quick(size_t steps)
+{
+    spend(steps, steps);
+}
+
+/* For the steps of comparing strings, as with each value of an "enum". */
+inline void spend_comparing(size_t steps)
+{
+    constexpr size_t PER_COST = 4;
+
+    spend(steps, (steps_taken % PER_COST + steps) / PER_COST);
 }
 
 class Adapter;

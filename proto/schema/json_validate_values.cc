@@ -61,7 +61,11 @@ bool is_equal(const json_t *a, const json_t *b)
 {
     size_t steps = 0;
     bool equal = json_exact_equal(a, b, &steps);
-    spend(steps);
+    if (json_exact_string(a) != nullptr) {
+        json_adapter::spend_comparing(steps);
+    } else {
+        json_adapter::spend_quick(steps);
+    }
     return equal;
 }
 
@@ -87,6 +91,26 @@ bool is_unique(json_t *array)
     }
     std::sort(texts.begin(), texts.end());
     return std::adjacent_find(texts.begin(), texts.end()) == texts.end();
+}
+
+TypeTest type_test(const std::string &name)
+{
+    static const std::pair<const char *, TypeTest> tests[] = {
+        {"any", [](const json_t *) { return true; }},
+        {"array", [](const json_t *value) -> bool { return json_is_array(value); }},
+        {"boolean", [](const json_t *value) -> bool { return json_is_boolean(value); }},
+        {"integer", [](const json_t *value) -> bool { return json_is_integer(value); }},
+        {"null", [](const json_t *value) -> bool { return json_is_null(value); }},
+        {"number", json_exact_is_number},
+        {"object", [](const json_t *value) -> bool { return json_is_object(value); }},
+        {"string", [](const json_t *value) { return json_exact_string(value) != nullptr; }},
+    };
+    for (const auto &[known, test] : tests) {
+        if (name == known) {
+            return test;
+        }
+    }
+    return nullptr;
 }
 
 int format_parts(const json_t *name)

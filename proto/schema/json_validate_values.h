@@ -17,6 +17,9 @@ bool matches(const RE2 &pattern, const char *text, size_t size);
 bool is_multiple(const json_t *value, const json_t *divisor);
 bool is_equal(const json_t *a, const json_t *b);
 bool is_unique(json_t *array);
+using TypeTest = bool (*)(const json_t *value);
+/* For a name in "type". Null: there is no such type. */
+TypeTest type_test(const std::string &name);
 /* The ISO_DATE and ISO_TIME that the "format" @name demands of a string. 0: it is only an annotation, as the
  * specification allows. */
 int format_parts(const json_t *name);

@@ -12,9 +12,11 @@
 #define RECORD_OUTPUT_LARGE_BYTES (32U << 20)
 #define RECORD_BATCH_STEPS 1000000U /* see schema_steps() */
 #define RECORD_BATCH_STEPS_PER_BYTE 64U
-#define RECORD_BUDGET_STEPS 30000000U /* plus RECORD_BATCH_STEPS_PER_BYTE for each byte as it was sent */
-#define JSON_STEP_COST 2U             /* a step of the JSON Schema validator takes about twice as long */
-#define AVRO_VALUES_PER_STEP 16U
+/* Plus RECORD_BATCH_STEPS_PER_BYTE for each byte as it was sent. It exceeds record_batch_steps_max() of 1 MiB, so that
+ * a batch of the clients' default size is not refused for compressing well. */
+#define RECORD_BUDGET_STEPS 70000000U
+#define JSON_STEP_COST 2U /* a step of the JSON Schema validator takes about twice as long */
+#define AVRO_VALUES_PER_STEP 8U
 #define RECORD_TOO_LARGE "it would take too much memory or time"
 
 /* The largest result for an input of @size bytes. */

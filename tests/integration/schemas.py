@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 
+import wire
 from cluster import Cluster, check, free_ports
 from operating import Operator
 
@@ -134,4 +135,31 @@ def schema_numbers(env):
         check(json.loads(answer)["schema"] == schema and extras in answer, "nothing has changed: " + answer)
 
 
-TESTS = {"schema_limits": schema_limits, "schema_import": schema_import, "schema_numbers": schema_numbers}
+def schema_budget(env):
+    """A backlog is valid however well it compresses. A small batch that stands for minutes of work is refused."""
+    fields = {f"f{i}": {"type": "string"} for i in range(8)}
+    event = {"oneOf": [{"properties": {"type": {"const": k}, **fields}, "required": ["type"]} for k in range(100)]}
+    value = {"type": 99, **dict.fromkeys(fields, "a value of some length")}
+    levels = {f"d{i}": {"allOf": [{"$ref": f"#/$defs/d{i + 1}"}] * 2} for i in range(12)} | {"d12": {"type": "string"}}
+    cases = (
+        ("events", event, value, 9000),
+        ("lists", {"items": event}, [value] * 9000, 1),
+        ("hostile", {"$ref": "#/$defs/d0", "$defs": levels}, "a" * 1000, 60000),
+    )
+    with start_cluster(env, 1) as cluster, wire.Kafka(cluster.nodes[1]) as client:
+        cairn = Cairn(cluster)
+        for topic, schema, record, count in cases:
+            cairn.until(f"topic create {topic} -p 1 -r 1 -c schema.validation.value=full")
+            number = json.loads(cairn.run(f"schema register {topic}-value --type JSON --json", stdin=json.dumps(schema)))["id"]
+            records = wire.batch(b"\0" + number.to_bytes(4, "big") + json.dumps(record).encode(), count, compressed=True)
+            cairn.until(f"consume {topic}")  # It has a leader.
+            client.socket.settimeout(600)
+            answer = client.ask("produce", 12, name=topic, records=records, acks=-1, timeout_ms=600000)
+            if topic == "hostile":
+                check(b"takes too long" in answer.all("error_message")[0], answer)
+            else:
+                check(not answer.errors(), f"{topic}: {answer}")
+
+
+TESTS = {"schema_limits": schema_limits, "schema_import": schema_import, "schema_numbers": schema_numbers,
+         "schema_budget": schema_budget}

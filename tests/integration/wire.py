@@ -4,6 +4,7 @@ A request is one flat dict: a value goes to each field of its name, at whatever 
 A list gets one item, unless its value is a list or None. Other fields keep their defaults."""
 import base64
 import glob
+import gzip
 import hashlib
 import hmac
 import io
@@ -40,12 +41,14 @@ FORMATS = {"bool": ">b", "int8": ">b", "int16": ">h", "int32": ">i", "int64": ">
            "float64": ">d", "uuid": "16s"}
 
 
-def batch(value=b"x", count=1, producer=(-1, -1, -1), transactional=False):
-    """A record batch with @count equal records. @producer: id, epoch and sequence number."""
-    body = struct.pack(">hiqqqhii", 0x10 * transactional, count - 1, -1, -1, *producer, count)
+def batch(value=b"x", count=1, producer=(-1, -1, -1), transactional=False, compressed=False):
+    """A record batch with @count equal records. @producer: id, epoch and sequence number. @compressed: with gzip."""
+    body = struct.pack(">hiqqqhii", 0x10 * transactional | compressed, count - 1, -1, -1, *producer, count)
+    records = bytearray()
     for i in range(count):
         record = b"\0\0" + native._varint(2 * i) + b"\1" + native._varint(2 * len(value)) + value + b"\0"
-        body += native._varint(2 * len(record)) + record
+        records += native._varint(2 * len(record)) + record
+    body += gzip.compress(records, 6) if compressed else records
     return struct.pack(">qiibI", 0, len(body) + 9, -1, 2, native.crc32c(body)) + body
 
 

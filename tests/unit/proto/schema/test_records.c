@@ -254,7 +254,7 @@ static bool goes_on(const struct record_budget *budget)
 static void the_budget_of_a_batch_also_ends_a_record(void **state)
 {
     static const struct sample samples[] = {
-        {SCHEMA_JSON, "{\"items\":{\"type\":\"integer\"}}", NULL, BYTES("[1,2,3,4,5,6,7,8]")},
+        {SCHEMA_JSON, "{\"items\":{\"type\":\"integer\"}}", NULL, BYTES("[1,2,3,4,5,6,7,8,1,2,3,4,5,6,7,8]")},
         {SCHEMA_AVRO, "{\"type\":\"array\",\"items\":{\"type\":\"array\",\"items\":\"null\"}}", NULL,
          BYTES("\x06\x7e\0\x7e\0\x7e\0\0")},
     };
@@ -272,6 +272,11 @@ static void the_budget_of_a_batch_also_ends_a_record(void **state)
     }
 }
 
+static void compression_never_costs_a_batch_of_the_default_size(void **state)
+{
+    assert_true(record_batch_steps_max(1U << 20) < RECORD_BUDGET_STEPS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +286,7 @@ int main(void)
         cmocka_unit_test(a_check_says_what_is_wrong_and_where),
         cmocka_unit_test(protobuf_numbers_are_exact_or_refused),
         cmocka_unit_test(the_budget_of_a_batch_also_ends_a_record),
+        cmocka_unit_test(compression_never_costs_a_batch_of_the_default_size),
         cmocka_unit_test(references_may_be_percent_encoded),
         cmocka_unit_test(a_union_takes_the_first_type_that_fits),
     };
