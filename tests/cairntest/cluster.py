@@ -105,7 +105,7 @@ class Node:
         return [c.cairnd, "--node.id=%d" % self.id, "--data.dir=" + self.data_dir, "--cluster.seeds=" + c.seeds(),
                 "--listeners=client@" + self.address, "--peer.listen=" + self.peer_address,
                 "--kafka.listeners=kafka@" + self.kafka_address,
-                "--shards=%s" % c.shards] + ["--%s=%s" % kv for kv in {**c.config, **self.config}.items()] + list(extra)
+                *("--%s=%s" % kv for kv in {"shards": c.shards, **c.config, **self.config}.items()), *extra]
 
     def start(self, extra=()):
         check(self.process is None, "node %d runs already" % self.id)

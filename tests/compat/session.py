@@ -13,6 +13,8 @@ from uuid import UUID
 
 import wire
 from cluster import Cluster, check, free_ports, wait_until
+from device_provider import DeviceProvider
+from oauth import Key
 from peers import Logins, OtherCluster, TokenEndpoint
 
 LIMIT_S = 90
@@ -164,6 +166,22 @@ class Session(Cluster):
     def do_start(self, node):
         self.nodes[int(node)].start()
 
+    def do_configure(self, node, *settings):
+        """Changes the node's cairnd.conf for its next start."""
+        self.nodes[int(node)].config.update(setting.split("=", 1) for setting in settings)
+
+    def do_sign_in(self, file):
+        """Opens a console session of the administrator on node 1, and saves its token."""
+        status, text = self.request("POST", "/api/v1/session", "{}", Authorization=ADMIN)
+        session = json.loads(text)
+        Path(self.dir, file).write_text(session.get("token", ""))
+        return int(status != 200 or bool(session.get("warning"))), text, ""
+
+    def do_as_session(self, file, node, path):
+        token = Path(self.dir, file).read_text()
+        status, text = self.request("GET", path, node=int(node), Authorization="Session " + token)
+        return 0 if status == 200 else status, text, ""
+
     def do_join(self):
         self.add_node().start()
         self.wait_formed(limit_s=LIMIT_S)
@@ -188,19 +206,56 @@ class Session(Cluster):
         self.servers += endpoint, proxy
         self.variables.update(TOKEN_URL=endpoint.url, LOGINS=proxy.address)
 
+    def do_provider(self):
+        """$SSO is a cluster whose identity provider logs in "ada" at once. The file sso-token has her token."""
+        provider = DeviceProvider(Key(self.dir, "signer", "P-256"))
+        provider.claims = {"sub": "ada", "groups": "admins,others"}
+        self.servers.append(provider)
+        Path(self.dir, "sso-keys").write_text(json.dumps({"keys": [provider.key.jwk]}))
+        Path(self.dir, "sso-token").write_text(provider.key.token(iss=provider.issuer, **provider.claims))
+        other = self.others["sso"] = OtherCluster(self, "sso", free_ports(3))
+        other.node.config.update({"oauth.issuer": provider.issuer, "oauth.keys.file": f"{self.dir}/sso-keys"})
+        self.variables["SSO"] = other.bootstrap()
+        other.start()
+        other.wait_formed(limit_s=LIMIT_S)
+
+    def do_commit_and_continue(self, name, topic):
+        """Commits a record, and writes another in the next transaction, for which the partition is only reserved.
+        Node 1 must lead everything."""
+        who = {"transactional_id": name}
+        with wire.Kafka(self.nodes[1]) as door:
+
+            def passed(api, **values):
+                return wait_until(api, lambda: not (a := door.ask(api, **who, **values)).errors() and dict(a), LIMIT_S)
+
+            def produce(producer):
+                records = wire.batch(
+                    producer=(producer["producer_id"], producer["producer_epoch"], 0), transactional=True
+                )
+                passed("produce", name=topic, topic_id=self.topic_id(topic), records=records, acks=-1, timeout_ms=60000)
+
+            producer = passed("init_producer_id", transaction_timeout_ms=600000)
+            produce(producer)
+            produce(passed("end_txn", **producer, committed=True))
+
     def do_open_transaction(self, name, topic, cluster=None):
         """Node 1 must lead everything, here or in the other cluster with this name."""
         with wire.Native((self.others[cluster] if cluster else self).nodes[1]) as door:
             door.begin_transaction(name, topic)
 
-    def do_streams(self, group, topic, offset):
+    def do_streams(self, group, topic, offset, subtopology="0"):
         """Joins a streams group with one state store, waits for its task, commits the offset, and stays a member."""
         who, tasks = (
             {"group_id": group, "member_id": "m"},
             {"active_tasks": [], "standby_tasks": [], "warmup_tasks": []},
         )
         store = {"name": f"{group}-store-changelog", "topic_configs": {"key": "cleanup.policy", "value": "compact"}}
-        join = {"subtopology_id": "0", "source_topics": topic, "state_changelog_topics": store, "member_epoch": 0}
+        join = {
+            "subtopology_id": subtopology,
+            "source_topics": topic,
+            "state_changelog_topics": store,
+            "member_epoch": 0,
+        }
         join |= {"repartition_source_topics": [], "copartition_groups": [], "rebalance_timeout_ms": 600000}
 
         def commits(node):

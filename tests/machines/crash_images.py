@@ -32,7 +32,7 @@ from crash_node import DIRS, History, Image, Node
 from crash_scenarios import SCENARIOS
 from release import RELEASES
 
-PREVIOUS_RELEASE = "65db719f"
+PREVIOUS_RELEASE = "bfa84f50"
 MOUNTS = [Path(folder).parent for folder in DIRS]
 
 
