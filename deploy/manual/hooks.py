@@ -27,6 +27,7 @@ FORWARDING_PAGE = """<!doctype html>
 <noscript><meta http-equiv="refresh" content="0; url={target}"></noscript>
 <p>This page has <a id="moved" href="{target}">moved</a>.</p>
 """
+MOVED_SECTION = '<p class="moved" id="{name}">This section has <a href="{target}">moved</a>.</p>\n'
 
 
 def anchor(heading: str, separator: str) -> str:
@@ -113,6 +114,19 @@ def write_redirects(site: Path) -> None:
             page.write_text(FORWARDING_PAGE.format(root=root, target=f"{root}/{new.partition('#')[0]}?from={old}"))
 
 
+def keep_anchors(site: Path) -> None:
+    """A page keeps the anchors of the sections that have left it, for link checkers and browsers without scripts."""
+    for old, new in json.loads((site / "redirects.json").read_text(encoding="utf-8")).items():
+        path, _, name = old.partition("#")
+        if not name or not (SITE / f"{path}.md").exists():
+            continue
+        page = site / f"{path}.html"
+        text = page.read_text(encoding="utf-8")
+        if f' id="{name}"' not in text:
+            note = MOVED_SECTION.format(name=name, target=f"{os.path.relpath(site, page.parent)}/{new}")
+            page.write_text(text.replace("</main>", note + "</main>"), encoding="utf-8")
+
+
 def shrink_search_index(site: Path) -> None:
     """MkDocs indexes each page as a whole, and again by section. Keep {page: [[anchor, heading, text], ...]}."""
     entries = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))["docs"]
@@ -129,6 +143,7 @@ def shrink_search_index(site: Path) -> None:
 def on_post_build(config: Any) -> None:
     site = Path(config["site_dir"])
     write_redirects(site)
+    keep_anchors(site)
     shrink_search_index(site)
     shutil.copy(HERE.parents[1] / "node/http/console/icon.svg", site)
     for sitemap in site.glob("sitemap.xml*"):  # It is empty without a public address, and has the time of the build.

@@ -59,6 +59,8 @@ OLD_ADDRESSES = {
     "build#release-files": "run/from-source.html#release-files",
     "compaction": "build/retention.html#log-compaction",
     "kafka-compatibility#apis-and-versions": "reference/kafka-apis.html",
+    "start/releases#release-020": "reference/earlier-releases.html#release-020",
+    "releases#what-you-will-notice-in-040": "reference/earlier-releases.html#changes-of-behavior-in-040",
 }
 LOOKS = [
     ("index", "light", 1280),

@@ -32,7 +32,10 @@ class Manual:
         name, _, anchor = address.partition("#")
         if name not in self.pages:
             return not name.endswith(".html") and (self.folder / name).is_file()
-        return not anchor or f'id="{anchor}"' in self.pages[name]
+        return not anchor or self.has_section(name, anchor)
+
+    def has_section(self, name, anchor):
+        return f'id="{anchor}"' in self.pages[name] and f'class="moved" id="{anchor}"' not in self.pages[name]
 
     def headings(self, page):
         return [re.sub("<.*?>", "", text) for text in re.findall(r"<h[23] .*?>(.*)</h", self.pages.get(page, ""))]
@@ -71,7 +74,11 @@ def redirects(manual):
     for old, new in moves.items():
         if not manual.has(new):
             yield f"redirects.tsv: {old} leads to {new}, which does not exist"
-    released = (ROOT / "tests/docs/released_pages.txt").read_text().partition("\n")[2]
+        page, _, anchor = old.partition("#")
+        if anchor and page + ".html" in manual.pages and f'id="{anchor}"' not in manual.pages[page + ".html"]:
+            yield f"{page}.html has lost the anchor {anchor}"
+    lists = [ROOT / "tests/docs/released_pages.txt", *ROOT.glob("tests/compat/releases/*/manual.txt")]
+    released = "".join(path.read_text().partition("\n")[2] for path in lists)
     for page, anchors in re.findall(r"(\S+)((?:\s+#\S+)*)", released):
         place = moves.get(page, page + ".html").partition("#")[0]
         for anchor in ["", *anchors.split()]:

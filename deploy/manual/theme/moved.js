@@ -3,15 +3,21 @@ const root = new URL(".", import.meta.url);
 const forward = document.querySelector("a#moved");
 const from = new URLSearchParams(location.search).get("from");
 const anchor = location.hash;
+const section = document.getElementById(anchor.slice(1));
+const note = section?.matches(".moved") ? section.querySelector("a") : null;
 
 if (forward) {
     location.replace(forward.href + anchor);
-} else if (from || (anchor && !document.getElementById(anchor.slice(1)))) {
+} else if (note && !from) {
+    location.replace(note.href);
+} else if (from) {
     const moves = await (await fetch(new URL("redirects.json", root))).json();
-    const page = from ?? (location.pathname.slice(root.pathname.length).replace(/\.html$/, "") || "index");
-    const target = [page + anchor, page].filter((place) => Object.hasOwn(moves, place))[0];
-    if (target?.includes("#") || (target && !document.getElementById(anchor.slice(1)))) {
-        location.replace(new URL(moves[target], root));
+    if (anchor && Object.hasOwn(moves, from + anchor)) {
+        location.replace(new URL(moves[from + anchor], root));
+    } else if (note) {
+        location.replace(note.href);
+    } else if (!section && Object.hasOwn(moves, from)) {
+        location.replace(new URL(moves[from], root));
     } else {
         history.replaceState(null, "", location.pathname + anchor);
     }
