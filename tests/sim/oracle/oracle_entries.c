@@ -41,10 +41,13 @@ void oracle_unwatch_writes(struct oracle *o)
 
 struct seen_entry *oracle_find_entry(const struct seen_group *g, uint64_t index, uint64_t term)
 {
-    const uint64_t key[2] = {index, term};
     struct seen_entry *e;
+    struct seen_entry wanted;
 
-    HASH_FIND(hh, g->entries, key, sizeof key, e);
+    memset(&wanted, 0, sizeof wanted);
+    wanted.key.index = index;
+    wanted.key.term = term;
+    HASH_FIND(hh, g->entries, &wanted.key, sizeof wanted.key, e);
     return e;
 }
 

@@ -17,7 +17,7 @@ void oracle_erasure_watch(struct oracle *o, uint64_t group, bool compacts);
 /* Take in what was committed since the last call. @m is any node's metadata. */
 void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m);
 void oracle_erasure_deleted(struct oracle *o, uint64_t marker, const char *what); /* outside of partitions */
-bool oracle_is_erased(struct oracle *o, uint64_t group, int64_t offset); /* by its key, in any partition */
+bool oracle_is_erased(struct oracle *o, uint64_t group, int64_t offset);          /* by its key, in any partition */
 
 /* After each turn in which it has changed. */
 struct partition;

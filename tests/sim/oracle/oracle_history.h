@@ -24,7 +24,7 @@ struct history_key {
     uint64_t holding; /* the last one that had one of its records */
     uint8_t *bytes;   /* NULL: the workload has not asked to erase it */
     size_t size;
-    uint32_t n_erased; /* commands, ... */
+    uint32_t n_erased;       /* commands, ... */
     uint32_t n_acknowledged; /* ... and requests that have succeeded */
     UT_hash_handle hh;
 };
@@ -57,7 +57,8 @@ struct history_deletion {
     struct history_deletion *next;
     uint64_t index; /* the commit index when it was sent */
     int64_t offset;
-    bool is_to_end; /* then @offset is the high watermark at that time */
+    bool is_to_end;      /* then @offset is the high watermark at that time, ... */
+    uint64_t trim_index; /* ... and this is the command that it explains; 0: none yet */
 };
 
 struct history {

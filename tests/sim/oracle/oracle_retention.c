@@ -71,19 +71,21 @@ static struct rest rest_of(const struct batch *b, const struct history_moment *a
     return rest;
 }
 
-/* A request to delete up to the end explains one command. */
+/* A request to delete up to the end explains one command, however often that is judged. */
 static bool was_requested(struct history *h, uint64_t index, int64_t offset)
 {
     struct history_deletion *to_end = NULL;
 
     for (struct history_deletion *d = h->deletions; d != NULL; d = d->next) {
-        if (d->index < index && d->offset == offset && !d->is_to_end) {
+        if (d->trim_index == index || (d->index < index && d->offset == offset && !d->is_to_end)) {
             return true;
         }
-        to_end = to_end == NULL && d->index < index && d->is_to_end && d->offset <= offset ? d : to_end;
+        if (to_end == NULL && d->is_to_end && d->trim_index == 0 && d->index < index && d->offset <= offset) {
+            to_end = d;
+        }
     }
     if (to_end != NULL) {
-        to_end->index = UINT64_MAX;
+        to_end->trim_index = index;
     }
     return to_end != NULL;
 }
