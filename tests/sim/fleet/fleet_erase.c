@@ -594,6 +594,7 @@ static void delete_and_await_round(struct fleet *c, struct fleet_erase *e)
         }
         sim_world_run_for(c->world, 100 * SIM_MS);
     }
+    oracle_counts(c->oracle)->erasure_skipped += *searched < e->wanted_after;
 }
 
 static void ignore_poll(struct shard_op *op)
