@@ -33,6 +33,9 @@ struct kafka_alteration {
     struct kafka_string error_message;
 };
 
+/* Whether Kafka's tools do not know this config of a topic, a group or the brokers. AlterConfigs resets all that it
+ * does not name, except these. */
+bool kafka_alter_keeps(const char *key);
 /* Only the first refusal counts. */
 void kafka_alter_refuse(struct kafka_alteration *a, int16_t code, const char *text);
 /* The value to set; "" resets the config to its default. @key is the name that the config has in topics, and @present

@@ -83,7 +83,9 @@ static const char *stored_value(struct kafka_alteration *a, const struct stored_
         }
         return value != NULL && config->type == TOPIC_CONFIG_BOOLEAN ? in_lower_case(value) : value;
     }
-    return a->whole ? reset : NULL;
+    /* Switching retries on has set the isolation level, so the tool cannot know about that either. */
+    bool is_implied = stored->retries && strcmp(config->name, "share.isolation.level") == 0;
+    return a->whole && !is_implied && !kafka_alter_keeps(config->name) ? reset : NULL;
 }
 
 static void refuse_unknown(struct kafka_alteration *a, const struct stored_configs *stored)

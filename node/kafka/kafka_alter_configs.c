@@ -160,6 +160,21 @@ const char *kafka_alter_value(struct kafka_alteration *a, const char *key, const
     return value == NULL ? NULL : topic_config_from_kafka(key, value);
 }
 
+/* Only the newest releases of Kafka know the configs of dead letters. */
+bool kafka_alter_keeps(const char *key)
+{
+    static const char *const prefixes[] = {"errors.deadletterqueue.", "lag.",        "retries.",
+                                           "retry.",                  "share.order", "share.adaptive.",
+                                           "share.partition.max.unfinished."};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return topic_config_is_cairns(key);
+}
+
 static bool is_named(const struct kafka_alteration *a, const char *key)
 {
     for (uint32_t i = 0; i < a->n_changes; i++) {
@@ -215,9 +230,7 @@ static bool build_settings(struct kafka_alteration *a, const struct metadata_top
         }
     }
     for (uint32_t i = 0; a->whole && i < t->n_configs; i++) {
-        /* A tool that does not know the protection or the owner must not remove them. */
-        if (!is_named(a, t->configs[i].key) && strcmp(t->configs[i].key, "deletion.protection") != 0 &&
-            strcmp(t->configs[i].key, "managed.by") != 0) {
+        if (!is_named(a, t->configs[i].key) && !kafka_alter_keeps(t->configs[i].key)) {
             settings[n++] = (struct metadata_setting){kafka_text(r, kafka_string(t->configs[i].key)),
                                                       kafka_text(r, kafka_string(""))};
             if (settings[n - 1].key == NULL || settings[n - 1].value == NULL) {

@@ -138,6 +138,18 @@ int native_alter_topic(struct native_session *session, struct native_call *call)
     return 0;
 }
 
+static void partitions_created(struct service_topic *topic)
+{
+    Cairn__Native__AlterTopicResponse response = CAIRN__NATIVE__ALTER_TOPIC_RESPONSE__INIT;
+    ChangeReview review = CAIRN__NATIVE__CHANGE_REVIEW__INIT;
+    char *warning = topic->text;
+
+    review.warnings = &warning;
+    review.n_warnings = 1;
+    response.review = topic->error == 0 && warning[0] != '\0' ? &review : NULL;
+    answer_topic(topic, &response.base);
+}
+
 int native_create_partitions(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__CreatePartitionsRequest *m = native_message(call);
@@ -149,7 +161,7 @@ int native_create_partitions(struct native_session *session, struct native_call 
     r->topic.name = r->topic.validate_only ? m->trial : m->name;
     r->topic.partitions = m->partitions;
     native_limit(&r->request, m->timeout_ms);
-    r->topic.done = altered;
+    r->topic.done = partitions_created;
     service_create_partitions(session->service, &r->request.ctx, &r->topic);
     return 0;
 }

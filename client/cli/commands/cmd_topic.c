@@ -14,6 +14,7 @@
 #include "client/cli/topics/tier_print.h"
 #include "client/cli/topics/topic_configs.h"
 #include "client/cli/topics/traffic_print.h"
+#include "client/src/admin_call.h"
 
 struct create_args {
     uint32_t partitions;
@@ -421,14 +422,30 @@ static int alter_replicas(struct cli *cli, const char *name, const struct alter_
     return rv;
 }
 
+/* With --dry-run, only its trial. Prints the cluster's warnings. */
+static int add_partitions(struct cli *cli, const char *name, const struct alter_args *a, struct cairn_error *error)
+{
+    Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
+    Cairn__Native__AlterTopicResponse *response = NULL;
+
+    *(a->dry_run ? &m.trial : &m.name) = admin_borrow(name);
+    m.partitions = a->partitions;
+    m.timeout_ms = cli_left_ms(cli);
+    int rv = a->partitions > 0 ? admin_ask(cli->client, &m, m.timeout_ms, "create partitions", &response, error) : 0;
+    if (response != NULL) {
+        cli_warn_review(response->review, NULL, 0);
+    }
+    message_free(response);
+    return rv;
+}
+
 static int alter_dry_run(struct cli *cli, const char *name, const struct alter_args *a,
                          const struct cairn_setting *settings, json_t *losses)
 {
     struct cairn_error error;
-    int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->configs.count, a->partitions,
-                                            cli_left_ms(cli), &error);
+    int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->configs.count, 0, cli_left_ms(cli), &error);
 
-    if (rv != 0) {
+    if (rv != 0 || add_partitions(cli, name, a, &error) != 0) {
         return cli_fail(&error);
     }
     config_loss_warn(losses);
@@ -455,8 +472,7 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
         return cli_fail(&error);
     }
     config_loss_warn(losses);
-    if (a->partitions > 0 &&
-        cairn_admin_create_partitions(cli->client, name, a->partitions, cli_left_ms(cli), &error) != 0) {
+    if (add_partitions(cli, name, a, &error) != 0) {
         return cli_fail(&error);
     }
     rv = a->replicas > 0 ? alter_replicas(cli, name, a) : EXIT_OK;

@@ -194,6 +194,19 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
     }
 }
 
+bool topic_config_is_cairns(const char *key)
+{
+    static const char *const prefixes[] = {"backup.", "confluent.",      "deletion.", "managed.",
+                                           "once.",   "retention.hold.", "schedule.", "schema."};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool topic_config_exceeds_batch(const char *key, const char *value)
 {
     return strcmp(key, "max.message.bytes") == 0 && strtoll(value, NULL, 10) > RECORD_BATCH_SIZE_MAX;

@@ -41,6 +41,9 @@ int topic_config_check(uint32_t version, const char *key, const char *value, cha
 int topic_config_check_value(const struct topic_config_key *k, const char *kind, const char *key, const char *value,
                              char *text) MUST_USE;
 
+/* Whether Apache Kafka lacks @key, so that its tools neither list it nor send it back. */
+bool topic_config_is_cairns(const char *key);
+
 /* Whether this is a max.message.bytes above RECORD_BATCH_SIZE_MAX. It is stored and reported, but not reached. */
 bool topic_config_exceeds_batch(const char *key, const char *value);
 uint32_t topic_batch_max_bytes(const struct metadata_topic *t); /* the smaller of these two */

@@ -46,8 +46,9 @@ int service_topic_check_schedule(struct service_topic *t, const struct metadata_
 /* The same for undeleting @deleted as @name. Errors, with t->text: ERR_INVALID_CONFIG. */
 int service_topic_check_schedule_undelete(struct service_topic *t, const struct metadata_topic *deleted,
                                           const char *name) MUST_USE;
-/* Whether @name is that of a schedule topic, or of one's target, that is deleted but restorable. */
-bool service_schedule_awaits_undelete(const struct metadata_fsm *m, const char *name);
+/* Whether @name is that of a deleted but restorable topic that a plain one cannot stand in for: a schedule topic or its
+ * target, a topic with once.by, or one for retries or dead letters. */
+bool service_name_awaits_undelete(const struct metadata_fsm *m, const char *name);
 /* The version for a command whose configs were checked by the proposer, so that every node stores them as they are. 0:
  * some nodes are too old for that. */
 uint32_t service_topic_command_version(const struct service_topic *t);

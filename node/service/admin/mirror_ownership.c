@@ -136,11 +136,9 @@ bool mirror_source_is_cairn(const Cairn__Native__MirrorSpec *spec)
 static bool is_copied(const Cairn__Native__MirrorSpec *spec, const char *key)
 {
     static const char *const never[] = {"remote.", "local.", "leader.replication.", "follower.replication.", NULL};
-    static const char *const not_in_kafka[] = {
-        "backup.", "confluent.", "deletion.protection", "once.", "retention.hold.", "schedule.", "schema.", NULL};
 
     return topic_config_find(key) != NULL && !has_prefix(key, never) && !metadata_mirror_config_is_local(spec, key) &&
-           (mirror_source_is_cairn(spec) || !has_prefix(key, not_in_kafka));
+           (mirror_source_is_cairn(spec) || !topic_config_is_cairns(key));
 }
 
 static bool changes_value(const struct metadata_topic *t, const struct metadata_setting *change)

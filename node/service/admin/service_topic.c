@@ -319,9 +319,10 @@ static void create_known(struct cluster_barrier *barrier, int error)
     if (rv == 0 && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL) {
         rv = mirror_check_new_name(service_metadata(s), t->name, t->automatic, t->text);
     }
-    /* A topic with the default configs would swallow schedules or deliveries. Clients keep asking after this error. */
+    /* A topic with the default configs would swallow schedules or failures, or store repeats. Clients keep asking after
+     * this error. */
     if (rv == 0 && t->automatic && metadata_fsm_topic_named(service_metadata(s), t->name) == NULL &&
-        service_schedule_awaits_undelete(service_metadata(s), t->name)) {
+        service_name_awaits_undelete(service_metadata(s), t->name)) {
         rv = ERR_READ_ONLY;
     }
     if (rv == 0) {

@@ -43,11 +43,12 @@ struct service_topic {
     bool automatic;          /* create: a client has only asked for the topic's metadata */
     bool purge;              /* delete: the topic does not stay restorable */
     bool over_quota_allowed; /* the client does not know ERR_THROTTLED; its door makes it wait afterwards */
+    bool cannot_warn;        /* more partitions: the client's protocol has no warnings */
     uint32_t timeout_ms;     /* of this verb alone; 0: until the context's deadline */
     struct uuid topic_id;    /* delete: used if there is no name. out: the id of the created topic */
     /* out */
     int error;
-    char text[ERRMSG_SIZE];
+    char text[ERRMSG_SIZE]; /* after more partitions, without an error: a warning, or "" */
     void (*done)(struct service_topic *t);
     /* used by the service */
     struct cluster_proposal proposal;

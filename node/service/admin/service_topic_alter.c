@@ -5,6 +5,7 @@
 
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
+#include "node/service/queue/service_queue.h"
 
 /* NULL: the topic does not exist, and @t was answered. */
 static const struct metadata_topic *topic_of(struct service_topic *t)
@@ -27,15 +28,38 @@ static void partitions_created(struct cluster_proposal *proposal, int error, con
 {
     struct service_topic *t = container_of(proposal, struct service_topic, proposal);
     if (error != 0) {
+        t->text[0] = '\0'; /* it may be a warning */
         service_topic_finish(t, error, reply == NULL ? NULL : reply->text);
         return;
     }
     service_topic_await_leaders(t, service_topic_leaders_awaited);
 }
 
-static void create_partitions_known(struct cluster_barrier *barrier, int error)
+/* Most keys get another partition, where their new records do not wait for the older ones. */
+static int check_key_order(struct service_topic *t, const char *group, int64_t unfinished)
 {
-    struct service_topic *t = container_of(barrier, struct service_topic, barrier);
+    char name[ERRMSG_SIZE / 3] = "a share group";
+
+    if (service_may(t->service, t->ctx, ACL_DESCRIBE, ACL_GROUP, group)) {
+        (void)snprintf(name, sizeof name, "share group \"%.50s\"", group);
+    }
+    if (t->cannot_warn && unfinished > 0) {
+        (void)snprintf(t->text, sizeof t->text,
+                       "%s reads this topic in order per key, and new records could overtake its %lld unfinished ones: "
+                       "let it finish them, or use \"cairn topic alter\"",
+                       name, (long long)unfinished);
+        return ERR_REFUSED;
+    }
+    (void)snprintf(t->text, sizeof t->text,
+                   "%s reads this topic in order per key. More partitions move keys, so new records can overtake older "
+                   "ones that are unfinished (now: %lld)",
+                   name, (long long)unfinished);
+    return 0;
+}
+
+static void add_partitions(void *data, int error, const char *ordered_group, int64_t unfinished)
+{
+    struct service_topic *t = data;
     struct service *s = t->service;
     Cairn__Command__MetadataCommand *command = NULL;
     uint64_t now_ms = env_now_ms(s->env);
@@ -58,6 +82,9 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
     if (rv == 0) {
         rv = service_topic_use_quota(t, command->create_partitions->n_partitions);
     }
+    if (rv == 0 && ordered_group != NULL) {
+        rv = check_key_order(t, ordered_group, unfinished);
+    }
     if (rv != 0 || t->validate_only) {
         cairn__command__metadata_command__free_unpacked(command, NULL);
         service_topic_finish(t, rv, NULL);
@@ -67,6 +94,17 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
     t->proposal.timeout_ms = t->deadline_ms > now_ms ? (uint32_t)(t->deadline_ms - now_ms) : 1;
     cluster_propose(service_cluster(s), command, &t->proposal);
     cairn__command__metadata_command__free_unpacked(command, NULL);
+}
+
+static void create_partitions_known(struct cluster_barrier *barrier, int error)
+{
+    struct service_topic *t = container_of(barrier, struct service_topic, barrier);
+
+    if (error != 0) {
+        service_topic_finish(t, error, NULL);
+    } else {
+        service_find_ordered_group(t->service, t->name != NULL ? t->name : "", add_partitions, t);
+    }
 }
 
 void service_create_partitions(struct service *s, const struct service_context *ctx, struct service_topic *t)

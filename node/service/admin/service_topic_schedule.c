@@ -156,7 +156,7 @@ int service_topic_check_schedule_undelete(struct service_topic *t, const struct 
     return 0;
 }
 
-bool service_schedule_awaits_undelete(const struct metadata_fsm *m, const char *name)
+bool service_name_awaits_undelete(const struct metadata_fsm *m, const char *name)
 {
     bool is_kept = false;
     bool is_target = false;
@@ -165,7 +165,8 @@ bool service_schedule_awaits_undelete(const struct metadata_fsm *m, const char *
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         bool has_name = strcmp(t->name, name) == 0;
 
-        if (t->rules.schedule.enabled && has_name) {
+        if (has_name && (t->rules.schedule.enabled || t->rules.once.window_ms != 0 ||
+                         strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") == 0)) {
             return true;
         }
         is_kept |= has_name;

@@ -88,6 +88,11 @@ typedef void (*service_queues_cb)(void *data, int error, Cairn__Native__QueueSta
 void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
                              service_queues_cb done, void *data);
 
+/* Looks for a share group that reads @topic in order per key, and prefers one with unfinished records. @group NULL: there
+ * is none. Errors: ERR_NOMEM, ERR_SHUTDOWN. */
+typedef void (*service_ordered_cb)(void *data, int error, const char *group, int64_t unfinished);
+void service_find_ordered_group(struct service *s, const char *topic, service_ordered_cb done, void *data);
+
 /* QUEUE_RESET, QUEUE_REMOVE or QUEUE_IMPORT in the partitions whose error is 0. The caller has checked the rights, and for
  * the first two that the group has no members. @done gets the first new error. QUEUE_LETTER_STATES only reads. */
 struct queue_place {
