@@ -5,6 +5,7 @@ import {avroBytes, brief} from './record.js'
 import {needs} from './rights.js'
 
 const PREFIX = 'dlq.' // of the topics that have them, unless a group names another
+const DEAD_TOPIC_KEY = /^group\.(.+)\.errors\.deadletterqueue\.topic\.name$/s
 
 const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more, schema: true})
 const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
@@ -37,15 +38,17 @@ const settle = (verb, filter, one) => change({
       confirm: discards && filter.group,
       command: command(action, one ? {group: filter.group, letter: `${one.partition}/${one.offset}`} : filter),
       async run() {
-        let done = 0
+        let done = 0, closed = 0
         for (const {letters: _, ...range} of ranges) {
           for (let from = range; from?.partition === range.partition;) {
-            const {letters, next} = await ask(filter, action, {from})
+            const {letters, next, duplicates} = await ask(filter, action, {from})
             done += letters.length
+            closed += duplicates ?? 0
             from = next
           }
         }
-        return `${discards ? 'Discarded' : 'Redrove'} ${many(done, 'dead letter')}.`
+        return `${discards ? 'Discarded' : 'Redrove'} ${many(done, 'dead letter')}.${
+          closed ? ` Closed ${many(closed, 'more letter')} of the same records without a second delivery.` : ''}`
       },
     }
   },
@@ -85,14 +88,14 @@ function list(filter) {
   if (error) return note(error.message + '.', 'bad')
   const warning = html`${note(undecoded?.count > 0 && `${many(undecoded.count, 'dead letter')} could not be decoded, such as ${undecoded.first}.`)}
     ${note(undecoded?.warning && `Warning: ${undecoded.warning}.`)}<div class="row">${avroBytes(filter, !!undecoded?.warning)}</div>`
-  const cause = filter.key || filter.reason ? 'None matches the filter.' : `Group "${filter.group}" has none from this topic.`
+  const cause = filter.key || filter.reason ? 'None matches the filter.' : `Group "${filter.group}" has none${filter.topic ? ' from this topic' : ''}.`
   if (!found?.length) return state.loading ? bones : html`${warning}${empty('No dead letters', cause)}`
   return html`${warning}<div class="row apart"><p><b>${many(found.length, 'dead letter')}</b>, oldest first.${next && ' More may follow.'}</p>
     ${next && button('Next', () => state.ask(next))}${button('Redrive all…', needs('read', 'group', filter.group, () => settle('Redrive', filter)), 'sp go')}
     ${button('Discard all…', needs('read', 'group', filter.group, () => settle('Discard', filter)))}</div>${table('Dead letters', [
       column(`Last failure, ${zone}`, 'mono', 'last_failure_ms', time),
-      ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(filter.topic)}?partition=${l.original_partition}&from_offset=${
-        l.original_offset}&oldest_first=true">${l.original_partition}/${l.original_offset}</a>`],
+      ['Original', 'mono', l => html`<a href="#/topics/${encodeURIComponent(l.original_topic)}?partition=${l.original_partition}&from_offset=${
+        l.original_offset}&oldest_first=true">${!filter.topic && l.original_topic + '/'}${l.original_partition}/${l.original_offset}</a>`],
       column('Attempts', 'n', 'attempts', count),
       ['Reason', '', l => textOf(l, 'reason'), 'reason'],
       ['Key', 'mono key', l => brief(l, 'key')],
@@ -101,12 +104,19 @@ function list(filter) {
     ], found)}`
 }
 
+// The group that a topic of failures, retries or dead letters belongs to. A group may also name a topic for its letters.
+function ownersOf(name, configs, owning) {
+  const naming = configs.map(c => c.value === name && DEAD_TOPIC_KEY.exec(c.name)?.[1]).filter(Boolean)
+  return [...new Set([...naming, ...owning.filter(g => [PREFIX + g, g + '.retry', g + '.failed'].includes(name))])]
+}
+
 export function deadLetters({id, name, q}) {
   const owners = use(`activity/topics?contains=${PREFIX}&limit=200`), readers = use(`activity/groups?reads=${id}&limit=200`)
   const reading = readers.data?.groups.map(g => g.name) ?? []
   const owning = owners.data?.topics.filter(t => t.name.startsWith(PREFIX)).map(t => t.name.slice(PREFIX.length)) ?? []
-  const groups = [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
-  const filter = {group: q.group ?? groups[0], topic: name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
+  const own = ownersOf(name, use('configs').data ?? [], name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : owning)
+  const groups = own.length ? own : [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
+  const filter = {group: q.group ?? groups[0], topic: own.length ? undefined : name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
   return html`<form data-submit="${on(go)}"><div class="fields">
     ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
     <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups with dead letters:</span>${
