@@ -199,6 +199,10 @@ struct forget {
     uint64_t seen;          /* the state that was already dealt with; 0: look again */
     uint64_t names_end;     /* name_history_index() at the last look */
     struct list operations; /* struct forget_op under way */
+    struct coordinator_kept_topic *kept; /* the retry topics, as of @kept_revision of the metadata */
+    uint32_t n_kept;
+    uint32_t kept_crc;
+    uint64_t kept_revision;
 };
 
 void forget_init(struct control *c);

@@ -4,15 +4,18 @@
  *
  * From time to time it also tells coordinators the names of existing topics, so that they can expire the offsets of
  * topics that no member of a group subscribes to. And it tells those whose partition of __consumer_offsets is read
- * which topics have lost or got names. */
+ * which topics have lost or got names, and all of them the retry topics, in which offsets do not expire. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/control/control_internal.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/shard/coordinator/coordinator_replica.h"
+#include "proto/base/crc32c.h"
 
 #define NAME_CHANGES_MAX 1000 /* in one command */
 
@@ -35,6 +38,7 @@ static void end_op(struct forget_op *op)
     free(op->topics.topics);
     free(op->topics.living);
     free(op->topics.changes);
+    free(op->topics.kept.topics);
     free(op);
 }
 
@@ -125,10 +129,70 @@ static void named(struct shard_op *shard_op)
     shards_submit(c->shards, op->topics.group, &op->topics.op);
 }
 
-/* A number that changes when a topic is deleted or undeleted, or the coordinators on this node change. Never 0. */
+/* Returns how many groups have retries and a GROUP.retry. @out, unless it is NULL, has room for them. */
+static uint32_t list_retry_topics(const struct metadata_fsm *m, struct coordinator_kept_topic *out, uint32_t *crc)
+{
+    uint32_t n = 0;
+
+    cluster_config_for_each (setting, m) {
+        char group[CLUSTER_CONFIG_KEY_SIZE];
+        bool is_on = strcmp(setting->value, "true") == 0 &&
+                     cluster_config_find(setting->key, group) == CLUSTER_CONFIG_QUEUE_RETRIES;
+        const struct metadata_topic *t = is_on ? queue_retry_topic(m, group) : NULL;
+        if (t == NULL) {
+            continue;
+        }
+        if (out != NULL) {
+            out[n].id = t->id;
+            memcpy(out[n].group, group, strlen(group) + 1); /* it is shorter than the topic's name */
+        }
+        *crc = crc32c(*crc, &t->id, sizeof t->id);
+        n++;
+    }
+    return n;
+}
+
+/* False: out of memory. */
+static bool update_kept(struct control *c)
+{
+    struct forget *f = &c->forget;
+
+    if (f->kept != NULL && f->kept_revision == metadata_fsm_revision(c->metadata)) {
+        return true;
+    }
+    free(f->kept);
+    f->kept_crc = metadata_fsm_version(c->metadata);
+    f->n_kept = list_retry_topics(c->metadata, NULL, &f->kept_crc);
+    f->kept = calloc((size_t)f->n_kept + 1, sizeof *f->kept);
+    if (f->kept == NULL) {
+        return false;
+    }
+    (void)list_retry_topics(c->metadata, f->kept, &f->kept_crc);
+    f->kept_revision = metadata_fsm_revision(c->metadata);
+    return true;
+}
+
+/* Without memory it is not known, and a later tick tries again. */
+static struct coordinator_kept copy_kept(struct control *c)
+{
+    struct coordinator_kept kept = {.by_topic = metadata_fsm_version(c->metadata) >= RETRY_OFFSETS_VERSION,
+                                    .n = c->forget.n_kept,
+                                    .topics = calloc((size_t)c->forget.n_kept + 1, sizeof *kept.topics)};
+
+    kept.known = kept.topics != NULL;
+    if (kept.known) {
+        memcpy(kept.topics, c->forget.kept, kept.n * sizeof *kept.topics);
+    } else {
+        c->forget.seen = 0;
+    }
+    return kept;
+}
+
+/* A number that changes when a topic is deleted or undeleted, or the retry topics or the coordinators on this node
+ * change. Never 0. */
 static uint64_t present(const struct control *c, const struct metadata_topic *t)
 {
-    uint64_t sum = 2 * (metadata_fsm_deleted_topics(c->metadata) + name_history_index(c->metadata));
+    uint64_t sum = 2 * (metadata_fsm_deleted_topics(c->metadata) + name_history_index(c->metadata) + c->forget.kept_crc);
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         uint64_t term = 0;
         if (cluster_leader_of(c->cluster, t->partitions[i].group, &term) == c->node) {
@@ -144,11 +208,10 @@ void forget_tick(struct control *c, uint64_t now_ms)
     bool unread = now_ms >= c->forget.unread_ms;
     uint64_t names_end = name_history_index(c->metadata);
     bool due = now_ms >= c->forget.next_ms || names_end != c->forget.names_end;
-    bool any_deleted = metadata_fsm_deleted_topics(c->metadata) > 0 || names_end > 0;
     uint64_t now;
 
-    if (!due || t == NULL || !cluster_metadata_confirmed(c->cluster) || (!unread && !any_deleted) ||
-        !list_empty(&c->forget.operations)) {
+    if (!due || t == NULL || !cluster_metadata_confirmed(c->cluster) || !list_empty(&c->forget.operations) ||
+        !update_kept(c)) {
         return;
     }
     c->forget.names_end = names_end;
@@ -173,6 +236,7 @@ void forget_tick(struct control *c, uint64_t now_ms)
         op->unread = unread;
         op->names_end = names_end;
         op->topics.group = t->partitions[i].group;
+        op->topics.kept = copy_kept(c);
         op->topics.op.run = coordinator_topics_run;
         op->topics.op.done = named;
         list_push_back(&c->forget.operations, &op->link);
@@ -185,4 +249,5 @@ void forget_free(struct control *c)
     while (!list_empty(&c->forget.operations)) {
         end_op(list_entry(c->forget.operations.next, struct forget_op, link));
     }
+    free(c->forget.kept);
 }

@@ -171,6 +171,31 @@ void api_ask_group(struct api_call *c)
     api_ask(c, &queues);
 }
 
+static void put_deletion_first(struct api_call *c)
+{
+    if (c->n_parts == 2) {
+        struct service_pass preview = c->parts[0];
+        c->parts[0] = c->parts[1];
+        c->parts[1] = preview;
+    }
+}
+
+static void delete_group(struct api_call *c)
+{
+    c->then = put_deletion_first;
+    api_ask(c, c->request);
+}
+
+void api_ask_delete_group(struct api_call *c)
+{
+    Cairn__Native__PreviewResetRequest preview = CAIRN__NATIVE__PREVIEW_RESET_REQUEST__INIT;
+
+    preview.group = ((Cairn__Native__DeleteGroupsRequest *)c->request)->groups[0];
+    preview.delete_group = true;
+    c->then = delete_group;
+    api_ask(c, &preview);
+}
+
 const struct metadata_topic *api_find_topic(struct api_call *c, const char *name)
 {
     const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(c->service), name);

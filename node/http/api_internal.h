@@ -76,6 +76,7 @@ bool api_add_partitions(struct api_call *c, ProtobufCMessage *request, size_t n)
 /* NULL: it does not exist or the client may not describe it, and the request has failed. */
 const struct metadata_topic *api_find_topic(struct api_call *c, const char *name);
 void api_ask_group(struct api_call *c);
+void api_ask_delete_group(struct api_call *c); /* the second part is its preview, which may have failed */
 void api_ask_history(struct api_call *c);
 void api_ask_offsets(struct api_call *c);
 void api_ask_status(struct api_call *c);
@@ -90,6 +91,7 @@ json_t *api_check(struct api_call *c);
 json_t *api_done(struct api_call *c); /* {} */
 json_t *api_review(struct api_call *c); /* the review of a trial of cluster configs, or else {} */
 json_t *api_group(struct api_call *c);
+json_t *api_group_deleted(struct api_call *c);
 json_t *api_groups(struct api_call *c);
 json_t *api_history(struct api_call *c);
 json_t *api_lag(struct api_call *c);
@@ -100,7 +102,6 @@ json_t *api_schedule(struct api_call *c);
 json_t *api_survey(struct api_call *c);
 json_t *api_topic(struct api_call *c);
 json_t *api_topics(struct api_call *c);
-json_t *api_whole(struct api_call *c); /* the error of any item is that of the request */
 
 /* api_mirrors.c */
 json_t *api_mirrors(struct api_call *c);

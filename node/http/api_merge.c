@@ -27,9 +27,19 @@ static bool is_whole(struct api_call *c, uint32_t n)
     return c->error == 0;
 }
 
-json_t *api_whole(struct api_call *c)
+json_t *api_group_deleted(struct api_call *c)
 {
-    return is_whole(c, c->n_parts) ? message_json(c->parts[0].answer) : NULL;
+    const Cairn__Native__PreviewResetResponse *preview = c->parts[1].error == 0 ? c->parts[1].answer : NULL;
+
+    if (!is_whole(c, 1)) {
+        return NULL;
+    }
+    Cairn__Native__DeleteGroupsResponse response = *(Cairn__Native__DeleteGroupsResponse *)c->parts[0].answer;
+    if (preview != NULL) {
+        response.warnings = preview->warnings;
+        response.n_warnings = preview->n_warnings;
+    }
+    return message_json(&response);
 }
 
 json_t *api_done(struct api_call *c)

@@ -1,4 +1,5 @@
 /* OffsetCommit. */
+#include "node/fsm/queue/queue.h"
 #include "node/kafka/kafka_group.h"
 #include "node/service/service_audit.h"
 #include "proto/base/crc32c.h"
@@ -10,6 +11,7 @@
 struct commit_state {
     struct service_groups *calls;
     struct kafka_offset_commit_request message;
+    bool *refused; /* for each topic: it is a GROUP.retry that must not be rewound, and has no parts in the call */
 };
 
 static void free_state(struct kafka_request *r)
@@ -30,6 +32,31 @@ static void extend_series(struct kafka_request *r, struct kafka_string group)
 {
     r->session->series.group_crc = crc32c(0, group.data, (size_t)group.length);
     r->session->series.until_ms = service_deadline_ms(r->service, 0) + SERVICE_AUDIT_WINDOW_MS;
+}
+
+static const char *name_of(struct kafka_request *r, const struct kafka_offset_commit_request_topic *topic)
+{
+    const struct metadata_topic *t = r->version >= TOPIC_ID_VERSION_MIN
+                                         ? metadata_fsm_topic(service_metadata(r->service), &topic->topic_id)
+                                         : kafka_find_topic(r, topic->name);
+
+    return t != NULL ? t->name : "";
+}
+
+static bool rewinds_all_topics(struct kafka_request *r, const struct kafka_offset_commit_request *m, const char *group)
+{
+    struct kafka_offset_summary set = {0};
+
+    if (m->generation_id_or_member_epoch >= 0 || r->session->listed.n_retry == 0) {
+        return false;
+    }
+    for (int32_t i = 0; i < m->topics_count; i++) {
+        const char *name = name_of(r, &m->topics[i]);
+        for (int32_t k = 0; k < m->topics[i].partitions_count; k++) {
+            kafka_summarize_offset(&set, group, name, m->topics[i].partitions[k].committed_offset);
+        }
+    }
+    return kafka_rewinds_all_topics(r->service, group, &r->session->listed, &set);
 }
 
 /* The offset of a topic that was deleted is dropped, as if it had been committed just before the deletion. After an
@@ -68,9 +95,13 @@ static void committed(struct service_groups *g)
             response.topics = NULL;
             break;
         }
-        for (int32_t k = 0; k < in->partitions_count; k++, next++) {
+        for (int32_t k = 0; k < in->partitions_count; k++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
-            out->partitions[k].error_code = code_of(r, &commit->parts[next], whole);
+            if (!state->refused[i]) {
+                out->partitions[k].error_code = code_of(r, &commit->parts[next++], whole);
+            } else {
+                out->partitions[k].error_code = whole != 0 ? whole : (int16_t)KAFKA_ERROR_POLICY_VIOLATION;
+            }
         }
     }
     if (response.topics == NULL) {
@@ -116,8 +147,9 @@ int kafka_offset_commit(struct kafka_request *r)
         n += (size_t)m->topics[i].partitions_count;
     }
     parts = kafka_alloc(r, n, sizeof *parts);
-    state->calls = kafka_group_calls(r, 1, COORDINATOR_COMMIT);
-    if (parts == NULL || state->calls == NULL) {
+    state->refused = kafka_alloc(r, (size_t)m->topics_count, sizeof *state->refused);
+    state->calls = parts != NULL && state->refused != NULL ? kafka_group_calls(r, 1, COORDINATOR_COMMIT) : NULL;
+    if (state->calls == NULL) {
         return ERR_NOMEM;
     }
     r->state = state;
@@ -130,11 +162,14 @@ int kafka_offset_commit(struct kafka_request *r)
     commit->classic_only = r->version < NEW_GROUPS_VERSION_MIN;
     commit->retention_ms = m->retention_time_ms;
     commit->parts = parts;
-    commit->n_parts = (uint32_t)n;
+    bool keeps_retry_topic = ok && rewinds_all_topics(r, m, commit->group);
     for (int32_t i = 0; i < m->topics_count; i++) {
         const char *name = r->version >= TOPIC_ID_VERSION_MIN ? NULL : kafka_group_text(r, m->topics[i].name, &ok);
-        fill_parts(parts, &m->topics[i], name);
-        parts += m->topics[i].partitions_count;
+        state->refused[i] = keeps_retry_topic && queue_is_retry_topic(commit->group, name_of(r, &m->topics[i]));
+        if (!state->refused[i]) {
+            fill_parts(parts + commit->n_parts, &m->topics[i], name);
+            commit->n_parts += (uint32_t)m->topics[i].partitions_count;
+        }
     }
     if (!ok) {
         return ERR_NOMEM;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
+#include "node/service/consumer/reset_preview.h"
 #include "node/service/queue/letters_decode.h"
 #include "node/service/queue/service_queue.h"
 
@@ -145,6 +146,28 @@ int native_describe_queues(struct native_session *session, struct native_call *c
     }
     native_request_keep(request, call);
     service_describe_queues(session->service, &request->ctx, m->group, described, request);
+    return 0;
+}
+
+static void previewed(void *request, int error, const Cairn__Native__PreviewResetResponse *response)
+{
+    if (error != 0) {
+        native_fail(request, error, error == ERR_INVALID ? "give either offsets or delete_group" : NULL);
+    } else {
+        native_answer(request, 0, &response->base, NULL);
+    }
+}
+
+int native_preview_reset(struct native_session *session, struct native_call *call)
+{
+    const Cairn__Native__PreviewResetRequest *m = native_message(call);
+    struct native_request *request = native_request_new(session, call, sizeof *request);
+
+    if (request == NULL) {
+        return ERR_NOMEM;
+    }
+    native_request_keep(request, call);
+    service_preview_reset(session->service, &request->ctx, m, previewed, request);
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include "node/cluster/condition.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
 #include "raft/transport/quality.h"
@@ -266,4 +267,11 @@ uint32_t service_partitions_without_leader(const struct service *s)
         }
     }
     return n;
+}
+
+/* Never change the hash or the count: every group would be lost. */
+uint64_t service_internal_group(const struct service *s, const char *group)
+{
+    const struct metadata_topic *t = metadata_fsm_coordinators(service_metadata(s));
+    return t == NULL ? 0 : t->partitions[crc32c(0, group, strlen(group)) % t->n_partitions].group;
 }

@@ -57,6 +57,8 @@ bool service_node_listed(const struct service *s, uint32_t node);
 const char *service_address(const struct service *s, const struct service_context *ctx, uint32_t node);
 /* The node that leads @group, as far as this node has heard recently. 0: none. @term may be NULL. */
 uint32_t service_leader_of(const struct service *s, uint64_t group, uint64_t *term);
+/* The internal group that the consumer group or transactional id @group belongs to. 0: those do not exist yet. */
+uint64_t service_internal_group(const struct service *s, const char *group);
 /* cluster_confirm_presence() for the node that service_leader_of() names. True if it names none. */
 bool service_confirm_leader(struct service *s, uint64_t group, uint64_t since_ns);
 /* Whether partitions from *@next on have a leader. If not, *@next is the first one without, where the next call

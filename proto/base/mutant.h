@@ -201,6 +201,10 @@
     X(ATTEMPTS_FORGOTTEN, "a new leader forgets how often records have failed")                                        \
     X(SNAPSHOT_WITHOUT_WAITING, "a snapshot lacks the records that wait for their next attempt")                       \
     X(FAILURE_RETRIED_TWICE, "a failure that is reported twice is retried twice")                                      \
+    X(REPLAY_TAKEN_FOR_REPEAT, "a failure after a rewind is dropped as a repeated report")                             \
+    X(REPLAY_REDRIVEN_TWICE, "a redrive delivers both dead letters of a replayed record")                              \
+    X(REPLAY_INHERITS_ATTEMPTS, "a record gets the attempts and the origin of the headers that it was given")          \
+    X(REPLAY_RETRIES_EXPIRE, "the offsets in GROUP.retry expire while retries are on")                                 \
     X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     X(FLUSH_HIDES_FAILED_ACK, "libcairn's queue reports a flush as durable although an acknowledgement failed")        \
     X(NEW_PARTITION_SKIPPED, "a share group begins at the end of a partition that was added to its topic")             \

@@ -690,6 +690,8 @@ class Tour:
 
     def dead_letters(self):
         b = self.b
+        b.visit("topics/dlq.billing/dead")
+        b.shows("4 dead letters", "payments/0/3")
         b.visit("topics/orders/dead?reason=timeout")
         b.shows("2 dead letters")
         b.press("Redrive all")
@@ -702,6 +704,16 @@ class Tour:
         b.shows("Discarded 1 record")
         self.confirm("billing", "Discarded 1 dead letter")
         same("the letters of another topic", "payments" in self.s.run("dead list billing"), True)
+        self.s.run("group reset-offsets billing --topic billing.retry --topic orders --to-latest --no-dry-run")
+        b.visit("groups/billing")
+        b.press("Reset offsets")
+        b.shows("Waiting retries 0", "Not reset billing.retry")
+        b.fill("Topic", "billing.retry")
+        b.shows("2 processed retries in billing.retry will be delivered again.")
+        b.keys(Keys.ESCAPE)
+        b.press("Delete")
+        b.shows("will be delivered again if the group comes back.")
+        b.keys(Keys.ESCAPE)
 
     def login(self):
         self.s.cairn("user create root --admin")

@@ -348,6 +348,97 @@ def repeated_reports(s):
     equal([(r["value"], r["attempts"]) for r in s.read("dlq.@", 4)], [("v", "1"), ("w", "1"), ("v", "2"), ("v", "3")])
 
 
+def forwarded_headers(s):
+    """They count only for a record that has come through GROUP.retry, or is the original that they name."""
+    s.cairn("group retries @ on")
+    earlier = {"group": s.name, "original_topic": "t", "original_offset": "7", "attempts": "2"}
+    for place in "t/0/7", s.name + ".retry/0/3", "t/0/8", "next/0/7":
+        s.write("k", "@.failed", failed_at=place, failure_final="1", **earlier)
+    s.write("k", **earlier)
+    s.read("dlq.@", 4)
+    m = Member(s)
+    m.gets({0: 1})
+    m.says(0, REJECT)
+    equal([(r["original_topic"], r["original_offset"], r["attempts"]) for r in s.read("dlq.@", 5)],
+          [("t", "7", "3"), ("t", "7", "3"), ("t", "8", "1"), ("next", "7", "1"), (s.name, "0", "1")])
+
+
+def redrive_each_origin_once(s):
+    """Also across pages, and if only one of a record's letters is named."""
+    s.cairn("group retries @ on")
+    for attempts in "12":
+        s.write(map(str, range(1500)), "@.failed", failed_at="t/0/0", failure_final="1", group=s.name, original_topic="t",
+                attempts=attempts)
+    s.await_count("dead", 3000)
+    for options, counts in ("--dry-run", [1500, 1500]), ("--letter 0/1507", [1, 1]), ("--key 8 --schema", [1, 1]), ("", [1498, 1498]):
+        done = json.loads(s.cairn("dead redrive @ --json " + options))
+        equal([len(done["letters"]), done["duplicates"]], counts)
+    equal(sorted(int(r["key"]) for r in s.read("@.retry", 1500)), list(range(1500)))
+    s.cairn("dead list @", says="0 dead")
+
+
+def reset_preview(s):
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    s.write("abcd")
+    s.write("x", "@.retry")
+    s.cairn("group reset-offsets @ -t @ -t @.retry --to-latest --no-dry-run", says="1 record that waits for a retry will be skipped")
+    for offset in range(4):
+        s.write("k", "@.failed", failed_at=f"{s.name}/0/{offset}", **{"failure_final": "1"} if offset == 3 else {})
+    s.await_count("dead", 1)
+    for offset, counts in (0, [3, 1]), (2, [1, 1]), (4, [0, 0]):
+        plan = json.loads(s.cairn(f"group reset-offsets @ --all-topics --to-offset {offset} --json"))
+        equal([row["topic"] for row in plan["offsets"]], [s.name])
+        equal([plan["retries"][key] for key in ("waiting_retries", "dead_letters", "complete")], [*counts, True])
+    s.cairn("group delete-offsets @ --all-topics", says="3 retries are waiting")
+    answer = repr(Http(s.node).ask("", method="DELETE", target="/api/v1/groups/" + s.name))
+    check("1 processed retry in reset_preview.retry will be delivered again" in answer, answer)
+
+
+def share_reset_preview(s):
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    s.write("abc")
+    equal(s.ask("alter_share_group_offsets", start_offset=0).errors(), [])
+    m = Member(s)
+    m.gets({0: 1, 1: 1, 2: 1})
+    m.says(0, RELEASE, RELEASE, RELEASE)
+    counts = json.loads(s.cairn("group reset-offsets @ --topic @ --to-offset 1 --json"))["retries"]
+    equal([counts["skipped_retries"], counts["restarted_retries"]], [1, 2])
+    s.cairn("group delete @", says="3 records that wait for a retry will be delivered as new")
+
+
+def guarantees_stay(s):
+    def alter_configs(kind, name, key, value):
+        equal(s.ask("alter_configs", resource_type=kind, resource_name=name, name=key, value=value).errors(), [])
+
+    s.cairn("group retries @ on --order key --first-delay 7s")
+    s.cairn("topic create @.once --partitions 1 --once-by header:id --window 1d -c backup.enable=false -c segment.ms=999999")
+    for topic in s.name + ".once", s.name + ".retry":
+        before = s.cairn("topic describe " + topic)
+        alter_configs(2, topic, "retention.ms", "5184000000")
+        after = s.cairn("topic describe " + topic)
+        keys = "once.by", "once.window.ms", "backup.enable", "errors.deadletterqueue.group.enable"
+        equal([key in after for key in keys] + ["segment.ms" in after], [key in before for key in keys] + [False])
+    before = s.cairn("config get group.@.")
+    s.set("share.renew.acknowledge.enable=false")
+    s.ask("alter_configs", resource_type=32, resource_name=s.name, configs=[
+        {"name": "share.auto.offset.reset", "value": "earliest"}, {"name": "share.record.lock.duration.ms", "value": "3600000"}])
+    equal(s.cairn("config get group.@."), before)
+    for topic in s.name + ".once", s.name + ".failed":
+        s.cairn("topic delete " + topic)
+        s.kafka.ask("metadata", 9, name=topic, allow_auto_topic_creation=1)
+        s.cairn("topic undelete " + topic)  # it fails if the name is taken
+
+    s.write("a")
+    m = Member(s)
+    m.gets({0: 1})
+    more = {"name": s.name, "count": 2, "assignments": None, "timeout_ms": 60000}
+    equal(s.ask("create_partitions", **more).errors(), [44])
+    s.cairn("topic alter @ --partitions 2 --dry-run", says='warning: share group "guarantees_stay" reads this topic in order')
+    m.says(0, ACCEPT)
+    equal(s.ask("create_partitions", **more).errors(), [])
+    s.cairn("topic alter @ --partitions 3", says="new records can overtake")
+
+
 def harmful_configs(s):
     s.cairn("topic create @.retry --partitions 1 -c cleanup.policy=compact")
     s.cairn("group retries @ on", 1, "needs cleanup.policy=delete")
@@ -376,6 +467,7 @@ def queues(env):
         cluster.begin()
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
                      redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
+                     forwarded_headers, redrive_each_origin_once, reset_preview, share_reset_preview, guarantees_stay,
                      group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)

@@ -132,6 +132,7 @@ NATIVE = [
     Case("consumer_heartbeat", "read group, describe topic", epoch=5, topics=TOPIC),
     Case("queue_fetch", "read group, read topic", max_records=1, max_wait_ms=1, acks=[]),
     Case("describe_queues", "describe group"),
+    Case("preview_reset", "describe group", offsets=[]),
     Case("describe_schedules", "describe topic", key=None, page=None),
     Case("describe_schedules:find_scheduled_record", "read topic", key=b"k", page=None),
     Case("describe_schedules:find_scheduled_record", "read topic", key=None, limit=1),

@@ -1,6 +1,6 @@
 """Cases of kafka_tools.py: the tools for records, groups and transactions."""
 
-from cairntest import wait_until
+from cairntest import check, wait_until
 
 TEN = "".join(f"r{i}\n" for i in range(10))
 LIMIT = "--timeout-ms 120000"
@@ -112,6 +112,20 @@ def consumer_groups(t):
     groups("--list", lacks="classic", wait=True)
 
 
+def retry_topics(t):
+    """--all-topics rewinds everything except GROUP.retry, and says so."""
+    fill(t, "paid")
+    for group, tool in ("payers", "consumer-groups"), ("sharers", "share-groups"):
+        reset = f"{tool} @ {SLOW} --reset-offsets --group {group} --execute"
+        t.cairn.run(f"group retries {group} on")
+        t.cairn.run(f"produce --topic {group}.retry", stdin="retried\n")
+        t.run(f"{reset} --topic paid --topic {group}.retry --to-latest", f"{group}.retry 0 1")
+        t.attempt(f"{reset} --all-topics --to-earliest", "")
+        plan = t.cairn.json(f"group reset-offsets {group} --topic paid:0 --topic {group}.retry --to-latest")
+        check([row["committed"] for row in plan["offsets"]] == [0, 1], f"{tool} has left {plan}")
+        t.run(f"{reset} --topic paid --topic {group}.retry --to-earliest", f"{group}.retry 0 0")
+
+
 def share_groups(t):
     def groups(options, *says, **checks):
         return t.run(f"share-groups @ {SLOW} {options}", *says, **checks)
@@ -209,4 +223,4 @@ def transactions(t):
     t.run("transactions @ describe-producers --topic forced --partition 0", "None", wait=True)
 
 
-SCENARIOS = [records, load, consumer_groups, share_groups, streams, transactions]
+SCENARIOS = [records, load, consumer_groups, share_groups, retry_topics, streams, transactions]

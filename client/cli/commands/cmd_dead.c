@@ -50,6 +50,7 @@ struct search {
     struct table *table; /* one of these two, or neither */
     json_t *json;
     uint64_t count;
+    uint64_t duplicates;
     uint64_t undecoded;
     char first_undecoded[ERRMSG_SIZE];
     char warning[ERRMSG_SIZE];
@@ -177,6 +178,7 @@ static int go_through(struct cli *cli, struct search *s)
             snprintf(s->first_undecoded, sizeof s->first_undecoded, "%s", m->first_undecoded);
         }
         s->undecoded += m->undecoded;
+        s->duplicates += m->duplicates;
         if (m->warning[0] != '\0') {
             snprintf(s->warning, sizeof s->warning, "%s", m->warning);
         }
@@ -286,10 +288,15 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
     if (rv != EXIT_OK && s->count == 0) {
         json_decref(s->json);
     } else if (cli->json) {
-        json_print(json_pack("{so sb}", "letters", s->json, "changed", action != LIST && !s->args.dry_run));
+        json_print(json_pack("{so sb sI}", "letters", s->json, "changed", action != LIST && !s->args.dry_run,
+                             "duplicates", (json_int_t)s->duplicates));
     } else {
         printf("%" PRIu64 " dead letter%s %s%s.\n", s->count, s->count == 1 ? "" : "s",
                s->args.dry_run ? "would be " : "", results[action]);
+        if (s->duplicates > 0) {
+            printf("%" PRIu64 " more letter%s of the same records %sclosed without a second delivery.\n", s->duplicates,
+                   s->duplicates == 1 ? "" : "s", s->args.dry_run ? "would be " : "");
+        }
     }
     tell_schemas(s);
     return rv;
@@ -344,7 +351,8 @@ const struct command command_dead_redrive = {
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
     .notes = "The cluster writes them to GROUP.retry, oldest first, and their attempt count is reset. Each letter is "
-             "redriven once, so it is safe to repeat the command. It returns when all are written. Dead letters "
+             "redriven once, so it is safe to repeat the command. A record that has several letters after a "
+             "replay is delivered once, and its other letters are closed. It returns when all are written. Dead letters "
              "without a copy of their record are skipped.",
     .args = args + 1,
     .run = run,

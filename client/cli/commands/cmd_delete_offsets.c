@@ -6,6 +6,7 @@
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/partition_map.h"
+#include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/json.h"
 
 struct offsets_args {
@@ -17,8 +18,8 @@ struct offsets_args {
 static const struct arg offsets_table[] = {
     {"topic", 't', ARG_LIST, offsetof(struct offsets_args, topics), "NAME[:N,N..]",
      "the topic, or only these of its partitions; can be given more than once"},
-    {"all-topics", 0, ARG_FLAG, offsetof(struct offsets_args, all_topics), NULL, "all offsets of the group",
-     ARG_DANGEROUS},
+    {"all-topics", 0, ARG_FLAG, offsetof(struct offsets_args, all_topics), NULL,
+     "all offsets of the group, except those of GROUP.retry", ARG_DANGEROUS},
     {"dry-run", 0, ARG_FLAG, offsetof(struct offsets_args, dry_run), NULL, "only check which could be deleted"},
     {0},
 };
@@ -34,7 +35,7 @@ struct deletion {
     size_t count;
 };
 
-/* @topic NULL and @partition -1 stand for all. Returns how many committed offsets match. */
+/* @partition -1 stands for all. Returns how many committed offsets match. */
 static size_t choose(struct deletion *d, const char *topic, int64_t partition)
 {
     size_t matches = 0;
@@ -42,7 +43,7 @@ static size_t choose(struct deletion *d, const char *topic, int64_t partition)
     for (size_t i = 0; i < d->committed->count; i++) {
         const struct cairn_topic_partition *p = &d->committed->partitions[i];
 
-        if ((topic != NULL && strcmp(p->topic, topic) != 0) || (partition >= 0 && p->partition != partition)) {
+        if (strcmp(p->topic, topic) != 0 || (partition >= 0 && p->partition != partition)) {
             continue;
         }
         matches++;
@@ -98,6 +99,41 @@ static int choose_topic(struct deletion *d, const char *given)
     return rv;
 }
 
+/* Without its offsets there, the group would get all old retries again. */
+static void choose_all_but_retry_topic(struct deletion *d)
+{
+    json_t *seen = json_object();
+
+    for (size_t i = 0; i < d->committed->count; i++) {
+        const char *topic = d->committed->partitions[i].topic;
+
+        if (json_object_get(seen, topic) != NULL) {
+            continue;
+        }
+        json_object_set_new(seen, topic, json_true());
+        if (group_is_retry_topic(d->cli, d->group, topic)) {
+            group_tell_retry_topic_kept(d->group);
+        } else {
+            (void)choose(d, topic, -1);
+        }
+    }
+    json_decref(seen);
+}
+
+static void warn_of_retries(const struct deletion *d)
+{
+    struct cairn_topic_partition *deleted = calloc(d->count, sizeof *deleted);
+
+    for (size_t i = 0; deleted != NULL && i < d->count; i++) {
+        deleted[i] = d->chosen[i];
+        deleted[i].offset = -1;
+    }
+    if (deleted != NULL) {
+        json_decref(group_preview_reset(d->cli, d->group, deleted, d->count));
+    }
+    free(deleted);
+}
+
 static int choose_all(struct deletion *d)
 {
     struct cairn_error error;
@@ -113,8 +149,9 @@ static int choose_all(struct deletion *d)
         (void)fprintf(stderr, "cairn: out of memory\n");
         return EXIT_FAILED;
     }
-    if (d->args.all_topics && choose(d, NULL, -1) == 0) {
-        return refuse_missing(d, "any topic");
+    if (d->args.all_topics) {
+        choose_all_but_retry_topic(d);
+        return d->count > 0 ? EXIT_OK : refuse_missing(d, d->committed->count > 0 ? "any other topic" : "any topic");
     }
     for (size_t i = 0; i < d->args.topics.count && rv == EXIT_OK; i++) {
         rv = choose_topic(d, d->args.topics.items[i]);
@@ -252,6 +289,7 @@ static int run_delete_offsets(struct cli *cli, const struct command *command, in
         rv = choose_all(&d);
     }
     if (rv == EXIT_OK) {
+        warn_of_retries(&d);
         rv = d.args.dry_run ? predict(&d) : delete_chosen(&d);
     }
     if (rv == EXIT_OK) {

@@ -8,6 +8,7 @@
 #include "client/cli/groups/group_print.h"
 #include "client/cli/groups/partition_map.h"
 #include "client/cli/groups/queue_print.h"
+#include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/json.h"
 
 /* As the option group.protocol of clients calls it. */
@@ -285,11 +286,22 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
 
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
+    struct command unconfirmed = *command; /* the question comes after the warnings */
     struct cairn_error error;
     const char *name = NULL;
-    int rv = cli_begin(cli, command, argc, argv, NULL, "group", &name);
+    int first;
+    int rv = cli_parse(cli, command, argc, argv, NULL, &first);
 
+    unconfirmed.confirm = NULL;
+    if (rv < 0) {
+        rv = cli_begin_parsed(cli, &unconfirmed, argc - first, (const char *const *)argv + first, "group", &name);
+    }
     if (rv >= 0) {
+        return rv;
+    }
+    json_decref(group_preview_reset(cli, name, NULL, 0));
+    rv = cli_confirm_if_wanted(cli, cli->yes, command->confirm, name);
+    if (rv != EXIT_OK) {
         return rv;
     }
     if (cairn_admin_delete_group(cli->client, name, cli_left_ms(cli), &error) != 0) {
@@ -327,6 +339,8 @@ const struct command command_group_delete = {
     .summary = "Delete a group that has no members, with its offsets",
     .operands = "NAME",
     .examples = "  cairn group delete billing\n",
+    .notes = "If a group with retries comes back, it gets all records in GROUP.retry again. The command warns of those, "
+             "and of the group's waiting retries and open dead letters.",
     .confirm = "Delete group",
     .run = run_delete,
 };

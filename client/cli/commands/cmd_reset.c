@@ -5,6 +5,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/partition_map.h"
+#include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
 #include "client/src/admin/admin_answer.h"
@@ -33,7 +34,7 @@ static const struct arg reset_table[] = {
     {"topic", 't', ARG_LIST, offsetof(struct reset_args, topics), "NAME[:N,N..]",
      "the topic, or only these of its partitions; can be given more than once"},
     {"all-topics", 0, ARG_FLAG, offsetof(struct reset_args, all_topics), NULL,
-     "all partitions with an offset that the group has committed", ARG_DANGEROUS},
+     "all partitions in which the group has an offset, except those of GROUP.retry", ARG_DANGEROUS},
     {"to-offset", 0, ARG_TEXT, offsetof(struct reset_args, to_offset), "N", "reset to this offset"},
     {"to-earliest", 0, ARG_FLAG, offsetof(struct reset_args, to_earliest), NULL, "reset to the earliest offset"},
     {"to-latest", 0, ARG_FLAG, offsetof(struct reset_args, to_latest), NULL,
@@ -74,6 +75,7 @@ struct reset {
     struct plan_item *items;
     size_t count;
     json_t *index; /* of the items, while they are collected */
+    json_t *retries; /* what the reset means for them */
     struct cairn_error error;
 };
 
@@ -227,6 +229,32 @@ static int starts_collect(struct reset *r)
     return rv;
 }
 
+/* The group has processed the retries before its offset there. Their originals are replayed, so they must not be. */
+static void leave_out_retry_topic(struct reset *r)
+{
+    const char *retry = NULL;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < r->count && retry == NULL; i++) {
+        bool is_next_topic = i == 0 || strcmp(r->items[i].topic, r->items[i - 1].topic) != 0;
+        retry = is_next_topic && group_is_retry_topic(r->cli, r->group, r->items[i].topic) ? r->items[i].topic : NULL;
+    }
+    if (retry == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        if (strcmp(r->items[i].topic, retry) != 0) {
+            struct plan_item item = r->items[kept];
+            r->items[kept++] = r->items[i];
+            r->items[i] = item;
+        }
+    }
+    while (r->count > kept) {
+        free(r->items[--r->count].topic);
+    }
+    group_tell_retry_topic_kept(r->group);
+}
+
 /* Collects the partitions that the user named, with their present offsets. The group need not exist yet. */
 static int items_collect(struct reset *r)
 {
@@ -248,6 +276,9 @@ static int items_collect(struct reset *r)
     }
     if (rv == EXIT_OK) {
         rv = r->share ? starts_collect(r) : committed_collect(r);
+    }
+    if (rv == EXIT_OK && r->args.all_topics) {
+        leave_out_retry_topic(r);
     }
     json_decref(r->index);
     return rv;
@@ -316,6 +347,7 @@ static void plan_json(const struct reset *r)
     json_text_set(out, "group", r->group);
     json_object_set_new(out, "executed", json_boolean(r->args.execute));
     json_object_set_new(out, "offsets", offsets);
+    json_object_set(out, "retries", r->retries != NULL ? r->retries : json_null());
     json_print(out);
 }
 
@@ -333,18 +365,15 @@ static void tell_results(const struct reset *r, const int *codes)
     }
 }
 
-static int plan_execute(struct reset *r)
+static int plan_execute(struct reset *r, const struct cairn_topic_partition *offsets)
 {
-    struct cairn_topic_partition *offsets = calloc(r->count + 1, sizeof *offsets);
     int *codes = calloc(r->count + 1, sizeof *codes);
     int rv = EXIT_FAILED;
 
-    for (size_t i = 0; offsets != NULL && codes != NULL && i < r->count; i++) {
+    for (size_t i = 0; codes != NULL && i < r->count; i++) {
         codes[i] = NO_RESULT;
-        offsets[i] = (struct cairn_topic_partition){
-            .topic = r->items[i].topic, .partition = r->items[i].partition, .offset = r->items[i].after};
     }
-    if (offsets != NULL && codes != NULL) {
+    if (codes != NULL) {
         rv = admin_reset_partitions(r->cli->client, r->group, r->share, offsets, r->count, codes, cli_left_ms(r->cli),
                                     &r->error);
         if (rv != 0) {
@@ -353,6 +382,26 @@ static int plan_execute(struct reset *r)
         }
     }
     free(codes);
+    return rv;
+}
+
+static int preview_and_execute(struct reset *r)
+{
+    struct cairn_topic_partition *offsets = calloc(r->count, sizeof *offsets);
+    int rv = EXIT_OK;
+
+    if (offsets == NULL) {
+        return EXIT_FAILED;
+    }
+    for (size_t i = 0; i < r->count; i++) {
+        offsets[i] = (struct cairn_topic_partition){
+            .topic = r->items[i].topic, .partition = r->items[i].partition, .offset = r->items[i].after};
+    }
+    r->retries = group_preview_reset(r->cli, r->group, offsets, r->count);
+    if (r->args.execute) {
+        rv = cli_confirm_if_wanted(r->cli, r->args.yes, "Reset the offsets of group", r->group);
+        rv = rv == EXIT_OK ? plan_execute(r, offsets) : rv;
+    }
     free(offsets);
     return rv;
 }
@@ -376,9 +425,8 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
                       "join. For a new share group, use the config group.NAME.share.auto.offset.reset.\n",
                       escaped(r.group));
     }
-    if (rv == EXIT_OK && r.args.execute && r.count > 0) {
-        rv = cli_confirm_if_wanted(cli, r.args.yes, "Reset the offsets of group", r.group);
-        rv = rv == EXIT_OK ? plan_execute(&r) : rv;
+    if (rv == EXIT_OK && r.count > 0) {
+        rv = preview_and_execute(&r);
     }
     if (rv == EXIT_OK && cli->json) {
         plan_json(&r);
@@ -389,6 +437,7 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
         free(r.items[i].topic);
     }
     free(r.items);
+    json_decref(r.retries);
     return rv;
 }
 
@@ -406,7 +455,8 @@ const struct command command_group_reset_offsets = {
              "record, the group continues at the first record; if it is after the end, at the end. The last 6 ms "
              "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. "
              "A share group gets every record from the new offset on again, with new attempts, and --all-topics "
-             "selects all partitions of the topics that it has read.",
+             "selects all partitions of the topics that it has read. GROUP.retry is reset only if --topic names it. "
+             "The command warns of the waiting retries and open dead letters of the records that it replays.",
     .args = reset_table,
     .run = run_reset,
 };

@@ -110,6 +110,7 @@ int groups_add_item(struct consumer_groups *f, const char *id, struct consumer_g
     g->protocol = blob_text("");
     g->leader = blob_text("");
     g->empty_since_ms = f->age.ms;
+    item->rewound_ms = f->age.ms;
     if (g->id == NULL || g->protocol_type == NULL || g->protocol == NULL || g->leader == NULL) {
         free_item(item);
         return ERR_NOMEM;
@@ -305,6 +306,10 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
     }
     g = &item->group;
     was_empty = g->n_members == 0;
+    if (!c->partial || c->generation != g->generation || c->removed[0] != '\0') {
+        item->joined_ms = f->age.ms;
+        item->joins++;
+    }
     if (groups_replace_text(&g->protocol_type, c->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, c->protocol) != 0 || groups_replace_text(&g->leader, c->leader) != 0 ||
         groups_replace_bytes(&g->shutdown_by, &c->shutdown_by) != 0 ||
@@ -508,6 +513,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_FORGET_TRANSACTION &&
         command->forget_transaction->early_ms != 0) {
         command->version = 10;
+    }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE && command->expire->n_kept > 0) {
+        command->version = 11;
     }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {

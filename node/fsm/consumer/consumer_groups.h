@@ -9,6 +9,7 @@
 #define CAIRN_FSM_CONSUMER_GROUPS_H
 
 #include "node/fsm/consumer/consumer_limits.h"
+#include "node/fsm/consumer/consumer_resume.h"
 #include "node/fsm/consumer/consumer_types.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
@@ -88,6 +89,8 @@ uint32_t consumer_groups_count(const struct consumer_groups *f);
 bool consumer_groups_can_expire(const struct consumer_groups *f); /* it has something that goes at a certain age */
 const struct consumer_offset *consumer_groups_offset(const struct saved_group *g, const struct uuid *topic,
                                                      int32_t partition);
+struct consumer_resume consumer_groups_resume(const struct consumer_groups *f, const struct saved_group *g,
+                                              const struct uuid *topic, int32_t partition);
 /* Iterate over the offsets of @g: pass NULL first, then the previous result. Returns NULL at the end. */
 const struct consumer_offset *consumer_groups_offset_next(const struct saved_group *g,
                                                           const struct consumer_offset *previous);

@@ -31,6 +31,7 @@ static void delete_commit(struct consumer_groups *f, struct saved_item *item, st
     offsets_log_commit_deleted(f, item, o);
     assert(o->record == 0); /* or __consumer_offsets would point to freed memory */
     remove_offset(item, o);
+    item->rewound_ms = f->age.ms;
     reply->count++;
 }
 
@@ -84,6 +85,20 @@ static struct offset_jump jump_after(const struct consumer_offset *before, int64
     return *kept;
 }
 
+/* Before @o gets @offset. A new item has no metadata yet. */
+static void note_resume(struct saved_item *item, struct offset_item *o, int64_t offset, int64_t now_ms)
+{
+    int64_t before = o->offset.metadata != NULL ? o->offset.offset : -1;
+
+    if (offset < before && now_ms > item->rewound_ms) {
+        item->rewound_ms = now_ms;
+    }
+    if (o->joins != item->joins) {
+        o->resumed = (struct offset_jump){before, offset, now_ms};
+        o->joins = item->joins;
+    }
+}
+
 static int set_offset(struct saved_item *item, const Cairn__Command__CommittedOffset *c, int64_t commit_ms,
                       int64_t expire_ms, uint64_t sent_index)
 {
@@ -112,6 +127,7 @@ static int set_offset(struct saved_item *item, const Cairn__Command__CommittedOf
         item->group.n_offsets++;
     }
     assert(item->group.n_offsets == HASH_COUNT(item->offsets));
+    note_resume(item, o, c->offset, commit_ms);
     jump = jump_after(&o->offset, c->offset, commit_ms);
     blob_release(o->offset.metadata);
     o->offset = (struct consumer_offset){
@@ -240,6 +256,9 @@ int groups_apply_commit(struct consumer_groups *f, const Cairn__Command__Consume
         (void)topic_id(&c->offsets[i]->topic_id, &key.topic);
         supersede(f, c->group, &key, UINT64_MAX);
     }
+    if (c->generation < 0) {
+        item->rewound_ms = f->age.ms;
+    }
     rv = groups_set_offsets(item, c, f->age.ms, 0);
     for (size_t i = 0; rv == 0 && f->log.enabled && i < c->n_offsets; i++) {
         struct uuid topic = {{0}};
@@ -351,14 +370,19 @@ static void expire_group(struct consumer_groups *f, struct saved_item *item, int
                          struct consumer_groups_reply *reply)
 {
     uint32_t n_before = item->group.n_offsets;
+    struct uuid kept;
+    bool has_kept = item->kept_topic != NULL && topic_id(item->kept_topic, &kept);
     struct offset_item *o;
     struct offset_item *next;
+
+    item->kept_topic = NULL;
     if (item->group.n_members > 0 || f->age.ms < item->group.restart_end_ms ||
         consumer_groups_is_pending(f, item->group.id->data, NULL, 0)) {
         return;
     }
     HASH_ITER (hh, item->offsets, o, next) {
-        if (expired(&item->group, &o->offset, f->age.ms, retention_ms)) {
+        bool is_kept = has_kept && uuid_equal(&o->key.topic, &kept) && !MUTANT(REPLAY_RETRIES_EXPIRE);
+        if (!is_kept && expired(&item->group, &o->offset, f->age.ms, retention_ms)) {
             delete_commit(f, item, o, reply);
         }
     }
@@ -381,6 +405,12 @@ void groups_apply_expire(struct consumer_groups *f, const Cairn__Command__Consum
         struct saved_item *item = groups_find_item(f, c->spared[i]);
         if (item != NULL) {
             item->spared = true;
+        }
+    }
+    for (size_t i = 0; i < c->n_kept; i++) {
+        struct saved_item *item = groups_find_item(f, c->kept[i]->group);
+        if (item != NULL && !item->spared) {
+            item->kept_topic = &c->kept[i]->topic_id;
         }
     }
     list_for_each_safe (pos, &f->groups) {
@@ -422,6 +452,25 @@ const struct consumer_offset *consumer_groups_offset(const struct saved_group *g
 {
     const struct offset_item *o = find_offset(saved_item_of(g), topic, partition);
     return o == NULL ? NULL : &o->offset;
+}
+
+struct consumer_resume consumer_groups_resume(const struct consumer_groups *f, const struct saved_group *g,
+                                              const struct uuid *topic, int32_t partition)
+{
+    const struct saved_item *item = saved_item_of(g);
+    const struct offset_item *o = find_offset(item, topic, partition);
+    int64_t to_entry_ms = f->age.entry_ms - f->age.ms;
+    struct consumer_resume r = {.rewound_ms = item->rewound_ms + to_entry_ms,
+                                .joined_ms = item->joins > 0 ? item->joined_ms + to_entry_ms : 0,
+                                .offset = o != NULL ? o->offset.offset : -1,
+                                .next_offset = -1};
+
+    if (o != NULL && item->joins > 0 && o->joins == item->joins) {
+        r.offset = o->resumed.from;
+        r.next_offset = o->resumed.to;
+        r.next_ms = o->resumed.at_ms + to_entry_ms;
+    }
+    return r;
 }
 
 const struct consumer_offset *consumer_groups_offset_next(const struct saved_group *g,

@@ -21,6 +21,9 @@ struct offset_item {
     struct consumer_offset offset;
     struct offset_key key;
     int64_t record; /* see offsets_log_slot() */
+    /* For struct consumer_resume: the first commit since the group's change of members with the number @joins. */
+    struct offset_jump resumed;
+    uint32_t joins;
     /* Only in an open transaction. */
     uint64_t sent_index; /* of the log entry that brought it. 0: not recorded, and nothing supersedes it */
     bool superseded;     /* an offset that was sent later is committed, so the transaction's commit skips this one */
@@ -32,6 +35,11 @@ struct saved_item {
     struct offset_item *offsets;
     int64_t record; /* see offsets_log_slot() */
     bool spared; /* exempt from the expiry that is being applied */
+    const ProtobufCBinaryData *kept_topic; /* the same for the offsets of one topic; NULL: none */
+    /* For struct consumer_resume, but by the age of the state machine. */
+    int64_t rewound_ms;
+    int64_t joined_ms;
+    uint32_t joins;
     UT_hash_handle hh;
 };
 

@@ -39,6 +39,7 @@ struct coordinator *coordinator_new(const struct consumer_groups *fsm, const str
     c->ops = *ops;
     c->data = data;
     c->expire.kind = DEADLINE_EXPIRE;
+    c->kept.known = true;
     list_init(&c->tickets);
     list_init(&c->answered);
     return c;
@@ -53,6 +54,7 @@ void coordinator_free(struct coordinator *c)
     assert(c->groups == NULL && list_empty(&c->tickets));
     deadlines_close(&c->deadlines);
     blob_release(c->none);
+    free(c->kept.topics);
     free(c);
 }
 

@@ -300,6 +300,8 @@ struct coordinator_fetch {
     uint32_t n_subscriptions;
     bool by_members; /* answer: members of a consumer group committed these offsets, even if none is left */
     struct coordinator_activity activity; /* answer when both @all and @unchecked are set */
+    const struct coordinator_part *resume_in; /* not NULL: answer @resume for this partition, if it is a consumer group */
+    struct consumer_resume resume;
 };
 
 /* OffsetDelete. Errors: ERR_GROUP_NOT_FOUND, ERR_NON_EMPTY_GROUP, ERR_NOT_COORDINATOR. Errors of one part:
@@ -440,6 +442,20 @@ struct coordinator_topic {
     char name[CONSUMER_SHORT_NAME_MAX + 1];
 };
 void coordinator_expire_unread(struct coordinator *c, const struct coordinator_topic *topics, uint32_t n);
+
+/* The offsets of a group with retries do not expire in GROUP.retry, because it would get all old retries again. Only the
+ * caller knows the configs. */
+struct coordinator_kept {
+    bool known;    /* false: nothing expires */
+    bool by_topic; /* false: the cluster's version is too old for that, so these groups keep all their offsets */
+    uint32_t n;
+    struct coordinator_kept_topic {
+        struct uuid id;
+        char group[CONSUMER_SHORT_NAME_MAX + 1];
+    } *topics;
+};
+/* Takes over kept->topics. It also holds for later leaderships. A new coordinator knows that it keeps nothing. */
+void coordinator_keep_offsets(struct coordinator *c, struct coordinator_kept *kept);
 
 /* Free what the answer points at. */
 void coordinator_request_release(struct coordinator_request *request);

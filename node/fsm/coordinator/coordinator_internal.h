@@ -126,6 +126,7 @@ struct coordinator {
     struct deadlines deadlines;
     size_t n_deadlines; /* deadlines that may be set at the same time; memory is reserved for all of them */
     struct deadline expire;
+    struct coordinator_kept kept;
     struct list tickets; /* in order of their proposals */
     /* the last one given out; never restarts, so late completions of an earlier leadership are recognised */
     uint64_t token;

@@ -331,6 +331,9 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
     f->known = saved != NULL || g != NULL;
     f->share = managed_is_share(c, g, f->group);
     f->by_members = saved != NULL && reads_topics(saved->managed, saved->protocol_type);
+    if (f->by_members && f->resume_in != NULL) {
+        f->resume = consumer_groups_resume(c->fsm, saved, &f->resume_in->topic, f->resume_in->partition);
+    }
     if (fill_subscriptions(g, f) != 0) {
         coordinator_answer(c, NULL, &f->request, ERR_NOMEM);
         return;
@@ -453,35 +456,66 @@ void coordinator_forget(struct coordinator *c, uint64_t now_ms, struct coordinat
     coordinator_end(c, g);
 }
 
+void coordinator_keep_offsets(struct coordinator *c, struct coordinator_kept *kept)
+{
+    free(c->kept.topics);
+    c->kept = *kept;
+    kept->topics = NULL;
+}
+
+static bool is_empty_group(const struct coordinator *c, const char *group)
+{
+    const struct saved_group *saved = consumer_groups_find(c->fsm, group);
+
+    return saved != NULL && saved->n_members == 0;
+}
+
 void coordinator_expire(struct coordinator *c)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ConsumerGroupExpire expire = CAIRN__COMMAND__CONSUMER_GROUP_EXPIRE__INIT;
-    char **spared;
-    if (!consumer_groups_can_expire(c->fsm)) { /* without traffic, only this command tells it the time */
+    Cairn__Command__KeptOffsets *kept;
+    /* Without traffic, only this command tells the state machine the time. */
+    if (!consumer_groups_can_expire(c->fsm) || !c->kept.known) {
         return;
     }
-    spared = calloc(CONSUMER_EXPIRE_SPARED_MAX, sizeof spared[0]);
-    if (spared == NULL) {
-        return;
+    expire.spared = calloc((size_t)CONSUMER_EXPIRE_SPARED_MAX + c->kept.n, sizeof expire.spared[0]);
+    expire.kept = calloc((size_t)c->kept.n + 1, sizeof expire.kept[0]);
+    kept = calloc((size_t)c->kept.n + 1, sizeof *kept);
+    if (expire.spared == NULL || expire.kept == NULL || kept == NULL) {
+        goto out;
     }
     for (struct live_group *g = c->groups; g != NULL; g = g->hh.next) {
-        const struct saved_group *saved = consumer_groups_find(c->fsm, g->id->data);
-        if (saved == NULL || saved->n_members > 0) {
+        if (!is_empty_group(c, g->id->data)) {
             continue;
         }
         if (expire.n_spared == CONSUMER_EXPIRE_SPARED_MAX) {
             goto out;
         }
-        spared[expire.n_spared++] = g->id->data;
+        expire.spared[expire.n_spared++] = g->id->data;
+    }
+    for (uint32_t i = 0; i < c->kept.n; i++) {
+        struct coordinator_kept_topic *t = &c->kept.topics[i];
+        if (!is_empty_group(c, t->group)) {
+            continue;
+        }
+        if (c->kept.by_topic) {
+            cairn__command__kept_offsets__init(&kept[i]);
+            kept[i].group = t->group;
+            kept[i].topic_id = topic_bytes(&t->id);
+            expire.kept[expire.n_kept++] = &kept[i];
+        } else {
+            expire.spared[expire.n_spared++] = t->group;
+        }
     }
     expire.retention_ms = c->config.offset_retention_ms;
-    expire.spared = spared;
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE;
     command.expire = &expire;
     coordinator_propose_quietly(c, &command);
 out:
-    free(spared);
+    free(kept);
+    free(expire.kept);
+    free(expire.spared);
 }
 
 static const char *name_of(const struct coordinator_topic *topics, uint32_t n, const struct uuid *id)
@@ -516,12 +550,22 @@ static bool is_committing(const struct coordinator *c, const char *group)
     return false;
 }
 
+static bool is_kept(const struct coordinator *c, const char *group, const struct uuid *topic)
+{
+    for (uint32_t i = 0; i < c->kept.n; i++) {
+        if (uuid_equal(&c->kept.topics[i].id, topic)) {
+            return strcmp(c->kept.topics[i].group, group) == 0;
+        }
+    }
+    return !c->kept.known;
+}
+
 static bool is_unread(const struct coordinator *c, const struct live_group *g, const struct consumer_offset *o,
                       const struct coordinator_topic *topics, uint32_t n)
 {
     int64_t end_ms = o->expire_ms >= 0 ? o->expire_ms : o->commit_ms + c->config.offset_retention_ms;
     const char *name = consumer_groups_time(c->fsm) < end_ms ? NULL : name_of(topics, n, &o->topic);
-    return name != NULL && !subscribed(g, name) &&
+    return name != NULL && !subscribed(g, name) && !is_kept(c, g->id->data, &o->topic) &&
            !consumer_groups_is_pending(c->fsm, g->id->data, &o->topic, o->partition);
 }
 

@@ -169,6 +169,16 @@ const struct metadata_topic *queue_usable_topic(const struct metadata_fsm *m, co
     return t != NULL && strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") == 0 ? t : NULL;
 }
 
+const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, const char *group)
+{
+    char name[QUEUE_NAME_SIZE];
+
+    if ((size_t)snprintf(name, sizeof name, "%s" QUEUE_RETRY_SUFFIX, group) >= sizeof name) {
+        return NULL;
+    }
+    return queue_usable_topic(m, name);
+}
+
 /* False: out of memory. */
 static bool find_topic(const struct metadata_fsm *m, const char *name, const char *suffix, struct queue_topic *out)
 {

@@ -7,8 +7,6 @@
 #include "node/fsm/queue/queue.h"
 
 #define QUEUE_DELAY_MAX_MS 604800000u
-#define QUEUE_RETRY_SUFFIX ".retry"
-#define QUEUE_FAILED_SUFFIX ".failed"
 #define QUEUE_START_LATEST (-1)
 #define QUEUE_START_EARLIEST (-2)
 
@@ -68,6 +66,7 @@ bool queue_rules_equal(const struct queue_rules *a, const struct queue_rules *b)
 
 /* The topic @name, if it exists and its owner allows nodes to use it for retries and dead letters. Otherwise NULL. */
 const struct metadata_topic *queue_usable_topic(const struct metadata_fsm *m, const char *name);
+const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, const char *group); /* the same: GROUP.retry */
 
 /* The delay after so many failed @attempts, which are at least 1. */
 uint32_t queue_backoff_ms(const struct queue_rules *rules, uint32_t attempts);

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "proto/base/mutant.h"
+
 enum field {
     REASON,
     TOPIC,
@@ -112,10 +114,37 @@ static uint64_t identify(const struct queue *q, const struct record *record, con
     return mix(hash, found[FAILED_AT].value, found[FAILED_AT].value_length);
 }
 
+/* A number is never a seed: for short inputs, XXH3 gives related seeds and inputs the same hash. */
+uint64_t letter_partition_id(const char *topic, uint32_t partition)
+{
+    return XXH3_64bits_withSeed(&partition, sizeof partition, XXH3_64bits(topic, strlen(topic)));
+}
+
+uint64_t letter_origin(const struct letter *l, const struct record *record)
+{
+    uint64_t hash = letter_partition_id(l->original.topic, (uint32_t)l->original.partition);
+
+    hash = XXH3_64bits_withSeed(&l->original.offset, sizeof l->original.offset, hash);
+    return mix(mix(hash, record->key, record->key_length), record->value, record->value_length) | 2;
+}
+
+/* Programs pass headers on to their results. So the headers of earlier failures, which name @original, belong to a
+ * record only if it has come through GROUP.retry, or is that original itself. */
+static bool owns_headers(const struct queue *q, const struct letter_place *read, const struct letter_place *original)
+{
+    if (q->kind == QUEUE_SHARE) {
+        return queue_is_retry_topic(q->group, q->topic);
+    }
+    return read->topic[0] == '\0' || queue_is_retry_topic(q->group, read->topic) ||
+           (strcmp(read->topic, original->topic) == 0 && read->partition == original->partition &&
+            read->offset == original->offset);
+}
+
 void letter_read(const struct queue *q, const struct record *record, struct letter *out)
 {
     struct record_header found[FIELDS + 1] = {0};
     struct record rest = *record;
+    struct letter_place named;
     struct record_header h;
 
     while (record_header_next(&rest, &h)) {
@@ -128,14 +157,16 @@ void letter_read(const struct queue *q, const struct record *record, struct lett
     out->bare = letter_record_bytes(record) > LETTER_RECORD_MAX_BYTES || record->header_count > LETTER_HEADERS_MAX;
     if (q->kind == QUEUE_FAILED && found[FAILED_AT].value_length > 0) {
         out->failure = identify(q, record, found);
-        read_place(&found[FAILED_AT], &out->original);
+        read_place(&found[FAILED_AT], &out->failed_at);
+        out->original = out->failed_at.topic[0] != '\0' ? out->failed_at : out->original;
     }
-    /* Programs pass headers on to their results. The failures of another group are not those of this one. */
-    out->ours = equals(found[GROUP].value, found[GROUP].value_length, q->group) && found[TOPIC].key != NULL;
+    copy_text(&found[TOPIC], named.topic, sizeof named.topic);
+    named.partition = (int32_t)number_of(&found[PARTITION], INT32_MAX);
+    named.offset = number_of(&found[OFFSET], INT64_MAX);
+    out->ours = equals(found[GROUP].value, found[GROUP].value_length, q->group) && found[TOPIC].key != NULL &&
+                (owns_headers(q, &out->failed_at, &named) || MUTANT(REPLAY_INHERITS_ATTEMPTS));
     if (out->ours) {
-        copy_text(&found[TOPIC], out->original.topic, sizeof out->original.topic);
-        out->original.partition = (int32_t)number_of(&found[PARTITION], INT32_MAX);
-        out->original.offset = number_of(&found[OFFSET], INT64_MAX);
+        out->original = named;
         out->attempts = (uint32_t)number_of(&found[ATTEMPTS], INT16_MAX);
         out->first_ms = number_of(&found[FIRST], RECORD_TIMESTAMP_MAX);
         out->last_ms = number_of(&found[LAST], RECORD_TIMESTAMP_MAX);

@@ -20,6 +20,7 @@ struct letter {
     bool final;       /* the program wants no further attempt */
     bool bare;        /* key, value and headers of the record are left out */
     uint64_t failure; /* a hash of failed_at, key, value and earlier attempts; 0: it has no failed_at */
+    struct letter_place failed_at; /* where the program has read it; "": it does not say */
     struct letter_place original;
     uint32_t attempts;
     int64_t first_ms;
@@ -29,6 +30,9 @@ struct letter {
 
 /* @record is in the partition of @q. Clients write these headers too, so any bytes are allowed. */
 void letter_read(const struct queue *q, const struct record *record, struct letter *out);
+/* A hash above 1 that is the same for all letters of one original record. */
+uint64_t letter_origin(const struct letter *l, const struct record *record);
+uint64_t letter_partition_id(const char *topic, uint32_t partition); /* a hash */
 /* Add what the queue knows of the record's last failure. */
 void letter_update(struct letter *l, const struct queue *q, const struct queue_item *item);
 size_t letter_record_bytes(const struct record *record);                     /* of key, value and headers */

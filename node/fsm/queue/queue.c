@@ -8,6 +8,13 @@
 
 #define CAPACITY_MIN 16u
 
+bool queue_is_retry_topic(const char *group, const char *topic)
+{
+    size_t length = strlen(group);
+
+    return strncmp(topic, group, length) == 0 && strcmp(topic + length, QUEUE_RETRY_SUFFIX) == 0;
+}
+
 void queue_free(struct queue *q)
 {
     for (uint32_t i = 0; i < q->n; i++) {
@@ -77,6 +84,13 @@ static uint32_t *slot_of(const struct queue *q, uint64_t key)
         at = (at + 1) % slots;
     }
     return &q->keys[at];
+}
+
+uint32_t queue_find_key(const struct queue *q, uint64_t key)
+{
+    uint32_t found = key == 0 || q->capacity == 0 ? 0 : *slot_of(q, key);
+
+    return found != 0 && q->states[found - 1] != QUEUE_DONE ? found - 1 : q->n;
 }
 
 /* Records of a key are finished in order. So if the newest one is not open, none is. */
@@ -174,13 +188,11 @@ static int add(struct queue *q, int64_t offset, const Cairn__Command__QueueRun *
 {
     struct queue_item item = {.offset = offset, .key = run->key};
     int rv = q->n == q->capacity ? rebuild(q) : 0;
-    uint32_t same;
 
     if (rv != 0 || state_of(run) == QUEUE_DONE) {
         return rv;
     }
-    same = q->kind == QUEUE_FAILED && item.key != 0 ? *slot_of(q, item.key) : 0;
-    if (same != 0 && q->states[same - 1] != QUEUE_DONE && !MUTANT(FAILURE_RETRIED_TWICE)) {
+    if (q->kind == QUEUE_FAILED && queue_find_key(q, item.key) < q->n && !MUTANT(FAILURE_RETRIED_TWICE)) {
         return 0;
     }
     rv = queue_unfinished(q) >= QUEUE_ITEMS_MAX ? ERR_MALFORMED : take_failure(&item, run, base_ms);

@@ -11,6 +11,8 @@
 #define QUEUE_REASON_MAX 1024    /* bytes; longer reasons are cut */
 #define QUEUE_ITEMS_MAX 1000000u /* unfinished records, whatever the configs say */
 #define QUEUES_MAX 256u          /* share groups in a partition */
+#define QUEUE_RETRY_SUFFIX ".retry"
+#define QUEUE_FAILED_SUFFIX ".failed"
 #define QUEUE_REMEMBERED_MAX 100000u
 #define QUEUE_REMEMBERED_MS (7LL * 24 * 3600 * 1000)
 
@@ -27,7 +29,7 @@ enum queue_state {
     QUEUE_LOST,       /* in commands only: done, because the log no longer has it */
     QUEUE_LEAVING,    /* it waits for a move: to the dead letters, or back from them */
     QUEUE_MOVING,     /* part of the move that is under way */
-    QUEUE_REMEMBERED, /* a failure that has moved on; a second report of it is dropped */
+    QUEUE_REMEMBERED, /* a report of a failure that has moved on, or that only repeats an earlier one */
     /* The rest is stored as QUEUE_READY. */
     QUEUE_BEHIND,   /* an earlier record of its key is open */
     QUEUE_RELEASED, /* it has a delay, and no leader on this node has looked at the clock for it */
@@ -52,7 +54,10 @@ struct queue_item {
     /* not replicated */
     uint32_t follower; /* index of the next record of its key; 0: none */
     uint32_t holder;   /* of the lock */
-    uint64_t until_ms; /* when the lock or the delay ends, by the leader's monotonic clock */
+    union {
+        uint64_t until_ms; /* when the lock or the delay ends, by the leader's monotonic clock */
+        uint64_t origin;   /* of a dead letter: letter_origin(); 0: no leader on this node has read it */
+    };
 };
 
 struct queue {
@@ -84,10 +89,12 @@ struct queue {
 
 /* ---- queue.c: one queue ------------------------------------------------------------------------------------------ */
 
+bool queue_is_retry_topic(const char *group, const char *topic); /* by its name */
 void queue_free(struct queue *q);
-/* These two return q->n if there is no such item. */
+/* These three return q->n if there is no such item. */
 uint32_t queue_seek(const struct queue *q, int64_t offset); /* the first item at @offset or after it */
 uint32_t queue_next(const struct queue *q, enum queue_state state, uint32_t from);
+uint32_t queue_find_key(const struct queue *q, uint64_t key); /* the newest item with @key, unless that is done */
 #define queue_for_each(i, q, state)                                                                                    \
     for (uint32_t i = queue_next(q, state, 0); i < (q)->n; i = queue_next(q, state, i + 1))
 /* The leader may change an item from one open state to another. */

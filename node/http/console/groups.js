@@ -7,6 +7,7 @@ import {queues} from './queues.js'
 import {needs} from './rights.js'
 
 const OFFSETS_AT_ONCE = 2000
+const SHARE_QUEUE = 0 // a kind of queue
 const MEASURED_GROUPS_MAX = 10 // each costs a request
 
 const lagColumn = (title, key, format) => [title, 'n', g => atLeast(format, g[key], g['partial_' + key]), g => g[key] ?? g['partial_' + key]]
@@ -61,7 +62,7 @@ async function planReset(offsets, to, value) {
     for (const {partition, committed} of offsets.filter(p => p.topic === topic)) {
       const within = offset => Math.max(starts[partition], Math.min(offset, ends[partition])), from = within(committed ?? 0)
       const offset = within({earliest: 0, latest: Infinity, time: times[partition], offset: +value, shift: from + +value}[to])
-      plan.push({by: offset - from, changes: offset !== committed, item: {topic_id: id, partition, offset}})
+      plan.push({topic, by: offset - from, changes: offset !== committed, item: {topic_id: id, partition, offset}})
     }
   }
   return plan
@@ -70,6 +71,12 @@ async function planReset(offsets, to, value) {
 const running = g => g.members.length > 0 && `Stop its ${many(g.members.length, 'member')} first: ${
   g.members.slice(0, 5).map(m => `${textOf(m, 'client_id')} at ${m.host.replace('/', '')}`).join(', ')}.`
 const committed = g => g.offsets.map(p => p.committed).join()
+
+// What a reset or a deletion means for retries and dead letters. A coordinator before 0.6.0 cannot count them.
+const previewRetries = (id, g, request) => post(`groups/:${id}/offsets/preview`, request)
+  .catch(() => ({warnings: hasRetries(g) ? ['retries and dead letters could not be counted, and may deliver records once more'] : []}))
+const hasRetries = g => !!g.dead_topic || !!g.queues?.some(q => q.kind !== SHARE_QUEUE)
+const sentences = texts => texts.map(text => text[0].toUpperCase() + text.slice(1) + '.').join(' ')
 
 const reset = ({id, name}) => change({
   title: `Reset offsets of group "${name}"`,
@@ -84,11 +91,16 @@ const reset = ({id, name}) => change({
     const [, , input, option] = TARGETS.find(target => target[0] === to)
     if (input && !value) return {}
     const g = await get('groups/:' + id), own = g.offsets.filter(p => p.topic !== name + '.failed') // the nodes read that one
-    const plan = await planReset(own.filter(p => !topic || p.topic === topic), to, value)
+    const retry = hasRetries(g) && name + '.retry' // old retries come again only if that topic is named
+    const plan = await planReset(own.filter(p => topic ? p.topic === topic : p.topic !== retry), to, value)
+    const retries = await previewRetries(id, g, {offsets: plan.map(p => ({topic: p.topic, partition: p.item.partition, offset: p.item.offset}))})
     const skips = sum(plan, p => Math.max(0, p.by)), items = plan.filter(p => p.changes).map(p => p.item)
     return {
       facts: [['Reprocessed', many(sum(plan, p => Math.max(0, -p.by)), 'record')], ['Skipped', many(skips, 'record')],
-        ['Partitions', `${count(items.length)} of ${count(plan.length)} change`]],
+        ['Partitions', `${count(items.length)} of ${count(plan.length)} change`],
+        ...retry ? [['Waiting retries', count(retries.waiting_retries)], ['Open dead letters', count(retries.dead_letters)]] : [],
+        ...retry && !topic ? [['Not reset', retry]] : []],
+      warning: sentences(retries.warnings),
       obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) || (!items.length && 'No offset would change.'),
       confirm: skips > 0 && name,
       command: `cairn group reset-offsets ${word(name)} ${topic ? '--topic ' + word(topic) : '--all-topics'} ${option}${
@@ -112,8 +124,9 @@ function sums(offsets) {
 }
 
 const deleteGroup = ({id, name}) => erase('group', name, 'groups/:' + id, 'group', async () => {
-  const g = await get('groups/:' + id)
+  const g = await get('groups/:' + id), retries = await previewRetries(id, g, {delete_group: true})
   return {
+    warning: sentences(retries.warnings),
     facts: [['Committed offsets', count(g.offsets.filter(p => p.committed != null).length)],
       ['Lag', atLeast(count, sums(g.offsets).lag, sums(g.offsets).partial_lag)],
       ['Not counted', 'Topics that you cannot describe'], ['If it rejoins', 'It starts according to auto.offset.reset']],

@@ -1,6 +1,4 @@
 /* What the coordinator's calls need from queues: the start of GROUP.retry, and the removal of a share group's state. */
-#include <stdio.h>
-
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue_internal.h"
 
@@ -36,17 +34,6 @@ struct retry_offsets {
     struct cluster_log_end ends[]; /* of each partition that the call names, in its order */
 };
 
-/* NULL: the group has none that nodes may write to. */
-static const struct metadata_topic *retry_topic(const struct service *s, const char *group)
-{
-    char name[QUEUE_NAME_SIZE];
-
-    if ((size_t)snprintf(name, sizeof name, "%s" QUEUE_RETRY_SUFFIX, group) >= sizeof name) {
-        return NULL;
-    }
-    return queue_usable_topic(service_metadata(s), name);
-}
-
 static bool is_in_topic(const struct coordinator_part *part, const struct uuid *topic, uint32_t n_partitions)
 {
     return part->error == 0 && uuid_equal(&part->topic, topic) && (uint32_t)part->partition < n_partitions;
@@ -80,7 +67,7 @@ void service_fill_retry_offsets(struct service_group_call *call, void (*done)(st
     struct service *s = call->request->service;
     struct coordinator_fetch *f = &call->op.u.fetch;
     bool of_consumer = f->request.error == 0 && !f->all && !f->unchecked && !f->share;
-    const struct metadata_topic *t = of_consumer ? retry_topic(s, f->group) : NULL;
+    const struct metadata_topic *t = of_consumer ? queue_retry_topic(service_metadata(s), f->group) : NULL;
     struct retry_offsets *r;
     size_t n = 0;
 

@@ -7,20 +7,12 @@
 #include "node/service/service_ids.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/task/task.h"
-#include "proto/base/crc32c.h"
 
 /* between attempts, because each one is a barrier of the metadata group and costs an entry */
 #define CREATE_AGAIN_MS 500
 /* longest wait for a leader of existing internal groups; clients ask again, and their other requests wait meanwhile */
 #define FIND_WAIT_MS 1000
 #define SMALL_CLUSTER_COORDINATORS 16
-
-/* The internal group of @group. Never change the hash or the count: every group would be lost. */
-uint64_t service_internal_group(const struct service *s, const char *group)
-{
-    const struct metadata_topic *t = metadata_fsm_coordinators(service_metadata(s));
-    return t == NULL ? 0 : t->partitions[crc32c(0, group, strlen(group)) % t->n_partitions].group;
-}
 
 uint32_t service_coordinator_of(const struct service *s, const char *group)
 {

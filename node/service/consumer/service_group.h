@@ -16,7 +16,7 @@
 #define CAIRN_SERVICE_GROUP_H
 
 #include "node/service/consumer/lag_rules.h"
-#include "node/service/service.h"
+#include "node/service/service_view.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 
 /* longest wait while the coordinators are created and elected for the first time */
@@ -43,8 +43,6 @@ struct service_find_coordinator {
     struct service_wait wait;
 };
 void service_find_coordinator(struct service *s, const struct service_context *ctx, struct service_find_coordinator *f);
-/* The internal group that @group belongs to. 0: the internal groups do not exist yet. */
-uint64_t service_internal_group(const struct service *s, const char *group);
 /* The node that coordinates @group, as far as this node has heard. 0: none is known. */
 uint32_t service_coordinator_of(const struct service *s, const char *group);
 

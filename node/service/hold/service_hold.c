@@ -38,6 +38,13 @@ static void offsets_fetched(struct task *t, void *data)
             m.committed[part->partition] = part->offset;
         }
     }
+    if (m.resume != NULL) {
+        m.resume->rewound_ms = f->resume.rewound_ms;
+        m.resume->joined_ms = f->resume.joined_ms;
+        m.resume->offset = f->resume.offset;
+        m.resume->next_offset = f->resume.next_offset;
+        m.resume->next_ms = f->resume.next_ms;
+    }
     peer_respond(t, &m);
 }
 
@@ -50,9 +57,14 @@ void hold_handle_offsets(struct task *t, void *data)
         peer_respond_error(t, ERR_MALFORMED);
         return;
     }
-    task_on_coordinator(
-        t, "", &(struct coordinator_op){.verb = COORDINATOR_FETCH, .u.fetch = {.group = request->group, .all = true}},
-        offsets_fetched);
+    struct coordinator_part *part = task_alloc(t, 1, sizeof *part);
+    if (part == NULL) {
+        return;
+    }
+    memcpy(&part->topic, request->topic_id.data, sizeof part->topic);
+    part->partition = request->resume != NULL ? (int32_t)request->resume->partition : 0;
+    const struct coordinator_fetch fetch = {.group = request->group, .all = true, .resume_in = part};
+    task_on_coordinator(t, "", &(struct coordinator_op){.verb = COORDINATOR_FETCH, .u.fetch = fetch}, offsets_fetched);
 }
 
 /* ---- on the leader's node ---- */

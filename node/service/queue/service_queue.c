@@ -92,7 +92,7 @@ void queue_handle_request(struct task *t, void *request)
     const Cairn__Native__QueueAsk *m = request;
     int rv = ERR_MALFORMED;
 
-    if (m->verb <= QUEUE_LETTER_STATES && strlen(m->group) < QUEUE_NAME_SIZE && strlen(m->topic) < QUEUE_NAME_SIZE) {
+    if (m->verb < QUEUE_OPEN && strlen(m->group) < QUEUE_NAME_SIZE && strlen(m->topic) < QUEUE_NAME_SIZE) {
         rv = m->verb == QUEUE_SURVEY ? 0 : service_queues_ready(t->service);
     }
     if (rv != 0) {
@@ -294,7 +294,8 @@ static int publish_rules(struct service *s)
     s->queues->book = queue_book_acquire(book);
     s->queues->publish_failed = false;
     for (uint32_t i = 0; i < service_shards(s); i++) {
-        ops[i] = (struct queue_configure){{.run = queue_configure_run}, book, {start_move, queue_look_up_start, s}};
+        ops[i] = (struct queue_configure){
+            {.run = queue_configure_run}, book, {start_move, queue_look_up_start, queue_find_resume, s}};
         task_on_shard_at(t, i, &ops[i].op, NULL);
     }
     task_when_idle(t, task_finish);

@@ -25,5 +25,6 @@ bool queue_request_changes(const Cairn__Native__QueueAsk *request); /* it is an 
 int queue_admit_group(struct service *s, const struct service_context *ctx, const char *group) MUST_USE;
 void share_sessions_free(struct service *s);
 void queue_look_up_start(void *service, struct queue_lookup *lookup); /* for struct queue_carrier */
+void queue_find_resume(void *service, struct queue_resume *resume);   /* likewise */
 
 #endif

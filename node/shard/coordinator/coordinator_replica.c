@@ -422,6 +422,9 @@ void coordinator_topics_run(struct shard *shard, struct shard_op *shard_op)
     op->topics = NULL;
     op->n = 0;
     op->names_index = UINT64_MAX;
+    if (r != NULL && op->kept.known) {
+        coordinator_keep_offsets(r->coordinator, &op->kept);
+    }
     if (coordinator_replica_check(r) == 0) {
         if (offsets_log_enabled(r->fsm)) {
             op->names_index = offsets_log_names_index(r->fsm);
@@ -481,6 +484,7 @@ static struct replica *coordinator_replica_new(struct shard *shard)
     if (r->txns == NULL) {
         goto err_after_coordinator;
     }
+    coordinator_keep_offsets(r->coordinator, &(struct coordinator_kept){.known = false});
     r->timer_ms = UINT64_MAX;
     list_init(&r->proposals);
     list_init(&r->confirms);

@@ -1,16 +1,24 @@
 /* Lists, redrives and discards dead letters. The topic itself never changes: the group's queue in it says which letters
- * are still open. */
+ * are still open.
+ *
+ * A record that fails again in a replay has several letters. A redrive delivers one of them, and closes the others in
+ * the same command. For that it first admits all letters of the partition, and reads their origins. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/arena.h"
+#include "proto/base/mutant.h"
 
 #define LETTERS_MAX 1000u
 #define VALUE_MAX_BYTES (512u << 10)
 #define FIELD_MAX_BYTES 1024u
 #define HEADERS_MAX 64
 #define ANSWER_BYTES (256u << 10) /* with one more letter of the largest size, it still fits in a frame */
+#define CHOSEN_SLOTS 2048u         /* twice LETTERS_MAX */
+#define PREPARE_MS 1000            /* then a redrive answers without letters, before its request times out */
+#define ORIGIN_NONE 1              /* the record is gone */
 
 struct search {
     const struct queue *queue;
@@ -19,6 +27,10 @@ struct search {
     struct queue_change change;
     struct arena arena;
     bool failed; /* out of memory */
+    struct chosen {
+        uint64_t origin; /* 0: this slot is free */
+        int64_t offset;
+    } chosen[CHOSEN_SLOTS]; /* a hash table of the letters that a redrive delivers */
 };
 
 /* A copy with a NUL after it. */
@@ -85,6 +97,27 @@ static bool matches(const Cairn__Native__DeadLettersRequest *m, const struct rec
             (record->key_length == (int32_t)m->key.len && memcmp(record->key, m->key.data, m->key.len) == 0));
 }
 
+static struct chosen *find_chosen(struct search *s, uint64_t origin)
+{
+    uint32_t at = (uint32_t)(origin >> 32) % CHOSEN_SLOTS;
+
+    while (s->chosen[at].origin != 0 && s->chosen[at].origin != origin) {
+        at = (at + 1) % CHOSEN_SLOTS;
+    }
+    return &s->chosen[at];
+}
+
+static void choose(struct search *s, const struct record *record, const struct letter *l)
+{
+    uint64_t origin = letter_origin(l, record);
+    struct chosen *c = find_chosen(s, origin);
+
+    if (c->origin == 0) {
+        *c = (struct chosen){origin, record->offset};
+        describe(s, *record, l);
+    }
+}
+
 static void visit(struct search *s, const struct record *record)
 {
     struct letter letter;
@@ -93,10 +126,13 @@ static void visit(struct search *s, const struct record *record)
     if (!letter.ours) {
         return; /* groups may share the topic */
     }
-    if (matches(s->request, record, &letter)) {
+    if (s->request->action == LETTERS_REDRIVE) {
+        if (matches(s->request, record, &letter)) {
+            choose(s, record, &letter);
+        }
+    } else if (matches(s->request, record, &letter)) {
         describe(s, *record, &letter);
-        queue_change_mark(&s->change, record->offset,
-                          s->request->action == LETTERS_REDRIVE ? QUEUE_LEAVING : QUEUE_DONE);
+        queue_change_mark(&s->change, record->offset, QUEUE_DONE);
     } else if (record->offset >= s->queue->next) {
         queue_change_mark(&s->change, record->offset, QUEUE_READY);
     }
@@ -140,6 +176,118 @@ static int answer(struct search *s, struct queue_op *op, int64_t at, int64_t end
     return s->failed ? ERR_NOMEM : queue_op_answer(op, &m);
 }
 
+/* ---- each origin once -------------------------------------------------------------------------------------------- */
+
+static bool is_full(const struct queue *q)
+{
+    return queue_unfinished(q) + QUEUE_STEP_RECORDS > QUEUE_ITEMS_MAX;
+}
+
+/* One step towards a queue that has all letters before @end, with their origins. True: that is reached. */
+static bool read_origins(struct queue_desk *d, int64_t end, bool *advanced)
+{
+    struct queue *q = d->queue;
+    struct queue_reader reader = {.office = d->office};
+    struct queue_change change;
+    struct letter letter;
+
+    queue_for_each (i, q, QUEUE_READY) {
+        if (q->items[i].origin != 0) {
+            continue;
+        }
+        if (!queue_read(&reader, q->items[i].offset)) {
+            return false;
+        }
+        q->items[i].origin = ORIGIN_NONE;
+        if (reader.found) {
+            letter_read(q, &reader.record, &letter);
+            q->items[i].origin = letter_origin(&letter, &reader.record);
+        }
+        *advanced = true;
+    }
+    if (q->next >= end || is_full(q)) {
+        return true;
+    }
+    int64_t at = q->next;
+    queue_change_init(&change, q->group, QUEUE_DEAD);
+    for (uint32_t seen = 0; at < end && seen < QUEUE_STEP_RECORDS && queue_read(&reader, at); seen++) {
+        if (reader.found && !reader.aborted) {
+            letter_read(q, &reader.record, &letter);
+            if (letter.ours) {
+                queue_change_mark(&change, at, QUEUE_READY);
+            }
+        }
+        at = reader.next;
+    }
+    change.command.next = at;
+    *advanced |= desk_write(d, &change, JOB_ADMIT, NULL) == QUEUE_PROPOSED;
+    return false;
+}
+
+static bool names_one_letter(const Cairn__Native__DeadLettersRequest *m)
+{
+    return m->from->end_offset == m->from->offset + 1;
+}
+
+static void unlist(struct search *s, int64_t offset)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < s->response.n_letters; i++) {
+        if (s->response.letters[i] != NULL && s->response.letters[i]->offset != offset) {
+            s->response.letters[n++] = s->response.letters[i];
+        }
+    }
+    s->response.n_letters = n;
+}
+
+static void mark_chosen(struct search *s)
+{
+    const Cairn__Native__DeadLettersRequest *m = s->request;
+    const struct queue *q = s->queue;
+    /* A dry run closes nothing. With these filters, an earlier page has listed the first letter of the same record. */
+    bool is_listed = m->dry_run && !names_one_letter(m) && m->reason[0] == '\0' && m->since_ms == 0 && m->until_ms == 0;
+
+    queue_for_each (i, q, QUEUE_READY) {
+        int64_t offset = q->items[i].offset;
+        struct chosen *c = find_chosen(s, q->items[i].origin);
+        if (c->origin == 0 || c->offset < 0) {
+            continue;
+        }
+        if (offset == c->offset || MUTANT(REPLAY_REDRIVEN_TWICE)) {
+            queue_change_mark(&s->change, offset, QUEUE_LEAVING);
+        } else if (offset < c->offset && is_listed) {
+            unlist(s, c->offset);
+            c->offset = -1;
+        } else {
+            queue_change_mark(&s->change, offset, QUEUE_DONE);
+            s->response.duplicates++;
+        }
+    }
+}
+
+/* Returns 0 if the redrive can choose its letters, or if *@waits is set and it answers without any. */
+static int prepare_redrive(struct queue_desk *d, struct queue_op *op, bool *waits)
+{
+    const Cairn__Native__DeadLettersRequest *m = op->ask->letters;
+    bool advanced = false;
+
+    if (op->awaited_end == 0) {
+        op->awaited_end = partition_fsm_last_stable(d->office->partition->fsm);
+        op->grace_end_ms = d->office->now_ms + PREPARE_MS;
+    }
+    *waits = !read_origins(d, op->awaited_end, &advanced);
+    if (*waits) {
+        return advanced && d->office->now_ms >= op->grace_end_ms && !names_one_letter(m) ? 0 : QUEUE_LATER;
+    }
+    if (changes(m) && d->queue->next < op->awaited_end && next_open(d->queue, m->from->offset) >= d->queue->next) {
+        return d->queue->counts[QUEUE_LEAVING] > 0 ? ERR_BUSY : ERR_TOO_BIG;
+    }
+    return 0;
+}
+
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
+
 int queue_letters(struct queue_desk *d, struct queue_op *op)
 {
     const Cairn__Native__DeadLettersRequest *m = op->ask->letters;
@@ -157,15 +305,28 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
         return QUEUE_LATER;
     }
     end = m->from->end_offset > 0 && m->from->end_offset < end ? m->from->end_offset : end;
+    if (m->action == LETTERS_REDRIVE) {
+        bool waits;
+        rv = prepare_redrive(d, op, &waits);
+        if (rv != 0 || waits) {
+            return rv != 0 ? rv : answer(&s, op, m->from->offset, end);
+        }
+        end = MIN(end, op->awaited_end);
+    }
     /* Before a letter can be marked, all letters before it must be in the queue. */
     begin = next_open(q, changes(m) && m->from->offset > q->next ? q->next : m->from->offset);
     s.response.letters = letters;
     arena_init(&s.arena, SIZE_MAX / 2);
     queue_change_init(&s.change, q->group, QUEUE_DEAD);
-    s.change.command.next = at = scan(d, &s, begin, end);
+    if (m->action == LETTERS_REDRIVE) {
+        at = scan(d, &s, begin, changes(m) ? MIN(end, q->next) : end);
+        mark_chosen(&s);
+    } else {
+        s.change.command.next = at = scan(d, &s, begin, end);
+    }
     rv = at < end && (at == begin || at <= m->from->offset) ? QUEUE_LATER : answer(&s, op, at, end);
     arena_close(&s.arena);
-    if (changes(m) && at > q->next && queue_unfinished(q) + QUEUE_STEP_RECORDS > QUEUE_ITEMS_MAX) {
+    if (changes(m) && s.change.command.next > q->next && is_full(q)) {
         rv = q->counts[QUEUE_LEAVING] > 0 ? ERR_BUSY : ERR_TOO_BIG;
     }
     if (!changes(m) || rv > 0) {

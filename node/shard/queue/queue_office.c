@@ -310,6 +310,9 @@ static enum queue_kind kind_of(const struct queue_op *op)
         strcmp(op->topic + length, QUEUE_FAILED_SUFFIX) == 0) {
         return QUEUE_FAILED;
     }
+    if (op->verb == QUEUE_RESUMED) {
+        return QUEUE_FAILED;
+    }
     return op->verb == QUEUE_LETTERS ? QUEUE_DEAD : QUEUE_SHARE;
 }
 
@@ -338,6 +341,10 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return q == NULL ? 0 : queue_let_go(q->desk, op);
     case QUEUE_LETTERS:
         return q == NULL ? reshape(o, op, QUEUE_DEAD, 0) : queue_letters(q->desk, op);
+    case QUEUE_RESUMED:
+        return q == NULL ? 0 : queue_resumed(q->desk, op);
+    case QUEUE_COUNT:
+        return queue_count(o, op);
     case QUEUE_ARRIVE:
         return queue_arrive(o, op);
     default:

@@ -59,6 +59,8 @@ struct queue_desk {
         uint32_t lock_ms;
         uint64_t last_ms;
     } expiries;
+    struct queue_resume resume; /* the last one that was answered */
+    uint64_t resume_until_ms;   /* before this time, the next one may be under way */
     /* the move under way */
     enum { MOVE_PACKING, MOVE_SENT, MOVE_ARRIVED, MOVE_HOMELESS } step;
     struct queue_parcel *parcel; /* while it is packed */
@@ -151,6 +153,12 @@ int queue_check_writer(const struct partition *p) MUST_USE; /* 0: it is not bein
 int queue_arrive(struct queue_office *o, struct queue_op *op) MUST_USE;
 void queue_deliveries_expire(struct queue_office *o);
 void queue_deliveries_free(struct queue_office *o);
+/* A report of @letter, which @item stands for. Sets item->key. QUEUE_LATER: the partition will be woken. */
+enum { REPORT_NEW, REPORT_REPEATED };
+int queue_classify_report(struct queue_desk *d, const struct letter *letter, const struct queue_change *admitted,
+                          struct queue_item *item) MUST_USE;
+int queue_resumed(struct queue_desk *d, const struct queue_op *op) MUST_USE;
+int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
 int queue_letters(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_tell_letter_states(const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 void queue_blame(struct queue_desk *d);

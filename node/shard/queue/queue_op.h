@@ -3,6 +3,7 @@
 #ifndef CAIRN_SHARD_QUEUE_OP_H
 #define CAIRN_SHARD_QUEUE_OP_H
 
+#include "node/fsm/consumer/consumer_resume.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/shard/partition/partition.h"
 #include "proto/native/queue.pb-c.h"
@@ -10,9 +11,10 @@
 #define QUEUE_PIECE_BYTES (256u << 10) /* a move has about this size; a larger record travels in such pieces */
 #define QUEUE_BLAMED_BYTES 64          /* of a key that holds records back, so many are shown */
 #define QUEUE_OPEN_LETTERS_MAX 20000   /* in a LetterStates; its end is then the next open one */
+#define QUEUE_RESUME_MS 10000          /* so long the hub tries to answer a struct queue_resume */
 #define QUEUE_LOOKUP_MS 30000          /* so long the hub tries to answer a struct queue_lookup */
 
-/* Nodes send the numbers up to QUEUE_LETTER_STATES to each other. */
+/* Nodes send the numbers below QUEUE_OPEN to each other. */
 enum queue_verb {
     QUEUE_SURVEY,  /* queue_survey_run() */
     QUEUE_RESET,   /* the share group begins anew at ask->offset, or as near to it as there are records */
@@ -23,7 +25,9 @@ enum queue_verb {
     QUEUE_IMPORT,  /* QUEUE_RESET for a mirror: it does nothing once the group has read the partition here.
                     * With ask->letter_states, the dead letters of a partition that is being copied get these */
     QUEUE_LETTER_STATES, /* answers with letter_states */
+    QUEUE_COUNT,   /* ask->count; answers with count */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
+    QUEUE_RESUMED, /* @resume has its answer */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */
     QUEUE_ACK,     /* Errors: ERR_INVALID, ERR_RECORD_NOT_HELD */
     QUEUE_LET_GO   /* release all that @holder has, and end its QUEUE_TAKE */
@@ -86,6 +90,7 @@ struct queue_op {
     uint32_t partition;
     const Cairn__Native__QueueAsk *ask;
     struct queue_production *production; /* if ask->piece is scheduled */
+    const struct queue_resume *resume;
     uint32_t holder;              /* stands for the member's session */
     const struct queue_ack *acks; /* by rising offset */
     uint32_t n_acks;
@@ -127,11 +132,14 @@ struct queue_expiring *queue_list_expiring(struct shard *shard, uint32_t *n);
 /* The batch of a move. The target may be on another node, so the hub carries it there. */
 struct queue_parcel;
 struct queue_lookup;
+struct queue_resume;
 struct queue_carrier {
     /* On the hub. Takes over @parcel: set its error, submit its op to @from, and free() it when that is done. */
     void (*carry)(void *data, struct queue_parcel *parcel);
     /* On the hub. Takes over @lookup: ask partition 0 with QUEUE_BEGAN, and submit QUEUE_OPEN. */
     void (*look_up)(void *data, struct queue_lookup *lookup);
+    /* On the hub. Takes over @resume: ask the group's coordinator, and submit QUEUE_RESUMED. */
+    void (*find_resume)(void *data, struct queue_resume *resume);
     void *data;
 };
 struct queue_parcel {
@@ -156,6 +164,20 @@ struct queue_lookup {
     char group[QUEUE_NAME_SIZE];
     int64_t oldest_ms; /* when its oldest record was appended. If the group began before, it starts there, ... */
     int64_t start;     /* ... and otherwise here */
+};
+
+/* A partition of GROUP.failed needs to know whether the group was rewound in a partition (queue_repeat.c). */
+struct queue_resume {
+    struct queue_carrier carrier;
+    struct env_message message;
+    uint64_t raft_group;
+    int64_t end; /* the reports before this offset are older than the answer */
+    char group[QUEUE_NAME_SIZE];
+    char topic[QUEUE_NAME_SIZE];
+    uint32_t partition;
+    /* the answer */
+    bool no_such_topic;
+    struct consumer_resume found; /* all 0: the coordinator cannot tell */
 };
 
 /* Give a shard the rules. Its queues do nothing before that. */

@@ -144,19 +144,26 @@ bool queue_can_admit(const struct queue_desk *d)
     return d->queue->next < queue_readable_end(d) && queue_unfinished(d->queue) < d->rules->unfinished_max;
 }
 
-static void admit_failure(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
+/* False: not now; the partition will be woken. */
+static bool admit_failure(struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
 {
     struct queue_item item = {.offset = r->record.offset, .first_ms = r->entry->time_ms, .last_ms = r->entry->time_ms};
     struct letter letter;
+    int report;
     bool dies;
 
     letter_read(d->queue, &r->record, &letter);
     /* A transaction never repeats a report. If the same place comes again, the group reads it anew on purpose. */
-    item.key = record_batch_is_transactional(&r->iter.batch) ? 0 : letter.failure;
+    report = record_batch_is_transactional(&r->iter.batch) ? REPORT_NEW : queue_classify_report(d, &letter, change, &item);
     item.attempts = letter.attempts + 1;
-    dies = letter.final || letter.bare || item.attempts >= d->rules->attempts;
-    item.delay_ms = dies ? 0 : queue_backoff_ms(d->rules, item.attempts);
-    queue_change_add(change, &item, dies ? QUEUE_LEAVING : QUEUE_READY);
+    if (report == REPORT_NEW) {
+        dies = letter.final || letter.bare || item.attempts >= d->rules->attempts;
+        item.delay_ms = dies ? 0 : queue_backoff_ms(d->rules, item.attempts);
+        queue_change_add(change, &item, dies ? QUEUE_LEAVING : QUEUE_READY);
+    } else if (report == REPORT_REPEATED && item.key != 0) {
+        queue_change_add(change, &item, QUEUE_REMEMBERED);
+    }
+    return report != QUEUE_LATER;
 }
 
 static void admit_record(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
@@ -191,7 +198,11 @@ void queue_admit(struct queue_desk *d)
     change.command.lost = at < log_start ? (uint64_t)(log_start - at) : 0;
     for (; at < end && room > 0 && queue_read(&reader, at); at = reader.next) {
         if (reader.found && !(reader.aborted && wants_committed(d))) {
-            (q->kind == QUEUE_FAILED ? admit_failure : admit_record)(d, &reader, &change);
+            if (q->kind != QUEUE_FAILED) {
+                admit_record(d, &reader, &change);
+            } else if (!admit_failure(d, &reader, &change)) {
+                break;
+            }
             room--;
         } else if (reader.given_up) {
             change.command.lost += (uint64_t)(reader.next - at);

@@ -296,8 +296,8 @@ static void report(struct hand *h)
         return;
     }
     /* Without the name of the group, the node ignores the headers of an earlier retry. */
-    snprintf(text, sizeof text, "failed_at in/%u/%lld group %s original_topic in original_offset %lld attempts %u%s",
-             f->retries, offset, f->retries > 0 ? "o" : "other",
+    snprintf(text, sizeof text, "failed_at in/0/%lld group %s original_topic in original_offset %lld attempts %u%s",
+             offset, f->retries > 0 ? "o" : "other",
              offset, f->retries > 0 ? f->retries : 9,
              f->final && f->retries + 1 == f->failing ? " failure_final 1" : "");
     while (rest != NULL) {

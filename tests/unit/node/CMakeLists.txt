@@ -81,6 +81,7 @@ cairn_test(test_group_swarm SOURCES service/test_group_swarm.c service/group_swa
 foreach(name test_access test_sessions sim_access sim_expiry sim_space)
     cairn_test(${name} SOURCES service/${name}.c LIBS cairn_test_door)
 endforeach()
+cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)
 cairn_test(test_node_threads SOURCES test_node_threads.c LIBS cairn_node)
 cairn_test(test_locks SOURCES test_locks.c castle.c LIBS cairn_node cairn_sim_env)

@@ -1,0 +1,373 @@
+/* The leaders count, one partition after the other (node/shard/queue/queue_count.c). They are asked in the order in
+ * which failed records travel, so a record that moves meanwhile may count twice, but is not missed. */
+#include "node/service/consumer/reset_preview.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/queue/letter.h"
+#include "node/service/consumer/service_group.h"
+#include "node/service/queue/service_queue_internal.h"
+
+#define RESET_PREVIEWS_MAX 16 /* under way on a node */
+#define WARNINGS_MAX 6
+#define WARNING_SIZE 1024
+
+enum source { SOURCE_SHARED, SOURCE_FAILED, SOURCE_RETRY, SOURCE_DEAD }; /* SHARED: a topic of a share group */
+
+struct step {
+    enum source source;
+    uint64_t raft_group;
+    int64_t position;
+    int64_t reset_to;
+};
+
+/* The replayed offsets of one partition. */
+struct range {
+    uint64_t id;
+    int64_t begin;
+    int64_t end;
+};
+
+struct preview {
+    const struct service_context *ctx;
+    const Cairn__Native__PreviewResetRequest *request;
+    service_preview_cb done;
+    void *data;
+    uint64_t deadline_ms;
+    const struct coordinator_fetch *committed;
+    struct task_op op;
+    Cairn__Native__QueueCountRequest ranges;
+    struct step *steps;
+    size_t n_steps;
+    size_t at;
+    Cairn__Native__PreviewResetResponse response;
+    char *warnings[WARNINGS_MAX];
+    char texts[WARNINGS_MAX][WARNING_SIZE];
+};
+
+/* ---- the response ------------------------------------------------------------------------------------------------ */
+
+static char *next_warning(struct preview *p)
+{
+    size_t i = p->response.n_warnings++;
+
+    assert(i < WARNINGS_MAX);
+    p->warnings[i] = p->texts[i];
+    return p->texts[i];
+}
+
+static void warn(struct preview *p, uint64_t count, const char *one, const char *several, const char *consequence)
+{
+    if (count > 0) {
+        (void)snprintf(next_warning(p), WARNING_SIZE, "%" PRIu64 " %s%s", count, count == 1 ? one : several,
+                       consequence);
+    }
+}
+
+static void respond(struct task *t)
+{
+    struct preview *p = t->state;
+    Cairn__Native__PreviewResetResponse *r = &p->response;
+    char topic[WARNING_SIZE / 2];
+
+    (void)snprintf(topic, sizeof topic, " in %s" QUEUE_RETRY_SUFFIX " will be delivered again%s", p->request->group,
+                   p->request->delete_group ? " if the group comes back" : "");
+    r->warnings = p->warnings;
+    warn(p, r->repeated_retries, "processed retry", "processed retries", topic);
+    warn(p, r->waiting_retries, "retry is waiting", "retries are waiting",
+         p->request->delete_group
+             ? ", and will be delivered if the group comes back, even if it reads the original records again"
+             : " for records in the replayed range. Retries are delivered in addition to the replay, so these records "
+               "can be processed twice. To avoid that, let the group finish its retries first");
+    warn(p, r->dead_letters, "dead letter stays open", "dead letters stay open",
+         p->request->delete_group
+             ? ". If the group comes back and reads the original records again, a redrive delivers them once more"
+             : " for records in the replayed range. A redrive delivers each such record once more, even if the replay "
+               "has processed it: use \"cairn dead discard\" for those");
+    warn(p, r->restarted_retries, "record that waits for a retry", "records that wait for a retry",
+         " will be delivered as new, with all attempts");
+    warn(p, r->skipped_retries, "record that waits for a retry", "records that wait for a retry",
+         " will be skipped, without a retry or a dead letter");
+    if (!r->complete) {
+        (void)snprintf(next_warning(p), WARNING_SIZE,
+                       "some retries or dead letters were not counted: a partition did not answer in time, or you may "
+                       "not describe its topic");
+    }
+    task_finish(t);
+    p->done(p->data, 0, r);
+}
+
+/* ---- counting ---------------------------------------------------------------------------------------------------- */
+
+static void count_from(struct task *t, int64_t offset);
+
+static void add_counts(struct preview *p, const Cairn__Native__QueueCountResponse *count, bool is_first)
+{
+    Cairn__Native__PreviewResetResponse *r = &p->response;
+    enum source source = p->steps[p->at].source;
+
+    *(source == SOURCE_DEAD ? &r->dead_letters : &r->waiting_retries) += count->records;
+    if (is_first && source == SOURCE_RETRY) {
+        r->repeated_retries += count->repeated;
+        r->skipped_retries += count->skipped;
+    } else if (is_first && source == SOURCE_SHARED) {
+        r->restarted_retries += count->failed_after;
+        r->skipped_retries += count->failed_before;
+    }
+}
+
+static void count_received(struct task *t, struct peer_response *response)
+{
+    struct preview *p = t->state;
+    const Cairn__Native__QueueAnswer *m = response->message;
+    const Cairn__Native__QueueCountResponse *count = response->error == 0 ? m->count : NULL;
+
+    if (count != NULL) {
+        add_counts(p, count, response->data != NULL);
+    } else {
+        p->response.complete = false;
+    }
+    int64_t next = count != NULL ? count->next : 0;
+    p->at += next == 0;
+    count_from(t, next);
+}
+
+static void count_from(struct task *t, int64_t offset)
+{
+    static const enum queue_kind kinds[] = {QUEUE_SHARE, QUEUE_FAILED, QUEUE_SHARE, QUEUE_DEAD};
+    Cairn__Native__QueueAsk ask = CAIRN__NATIVE__QUEUE_ASK__INIT;
+    struct preview *p = t->state;
+    const struct step *step = &p->steps[p->at];
+    const struct metadata_partition *partition =
+        p->at < p->n_steps ? metadata_fsm_partition_of_group(service_metadata(t->service), step->raft_group) : NULL;
+
+    if (partition == NULL || service_deadline_ms(t->service, 0) >= p->deadline_ms) {
+        p->response.complete = p->response.complete && p->at == p->n_steps;
+        respond(t);
+        return;
+    }
+    Cairn__Native__QueueCountRequest count = p->ranges;
+    count.kind = kinds[step->source];
+    count.position = step->position;
+    count.reset_to = step->reset_to;
+    count.reads = step->source != SOURCE_SHARED && (count.n_partitions > 0 || p->request->delete_group);
+    ask.verb = QUEUE_COUNT;
+    ask.group = p->request->group;
+    ask.raft_group = step->raft_group;
+    ask.topic = partition->topic->name;
+    ask.partition = partition->partition;
+    ask.offset = offset;
+    ask.count = &count;
+    queue_call_leader(t, &ask, p->deadline_ms, count_received, offset == 0 ? p : NULL);
+}
+
+/* ---- what to count ----------------------------------------------------------------------------------------------- */
+
+static int by_partition(const void *left, const void *right)
+{
+    const struct coordinator_part *a = left;
+    const struct coordinator_part *b = right;
+    int order = memcmp(&a->topic, &b->topic, sizeof a->topic);
+
+    return order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+/* -1: none. */
+static int64_t committed_offset(const struct preview *p, const struct metadata_partition *partition)
+{
+    const struct coordinator_part key = {.topic = partition->topic->id, .partition = (int32_t)partition->partition};
+    const struct coordinator_fetch *f = p->committed;
+    const struct coordinator_part *found =
+        f->n_parts > 0 ? bsearch(&key, f->parts, f->n_parts, sizeof key, by_partition) : NULL;
+
+    return found != NULL ? found->offset : -1;
+}
+
+static int by_id(const void *left, const void *right)
+{
+    const struct range *a = left;
+    const struct range *b = right;
+
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+/* False: out of memory. */
+static bool set_ranges(struct task *t, struct range *ranges, size_t n)
+{
+    Cairn__Native__QueueCountRequest *m = &((struct preview *)t->state)->ranges;
+
+    qsort(ranges, n, sizeof *ranges, by_id);
+    m->partitions = task_alloc(t, n + 1, sizeof *m->partitions);
+    m->begins = task_alloc(t, n + 1, sizeof *m->begins);
+    m->ends = task_alloc(t, n + 1, sizeof *m->ends);
+    if (m->partitions == NULL || m->begins == NULL || m->ends == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        m->partitions[i] = ranges[i].id;
+        m->begins[i] = ranges[i].begin;
+        m->ends[i] = ranges[i].end;
+    }
+    m->n_partitions = m->n_begins = m->n_ends = n;
+    return true;
+}
+
+/* NULL: the group has no such topic, or the client may not know what is in it. */
+static const struct metadata_topic *visible(struct task *t, const struct metadata_topic *topic)
+{
+    struct preview *p = t->state;
+
+    if (topic != NULL && !service_sees_topic(t->service, p->ctx, topic->name)) {
+        p->response.complete = false;
+        return NULL;
+    }
+    return topic;
+}
+
+static uint32_t size_of(const struct metadata_topic *topic)
+{
+    return topic != NULL ? topic->n_partitions : 0;
+}
+
+static void add_topic(struct preview *p, const struct metadata_topic *topic, enum source source)
+{
+    for (uint32_t i = 0; i < size_of(topic); i++) {
+        bool is_retry = source == SOURCE_RETRY;
+        p->steps[p->n_steps++] = (struct step){.source = source,
+                                               .raft_group = topic->partitions[i].group,
+                                               .position = is_retry ? committed_offset(p, &topic->partitions[i]) : -1,
+                                               .reset_to = is_retry && p->request->delete_group ? 0 : -1};
+    }
+}
+
+/* A share group may have finished records beyond its start offset, so its ranges have no end. @deleted are its queues,
+ * if it is to be deleted. */
+static void plan(struct task *t, Cairn__Native__QueueStatus **deleted, size_t n_deleted)
+{
+    struct preview *p = t->state;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct queue_rules *rules = service_queue_rules(t->service, p->request->group);
+    const struct metadata_topic *failed = visible(t, queue_usable_topic(m, rules->failed.name));
+    const struct metadata_topic *retry = visible(t, queue_retry_topic(m, p->request->group));
+    const struct metadata_topic *dead = visible(t, queue_usable_topic(m, rules->dead.name));
+    size_t n = p->request->n_offsets;
+    struct range *ranges = task_alloc(t, n + 1, sizeof *ranges);
+    size_t n_ranges = 0;
+
+    p->steps = task_alloc(t, n + n_deleted + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
+    if (ranges == NULL || p->steps == NULL) {
+        return;
+    }
+    add_topic(p, failed, SOURCE_FAILED);
+    struct step *retry_steps = &p->steps[p->n_steps];
+    add_topic(p, retry, SOURCE_RETRY);
+    add_topic(p, dead, SOURCE_DEAD);
+    for (size_t i = 0; i < n_deleted; i++) {
+        if (deleted[i]->kind == QUEUE_SHARE && !queue_is_retry_topic(p->request->group, deleted[i]->topic)) {
+            int64_t restart = rules->start == QUEUE_START_EARLIEST ? 0 : INT64_MAX;
+            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, deleted[i]->raft_group, -1, restart};
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        const Cairn__Native__ResetOffset *o = p->request->offsets[i];
+        const struct metadata_topic *topic = metadata_fsm_topic_named(m, o->topic);
+        int64_t begin = o->offset > 0 ? o->offset : 0;
+        if (!service_sees_topic(t->service, p->ctx, o->topic) || o->partition >= size_of(topic)) {
+            p->response.complete = false;
+            continue;
+        }
+        const struct metadata_partition *partition = &topic->partitions[o->partition];
+        int64_t committed = committed_offset(p, partition);
+        if (topic == retry) {
+            retry_steps[o->partition].reset_to = begin;
+            continue;
+        }
+        if (p->committed->share) {
+            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, partition->group, -1, begin};
+        }
+        if (committed < 0 || begin < committed) {
+            ranges[n_ranges++] = (struct range){letter_partition_id(o->topic, o->partition), begin,
+                                                committed < 0 ? INT64_MAX : committed};
+        }
+    }
+    if (set_ranges(t, ranges, n_ranges)) {
+        count_from(t, 0);
+    }
+}
+
+static void queues_described(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
+{
+    struct preview *p = data;
+
+    if (task_op_end(&p->op)) {
+        p->response.complete = error == 0;
+        plan(p->op.task, queues, n);
+    }
+}
+
+static void offsets_fetched(struct task *t, void *data)
+{
+    struct coordinator_fetch *f = &((struct coordinator_op *)data)->u.fetch;
+    struct preview *p = t->state;
+
+    if (f->request.error != 0) {
+        task_finish(t);
+        p->done(p->data, f->request.error, NULL);
+        return;
+    }
+    if (f->n_parts > 0) {
+        qsort(f->parts, f->n_parts, sizeof *f->parts, by_partition);
+    }
+    p->committed = f;
+    if (f->share && p->request->delete_group) {
+        task_op_begin(t, &p->op, NULL);
+        service_describe_queues(t->service, p->ctx, p->request->group, queues_described, p);
+    } else {
+        plan(t, NULL, 0);
+    }
+}
+
+static void preview_cancelled(struct task *t)
+{
+    struct preview *p = t->state;
+
+    p->done(p->data, task_new_error(t->service), NULL);
+}
+
+void service_preview_reset(struct service *s, const struct service_context *ctx,
+                           const Cairn__Native__PreviewResetRequest *request, service_preview_cb done, void *data)
+{
+    static const struct task_kind kind = {.size = sizeof(struct preview), .cancelled = preview_cancelled};
+    Cairn__Native__PreviewResetResponse nothing = CAIRN__NATIVE__PREVIEW_RESET_RESPONSE__INIT;
+    int rv = queue_admit_group(s, ctx, request->group);
+
+    nothing.complete = true;
+    if (rv == ERR_INVALID_GROUP && request->group[0] != '\0') { /* its id is too long for it to have retries */
+        done(data, 0, &nothing);
+        return;
+    }
+    if (rv == 0 && request->delete_group && request->n_offsets > 0) {
+        rv = ERR_INVALID;
+    }
+    if (rv == 0 && task_count(s, &kind) >= RESET_PREVIEWS_MAX) {
+        rv = ERR_BUSY;
+    }
+    struct task *t = rv == 0 ? task_new(s, &kind) : NULL;
+    if (t == NULL) {
+        done(data, rv != 0 ? rv : task_new_error(s), NULL);
+        return;
+    }
+    struct preview *p = t->state;
+    p->ctx = ctx;
+    p->request = request;
+    p->done = done;
+    p->data = data;
+    p->deadline_ms = service_deadline_ms(s, RESET_PREVIEW_MS);
+    p->response = nothing;
+    cairn__native__queue_count_request__init(&p->ranges);
+    const struct coordinator_fetch fetch = {.group = request->group, .all = true};
+    task_on_coordinator(t, "", &(struct coordinator_op){.verb = COORDINATOR_FETCH, .u.fetch = fetch}, offsets_fetched);
+}

@@ -1,0 +1,108 @@
+/* Counts what a group has not finished in a partition, for the preview of an offset reset. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "node/shard/queue/queue_office.h"
+
+typedef Cairn__Native__QueueCountRequest Request;
+typedef Cairn__Native__QueueCountResponse Response;
+
+static bool is_unfinished(const struct queue *q, uint32_t i)
+{
+    return q->states[i] != QUEUE_DONE && q->states[i] != QUEUE_REMEMBERED;
+}
+
+/* The first offset from @at on that may be unfinished. */
+static int64_t next_unfinished(const struct queue *q, int64_t at)
+{
+    uint32_t i = queue_seek(q, at);
+
+    while (i < q->n && !is_unfinished(q, i)) {
+        i++;
+    }
+    return i < q->n ? q->items[i].offset : MAX(at, q->next);
+}
+
+static int by_id(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+static bool counts(const Request *m, const struct queue *q, const struct record *record)
+{
+    struct letter l;
+
+    letter_read(q, record, &l);
+    if (q->kind == QUEUE_DEAD && !l.ours) {
+        return false; /* groups may share the topic */
+    }
+    if (m->n_partitions == 0) {
+        return true;
+    }
+    uint64_t id = letter_partition_id(l.original.topic, (uint32_t)l.original.partition);
+    const uint64_t *found = bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id);
+    return found != NULL && l.original.offset >= m->begins[found - m->partitions] &&
+           l.original.offset < m->ends[found - m->partitions];
+}
+
+static void count_reset(const struct queue *q, int64_t log_start, int64_t to, Response *out)
+{
+    int64_t next = MAX(q->next, log_start);
+
+    out->repeated = (uint64_t)MAX(next - to, 0);
+    out->skipped = (uint64_t)MAX(to - next, 0);
+    for (uint32_t i = queue_seek(q, log_start); i < q->n; i++) {
+        if (!is_unfinished(q, i)) {
+            continue;
+        }
+        bool has_failed = q->items[i].attempts > 0;
+        if (q->items[i].offset < to) {
+            out->skipped++;
+            out->failed_before += has_failed;
+        } else {
+            out->repeated--;
+            out->failed_after += has_failed;
+        }
+    }
+}
+
+int queue_count(struct queue_office *o, struct queue_op *op)
+{
+    const Request *m = op->ask->count;
+    Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
+    Response out = CAIRN__NATIVE__QUEUE_COUNT_RESPONSE__INIT;
+    int64_t log_start = partition_fsm_log_start(o->partition->fsm);
+    int64_t end = partition_fsm_last_stable(o->partition->fsm);
+    struct queue_reader reader = {.office = o};
+
+    if (m == NULL || m->kind > QUEUE_DEAD || m->n_begins != m->n_partitions || m->n_ends != m->n_partitions) {
+        return ERR_MALFORMED;
+    }
+    struct queue unopened = {.kind = m->kind, .partition = op->partition, .next = MIN(MAX(m->position, 0), end)};
+    (void)snprintf(unopened.group, sizeof unopened.group, "%s", op->group);
+    (void)snprintf(unopened.topic, sizeof unopened.topic, "%s", op->topic);
+    const struct queue *q = queues_find(o->queues, op->group, unopened.kind);
+    q = q != NULL ? q : &unopened;
+
+    int64_t from = MAX(op->ask->offset, log_start);
+    if (m->reset_to >= 0) {
+        int64_t to = MIN(MAX(m->reset_to, log_start), partition_fsm_high_watermark(o->partition->fsm));
+        count_reset(q, log_start, to, &out);
+        from = MAX(from, to);
+    }
+    int64_t begin = m->reads ? next_unfinished(q, from) : end;
+    int64_t at = begin;
+    for (; at < end && queue_read(&reader, at); at = next_unfinished(q, reader.next)) {
+        out.records += reader.found && !reader.aborted && counts(m, q, &reader.record);
+    }
+    if (at < end && at == begin) {
+        return QUEUE_LATER;
+    }
+    out.next = at < end ? at : 0;
+    answer.count = &out;
+    return queue_op_answer(op, &answer);
+}
