@@ -196,6 +196,11 @@ void oracle_log_free(struct oracle *o)
     struct seen_replica *r, *next_r;
     struct seen_group *g, *next_g;
 
+    for (unsigned i = 0; i < o->nodes; i++) {
+        for (unsigned shard = 0; shard < ORACLE_SHARDS_MAX; shard++) {
+            free(o->looks[i][shard].at);
+        }
+    }
     HASH_ITER(hh, o->replicas, r, next_r)
     {
         HASH_DEL(o->replicas, r);

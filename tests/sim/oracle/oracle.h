@@ -226,6 +226,8 @@ void oracle_set_trace(struct oracle *o, bool on);
 void oracle_node_started(struct oracle *o, unsigned i, struct cluster *cluster);
 /* One of its loops ends a turn. */
 void oracle_turn(struct oracle *o, unsigned i, struct cluster *cluster, struct shard *shard);
+/* Instead of that, only the *_check() functions of its log and its groups. */
+void oracle_turn_without_history(struct oracle *o, unsigned i, struct shard *shard);
 /* True if it led a partition when it was last checked. */
 bool oracle_leads(const struct oracle *o, unsigned i);
 /* It was asked to stop properly. */
@@ -239,6 +241,8 @@ void oracle_one_clock_is_off(struct oracle *o, bool one);
 void oracle_node_wiped(struct oracle *o, unsigned i);
 /* It ends: add up its counters. */
 void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster);
+/* It has not had to end any transaction that no coordinator knew. */
+void oracle_check_orphans(struct oracle *o, unsigned i, struct cluster *cluster);
 
 /* True if every replica of every group that is not deleted has applied everything that is committed anywhere, and
  * all are in the same state. @n nodes; NULL: a node that is gone for good. If false, gives the first reason. */

@@ -232,12 +232,15 @@ struct copied_state {
     unsigned samples_left; /* then another replica of that node is followed */
 };
 
-#define ORACLE_LOOKS 64
-
 /* A replica as it was when it was last checked. */
 struct last_look {
     struct seen_replica *r;
     uint64_t signs[4];
+};
+
+struct last_looks {
+    struct last_look *at; /* in the order of a shard's groups */
+    uint64_t capacity;
 };
 
 struct oracle {
@@ -260,7 +263,7 @@ struct oracle {
     uint64_t sessions[ORACLE_NODES_MAX];
     uint64_t turns[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
     uint64_t snapshots[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX]; /* taken by a shard when its groups were last checked */
-    struct last_look looks[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX][ORACLE_LOOKS]; /* in the order of a shard's groups */
+    struct last_looks looks[ORACLE_NODES_MAX][ORACLE_SHARDS_MAX];
     bool leaving[ORACLE_NODES_MAX]; /* stopping in order */
     bool wiped[ORACLE_NODES_MAX];
     bool rotten[ORACLE_NODES_MAX];

@@ -84,3 +84,9 @@ void oracle_check_shard(struct oracle *o, unsigned i, struct shard *shard)
 {
     check_raft(o, i, shard);
 }
+
+void oracle_turn_without_history(struct oracle *o, unsigned i, struct shard *shard)
+{
+    o->turns[i][shard->id]++;
+    check_raft(o, i, shard);
+}

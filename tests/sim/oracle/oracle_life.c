@@ -181,6 +181,18 @@ void oracle_node_leaves(struct oracle *o, unsigned i)
     o->leaving[i] = true;
 }
 
+void oracle_check_orphans(struct oracle *o, unsigned i, struct cluster *cluster)
+{
+    struct shards *shards = cluster_shards(cluster);
+
+    for (uint32_t s = 0; s < shards_count(shards); s++) {
+        if (shards_at(shards, s)->stats.orphans_ended > 0) {
+            oracle_violation(o, "node %u has ended a transaction that no coordinator knew, though no majority was lost",
+                             i + 1);
+        }
+    }
+}
+
 void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
 {
     struct shards *shards = cluster_shards(cluster);
@@ -193,10 +205,6 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
         group_host_stats(shard_host(shard), &host);
         if (wal.files_damaged > 0 && !o->rotten[i] && o->counts.entries_rotted == 0) {
             oracle_violation(o, "node %u has found a damaged file, though no disk has rotted", i + 1);
-        }
-        if (shard->stats.orphans_ended > 0) {
-            oracle_violation(o, "node %u has ended a transaction that no coordinator knew, though no majority was lost",
-                             i + 1);
         }
         o->counts.files_damaged += wal.files_damaged;
         o->counts.scrubs += wal.scrub_passes;

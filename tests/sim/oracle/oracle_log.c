@@ -586,7 +586,12 @@ static void look_if_changed(void *data, struct group *g)
 {
     struct turn *t = data;
     struct oracle *o = t->o;
-    struct last_look *last = &o->looks[t->i][t->shard->id][t->looks++ % ORACLE_LOOKS];
+    struct last_looks *looks = &o->looks[t->i][t->shard->id];
+
+    if (t->looks >= looks->capacity) {
+        looks->at = oracle_grow(looks->at, &looks->capacity, t->looks, sizeof *looks->at);
+    }
+    struct last_look *last = &looks->at[t->looks++];
     struct seen_replica *r = last->r;
 
     if (g->state != GROUP_OPEN || g->fail_err != 0) {
