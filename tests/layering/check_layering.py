@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Holds the arrows of the design: which room may include what, and who may touch the clock, randomness, threads,
 libuv and libraft. Reads the #include lines and calls of every *.c and *.h in proto, raft, node and client.
+In tests, it checks that only one launcher opens simulated nodes.
 
     check_layering.py ROOT          check a tree
     check_layering.py --self-check  check this checker: each rule on a snippet that breaks it and one that does not
@@ -80,6 +81,11 @@ CALLS_ALLOWED = ("raft/env", "client/src", "client/cli", "client/examples/common
 PROPOSE_ALLOWED = tuple("node/service/" + place for place in (
     "task", "admin", "service.c", "schema/service_schema.c", "restore/service_restore.c", "mirror/mirror_change.c"))
 
+# Simulated nodes that another file opened would run without the oracles.
+LAUNCHER = "tests/sim/fleet/fleet_node.c"
+OPENS_NODE = re.compile(r"\b(node_open|control_open|cluster_open)\s*\(")
+REAL_NODES = ("tests/unit/node/http/test_http.c", "tests/unit/node/test_node_threads.c")  # on real threads and sockets
+
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.DOTALL)
 INCLUDE = re.compile(r"^[ \t]*#[ \t]*include[ \t]*(.*?)[ \t]*$", re.MULTILINE)
 
@@ -140,8 +146,18 @@ def check_system_include(path, room, target):
     return None
 
 
+def check_test_source(path: str, source: str) -> list[tuple[int, str]]:
+    if path == LAUNCHER or (path in REAL_NODES and "tests/sim/" not in source):
+        return []
+    bare = without_strings(without_comments(source))
+    return [(bare.count("\n", 0, m.start()) + 1, f"{m[1]}(): use fleet_open(), so that the oracles watch the node")
+            for m in OPENS_NODE.finditer(bare)]
+
+
 def check_source(path, source):
     """All violations in one file, as (line, text)."""
+    if path.startswith("tests/"):
+        return check_test_source(path, source)
     room = room_of(path)
     if room is None:
         return [(1, "the file is in no room of the table")]
@@ -185,7 +201,8 @@ def check_source(path, source):
 
 
 def check_tree(root):
-    files = sorted(p for top in TOPS for p in (root / top).rglob("*") if p.suffix in (".c", ".h") and p.is_file())
+    files = sorted(p for top in (*TOPS, "tests") for p in (root / top).rglob("*")
+                   if p.suffix in (".c", ".h") and p.is_file())
     if not files:
         print(f"layering: no sources under {root}")
         return 1
@@ -208,6 +225,13 @@ CASES = [
     ("node/control/a.c", "void f(void) { cluster_ask(c, &a, b, n); }", None),
     ("node/service/consumer/a.c", "void f(void) { cluster_propose(c, m, p); }", "use task_propose()"),
     ("node/service/admin/a.c", "void f(void) { cluster_propose(c, m, p); }", None),
+    # one launcher
+    ("tests/sim/fleet/fleet_node.c", "rv = node_open(p, &n, e);", None),
+    ("tests/sim/fleet/drill.c", "rv = node_open(p, &n, e);", "use fleet_open()"),
+    ("tests/unit/node/a.h", "rv = control_open (p, &c, e);", "use fleet_open()"),
+    ("tests/unit/node/a.c", "/* node_open() */ tnode_open(f, 0, 0);", None),
+    ("tests/unit/node/test_node_threads.c", "rv = node_open(p, &n, e);", None),
+    ("tests/unit/node/test_node_threads.c", '#include "tests/sim/world/world.h"\nnode_open(p);', "use fleet_open()"),
     # the arrows
     ("proto/base/a.c", '#include "proto/base/err.h"', None),
     ("proto/base/a.c", '#include "proto/record/batch.h"', "may not use proto/record"),

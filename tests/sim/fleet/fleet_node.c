@@ -31,6 +31,24 @@ void fleet_node_rots(struct fleet_node *n)
     oracle_node_rots(n->sim->oracle, n->i);
 }
 
+bool fleet_node_flip_bit(struct fleet_node *n, const char *path, uint64_t offset, unsigned bit)
+{
+    fleet_node_rots(n);
+    return sim_node_flip_bit(n->machine, path, offset, bit);
+}
+
+void fleet_node_swap_disk(struct fleet_node *n)
+{
+    sim_node_put_back_copy(n->machine);
+    n->copied = !n->copied;
+}
+
+/* An old copy has lost what it had promised: all that counts is that nobody hears it. */
+static bool follows_history(const struct fleet_node *n)
+{
+    return !n->copied && (n->sim->oracles_off & FLEET_ORACLE_HISTORY) == 0;
+}
+
 /* The disk has lied, or did not return data, which cannot be told apart from damage. From now on, the node may
  * notice this at any time. */
 static void note_lies(struct fleet_node *n)
@@ -68,12 +86,13 @@ static void look(struct fleet_hook *h)
     struct fleet_node *n = h->node;
     struct cluster *cluster = cluster_of(n);
 
-    if (n->copied) {
-        return; /* it has lost what it had promised: all that counts is that nobody hears it */
-    }
     note_lies(n);
     /* When a shard closes, it removes its hook before its groups close. */
     if (cluster != NULL && cluster->shards != NULL && !list_empty(&h->shard->hook.link)) {
+        if (!follows_history(n)) {
+            oracle_turn_without_history(n->sim->oracle, n->i, h->shard);
+            return;
+        }
         oracle_turn(n->sim->oracle, n->i, cluster, h->shard);
         if (h->shard->id == 0) {
             check_deaths(n);
@@ -107,7 +126,7 @@ static void watch(struct fleet_node *n)
 {
     struct shards *shards = cluster_shards(cluster_of(n));
 
-    if (!n->copied) {
+    if (follows_history(n)) {
         oracle_node_started(n->sim->oracle, n->i, cluster_of(n));
     }
     for (uint32_t s = 0; s < shards_count(shards); s++) {
@@ -265,8 +284,11 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
     if (n->restart) {
         sim_world_at(sim->world, sim_world_now(sim->world) + RESTART_AFTER_NS, restart, n);
     }
-    if (cluster_of(n) != NULL && !n->stopping && !n->copied) {
+    if (cluster_of(n) != NULL && !n->stopping && follows_history(n)) {
         oracle_node_ended(sim->oracle, n->i, cluster_of(n));
+        if ((sim->oracles_off & FLEET_ORACLE_ORPHANS) == 0) {
+            oracle_check_orphans(sim->oracle, n->i, cluster_of(n));
+        }
     }
     if (n->node != NULL && !n->stopping) { /* a node that was closing is only half there, so it is not freed */
         node_abandon(n->node);
@@ -391,6 +413,9 @@ struct sim_cluster *fleet_open(const struct fleet_config *config)
         standin_init(&n->certificates);
         n->machine = sim_node_new(sim->world, host);
         sim_node_make_dirs(n->machine, "/var");
+        if (config->starts) {
+            fleet_node_start(n);
+        }
     }
     return sim;
 }

@@ -38,6 +38,7 @@ struct fleet_config {
     bool trace;              /* print the logs and what the oracles see; so does CAIRN_TEST_LOG in the environment */
     bool has_workload;       /* simulated clients tell the oracles of each topic that they delete */
     bool control_only;       /* nodes consist of node/control and what is below it, without a service or listeners */
+    bool starts;             /* fleet_open() starts the nodes; otherwise the owner does */
     const struct fleet_ops *ops;
     void *data;
 };
@@ -76,6 +77,7 @@ struct fleet_node {
     char kafka_advertised[32];
     bool older;   /* it runs as an earlier release; the owner says what that means */
     bool restart; /* it starts again soon after it has ended */
+    bool doomed;  /* it is to be decommissioned */
     bool away;    /* nobody starts it */
 
     /* Its last start. */
@@ -90,28 +92,35 @@ struct fleet_node {
     bool rotten;  /* it has lied, so the node may refuse to start */
     bool refused; /* ... and it did refuse, or stopped */
     unsigned refusals;
-    bool copied;   /* it is an old copy: the others must refuse the node */
+    bool copied;   /* it is an old copy, or of another cluster: the others must refuse the node */
     bool wiped;    /* it was emptied: the node must refuse to be who it was */
     bool replaced; /* it is a new one */
 
     /* Random runs only. */
     bool joined;
     bool dead;     /* it is away for ever */
-    bool doomed;   /* it is to be decommissioned */
-    bool removed;  /* ... and it was */
+    bool removed;  /* it was decommissioned */
     bool expelled; /* ... and it has noticed */
     struct fleet_io io;
     struct fleet_disks disks;
 };
 
+/* For tests that break a rule on purpose. */
+enum fleet_oracle {
+    /* Replicas agree with all that was durable or committed before. Their *_check() functions run without it, too. */
+    FLEET_ORACLE_HISTORY = 1,
+    FLEET_ORACLE_ORPHANS = 2, /* no partition has a transaction that its coordinator does not know */
+};
+
 struct sim_cluster {
+    unsigned oracles_off; /* enum fleet_oracle */
     struct fleet_config config;
     struct sim_world *world;
     struct oracle *oracle;
     struct fleet_node nodes[];
 };
 
-/* Makes the world, the oracles and the machines. No node runs yet. */
+/* Makes the world, the oracles and the machines. */
 struct sim_cluster *fleet_open(const struct fleet_config *config);
 /* Kills the nodes. Also frees the world, if it was made for them. */
 void fleet_free(struct sim_cluster *sim);
@@ -121,5 +130,8 @@ void fleet_node_stop(struct fleet_node *n);  /* in order, as after SIGTERM */
 void fleet_node_close(struct fleet_node *n); /* the same, from one of its own callbacks */
 /* Tell the oracles that a test has damaged its disk. Replicas may then stop, but must not lose anything silently. */
 void fleet_node_rots(struct fleet_node *n);
+bool fleet_node_flip_bit(struct fleet_node *n, const char *path, uint64_t offset, unsigned bit); /* does both */
+/* Exchanges its disk with the copy that sim_node_copy_disk() has made, and sets or clears n->copied. */
+void fleet_node_swap_disk(struct fleet_node *n);
 
 #endif

@@ -14,7 +14,7 @@ target_compile_definitions(test_node_main PRIVATE CAIRND="$<TARGET_FILE:cairnd>"
 add_dependencies(test_node_main cairnd)
 
 add_library(cairn_test_control STATIC fixture/node_fleet.c)
-target_link_libraries(cairn_test_control PUBLIC cairn_flags cairn_control cairn_sim_env)
+target_link_libraries(cairn_test_control PUBLIC cairn_flags cairn_sim_launcher)
 foreach(part calls formation leaders topics moves members identity rot large disks renewals)
     cairn_test(test_control_${part} SOURCES control/test_control_${part}.c LIBS cairn_test_control)
 endforeach()
@@ -28,7 +28,7 @@ cairn_test(test_control_swarm SOURCES control/test_control_swarm.c LIBS cairn_te
 
 add_library(cairn_test_door STATIC fixture/access_calls.c fixture/door.c fixture/kafka_door.c fixture/kafka_calls.c
             fixture/kafka_socket.c)
-target_link_libraries(cairn_test_door PUBLIC cairn_flags cairn_node cairn_sim_env)
+target_link_libraries(cairn_test_door PUBLIC cairn_flags cairn_sim_launcher)
 # Each of these replaces kafka_calls.c, whose global names it shares.
 foreach(name kafka_group_calls queue_calls)
     cairn_room(${name} SOURCES fixture/${name}.c LIBS cairn_test_door PkgConfig::CMOCKA)
@@ -84,7 +84,7 @@ endforeach()
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)
 cairn_test(test_node_threads SOURCES test_node_threads.c LIBS cairn_node)
-cairn_test(test_locks SOURCES test_locks.c castle.c LIBS cairn_node cairn_sim_env)
+cairn_test(test_locks SOURCES test_locks.c castle.c LIBS cairn_sim_launcher)
 add_test(NAME test_kafka_retention_days COMMAND test_kafka_retention days)
 # Long simulations, which tests/run leaves to CI.
 set_tests_properties(test_auto_rebalance test_control_moves test_control_rot test_control_swarm test_group_swarm

@@ -14,46 +14,18 @@ static bool is_set(void *flag)
 
 /* ---- nodes ---- */
 
-static void node_begin(struct env *env, void *data)
+static void configure(struct fleet_node *n, struct node_params *p)
 {
-    static struct node_params p;
-    struct cluster_params *cluster = &p.control.cluster;
-    struct castle_node *n = data;
-    char errmsg[ERRMSG_SIZE];
-    char admin[32];
-
-    p = (struct node_params){.env = env, .version = "sim", .listeners = {{.name = "client"}}, .n_listeners = 1,
-                             .admin_listen = admin, .memory_max_bytes = 64u << 20, .connections_max = 100};
-    *cluster = (struct cluster_params){
-        .data_dir = "/var/cairn", .node = n->id, .n_seeds = CASTLE_NODES, .shards = 1, .log_file_bytes = 1u << 20,
-        .log_max_bytes = 1u << 30, .log_reserve_bytes = 1u << 20, .cache_max_bytes = 1u << 20,
-        .peer_receive_max_bytes = 96u << 20, .peer_listen = cluster->seeds[n->id - 1].address,
-        .tls = {.library = n->old ? NULL : &n->files.library, .dir = "/tls", .insecure = true}};
-    p.control.default_partitions = p.control.default_replication = 1;
-    snprintf(admin, sizeof admin, "n%u:%d", n->id, CASTLE_ADMIN);
-    snprintf(p.listeners[0].address, ENV_ADDRESS_MAX, "n%u:%d", n->id, CASTLE_CLIENTS);
-    for (unsigned i = 0; i < CASTLE_NODES; i++) {
-        cluster->seeds[i].node = i + 1;
-        snprintf(cluster->seeds[i].address, ENV_ADDRESS_MAX, "n%u:%d", i + 1, CASTLE_PEERS);
-    }
-    if (node_open(&p, &n->node, errmsg) != 0) {
-        fprintf(stderr, "node %u: %s\n", n->id, errmsg);
-        abort();
-    }
+    p->admin_listen = n->admin_address;
+    p->idle_timeout_ms = 0;
+    p->control.cluster.tls = (struct cluster_tls_params){
+        .library = n->older ? NULL : &n->certificates.library, .dir = "/tls", .insecure = true};
+    p->control.default_partitions = p->control.default_replication = 1;
 }
 
-static void node_ended(struct sim_node *machine, enum sim_end how, void *data)
+void castle_start(struct fleet_node *n)
 {
-    struct castle_node *n = data;
-
-    assert(how != SIM_END_FATAL);
-    node_abandon(n->node);
-    n->node = NULL;
-}
-
-void castle_start(struct castle_node *n)
-{
-    sim_node_start(n->machine, &(struct sim_program){node_begin, node_ended, n});
+    fleet_node_start(n);
     sim_world_run_for(sim_node_world(n->machine), 200 * SIM_MS);
     assert(n->node != NULL);
 }
@@ -65,25 +37,21 @@ static void outside_begin(struct env *env, void *data)
 
 void castle_init(struct castle *c, uint64_t seed)
 {
+    static const struct fleet_ops ops = {.configure = configure};
     struct sim_params params;
 
     sim_params_default(&params);
-    params.log_level = getenv("CAIRN_TEST_LOG") != NULL ? LOG_INFO : 0;
     params.net.split_ppm = 100000;
-    c->world = sim_world_new(seed, &params);
-    for (unsigned i = 0; i < CASTLE_NODES; i++) {
-        char host[] = {'n', (char)('1' + i), '\0'};
-        c->nodes[i] = (struct castle_node){.id = i + 1, .machine = sim_node_new(c->world, host)};
-        standin_init(&c->nodes[i].files);
-        sim_node_make_dirs(c->nodes[i].machine, "/var");
-    }
+    c->sim = fleet_open(&(struct fleet_config){.seed = seed, .nodes = CASTLE_NODES, .params = &params, .ops = &ops});
+    c->world = c->sim->world;
+    c->nodes = c->sim->nodes;
     c->outside = sim_node_new(c->world, "outside");
     sim_node_start(c->outside, &(struct sim_program){outside_begin, NULL, &c->streams});
 }
 
 void castle_close(struct castle *c)
 {
-    sim_world_free(c->world);
+    fleet_free(c->sim);
     streams_close(&c->streams);
 }
 

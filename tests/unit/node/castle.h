@@ -3,26 +3,17 @@
 #ifndef CAIRN_TESTS_CASTLE_H
 #define CAIRN_TESTS_CASTLE_H
 
-#include "node/node.h"
 #include "proto/native/frame.h"
-#include "tests/sim/world/tls_standin.h"
-#include "tests/sim/world/world.h"
+#include "tests/sim/fleet/fleet_node.h"
 
 #define CASTLE_NODES 3u
 
-enum castle_port { CASTLE_ADMIN = 7300, CASTLE_CLIENTS = 7400, CASTLE_PEERS = 7500 };
-
-struct castle_node {
-    unsigned id;
-    struct sim_node *machine;
-    struct node *node; /* NULL: down */
-    struct standin files;
-    bool old; /* it starts without any TLS, as a program from before TLS */
-};
+enum castle_port { CASTLE_ADMIN = FLEET_ADMIN_PORT, CASTLE_CLIENTS = FLEET_CLIENT_PORT, CASTLE_PEERS = FLEET_PEER_PORT };
 
 struct castle {
+    struct sim_cluster *sim;
     struct sim_world *world;
-    struct castle_node nodes[CASTLE_NODES];
+    struct fleet_node *nodes; /* an older one starts without any TLS */
     struct sim_node *outside;
     struct streams streams;
 };
@@ -40,7 +31,7 @@ struct visitor {
 };
 
 void castle_init(struct castle *c, uint64_t seed);
-void castle_start(struct castle_node *n); /* returns when its ports are open */
+void castle_start(struct fleet_node *n); /* returns when its ports are open */
 void castle_close(struct castle *c);
 
 /* @as NULL: in plaintext. */

@@ -34,7 +34,7 @@ static struct run {
             fail_msg("seed %" PRIu64 ", step %u: %s", run.seed, run.step, text);                                       \
         }                                                                                                              \
     } while (0)
-#define EACH_NODE(n) for (struct castle_node *n = run.castle.nodes; n < run.castle.nodes + CASTLE_NODES; n++)
+#define EACH_NODE(n) for (struct fleet_node *n = run.castle.nodes; n < run.castle.nodes + CASTLE_NODES; n++)
 
 static unsigned draw(unsigned below)
 {
@@ -46,9 +46,9 @@ static void pass(uint64_t ns)
     sim_world_run_for(run.castle.world, ns);
 }
 
-static bool certified(const struct castle_node *n)
+static bool certified(const struct fleet_node *n)
 {
-    return !n->old && n->files.own.until_ms > sim_world_wall_ms(run.castle.world);
+    return !n->older && n->certificates.own.until_ms > sim_world_wall_ms(run.castle.world);
 }
 
 /* ---- visits ---- */
@@ -70,7 +70,7 @@ static bool is_served(struct visitor *v)
 }
 
 /* @name NULL: in plaintext. */
-static bool gets_in(const struct castle_node *n, enum castle_port port, const char *name, uint64_t authority)
+static bool gets_in(const struct fleet_node *n, enum castle_port port, const char *name, uint64_t authority)
 {
     struct hello hello = {1, 1, .id = {.node = GUEST, .disk_id = {{1}}, .boot = 1, .peer_address = "outside:1"}};
     struct standin as = holder(name != NULL ? name : "", authority, NEVER);
@@ -86,7 +86,7 @@ static bool gets_in(const struct castle_node *n, enum castle_port port, const ch
 }
 
 /* False: the step was refused. */
-static bool set(const struct castle_node *n, const char *key, enum tls_mode mode, bool force)
+static bool set(const struct fleet_node *n, const char *key, enum tls_mode mode, bool force)
 {
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
     Cairn__Native__KeyValue change = CAIRN__NATIVE__KEY_VALUE__INIT;
@@ -132,7 +132,7 @@ static void wait_linked(void)
     }
 }
 
-static void check_ports(const struct castle_node *n)
+static void check_ports(const struct fleet_node *n)
 {
     bool tls = run.clients != TLS_OFF && certified(n);
 
@@ -178,7 +178,7 @@ static bool all_ready(void)
     return ready;
 }
 
-static void set_peers(struct castle_node *n)
+static void set_peers(struct fleet_node *n)
 {
     enum tls_mode mode = draw(2) == 0 ? TLS_REQUIRED : (enum tls_mode)draw(TLS_REQUIRED);
     bool done = set(n, "peers.tls", mode, true);
@@ -187,10 +187,10 @@ static void set_peers(struct castle_node *n)
     run.peers = done ? mode : run.peers;
 }
 
-static void set_clients(struct castle_node *n)
+static void set_clients(struct fleet_node *n)
 {
     enum tls_mode mode = (enum tls_mode[]){TLS_OFF, TLS_ACCEPTED, TLS_REQUIRED}[draw(3)];
-    struct castle_node *other = &run.castle.nodes[n->id % CASTLE_NODES];
+    struct fleet_node *other = &run.castle.nodes[n->id % CASTLE_NODES];
     struct standin as = holder("", 0, 0);
     bool tls = draw(2) == 0;
     bool force = draw(2) == 0;
@@ -206,17 +206,17 @@ static void set_clients(struct castle_node *n)
     visitor_leave(v);
 }
 
-static void certify(struct castle_node *n)
+static void certify(struct fleet_node *n)
 {
-    standin_certify_node(&n->files, n->id, run.authority, NEVER - run.step);
+    standin_certify_node(&n->certificates, n->id, run.authority, NEVER - run.step);
 }
 
 /* One node may stay away for many steps. It returns with the newest program. */
-static void stop_or_start(struct castle_node *living)
+static void stop_or_start(struct fleet_node *living)
 {
     EACH_NODE(n) {
         if (n->node == NULL) {
-            n->old = false;
+            n->older = false;
             castle_start(n);
             return;
         }
@@ -224,11 +224,11 @@ static void stop_or_start(struct castle_node *living)
     sim_node_kill(living->machine, SIM_END_KILL);
 }
 
-static void restart_alone(struct castle_node *n)
+static void restart_alone(struct fleet_node *n)
 {
     sim_node_kill(n->machine, SIM_END_POWER);
     sim_net_partition(run.castle.world, 1u << (n->id - 1) | 1u << CASTLE_NODES);
-    n->old = false;
+    n->older = false;
     castle_start(n);
     RULE(gets_in(n, CASTLE_ADMIN, NULL, 0), "the administrator does not get in");
     RULE((run.peers != TLS_REQUIRED || !gets_in(n, CASTLE_PEERS, NULL, 0)) &&
@@ -237,7 +237,7 @@ static void restart_alone(struct castle_node *n)
     sim_net_heal(run.castle.world);
 }
 
-static void expire(struct castle_node *n)
+static void expire(struct fleet_node *n)
 {
     struct standin as = holder("", 0, 0);
     struct transport_life before[TRANSPORT_PEERS_MAX], after[TRANSPORT_PEERS_MAX];
@@ -247,7 +247,7 @@ static void expire(struct castle_node *n)
     if (!certified(n)) {
         return;
     }
-    n->files.own.until_ms = sim_world_wall_ms(run.castle.world) + 2000;
+    n->certificates.own.until_ms = sim_world_wall_ms(run.castle.world) + 2000;
     transport_lives(cluster_transport(node_cluster(n->node)), before, TRANSPORT_PEERS_MAX);
     pass(NOTICED_NS);
     RULE(cluster_certificate_expires(node_cluster(n->node), TLS_PEER, text), "no warning before the expiry");
@@ -262,66 +262,66 @@ static void expire(struct castle_node *n)
     certify(n);
 }
 
-static void bad_files(struct castle_node *n)
+static void bad_files(struct fleet_node *n)
 {
-    struct standin good = n->files;
+    struct standin good = n->certificates;
     unsigned kind = draw(4);
 
     if (!certified(n)) {
         return;
     }
-    standin_certify_node(&n->files, n->id + (kind == 0), run.authority << (kind == 1), kind == 2 ? 1 : NEVER);
-    n->files.wrong_key = kind == 3;
+    standin_certify_node(&n->certificates, n->id + (kind == 0), run.authority << (kind == 1), kind == 2 ? 1 : NEVER);
+    n->certificates.wrong_key = kind == 3;
     pass(NOTICED_NS);
     RULE(cluster_certificate(node_cluster(n->node), TLS_PEER)->refusal[0] != '\0' &&
              gets_in(n, CASTLE_PEERS, "CN=cairn-node-9", run.authority),
          "bad files are not refused, or the old ones do not stay");
-    n->files = good;
+    n->certificates = good;
 }
 
-static void replace_authority(struct castle_node *first)
+static void replace_authority(struct fleet_node *first)
 {
     uint64_t next = run.authority << 1;
 
-    first->files.trusts_nodes |= next;
+    first->certificates.trusts_nodes |= next;
     if (run.peers < TLS_PREFERRED && all_ready()) { /* in the wrong order: the others do not trust it yet */
-        first->files.own.authority = next;
+        first->certificates.own.authority = next;
         pass(NOTICED_NS);
         RULE(!set(first, "peers.tls", TLS_REQUIRED, true), "TLS is required although nodes do not trust each other");
     }
     EACH_NODE(n) {
-        n->files.trusts_nodes |= next;
+        n->certificates.trusts_nodes |= next;
     }
     pass(NOTICED_NS);
     EACH_NODE(n) {
-        standin_certify_node(&n->files, n->id, next, NEVER);
+        standin_certify_node(&n->certificates, n->id, next, NEVER);
         check_all();
     }
     run.authority = next;
     EACH_NODE(n) {
-        n->files.trusts_nodes = next;
+        n->certificates.trusts_nodes = next;
     }
 }
 
 static void run_seed(uint64_t seed)
 {
-    static void (*const steps[])(struct castle_node *n) = {
+    static void (*const steps[])(struct fleet_node *n) = {
         set_peers,     set_peers,     set_peers,     set_clients, set_clients, certify,
         stop_or_start, stop_or_start, restart_alone, expire,      bad_files,   replace_authority};
 
     run = (struct run){.seed = seed, .authority = CLIENTS_AUTHORITY << 2};
     castle_init(&run.castle, seed);
     EACH_NODE(n) {
-        n->files.trusts_nodes = run.authority;
-        n->files.trusts_clients = CLIENTS_AUTHORITY;
-        n->old = draw(6) == 0;
+        n->certificates.trusts_nodes = run.authority;
+        n->certificates.trusts_clients = CLIENTS_AUTHORITY;
+        n->older = draw(6) == 0;
         if (draw(3) != 0) {
             certify(n);
         }
         castle_start(n);
     }
     for (check_all(); ++run.step <= STEPS; check_all()) {
-        struct castle_node *n = &run.castle.nodes[draw(CASTLE_NODES)];
+        struct fleet_node *n = &run.castle.nodes[draw(CASTLE_NODES)];
         steps[draw(ARRAY_SIZE(steps))](n->node != NULL ? n : &run.castle.nodes[n->id % CASTLE_NODES]);
     }
     castle_close(&run.castle);

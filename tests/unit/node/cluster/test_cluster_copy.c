@@ -43,7 +43,7 @@ static void an_old_copy_is_refused_also_after_all_others_have_restarted(void **s
             fleet_run(&cl, 3000);
             fleet_kill(&cl, 3, SIM_END_POWER);
         }
-        sim_node_put_back_copy(fleet_node(&cl, 3)->machine);
+        fleet_node_swap_disk(fleet_node(&cl, 3));
         all_restart(&cl);
         assert_true(fleet_run_until(&cl, third_is_refused, NULL, LIMIT_MS));
         assert_int_equal(fleet_node(&cl, 3)->refusal, ERR_STALE_BOOT);
@@ -114,7 +114,7 @@ static bool third_is_refused_and_heard_nothing(struct fleet *cl, void *data)
         transport_stats(third(cl)->transport, &stats);
         assert_int_equal(stats.frames_in, 0);
     }
-    return fleet_node(cl, 3)->closed;
+    return fleet_node(cl, 3)->stopped;
 }
 
 /* Node 2 is down from the snapshot on, so only node 1 has seen more. Nodes 2 and 3 would be a majority without it. */
@@ -134,7 +134,7 @@ static void restore_snapshot_that_only_the_first_knows(struct fleet *cl, uint64_
     create_topic(cl, 2);
     fleet_run(cl, 1500);
     fleet_kill(cl, 3, SIM_END_POWER);
-    sim_node_put_back_copy(fleet_node(cl, 3)->machine);
+    fleet_node_swap_disk(fleet_node(cl, 3));
     fleet_kill(cl, 1, SIM_END_POWER); /* it must not rely on its memory */
     fleet_start(cl, 1);
     fleet_start(cl, 2);
@@ -153,7 +153,7 @@ static void one_slow_peer_stops_a_snapshot_before_it_votes(void **state)
             assert_int_equal(fleet_node(&cl, 3)->refusal, ERR_STALE_BOOT);
             fleet_run(&cl, 100);
         }
-        sim_node_put_back_copy(fleet_node(&cl, 3)->machine); /* the newest disk: node 2 must not hold the copy against it */
+        fleet_node_swap_disk(fleet_node(&cl, 3)); /* the newest disk: node 2 must not hold the copy against it */
         fleet_start(&cl, 3);
         assert_third_is_accepted(&cl);
         fleet_close(&cl);
@@ -165,6 +165,7 @@ static void a_peer_that_returns_later_still_stops_a_snapshot(void **state)
     struct fleet cl;
 
     restore_snapshot_that_only_the_first_knows(&cl, 53, 1);
+    cl.sim->oracles_off = FLEET_ORACLE_HISTORY; /* the snapshot takes part until node 1 is back */
     fleet_kill(&cl, 1, SIM_END_POWER);
     fleet_start(&cl, 3);
     fleet_run(&cl, 1000);
@@ -205,7 +206,7 @@ static void a_snapshot_does_not_overtake_the_original_by_starting_alone(void **s
     restore_snapshot_that_only_the_first_knows(&cl, 56, 2);
     run_third_alone(&cl, 40);
     assert_third_is_refused(&cl);
-    sim_node_put_back_copy(fleet_node(&cl, 3)->machine); /* the newest disk */
+    fleet_node_swap_disk(fleet_node(&cl, 3)); /* the newest disk */
     fleet_start(&cl, 3);
     assert_third_is_accepted(&cl);
     fleet_close(&cl);
@@ -219,7 +220,7 @@ static void a_snapshot_does_not_overtake_the_original_by_getting_more_shards(voi
     run_third_alone(&cl, 40);
     fleet_node(&cl, 3)->shards = 3;
     assert_third_is_refused(&cl);
-    sim_node_put_back_copy(fleet_node(&cl, 3)->machine); /* the newest disk */
+    fleet_node_swap_disk(fleet_node(&cl, 3)); /* the newest disk */
     fleet_start(&cl, 3);
     assert_third_is_accepted(&cl);
     fleet_close(&cl);
@@ -235,7 +236,7 @@ static void a_backup_does_not_overtake_the_original_by_starting_alone(void **sta
     fleet_start(&cl, 3);
     fleet_run(&cl, 3000);
     fleet_kill(&cl, 3, SIM_END_POWER);
-    sim_node_put_back_copy(fleet_node(&cl, 3)->machine);
+    fleet_node_swap_disk(fleet_node(&cl, 3));
     run_third_alone(&cl, 40);
     assert_third_is_refused(&cl);
     fleet_close(&cl);
@@ -327,7 +328,7 @@ static void damage_at_the_end_of_the_log_stops_nobody(void **state)
         wal_path(wal, "wal", wal->current->sequence, path);
         at = wal->flush.offset - (round % 2) * WAL_BLOCK_SIZE + 8;
         fleet_kill(&cl, 3, SIM_END_POWER);
-        assert_true(sim_node_flip_bit(fleet_node(&cl, 3)->machine, path, at, 1));
+        assert_true(fleet_node_flip_bit(fleet_node(&cl, 3), path, at, 1));
         fleet_start(&cl, 3);
         assert_third_is_accepted(&cl);
     }

@@ -26,7 +26,7 @@ static bool first_serves(struct fleet *cl, void *data)
 
 static bool first_serves_or_ends(struct fleet *cl, void *data)
 {
-    return first_serves(cl, NULL) || fleet_node(cl, 1)->closed;
+    return first_serves(cl, NULL) || fleet_node(cl, 1)->stopped;
 }
 
 /* Three nodes, of which the first @seeds have founded the cluster. These then lose their disks, and are down. */
@@ -43,6 +43,7 @@ static void grow_and_wipe(struct fleet *cl, uint64_t seed, uint32_t seeds)
         fleet_kill(cl, id, SIM_END_KILL);
         sim_node_copy_disk(fleet_node(cl, id)->machine);
         fleet_wipe(cl, id);
+        fleet_node(cl, id)->copied = true; /* it will found a second cluster */
     }
     fleet_run(cl, 5000); /* the others dial as seldom as they ever do */
 }
@@ -71,7 +72,7 @@ static void a_wiped_lone_seed_never_serves_however_often_it_starts(void **state)
         }
         assert_true(cluster_of_peer(cluster_of(&cl, 2), 1) == PEER_CLUSTER_OTHER ||
                     cluster_of_peer(cluster_of(&cl, 3), 1) == PEER_CLUSTER_OTHER);
-        sim_node_put_back_copy(fleet_node(&cl, 1)->machine); /* the disk is mounted again */
+        fleet_node_swap_disk(fleet_node(&cl, 1)); /* the disk is mounted again */
         fleet_start(&cl, 1);
         assert_true(fleet_run_until(&cl, first_serves, NULL, LIMIT_MS));
         fleet_run(&cl, 2000);
@@ -84,7 +85,7 @@ static void a_wiped_lone_seed_never_serves_however_often_it_starts(void **state)
 
 static bool first_has_ended(struct fleet *cl, void *data)
 {
-    return fleet_node(cl, 1)->closed;
+    return fleet_node(cl, 1)->stopped;
 }
 
 static void wiped_seeds_stop_when_a_member_comes_back_later(void **state)
@@ -179,7 +180,7 @@ static void the_report_ends_when_the_real_directory_is_back(void **state)
     assert_true(fleet_run_until(&cl, second_is_called, NULL, LIMIT_MS));
     assert_true(fleet_run_until(&cl, first_has_ended, NULL, LIMIT_MS));
     fleet_run(&cl, 700);
-    sim_node_put_back_copy(fleet_node(&cl, 1)->machine);
+    fleet_node_swap_disk(fleet_node(&cl, 1));
     fleet_start(&cl, 1);
     assert_true(fleet_run_until(&cl, second_has_link_to_first, NULL, LIMIT_MS));
     assert_false(second_is_called(&cl, NULL));

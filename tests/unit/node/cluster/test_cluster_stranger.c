@@ -98,7 +98,7 @@ static void s_start(struct env *env, void *data)
     assert_int_equal(transport_listen(s->transport, errmsg), 0);
     for (uint32_t node = 1; node <= 3; node++) {
         if (node != s->claims.node) {
-            snprintf(address, sizeof address, "n%u:9000", node);
+            snprintf(address, sizeof address, "n%u:%d", node, FLEET_PEER_PORT);
             assert_int_equal(transport_peer_set(s->transport, node, address), 0);
         }
     }

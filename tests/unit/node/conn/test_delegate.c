@@ -422,6 +422,7 @@ static void send_long_polls(int64_t offset, int n)
 static void a_half_closed_connection_gets_all_its_answers(void **state)
 {
     open_cluster(3, 2);
+    sim_world_knobs(d.world)->net.split_ppm = 0; /* the FIN below would overtake a write that waits for a turn */
     for (int on_thread = 0; on_thread < 2; on_thread++) {
         kafka_socket_open(k, &d, door_leader(&d, &topic, 0));
         assert_true(!on_thread || kafka_socket_delegate(k));

@@ -209,6 +209,7 @@ static void replicas_of_a_lost_disk_get_new_ids(void **state)
     fleet_kill(&cl, 2, SIM_END_POWER);
     sim_node_make_dirs(node->machine, path);
     (void)snprintf(node->log_dirs[1].path, sizeof node->log_dirs[1].path, "/mnt/new");
+    fleet_node_rots(node);
     fleet_run(&cl, 5000);
     control_change_node(control_of(1), 2, METADATA_NODE_NEW_DISK, 0, &proposal);
     fleet_run(&cl, 5000);

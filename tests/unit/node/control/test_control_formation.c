@@ -266,7 +266,7 @@ static void an_emptied_disk_of_a_formed_cluster_is_refused_and_says_why(void **s
     fleet_run(&cl, 5000);
     assert_int_equal(fleet_node(&cl, 3)->refusal, ERR_DISK_WIPED);
     assert_non_null(strstr(fleet_node(&cl, 3)->text, "emptied or replaced"));
-    assert_true(fleet_node(&cl, 3)->closed);
+    assert_true(fleet_node(&cl, 3)->stopped);
     assert_settles(&cl);
     fleet_close(&cl);
 }

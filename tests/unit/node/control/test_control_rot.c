@@ -295,15 +295,15 @@ static void wait_whole(const struct region *r)
 /* ROT_SEED chooses other bytes of the regions. */
 static void flip(const struct region *r)
 {
-    struct sim_node *machine = fleet_node(&cl, VICTIM)->machine;
+    struct fleet_node *victim = fleet_node(&cl, VICTIM);
     uint64_t seed = getenv("ROT_SEED") != NULL ? strtoull(getenv("ROT_SEED"), NULL, 10) : 0;
     uint64_t at = (seed * 7919 + (uint64_t)(r - regions) * 31) % r->size;
 
     if (strstr(r->name, "header and list") != NULL) { /* then nobody knows whose records the flush had */
-        assert_true(sim_node_flip_bit(machine, r->path, r->begin, 0));
+        assert_true(fleet_node_flip_bit(victim, r->path, r->begin, 0));
         at = r->size - 1;
     }
-    assert_true(sim_node_flip_bit(machine, r->path, r->begin + at, (unsigned)(at % 8)));
+    assert_true(fleet_node_flip_bit(victim, r->path, r->begin + at, (unsigned)(at % 8)));
 }
 
 static void rot_each(bool running)
@@ -374,7 +374,7 @@ static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **st
         const struct wal_item *item = wal_index_at(log, index);
         char path[ENV_PATH_MAX];
         wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
-        assert_true(sim_node_flip_bit(fleet_node(&cl, id)->machine, path, item->position + WAL_ENTRY_OVERHEAD + 99, 0));
+        assert_true(fleet_node_flip_bit(fleet_node(&cl, id), path, item->position + WAL_ENTRY_OVERHEAD + 99, 0));
     }
     for (int again = 0; again < 2; again++) {
         for (uint32_t id = 2; id <= 3; id++) {
@@ -402,7 +402,7 @@ static void flip_entry(uint32_t id, uint64_t group, uint64_t index)
     assert_true(index > snapshots_newest_index(replica(id, group)));
     wal_cache_shrink(log->wal, 0);
     wal_path(log->wal, "wal", log->wal->slots[item->file]->sequence, path);
-    assert_true(sim_node_flip_bit(fleet_node(&cl, id)->machine, path, item->position + WAL_ENTRY_OVERHEAD + 8, 0));
+    assert_true(fleet_node_flip_bit(fleet_node(&cl, id), path, item->position + WAL_ENTRY_OVERHEAD + 8, 0));
 }
 
 /* A command of the metadata rots on all nodes, and so does a partition's last batch, or the one before it. */
@@ -462,6 +462,7 @@ static void nobody_names_a_stopped_leader_without_a_successor(void **state)
     leader = cluster_leader_of(cl.nodes[0].control->cluster, partition, NULL);
     for (uint32_t id = 1; id <= 3; id++) {
         if (id != leader % 3 + 1) {
+            fleet_node_rots(fleet_node(&cl, id));
             assert_true(sim_node_call(fleet_node(&cl, id)->machine, damage, replica(id, partition)));
         }
     }
@@ -741,7 +742,7 @@ static void a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compac
     fleet_run(&cl, 2000);
     assert_true(replica(1, partition)->wal->index.first > index && replica(2, partition)->wal->index.first > index);
     assert_true(g->extracts.now.index < index);
-    assert_true(sim_node_flip_bit(fleet_node(&cl, VICTIM)->machine, path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    assert_true(fleet_node_flip_bit(fleet_node(&cl, VICTIM), path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
     wal_cache_shrink(g->host->wal, 0);
     fleet_run(&cl, 15000);
     assert_int_equal(replica(VICTIM, partition)->replica, id);

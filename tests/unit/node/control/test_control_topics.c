@@ -790,6 +790,7 @@ static void corrupt(struct env *env, void *data)
     struct corruption *x = data;
     struct shard *shard = shards_of_group(cluster_shards(x->node->control->cluster), x->group);
     (void)env;
+    fleet_node_rots(x->node);
     group_fail(partition_group(partition_find(shard, x->group)), ERR_CORRUPT, "what it read was not what it wrote");
 }
 
@@ -902,6 +903,7 @@ static void a_lagging_read_model_removes_no_successor(void **state)
     assert_true(sim_node_call(x.node->machine, corrupt, &x));
     assert_true(fleet_run_until(&cl, healed, &h, 60000));
     successor = reconcile_find(x.node->control, x.group)->replica;
+    cl.sim->oracles_off = FLEET_ORACLE_HISTORY; /* the metadata is changed in place */
     for (uint32_t id = 1; id <= 3; id++) { /* any node may lead */
         struct control *c = fleet_node(&cl, id)->control;
         lagging = (struct metadata_partition *)(uintptr_t)metadata_fsm_partition_of_group(cluster_metadata(c->cluster), x.group);
@@ -967,6 +969,7 @@ static void a_node_that_lost_its_log_does_not_start(void **state)
     (void)state;
     fleet_form(&cl, 87, 3);
     fleet_kill(&cl, 2, SIM_END_KILL);
+    fleet_node_rots(fleet_node(&cl, 2));
     sim_node_start(fleet_node(&cl, 2)->machine, &program);
     fleet_run(&cl, 1000);
     assert_false(sim_node_running(fleet_node(&cl, 2)->machine));
@@ -999,7 +1002,7 @@ static void flip_something(struct fleet *cl, const struct log_files *files)
         uint64_t at = sim_world_random(cl->world) % (256u << 10);
         uint8_t byte = 0;
         if (sim_node_file_peek(files->node->machine, path, at, &byte, 1) == 1 && byte != 0) {
-            assert_true(sim_node_flip_bit(files->node->machine, path, at, (unsigned)(sim_world_random(cl->world) % 8)));
+            assert_true(fleet_node_flip_bit(files->node, path, at, (unsigned)(sim_world_random(cl->world) % 8)));
             return;
         }
     }

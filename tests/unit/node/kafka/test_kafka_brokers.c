@@ -82,7 +82,7 @@ static unsigned coordinators(void)
 
 static bool has_ended(void *data)
 {
-    return !sim_node_running(((struct door_node *)data)->machine);
+    return !sim_node_running(((struct fleet_node *)data)->machine);
 }
 
 static void check_departure(unsigned victim, void (*depart)(struct door *d, unsigned id))

@@ -971,6 +971,7 @@ static void a_transaction_whose_marker_was_lost_ends_as_it_was_decided(void **st
     struct producer p = {-1, -1, {0, 0}};
     int64_t stable;
 
+    d.sim->oracles_off = FLEET_ORACLE_ORPHANS;
     assert_int_equal(init(&k, 3, &p), 0);
     for (int number = 1; number <= 2; number++) {
         struct txn_request r = {
@@ -1347,6 +1348,7 @@ static void an_operator_cannot_abort_what_is_committed(void **state)
     struct producer p = {-1, -1, {0, 0}};
     int64_t stable;
 
+    d.sim->oracles_off = FLEET_ORACLE_ORPHANS;
     assert_int_equal(init(&k, 3, &p), 0);
     for (int number = 1; number <= 2; number++) { /* both lose their marker, and the second is aborted */
         struct txn_request r = {

@@ -546,7 +546,7 @@ static void list_aborted(struct env *env, void *data)
 
 static void forced_promotion_aborts_and_lists_open_transactions(void **state)
 {
-    const struct door_node *leader;
+    const struct fleet_node *leader;
 
     append_as(output, SOURCE_PRODUCER, 0, true);
     (void)source_end_transaction(output->partitions[0], SOURCE_PRODUCER, false);

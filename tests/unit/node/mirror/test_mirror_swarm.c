@@ -121,7 +121,7 @@ static void heal(void)
 
 static void strike(void)
 {
-    struct door_node *node = &w.door.nodes[below(NODES)];
+    struct fleet_node *node = &w.door.nodes[below(NODES)];
     struct source_broker *broker = &w.source.brokers[below(SOURCE_BROKERS)];
 
     heal();

@@ -794,7 +794,7 @@ static void a_client_may_go_while_it_waits(void **state)
 
 static bool is_stopped(void *data)
 {
-    return ((struct door_node *)data)->stopped;
+    return ((struct fleet_node *)data)->stopped;
 }
 
 /* ---- transactions ------------------------------------------------------------------------------------------------ */

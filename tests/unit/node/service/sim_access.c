@@ -261,12 +261,12 @@ static void probe(unsigned node)
 
 static bool is_down(void *data)
 {
-    return !sim_node_running(((struct door_node *)data)->machine);
+    return !sim_node_running(((struct fleet_node *)data)->machine);
 }
 
 static bool is_up(void *data)
 {
-    return ((struct door_node *)data)->node != NULL;
+    return ((struct fleet_node *)data)->node != NULL;
 }
 
 static void cut_off(unsigned node)
@@ -279,7 +279,7 @@ static void cut_off(unsigned node)
 
 static void end_node(unsigned node)
 {
-    struct door_node *n = &run.door.nodes[node - 1];
+    struct fleet_node *n = &run.door.nodes[node - 1];
 
     if (draw(3) == 0) {
         door_stop(&run.door, node);
@@ -297,7 +297,7 @@ static void end_node(unsigned node)
 /* A node that starts is asked at once, and sometimes while it cannot reach the others. */
 static void heal(void)
 {
-    struct door_node *n = &run.door.nodes[run.victim - 1];
+    struct fleet_node *n = &run.door.nodes[run.victim - 1];
 
     if (n->node == NULL) {
         if (draw(3) == 0) {

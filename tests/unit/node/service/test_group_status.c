@@ -148,7 +148,7 @@ static void start_trim(struct env *env, void *parts)
 
 static void delete_records(int64_t offset)
 {
-    struct door_node *leader = &d.nodes[door_leader(&d, &topic, 0) - 1];
+    struct fleet_node *leader = &d.nodes[door_leader(&d, &topic, 0) - 1];
     struct service_parts *p = service_parts_new(SERVICE_TRIM, 1);
     bool done = false;
 

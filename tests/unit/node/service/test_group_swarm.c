@@ -188,7 +188,7 @@ void group_swarm_answered(struct service_groups *g)
 /* As any running node knows it, perhaps one that is cut off itself. */
 static unsigned ask_for_coordinator(struct swarm *s)
 {
-    const struct door_node *n = &s->d.nodes[draw(s, 3)];
+    const struct fleet_node *n = &s->d.nodes[draw(s, 3)];
     return n->node == NULL ? 0 : service_coordinator_of(node_service(n->node), GROUP);
 }
 
@@ -242,7 +242,7 @@ static void step_requests(struct swarm *s)
 {
     list_for_each_safe (pos, &s->requests) {
         struct request *r = list_entry(pos, struct request, link);
-        struct door_node *n = &s->d.nodes[r->at - 1];
+        struct fleet_node *n = &s->d.nodes[r->at - 1];
         if (!r->started && n->node == NULL) {
             request_free(r);
             continue;

@@ -167,6 +167,7 @@ static void lose_the_others_and_recover(void)
     door_start(&d, SURVIVOR);
     door_run(&d, 5000);
     assert_true(extract_is_ahead(NULL));
+    d.sim->oracles_off = FLEET_ORACLE_HISTORY; /* a forced recovery gives up committed entries */
     (void)recover(RECOVER_METADATA_NAME);
     int64_t told = recover("t");
     assert_all_keys_are_served();

@@ -247,7 +247,7 @@ static void the_wrong_node_names_the_leader(void **state)
 
 static bool stopped(void *data)
 {
-    return ((struct door_node *)data)->stopped;
+    return ((struct fleet_node *)data)->stopped;
 }
 
 /* Two of three nodes are down, so no request can succeed, and the clients wait long. */

@@ -905,7 +905,7 @@ static void death_with_requests_parked_frees_everything(void **state)
 
 static bool stopped(void *data)
 {
-    return ((struct door_node *)data)->stopped;
+    return ((struct fleet_node *)data)->stopped;
 }
 
 static void a_stop_answers_everybody(void **state)

@@ -346,6 +346,7 @@ static void a_deleted_topic_does_not_hold_up_a_decommission(void **state)
     door_run(&d, SETTLE_MS);
     m.node = d.n;
     m.change = METADATA_NODE_LEAVE;
+    d.nodes[d.n - 1].doomed = true;
     assert_int_equal(access_call(admin, CALL_CHANGE_NODE, &m.base), 0);
     door_run(&d, 1000);
     assert_int_equal(undelete("wide"), ERR_UNKNOWN_TOPIC);
