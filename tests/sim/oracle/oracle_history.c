@@ -32,6 +32,16 @@ static struct history_key *key_of(struct history *h, const void *bytes, size_t s
     return key;
 }
 
+static void may_be_erased(struct history_key *key, const void *bytes, size_t size)
+{
+    if (key->bytes == NULL) {
+        key->bytes = malloc(size + 1);
+        assert(key->bytes != NULL);
+        memcpy(key->bytes, bytes, size);
+        key->size = size;
+    }
+}
+
 /* ---- following the log ------------------------------------------------------------------------------------------- */
 
 static void commit_record(struct history *h, struct history_record *r)
@@ -84,6 +94,9 @@ static void take_batch(struct oracle *o, struct history *h, const struct seen_en
                                      .is_tombstone = record.value_length < 0};
         if (record.key_length >= 0) {
             r->key = key_of(h, record.key, (size_t)record.key_length);
+            if (o->scripted) { /* a script does not announce its erasures */
+                may_be_erased(r->key, record.key, (size_t)record.key_length);
+            }
             r->previous = r->key->last;
             r->key->last = h->n;
         }
@@ -107,6 +120,9 @@ static struct history_key *requested_key(struct oracle *o, const struct history 
             return key;
         }
     }
+    if (o->scripted) {
+        return NULL; /* no record has it */
+    }
     oracle_violation(o, "erasure: entry %" PRIu64 " of group %" PRIu64 " erases a key that nobody has asked for",
                      e->index, h->group->id);
 }
@@ -129,6 +145,9 @@ static void take_erasure(struct oracle *o, struct history *h, const Cairn__Comma
     h->erasures = e;
     for (size_t i = 0; i < c->hashes.len; i += 2 * sizeof(uint64_t)) {
         struct history_key *key = requested_key(o, h, e, c->hashes.data + i);
+        if (key == NULL) {
+            continue;
+        }
         key->n_erased++;
         for (size_t at = key->last; at > 0 && h->records[at - 1].erasure == NULL; at = h->records[at - 1].previous) {
             h->records[at - 1].erasure = e;
@@ -234,14 +253,7 @@ void oracle_history_free(struct history *h)
 
 void oracle_erase_requested(struct oracle *o, uint64_t group, const void *bytes, size_t size)
 {
-    struct history_key *key = key_of(oracle_history(o, group), bytes, size);
-
-    if (key->bytes == NULL) {
-        key->bytes = malloc(size + 1);
-        assert(key->bytes != NULL);
-        memcpy(key->bytes, bytes, size);
-        key->size = size;
-    }
+    may_be_erased(key_of(oracle_history(o, group), bytes, size), bytes, size);
 }
 
 void oracle_erase_acknowledged(struct oracle *o, uint64_t group, const void *bytes, size_t size)

@@ -105,8 +105,8 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
     if (o->erasure != NULL && p != NULL) {
         oracle_erasure_check_replica(o, p);
     }
-    /* A script announces no erasures, and a restored log lacks the history of its extract. */
-    if (p == NULL || o->scripted || (p->settings.compaction.segment_bytes == 0 && x->index == 0)) {
+    /* A restored log lacks the history of its extract; oracle_restore.c compares it with the source instead. */
+    if (p == NULL || o->restores || (p->settings.compaction.segment_bytes == 0 && x->index == 0)) {
         return;
     }
     const struct history *h = oracle_history(o, g->id);

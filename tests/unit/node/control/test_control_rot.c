@@ -365,6 +365,7 @@ static void two_replicas_leap_over_an_entry_that_the_third_has_cut_off(void **st
     }
     write_batches(1);
     index = replica(1, partition)->applied;
+    cl.sim->oracles_off = FLEET_ORACLE_HISTORY; /* the cut drops records that no extract has */
     assert_true(sim_node_call(cl.nodes[0].machine, cut_log, replica(1, partition)));
     fleet_run(&cl, 500);
     write_batches(2);
