@@ -77,6 +77,18 @@ foreach(kind "old;--seconds=12;--extra=--old --light" "old_bank;--extra=--old --
     sim_test(${name} "" --seeds 2 ${kind})
     sim_long(${name} 20 ${kind})
 endforeach()
+sim_test(mix "" --from 39 --seeds 5 --extra=--mix)
+if(CAIRN_SANITIZE)
+    sim_long(mix 100 --extra=--mix)
+else()
+    sim_test(mix_pairs full --pairs)
+    add_test(NAME sim_known_failures
+             COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/mixes.py known $<TARGET_FILE:cairn-sim>)
+    cairn_label(sim sim_known_failures)
+endif()
+add_test(NAME sim_pairs_listed
+         COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/mixes.py pairs $<TARGET_FILE:cairn-sim>)
+cairn_label(default sim_pairs_listed)
 sim_long(tier 10 --extra=--tier)
 sim_long(backup 10 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 "--extra=--queues libcairn")

@@ -1,4 +1,5 @@
 #include "tests/sim/fleet/drill.h"
+#include "node/service/service_audit.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -261,7 +262,9 @@ static bool replicas_agree(void *data)
         const struct partition *first = drill_replica(&t->drill.nodes[p->replicas[0].node - 1], p->group);
         for (uint32_t i = 0; i < p->n_replicas && !metadata_is_coordinator(p->group); i++) {
             const struct partition *replica = drill_replica(&t->drill.nodes[p->replicas[i].node - 1], p->group);
-            if (first == NULL || replica == NULL || follow_state_of(replica->fsm)->mode == FOLLOW_NEVER ||
+            if (first == NULL || replica == NULL ||
+                /* A cluster that gets users creates an audit log of its own. */
+                (follow_state_of(replica->fsm)->mode == FOLLOW_NEVER) != service_audit_owns(p->topic->name) ||
                 partition_fsm_digest(replica->fsm) != partition_fsm_digest(first->fsm) ||
                 !members_match(group_config(replica->replica.group), p) ||
                 follow_is_following(replica->fsm) != restore_job_has_topic(m, p->topic)) {

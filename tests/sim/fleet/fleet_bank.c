@@ -320,7 +320,15 @@ static void draw(struct fleet *c, struct sim_params *sim)
     fleet_draw_racks(c);
 }
 
-const struct fleet_cluster cluster_short = {draw, {.start = form}};
+/* Of the presets, these two delete records by themselves. A mix has its own check. */
+static void check_deletions(struct fleet *c)
+{
+    if (!c->params->mixed && (c->params->erase || c->params->once)) {
+        fleet_check_final(c);
+    }
+}
+
+const struct fleet_cluster cluster_short = {draw, {.start = form, .verify = check_deletions}};
 
 /* ---- the workloads ----------------------------------------------------------------------------------------------- */
 

@@ -255,6 +255,9 @@ void fleet_run(struct fleet_params *params, struct fleet_result *result)
     for (unsigned i = 0; i < c->n; i++) {
         sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
     }
+    for (unsigned i = 0; i < c->n_machines && params->mixed; i++) { /* they would use what others have freed */
+        sim_node_kill(c->machines[i].machine, SIM_END_KILL);
+    }
     run_phase(c, cluster, offsetof(struct fleet_feature, free));
     if (params->mixed) {
         print_pairs(c);

@@ -18,12 +18,15 @@
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/fleet/fleet_topics.h"
 #include "tests/sim/oracle/oracle_erasure.h"
+#include "tests/sim/workload/removed.h"
 
 #define TICK_MS 20
 #define REQUEST_MS 1000
 #define KEYS 6
 #define BATCH_RECORDS 3
 #define VALUE_BYTES 64
+#define PARTITIONS_MAX 8 /* of any topic */
+#define KEY_MAX 64
 #define PURGES_MAX 20
 #define WORK_NS (3 * SIM_S) /* at least, also beside a short run */
 #define LIMIT_NS (150 * SIM_S)
@@ -67,11 +70,14 @@ struct fleet_erase {
     uint64_t keys[TOPICS][KEYS];
     char hold[ERRMSG_SIZE]; /* the last one that the status has named */
     unsigned purges;
+    unsigned other_turns;
     bool has_erased; /* a key of JOBS */
     struct {
-        uint64_t group;
+        uint64_t groups[PARTITIONS_MAX];
+        uint32_t n_groups;
         bool is_job;
-        uint8_t key[ERASURE_KEY_SIZE];
+        uint8_t key[KEY_MAX];
+        size_t size;
     } erasing; /* the last request */
     uint64_t read_group;
     int64_t read_offset;
@@ -300,27 +306,47 @@ static void delete_records(struct lane *lane, struct target *t)
 
 static void on_erased(struct fleet_erase *e, const struct frame *frame)
 {
-    if (frame != NULL) {
-        oracle_erase_acknowledged(e->fleet->oracle, e->erasing.group, e->erasing.key, sizeof e->erasing.key);
+    for (uint32_t i = 0; frame != NULL && i < e->erasing.n_groups; i++) {
+        oracle_erase_acknowledged(e->fleet->oracle, e->erasing.groups[i], e->erasing.key, e->erasing.size);
         e->has_erased = e->has_erased || e->erasing.is_job;
     }
 }
 
-static void erase_key(struct lane *lane, const struct target *t)
+static void erase_key(struct lane *lane, const struct metadata_topic *t, const uint8_t *key, size_t size)
 {
     Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
     struct fleet_erase *e = lane->erase;
 
-    e->erasing.group = t->group;
-    e->erasing.is_job = t->topic == JOBS;
-    draw_key(e, t->topic, false, e->erasing.key);
-    oracle_erase_requested(e->fleet->oracle, t->group, e->erasing.key, sizeof e->erasing.key);
+    assert(t->n_partitions <= PARTITIONS_MAX && size <= sizeof e->erasing.key);
+    e->erasing.n_groups = t->n_partitions;
+    e->erasing.is_job = strcmp(t->name, topics[JOBS].name) == 0;
+    e->erasing.size = size;
+    memcpy(e->erasing.key, key, size);
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        e->erasing.groups[i] = t->partitions[i].group;
+        oracle_erase_requested(e->fleet->oracle, t->partitions[i].group, e->erasing.key, size);
+    }
     m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
-    m.topics = &(char *){TEXT(topics[t->topic].name)};
+    m.topics = &(char *){TEXT(t->name)};
     m.n_topics = 1;
-    m.keys = &(ProtobufCBinaryData){sizeof e->erasing.key, e->erasing.key};
+    m.keys = &(ProtobufCBinaryData){size, e->erasing.key};
     m.n_keys = 1;
     ask(lane, 0, CALL_ERASE, &m.base, (struct iovec){0}, on_erased);
+}
+
+/* In a mix, the partitions of the other clients take turns. */
+static void erase_other_key(struct lane *lane)
+{
+    struct fleet_erase *e = lane->erase;
+    const struct metadata_partition *p = fleet_pick_partition(e->fleet, e->other_turns++);
+    const uint8_t *key;
+
+    if (!metadata_is_coordinator(p->group) && strncmp(p->topic->name, "erase-", strlen("erase-")) != 0) {
+        size_t size = removed_pick_key(e->fleet->oracle, p->group, env_random(e->env), &key);
+        if (size > 0) {
+            erase_key(lane, p->topic, key, size);
+        }
+    }
 }
 
 static void purge(struct lane *lane, struct target *t)
@@ -450,7 +476,9 @@ static void change(struct lane *lane, struct target *t)
     } else if (dice < 10 && t->topic == TEMPORARY && e->purges < PURGES_MAX) {
         purge(lane, t);
     } else if (dice >= 94 && t->topic <= PROFILES) {
-        erase_key(lane, t);
+        uint8_t key[ERASURE_KEY_SIZE];
+        draw_key(e, t->topic, false, key);
+        erase_key(lane, metadata_fsm_topic(fleet_metadata(e->fleet), &t->id), key, sizeof key);
     } else if (dice < 30 && t->topic == JOBS) {
         take(lane, t);
     } else if (dice < 20 && t->topic == PROFILES) {
@@ -497,6 +525,9 @@ static void tick(void *data)
         lanes[0].answered = NULL;
         lanes[0].busy = client_create_topic(e->net, topics[topic].name, 1, topics[topic].settings, topics[topic].n,
                                             on_answer, &lanes[0]) == 0;
+    } else if (!lanes[0].busy && writes && is_found && e->fleet->params->mixed &&
+               client_random(e->net, e->phase == WRITING ? 2 : 8) == 0) {
+        erase_other_key(&lanes[0]);
     } else if (!lanes[0].busy && (writes || e->phase != WITH_OTHERS) && is_found) {
         change(&lanes[0], &t);
     }
@@ -524,7 +555,7 @@ static void client_starts(struct env *env, void *data)
 
     e->env = env;
     e->net = client_net_new(env, &e->fleet->workload);
-    client_tick_start(&e->tick, env, TICK_MS, tick, e);
+    client_tick_start(&e->tick, env, client_pace_ms(&e->fleet->workload, TICK_MS), tick, e);
 }
 
 static void client_ended(struct sim_node *machine, enum sim_end how, void *data)

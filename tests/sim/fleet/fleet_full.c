@@ -20,21 +20,23 @@
 #include "tests/sim/world/bucket.h"
 
 #define TOPIC FLEET_FULL_TOPIC
-#define PARTITIONS_MAX 3
+#define PARTITIONS_MAX 6
 #define FILE_BYTES (128 << 10)
 #define RESERVE_BYTES (1 << 20)
-#define ROOM_BYTES (3 << 20)                                           /* for records, on a small node */
-#define READY_BYTES ((uint64_t)(WAL_READY_FILES_MIN + 1) * FILE_BYTES) /* that a log has allocated, but not written */
+#define ROOM_BYTES (3 << 20)                  /* for records, on a small node */
+#define READY_FILES (WAL_READY_FILES_MIN + 1) /* that a log has allocated, but not written */
 #define SNAPSHOT_BYTES (64 << 10)
 #define VALUE_BYTES 3000
 #define BATCH_RECORDS 4
 #define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
 #define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
-#define STEADY_STEPS 10        /* in which a mix writes the size of that room once more */
+#define STEADY_PERCENT 64      /* of that room: what retention keeps at the end of a mix, ... */
+#define STEP_PERCENT 5         /* ... and what is written between two of its checks */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
 #define TICK_MS 10
 #define REQUEST_MS 1000
 #define LIMIT_NS (40 * SIM_S)
+#define WASTE_LIMIT_NS (10 * SIM_S)
 
 enum kind { DELETED, COMPACTED, TIERED, ONCE, QUEUE, KINDS };
 
@@ -66,6 +68,7 @@ struct full {
     enum kind kind;
     enum scene scene;
     unsigned partitions;
+    int64_t room_bytes;
     unsigned small;      /* the index of the smallest node */
     unsigned n_small;    /* with those after it */
     bool by_disk;        /* their file systems limit them, and not log.max.bytes */
@@ -82,6 +85,12 @@ struct full {
     struct lane lanes[PARTITIONS_MAX];
     uint8_t batch[BATCH_RECORDS * VALUE_BYTES + 1000];
 };
+
+/* In a mix, such a topic stays large while the other features act on it. */
+static bool is_steady(const struct full *f)
+{
+    return f->fleet->params->mixed && (f->kind == DELETED || f->kind == QUEUE);
+}
 
 /* As the small node knows it, or else the next one that runs. NULL: there is none yet. */
 static const struct metadata_topic *topic_of(const struct full *f)
@@ -170,7 +179,7 @@ static void on_produced(void *data, int status, const struct frame *frame)
     cairn__native__produce_response__free_unpacked(m, NULL);
 }
 
-/* Compaction's oracle needs keys of one byte, and once.by new ones. */
+/* Compaction needs few keys. once.by needs new ones, and so does a topic that is to stay large when some are erased. */
 static size_t build_batch(struct full *f, uint8_t **bytes)
 {
     static const uint8_t value[VALUE_BYTES];
@@ -182,9 +191,10 @@ static size_t build_batch(struct full *f, uint8_t **bytes)
     for (unsigned i = 0; i < (f->kind == ONCE ? ONCE_BATCH_RECORDS : BATCH_RECORDS) && rv == 0; i++) {
         uint32_t key = f->next_key++;
         uint8_t short_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
-        rv = f->kind == ONCE
-                 ? record_builder_append(&b, &key, sizeof key, value, 0, NULL, 0, env_wall_ms(f->env))
-                 : record_builder_append(&b, &short_key, 1, value, VALUE_BYTES, NULL, 0, env_wall_ms(f->env));
+        int32_t value_size = f->kind == ONCE ? 0 : VALUE_BYTES;
+        rv = f->kind == ONCE || is_steady(f)
+                 ? record_builder_append(&b, &key, sizeof key, value, value_size, NULL, 0, env_wall_ms(f->env))
+                 : record_builder_append(&b, &short_key, 1, value, value_size, NULL, 0, env_wall_ms(f->env));
     }
     if (rv == 0 && f->kind == COMPACTED) {
         uint8_t deleted_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
@@ -361,7 +371,8 @@ static void check_copy_room(const struct full *f)
     wal_space(shard_wal(shard_on(f, f->small, 0)), &space);
     for (unsigned i = 0; i < f->partitions; i++) {
         uint64_t bytes = (uint64_t)batch_index_bytes(&partition_on(f, f->small, i)->index);
-        if (space.used_bytes - space.dead_bytes + bytes > ROOM_BYTES + shards_on(f, f->small) * RESERVE_BYTES) {
+        if (space.used_bytes - space.dead_bytes + bytes >
+            (uint64_t)f->room_bytes + shards_on(f, f->small) * RESERVE_BYTES) {
             oracle_violation(f->fleet->oracle, "full: a follower has no room to compact partition %u", i);
         }
     }
@@ -391,7 +402,7 @@ static bool live_data_fits(const struct full *f)
             largest = batch_index_bytes(&p->index);
         }
     }
-    return bytes + largest <= (int64_t)ROOM_BYTES / 100 * FITS_PERCENT;
+    return bytes + largest <= f->room_bytes / 100 * FITS_PERCENT;
 }
 
 /* A replica that has applied everything could lead, so it must have every record that is not deleted. */
@@ -406,6 +417,14 @@ static void check_readable(const struct full *f, const struct partition *p, cons
     }
 }
 
+/* An operator may take replicas away, and renews them faster than all can catch up. verify() comes after that. */
+static bool is_operated(const struct full *f, unsigned i, unsigned number)
+{
+    const struct metadata_partition *p = topic_of(f) == NULL ? NULL : &topic_of(f)->partitions[number];
+
+    return p != NULL && (metadata_replica_on(p, i + 1) == NULL || (p->moves && f->fleet->workload.operating));
+}
+
 static bool all_have_caught_up(const struct full *f)
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {
@@ -415,6 +434,9 @@ static bool all_have_caught_up(const struct full *f)
         for (unsigned number = 0; number < f->partitions; number++) {
             const struct partition *p = partition_on(f, i, number);
             struct group_info info;
+            if (is_operated(f, i, number)) {
+                continue;
+            }
             if (p == NULL) {
                 return false;
             }
@@ -467,11 +489,36 @@ static void describe_node(const struct full *f, unsigned i)
     printf("\n");
 }
 
+/* Whether a node is full, although its extracts have a tenth of its room in records before the log start. */
+static bool extracts_waste_room(const struct full *f)
+{
+    for (unsigned i = 0; is_steady(f) && i < f->fleet->n; i++) {
+        int64_t bytes = 0;
+        for (unsigned number = 0; number < f->partitions; number++) {
+            const struct partition *p = partition_on(f, i, number);
+            if (p != NULL && batch_index_log_begin(&p->index) > 0) {
+                bytes += p->index.extract.bytes - (p->index.extract.bytes_end - p->index.parts[0].bytes_before);
+            }
+        }
+        if (bytes > f->room_bytes / 10 && !accepts_records(f, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void await(struct full *f, bool (*reached)(const struct full *f), const char *complaint)
 {
     struct sim_world *world = f->fleet->world;
+    uint64_t waste_ns = sim_world_now(world);
 
     for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); sim_world_run_for(world, 20 * SIM_MS)) {
+        if (!extracts_waste_room(f)) {
+            waste_ns = sim_world_now(world);
+        } else if (sim_world_now(world) > waste_ns + WASTE_LIMIT_NS) {
+            complaint = "a node stays full of deleted records in extracts";
+            end_ns = 0;
+        }
         if (sim_world_now(world) <= end_ns) {
             continue;
         }
@@ -509,14 +556,14 @@ static void write_until(struct full *f, int64_t lane_bytes)
 static void fill_while_away(struct full *f)
 {
     struct fleet *c = f->fleet;
-    int64_t bytes = (int64_t)ROOM_BYTES / 100 * 150 + (int64_t)(shards_on(f, f->small) - 1) * RESERVE_BYTES;
+    int64_t bytes = f->room_bytes / 100 * 150 + (int64_t)(shards_on(f, f->small) - 1) * RESERVE_BYTES;
 
     /* A node that has no snapshot takes none until it has learnt the cluster's version again. */
     write_until(f, (int64_t)2 * SNAPSHOT_BYTES);
     sim_world_run_for(c->world, 100 * SIM_MS);
     sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
     /* Of once.by only the index goes, so the records must fit. */
-    write_until(f, f->kind == ONCE ? (int64_t)ROOM_BYTES / 100 * 60 : bytes / f->partitions);
+    write_until(f, f->kind == ONCE ? f->room_bytes / 100 * 60 : bytes / f->partitions);
     fleet_node_start(&c->nodes[f->small]);
     await(f, small_node_refuses, "the small node refuses nothing");
 }
@@ -526,7 +573,7 @@ static void fill_while_following(struct full *f)
     /* Of its room: more than cleaning a full log can free, and less than the leader will keep. */
     static const uint64_t percents[KINDS] = {[DELETED] = 35, [COMPACTED] = 15, [ONCE] = 9, [QUEUE] = 35};
     uint64_t lag_percent = f->scene == LAGS ? percents[f->kind] : fleet_draw(f->fleet, 0, 2 * percents[f->kind]);
-    int64_t lag_bytes = (int64_t)(ROOM_BYTES / 100 * lag_percent / f->partitions);
+    int64_t lag_bytes = (int64_t)(f->room_bytes / 100 * lag_percent / f->partitions);
     int64_t most_bytes = 0;
 
     f->lane_bytes = INT64_MAX;
@@ -547,7 +594,7 @@ static void fill(struct full *f)
 
     await(f, has_leaders, "the topic is not created");
     if (f->kind == COMPACTED) { /* so much stays in the log */
-        set(f, "segment.bytes", f->scene == LAGS ? ROOM_BYTES / 100 * 20 / f->partitions : 200000);
+        set(f, "segment.bytes", f->scene == LAGS ? f->room_bytes / 100 * 20 / f->partitions : 200000);
     }
     if (f->kind == TIERED) {
         c->backup->fault_ns = UINT64_MAX;
@@ -571,9 +618,10 @@ static void free_space(struct full *f)
                                             [TIERED] = "local.retention.bytes",
                                             [ONCE] = "once.window.ms",
                                             [QUEUE] = "retention.bytes"};
-    uint64_t percent = fleet_draw(f->fleet, f->scene == LAGS || f->fleet->params->mixed ? 55 : 25, 60);
+    uint64_t percent = fleet_draw(f->fleet, f->scene == LAGS ? 55 : 25, 60);
 
-    set(f, keys[f->kind], f->kind == COMPACTED || f->kind == ONCE ? 1000 : ROOM_BYTES / 100 * percent / f->partitions);
+    set(f, keys[f->kind],
+        f->kind == COMPACTED || f->kind == ONCE ? 1000 : f->room_bytes / 100 * percent / f->partitions);
     if (f->kind == TIERED) {
         sim_bucket_knobs(f->fleet->world)->full = false;
     }
@@ -588,12 +636,27 @@ static void set_limits(struct full *f, unsigned n_small)
 
     for (unsigned i = 0; i < n_small; i++) {
         struct fleet_node *n = &c->nodes[(f->small + i) % c->n];
-        uint64_t bytes = ROOM_BYTES + (i == 0 ? 0 : fleet_draw(c, 0, ROOM_BYTES / 4));
+        uint64_t bytes = f->room_bytes + (i == 0 ? 0 : fleet_draw(c, 0, f->room_bytes / 4));
         if (f->by_disk) {
-            sim_node_set_disk_size(n->machine, bytes + RESERVE_BYTES + (uint64_t)c->config.shards * READY_BYTES);
+            sim_node_set_disk_size(n->machine,
+                                   bytes + RESERVE_BYTES + c->config.shards * READY_FILES * c->config.log_file_bytes);
         } else {
             n->log_max_bytes = bytes + (uint64_t)(c->config.shards + n->disks.added) * RESERVE_BYTES;
         }
+    }
+}
+
+/* Retention keeps the topic at a size that fits, so it must take records for ever. */
+static void write_steadily(struct full *f, unsigned percent)
+{
+    for (unsigned done = 0; done < percent; done += STEP_PERCENT) {
+        for (unsigned i = 0; i < f->partitions; i++) {
+            f->lanes[i].refused = false;
+            f->lanes[i].bytes = 0;
+        }
+        write_until(f, f->room_bytes / 100 * STEP_PERCENT / f->partitions);
+        sim_world_run_for(f->fleet->world, RETENTION_CHECK_NS);
+        await(f, all_have_caught_up, "retention keeps what fits, but a node stays full or behind");
     }
 }
 
@@ -627,15 +690,9 @@ static void strike(struct fleet *c)
         await(f, tombstones_are_gone, "tombstones stay although every replica has caught up");
     }
     c->pinned = NULL;
-}
-
-/* Retention keeps the topic at a size that fits, so it takes records for ever, whatever else was done to it. */
-static void write_on(struct full *f)
-{
-    for (unsigned step = 0; step < STEADY_STEPS; step++) {
-        write_until(f, f->lanes[0].bytes + ROOM_BYTES / STEADY_STEPS / f->partitions);
-        sim_world_run_for(f->fleet->world, RETENTION_CHECK_NS);
-        await(f, all_have_caught_up, "retention keeps what fits, but a node fills up and stays full");
+    if (is_steady(f)) {
+        set(f, "retention.bytes", f->room_bytes / 100 * STEADY_PERCENT / f->partitions);
+        write_steadily(f, STEADY_PERCENT);
     }
 }
 
@@ -643,8 +700,8 @@ static void verify(struct fleet *c)
 {
     struct full *f = c->full;
 
-    if (c->params->mixed && (f->kind == DELETED || f->kind == QUEUE)) {
-        write_on(f);
+    if (is_steady(f)) {
+        write_steadily(f, STEADY_PERCENT);
     }
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
@@ -692,15 +749,17 @@ static void configure(struct fleet *c)
     c->pinned = TOPIC;
     choose_scene(f, c->params->seed);
     c->params->tier = c->params->tier || f->kind == TIERED;
-    f->partitions =
-        f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, c->params->mixed ? PARTITIONS_MAX : 1, PARTITIONS_MAX);
+    f->partitions = f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, 1, PARTITIONS_MAX / 2);
+    f->partitions = is_steady(f) ? PARTITIONS_MAX : f->partitions;
     f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
     f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0 && !c->params->grow;
     fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
     c->config.one_directory = true;
-    c->config.log_file_bytes = FILE_BYTES;
+    /* In small files, headers take so much room that the cleaner would never rest. */
+    f->room_bytes = (int64_t)ROOM_BYTES << is_steady(f);
+    c->config.log_file_bytes = (uint64_t)FILE_BYTES << is_steady(f);
     c->config.log_reserve_bytes = RESERVE_BYTES;
-    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES};
+    c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES / (c->params->mixed ? 8 : 1)};
     c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
     f->machine = sim_node_new(c->world, "filler");
     oracle_trace(c->oracle, "full: kind %d, scene %d, %u partitions, %u shards, n%u is small%s", f->kind, f->scene,

@@ -268,7 +268,9 @@ static bool names_victim(struct partial *p, struct fleet_node *n)
     for (const struct check_finding *f = check.findings; f < check.findings + check.n; f++) {
         const char *name = strcasestr(f->text, "node ");
         bool is_allowed = p->scene->note != NULL && strcmp(f->code, p->scene->note) == 0 && f->severity == CHECK_NOTE;
-        if ((p->scene->finding == NULL && !is_allowed) ||
+        /* Where all nodes are slow, the changes that the operators of a mix make do arrive late. */
+        bool is_late = p->fleet->params->mixed && p->scene->stops_writes && strcmp(f->code, "metadata_behind") == 0;
+        if ((p->scene->finding == NULL && !is_allowed && !(is_late && name == NULL)) ||
             (name != NULL && strtoul(name + strlen("node "), NULL, 10) != p->victim->i + 1)) {
             oracle_violation(p->fleet->oracle, "%s: node %u blames the wrong node: %s", p->scene->name, n->i + 1,
                              f->text);

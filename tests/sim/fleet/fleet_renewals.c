@@ -141,7 +141,7 @@ static void *renewer_start(struct env *env, struct workload *w)
     assert(r != NULL);
     r->fleet = fleet_of(w);
     r->net = client_net_new(env, w);
-    client_tick_start(&r->tick, env, TICK_MS, renewer_tick, r);
+    client_tick_start(&r->tick, env, client_pace_ms(w, TICK_MS), renewer_tick, r);
     return r;
 }
 

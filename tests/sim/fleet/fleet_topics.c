@@ -122,14 +122,21 @@ static struct topic_draw draw_topic(const struct fleet *c, const struct metadata
     if (sim_rng_below(&rng, 4) >= (params->retention ? 3 : 1) && !params->full) {
         d.retention_bytes = -1;
     }
+    d.is_due = d.is_due && strcmp(t->name, FLEET_FULL_TOPIC) != 0;
     return d;
+}
+
+static bool lacks_retention(const struct topic_draw *d, const struct metadata_topic *t)
+{
+    return d->retention_bytes >= 0 && t->rules.deletes && t->rules.retention_bytes < 0;
 }
 
 bool fleet_topic_may_tier(const struct fleet *c, const struct metadata_topic *t)
 {
     struct topic_draw d = draw_topic(c, t);
 
-    return !c->params->mixed || (d.is_due && d.tiers);
+    /* A lower retention.bytes than local.retention.bytes would be refused, so that comes first. */
+    return !c->params->mixed || (d.is_due && d.tiers && !lacks_retention(&d, t));
 }
 
 struct owner {
@@ -168,10 +175,10 @@ static void alter_topic(struct owner *o, const struct metadata_topic *t)
 
     (void)snprintf(retention, sizeof retention, "%" PRId64, d.retention_bytes);
     (void)snprintf(segment, sizeof segment, "%" PRIu64, d.segment_bytes);
-    if (d.is_due && d.retention_bytes >= 0 && t->rules.deletes && t->rules.retention_bytes < 0) {
+    if (d.is_due && lacks_retention(&d, t)) {
         o->is_asking = client_alter_topic(o->net, t->name, settings, 1, alter_done, o) == 0;
-    } else if (is_open && d.compacts && !t->rules.tier.enabled &&
-               removed_pick_key(o->fleet->oracle, t->partitions[0].group, 0, &key) > 0) {
+    } else if (is_open && d.compacts && strcmp(t->name, "t0") != 0 /* only some of its producers have keys */ &&
+               !t->rules.tier.enabled && removed_pick_key(o->fleet->oracle, t->partitions[0].group, 0, &key) > 0) {
         o->is_asking = client_alter_topic(o->net, t->name, settings + 1, 4, alter_done, o) == 0;
     }
 }
@@ -188,7 +195,7 @@ static void tick(void *data)
     fleet_note_pairs(c, m);
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
-        if (!o->is_asking && !c->workload.stop && !(c->params->full && strcmp(t->name, FLEET_FULL_TOPIC) == 0)) {
+        if (!o->is_asking && !c->workload.stop) {
             alter_topic(o, t);
         }
     }
@@ -242,7 +249,8 @@ static void configure(struct fleet *c)
 
     w->mixed = true;
     w->operating = true;
-    w->batch_gap_ms = 150;
+    w->slowdown = c->params->partial ? 8 : 2; /* a partial failure takes minutes */
+    w->batch_gap_ms = client_pace_ms(w, 60);
     w->request_timeout_ms = w->request_timeout_ms != 0 ? w->request_timeout_ms : 1000;
     w->keys_in_transactions = c->params->seed % 3 == 0;
 }

@@ -175,7 +175,7 @@ static void *start(struct env *env, struct workload *w)
     if (w->keys_in_transactions) {
         open_producer(k, "keeper", &k->transactional);
     }
-    client_tick_start(&k->tick, env, TICK_MS, tick, k);
+    client_tick_start(&k->tick, env, client_pace_ms(w, TICK_MS), tick, k);
     return k;
 }
 

@@ -156,7 +156,10 @@ void clerk_failure_dead(struct clerk_books *b, const struct record *r)
 
 static bool is_removed(const struct clerk_books *b, uint64_t group, unsigned number)
 {
-    return b->w->mixed && removed_is_allowed(b->w->oracle, group, oracle_first_offset(b->w->oracle) + number);
+    int64_t offset = oracle_first_offset(b->w->oracle) + number;
+    struct record r;
+
+    return removed_find(b->w->oracle, group, offset, offset + 1, &r);
 }
 
 /* Only a letter that was removed first may be left out. */
@@ -180,8 +183,10 @@ bool clerk_complete(const struct clerk_books *b, char *text, size_t size)
         const struct clerk_failure *f = &b->failures[n % CLERK_FAILURES];
         bool has_ended = b->jobs[n].accept_sent || b->jobs[n].dead ||
                          is_removed(b, b->groups[n / CLERK_OFFSETS], n % CLERK_OFFSETS);
-        if (!has_ended || (!f->dead && f->retries < f->failing)) {
-            snprintf(text, size, "record %u is neither done nor dead", n);
+        /* Retention has deleted its report. Repeated reports are dropped, so it may count as lost. */
+        bool is_lost = f->due_ns != 0 && removed_log_start(b->w->oracle, b->failed_group) > f->first_report;
+        if (!has_ended || (!f->dead && !is_lost && f->retries < f->failing)) {
+            snprintf(text, size, "%s %u is neither done nor dead", has_ended ? "failure" : "job", n);
             return false;
         }
     }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/once/once_state.h"
@@ -210,8 +211,10 @@ static void take_command(struct oracle *o, struct watched *w, uint32_t n_before)
     for (uint32_t i = 0; i < e->n_requests; i++) {
         w->hashes[i] = e->requests[i].keys.hashes[0].words[0];
     }
+    /* Before this offset, retention or compaction may have removed them first. */
+    int64_t removed_end = MAX(partition_fsm_log_start(w->fsm), partition_fsm_marks(w->fsm)->end);
     queues_for_each (q, partition_fsm_queues(w->fsm)) {
-        if (q->lost > 0 && partition_fsm_log_start(w->fsm) == o->first_offset) {
+        if ((int64_t)q->lost > removed_end - o->first_offset) {
             oracle_violation(o, "erasure: a queue of group %" PRIu64 " counts erased records as lost", w->group);
         }
     }

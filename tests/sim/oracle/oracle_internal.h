@@ -80,8 +80,6 @@ struct seen_group {
     size_t n_leaders;
     struct seen_state *states;
     int64_t high_watermark; /* committed and applied somewhere */
-    int64_t log_start;      /* likewise */
-    int64_t compaction_end;
     bool purged;            /* with its topic, by the metadata of some node */
     uint32_t voters;
     /* The newest configuration that a leader knew to be committed. */

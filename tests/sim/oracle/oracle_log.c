@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "node/cluster/cluster_internal.h"
 #include "node/control/control_internal.h"
@@ -421,10 +420,6 @@ static void follow_applied(struct oracle *o, struct seen_replica *r, const struc
     p = r->key.group == METADATA_GROUP ? NULL : partition_find(shard, r->key.group);
     if (p != NULL && partition_fsm_high_watermark(p->fsm) > r->group->high_watermark) {
         r->group->high_watermark = partition_fsm_high_watermark(p->fsm);
-    }
-    if (p != NULL) {
-        r->group->log_start = MAX(r->group->log_start, partition_fsm_log_start(p->fsm));
-        r->group->compaction_end = MAX(r->group->compaction_end, partition_fsm_marks(p->fsm)->end);
     }
     if (r->key.group == METADATA_GROUP) {
         oracle_check_metadata(o, r, cluster);

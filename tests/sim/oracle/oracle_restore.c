@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
@@ -307,6 +308,22 @@ static int compare_transfers(const void *a, const void *b)
                   2 * sizeof(uint64_t));
 }
 
+/* Whether the source was allowed to remove the other record of this transfer. */
+static bool lacks_other_half(struct oracle *o, const struct restored_partition *accounts, size_t n,
+                             const uint64_t value[3])
+{
+    const uint64_t other[3] = {value[0], value[1], 1 - value[2]};
+    const struct history *h = oracle_history(o, accounts[(other[1] + other[2]) % n].source_group);
+    uint64_t hash = XXH3_64bits(other, sizeof other);
+
+    for (const struct history_record *r = h->records; r < h->records + h->n; r++) {
+        if (r->value == hash && r->fate == HISTORY_COMMITTED) {
+            return history_may_lack(r, &h->now);
+        }
+    }
+    return false;
+}
+
 void oracle_check_restored_bank(struct oracle *o, const struct restored_partition *accounts, size_t n,
                                 const struct transfers *transfers, int64_t offset)
 {
@@ -321,16 +338,17 @@ void oracle_check_restored_bank(struct oracle *o, const struct restored_partitio
     if (all.n > 0) {
         qsort(all.items, all.n, sizeof *all.items, compare_transfers);
     }
-    for (uint64_t i = 0; i < all.n; i += 2) {
+    for (uint64_t i = 0; i < all.n; i++) {
         const uint64_t *value = all.items[i].transfer;
-        if (i + 1 == all.n || compare_transfers(&all.items[i], &all.items[i + 1]) != 0 ||
-            value[2] + all.items[i + 1].transfer[2] != 1) {
+        bool is_alone = i + 1 == all.n || compare_transfers(&all.items[i], &all.items[i + 1]) != 0;
+        if (is_alone ? !lacks_other_half(o, accounts, n, value) : value[2] + all.items[i + 1].transfer[2] != 1) {
             violation(o, accounts, "transfer %" PRIu64 " is torn or repeated", value[1]);
         }
         if (transfers != NULL && value[0] == transfers->self && transfers->v[value[1]].has_offset &&
             (int64_t)value[1] > newest) {
             newest = (int64_t)value[1];
         }
+        i += !is_alone;
     }
     if (transfers != NULL && offset != newest) {
         violation(o, accounts, "the group's offset is %" PRId64 ", but its records end with transfer %" PRId64, offset,

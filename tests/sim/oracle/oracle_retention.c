@@ -126,6 +126,19 @@ static void check_trim(struct oracle *o, const struct seen_group *g, struct kept
     o->counts.retention_judged++;
 }
 
+/* Retention stops at a transaction that may still be committed. */
+static bool begins_with_open_transaction(const struct kept *k)
+{
+    const struct record_batch_header *first = &k->batches[k->begin].header;
+    bool is_open = record_batch_is_transactional(first);
+
+    for (size_t i = k->begin; i < k->n; i++) {
+        const struct record_batch_header *h = &k->batches[i].header;
+        is_open = is_open && !(record_batch_is_control(h) && h->producer_id == first->producer_id);
+    }
+    return is_open;
+}
+
 static void check_size(struct oracle *o, const struct seen_group *g, const struct kept *k,
                        const struct metadata_topic_rules *rules)
 {
@@ -136,8 +149,8 @@ static void check_size(struct oracle *o, const struct seen_group *g, const struc
         batch_max = MAX(batch_max, k->batches[i].entry->length);
         bytes += i < k->begin ? 0 : rest_of(&k->batches[i], &k->at).bytes_at_least;
     }
-    if (bytes > rules->retention_bytes + (rules->retention_bytes / 50) + (2 * batch_max) +
-                    rules->tier.segment_bytes) { /* only whole segments are deleted */
+    int64_t slack = (rules->retention_bytes / 50) + (2 * batch_max) + rules->tier.segment_bytes; /* whole segments go */
+    if (bytes > rules->retention_bytes + slack && !begins_with_open_transaction(k)) {
         oracle_violation(o, "retention: group %" PRIu64 " keeps %" PRId64 " bytes, allowed are %" PRId64, g->id, bytes,
                          rules->retention_bytes);
     }

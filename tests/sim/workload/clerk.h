@@ -31,7 +31,7 @@ struct clerk_failure {
     bool final;       /* its last failure says so */
     uint32_t retries; /* seen in o.retry */
     uint32_t reports; /* confirmed */
-    int64_t reported_offset; /* of the last of these */
+    int64_t first_report; /* of its newest failure: at this offset of o.failed, or later */
     uint64_t due_ns;
     bool dead;
 };
@@ -40,7 +40,7 @@ struct clerk_books {
     struct workload *w;
     uint32_t attempts, backoff_ms, backoff_max_ms;
     uint64_t groups[CLERK_PARTITIONS]; /* the Raft groups of "jobs" */
-    uint64_t letters_group;            /* that of "dlq.s"; 0: not known yet */
+    uint64_t letters_group, failed_group; /* those of "dlq.s" and "o.failed"; 0: not known yet */
     struct clerk_job jobs[CLERK_JOBS];
     struct clerk_failure failures[CLERK_FAILURES];
     uint8_t letters[CLERK_JOBS], redriven[CLERK_JOBS]; /* of "s", in the order of their topics */

@@ -31,6 +31,7 @@ struct workload {
     bool moves;             /* partitions move, and their numbers of replicas change */
     bool keys_in_transactions; /* the keeper has a transactional producer too */
     bool clocks_lie;        /* all clocks are wrong by days at some time, so the age of records decides nothing */
+    uint32_t slowdown;      /* in a mix, clients take their steps this many times more slowly; 0: they do not */
     uint32_t batch_gap_ms;  /* mean time between two batches that a producer sends to a partition */
     uint32_t records_max;   /* a batch */
     uint32_t request_timeout_ms;
@@ -50,6 +51,11 @@ struct workload {
     uint64_t healed_ns;     /* 0: faults go on */
     bool stop;              /* send no new batches, create no new topics */
 };
+
+static inline uint32_t client_pace_ms(const struct workload *w, uint32_t ms)
+{
+    return w->slowdown != 0 ? w->slowdown * ms : ms;
+}
 
 struct client_kind {
     const char *name;

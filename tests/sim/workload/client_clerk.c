@@ -44,7 +44,6 @@ struct clerk {
     struct real_queue *members[HANDS - MEMBER]; /* with libcairn, they work in place of those hands */
     uint32_t unfinished_max;
     unsigned batches; /* written */
-    uint64_t groups[TOPICS]; /* of their first partitions */
     int64_t offsets[READ_TOPICS]; /* counted from the first one */
     bool begun;
     bool done;
@@ -152,7 +151,6 @@ static void set_up(struct hand *h)
         }
     }
     for (unsigned i = 0; i < TOPICS; i++) {
-        h->clerk->groups[i] = fleet_group(h->clerk->fleet, topics[i], 0);
         if (metadata_fsm_topic_named(metadata_of(h->clerk, 0), topics[i]) == NULL) {
             int rv = client_create_topic(h->net, topics[i], i == JOBS ? CLERK_PARTITIONS : 1, allow,
                                          i != JOBS || !h->clerk->books.w->mixed, on_answer, h);
@@ -166,7 +164,7 @@ static void set_up(struct hand *h)
             return;
         }
     }
-    h->clerk->books.letters_group = h->clerk->groups[DLQ_S];
+    h->clerk->books.letters_group = fleet_group(h->clerk->fleet, topics[DLQ_S], 0);
     h->clerk->begun = true;
 }
 
@@ -177,8 +175,8 @@ static uint64_t count_removed(struct clerk *c, const char *topic, uint32_t parti
     uint64_t n = 0;
     struct record r;
 
-    for (int64_t offset = 0; removed_find(o, group, offset, &r); offset = r.offset + 1) {
-        n += removed_is_allowed(o, group, r.offset);
+    for (int64_t offset = 0; removed_find(o, group, offset, INT64_MAX, &r); offset = r.offset + 1) {
+        n++;
     }
     return n;
 }
@@ -223,17 +221,15 @@ static void operate(struct hand *h)
 
 static void written(struct hand *h, const void *message, const struct frame *frame)
 {
-    const Cairn__Native__ProduceResponse *m = message;
     struct clerk *c = h->clerk;
 
-    if (m->partitions[0]->error != 0) {
+    if (((const Cairn__Native__ProduceResponse *)message)->partitions[0]->error != 0) {
         return;
     }
     if (h == &c->hands[PRODUCER]) {
         c->batches++;
     } else if (client_random(h->net, 4) != 0) { /* otherwise it reports the same again, as after a crash */
         c->books.failures[h->about].reports = h->attempts[0];
-        c->books.failures[h->about].reported_offset = m->partitions[0]->base_offset;
     }
     c->books.w->on_change(c->books.w, h->group);
 }
@@ -280,8 +276,7 @@ static void report(struct hand *h)
 {
     uint8_t n = (uint8_t)client_random(h->net, CLERK_FAILURES);
     struct clerk_failure *f = &h->clerk->books.failures[n];
-    struct oracle *o = h->clerk->books.w->oracle;
-    long long offset = oracle_first_offset(o) + n;
+    long long offset = oracle_first_offset(h->clerk->books.w->oracle) + n;
     struct record_header headers[8];
     struct record_builder b;
     char text[200], *rest = text;
@@ -289,9 +284,6 @@ static void report(struct hand *h)
     int32_t count = 0;
     int rv;
 
-    if (f->reports > f->retries && !f->dead && f->reported_offset < removed_log_start(o, h->clerk->groups[O_FAILED])) {
-        f->reports = f->retries; /* retention may have deleted the report */
-    }
     if (f->reports > f->retries || f->retries >= f->failing || !aim(h, O_FAILED, 0)) {
         return;
     }
@@ -311,6 +303,8 @@ static void report(struct hand *h)
     assert(rv == 0);
     h->about = n;
     h->attempts[0] = f->retries + 1;
+    f->first_report = f->due_ns != 0 ? f->first_report : removed_end(h->clerk->books.w->oracle, h->group);
+    h->clerk->books.failed_group = h->group;
     f->due_ns = f->due_ns != 0 ? f->due_ns : clerk_due_ns(&h->clerk->books, f->retries + 1, now_ns(h->clerk));
     write_batch(h, 0, &b, RECORD_BATCH_PLAIN);
 }
@@ -338,7 +332,7 @@ static void judge_removed(struct hand *h)
     struct oracle *o = h->clerk->books.w->oracle;
     struct record r;
 
-    while (removed_is_allowed(o, h->group, next_offset(h)) && removed_find(o, h->group, next_offset(h), &r)) {
+    while (removed_find(o, h->group, next_offset(h), next_offset(h) + 1, &r)) {
         judge(h, &r);
     }
 }
@@ -481,7 +475,7 @@ static void *start(struct env *env, struct workload *w)
     for (unsigned i = 0; c->fleet->params->libcairn && i < HANDS - MEMBER; i++) {
         c->members[i] = real_queue_new(env, &c->books);
     }
-    client_tick_start(&c->tick, env, outage ? 500 : 10, tick, c);
+    client_tick_start(&c->tick, env, outage ? 500 : client_pace_ms(w, 10), tick, c);
     return c;
 }
 

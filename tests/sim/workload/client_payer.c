@@ -15,7 +15,6 @@
 #include "tests/sim/workload/timeouts.h"
 
 #define TICK_MS 40
-#define MIXED_TICK_MS 120 /* these runs are longer */
 #define REQUEST_MS 400
 #define TRANSACTION_MS 60000
 #define TIMEOUTS_TRANSACTION_MS 3000 /* the last ones are left open, and hold up deliveries */
@@ -307,7 +306,7 @@ static void *start(struct env *env, struct workload *w, struct charges *all)
                            .self = {.id = -1, .epoch = -1}};
     channels_open(&p->t);
     p->t.channels[TO_COORDINATOR].unreliable = false; /* --bank looks into that */
-    client_tick_start(&p->t.tick, env, w->mixed ? MIXED_TICK_MS : TICK_MS, tick, p);
+    client_tick_start(&p->t.tick, env, client_pace_ms(w, TICK_MS), tick, p);
     return p;
 }
 

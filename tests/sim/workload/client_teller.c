@@ -434,7 +434,7 @@ static void *start(struct env *env, struct workload *w)
         t->offset[i] = oracle_first_offset(w->oracle);
     }
     channels_open(t);
-    client_tick_start(&t->tick, env, TICK_MS, tick, t);
+    client_tick_start(&t->tick, env, client_pace_ms(w, TICK_MS), tick, t);
     return t;
 }
 

@@ -78,7 +78,7 @@ struct teller {
     bool fresh;       /* a transaction was committed that had begun after healing */
     /* the reader */
     unsigned account; /* its next partition */
-    uint64_t groups[TRANSFERS_ACCOUNTS]; /* 0: not known yet */
+    uint64_t groups[TRANSFERS_ACCOUNTS]; /* in a mix; 0: not known yet */
     int64_t offset[TRANSFERS_ACCOUNTS];
     bool at_end[TRANSFERS_ACCOUNTS];
     int64_t offset_least; /* that the answer to OffsetFetch may have */

@@ -119,15 +119,11 @@ static bool is_aborted(const struct kafka_fetch_response_partition *p, const str
 /* The reader goes on to @end. What it has not got before that must have been removed, or its transfer is torn. */
 static void pass_over(struct teller *t, int64_t end)
 {
-    uint64_t group = t->groups[t->account];
     int64_t *offset = &t->offset[t->account];
     struct record r;
 
-    for (; t->w->mixed && *offset < end && removed_find(t->w->oracle, group, *offset, &r) && r.offset < end;
-         *offset = r.offset + 1) {
-        if (removed_is_allowed(t->w->oracle, group, r.offset) && removed_find(t->w->oracle, group, r.offset, &r)) {
-            transfers_removed(&t->transfers, &r);
-        }
+    for (; removed_find(t->w->oracle, t->groups[t->account], *offset, end, &r); *offset = r.offset + 1) {
+        transfers_removed(&t->transfers, &r);
     }
     *offset = end > *offset ? end : *offset;
 }
@@ -209,7 +205,7 @@ static void read_on(struct teller *t)
     if (!channel_is_free(&t->channels[FOR_RECORDS]) || t->leaders[t->account] == 0) {
         return;
     }
-    if (t->groups[t->account] == 0) {
+    if (t->w->mixed && t->groups[t->account] == 0) {
         t->groups[t->account] = fleet_group(fleet_of(t->w), TRANSFERS_TOPIC, t->account);
     }
     kafka_fetch_request_init(&m);
