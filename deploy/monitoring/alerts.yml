@@ -70,6 +70,14 @@ groups:
           summary: "Consumer group {{ $labels.group }} has lost unread records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupLostRecords"
+      - alert: CairnGroupFailing
+        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_failing"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt"
+          description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupFailing"
       - alert: CairnClientsAffected
         # Every error of cairn cluster check, except those on which another critical alert is based.
         expr: max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
@@ -176,13 +184,64 @@ groups:
           description: "Increase the retention, and see why the group is behind: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupRetentionRisk"
       - alert: CairnGroupBehind
-        expr: max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk"})
+        expr: max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk|group_failing|group_retries_.*|group_dead_letters_.*|group_dropped_records"})
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "Consumer group {{ $labels.group }} is behind: {{ $labels.code }}"
           description: "To see the partitions and their members: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupBehind"
+      - alert: CairnRetriesStuck
+        expr: max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_retries_.*"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Failed records of group {{ $labels.group }} get no further attempt: {{ $labels.code }}"
+          description: "To see where they wait, and what to do: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnRetriesStuck"
+      - alert: CairnDeadLettersAtRisk
+        expr: max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_dead_letters_.*"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Open dead letters of group {{ $labels.group }} will soon be deleted, or have been: {{ $labels.code }}"
+          description: "Redrive or discard those that are left: cairn dead list NAME"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDeadLettersAtRisk"
+      - alert: CairnGroupDroppedRecords
+        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_dropped_records"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} has dropped failed records"
+          description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupDroppedRecords"
+      - alert: CairnScheduleLate
+        expr: max by (job, namespace) (cairn_check_finding{code="schedule_late"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled records are overdue"
+          description: "To see the topic and the cause: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnScheduleLate"
+      - alert: CairnDeduplicationOff
+        # Only a topic with once.by has cairn_topic_once_values.
+        expr: >-
+          max by (job, namespace, topic) (max_over_time(cairn_topic_once_values[6h]))
+          and on (job, namespace, topic) cairn_topic_bytes unless on (job, namespace, topic) cairn_topic_once_values
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Topic {{ $labels.topic }} no longer drops duplicates"
+          description: "It has lost its config once.by. If that was intended, the alert ends after six hours."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDeduplicationOff"
+      - alert: CairnDeduplicationRefusesRecords
+        expr: max by (job, namespace) (cairn_check_finding{code="once_records_refused"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A topic with once.by keeps rejecting a producer's records"
+          description: "To see the producer and the topic: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDeduplicationRefusesRecords"
       - alert: CairnMirrorStopped
         expr: count by (job, namespace, mirror, topic, cause) (cairn_mirror_partition_problem{state="stopped"})
         for: 1m
@@ -251,7 +310,7 @@ groups:
           description: "To see which one, and what to do: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLimitNear"
       - alert: CairnOtherFinding
-        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -77,7 +77,7 @@ const struct api_route api_routes[] = {
      .ask = api_ask_delete_group, .answer = api_group_deleted},
     {"GET", "groups/{groups}/lag", "The lag of a group", CALL_GROUP_LAG, .fixed = LONG,
      .command = "group lag NAME", .paged = true, .answer = api_lag, .shown = KIND(group_lag)},
-    {"POST", "groups/{groups}/lag/acknowledge", "Clear the count of records that were deleted unread",
+    {"POST", "groups/{groups}/lag/acknowledge", "Clear the counts of lost and dropped records",
      CALL_GROUP_LAG, .fixed = "long_answer=true&acknowledge=true", .answer = api_lag, .shown = KIND(group_lag)},
     {"POST", "groups/{group}/offsets", "Set offsets of a group that has no members", CALL_COMMIT_OFFSETS,
      .fixed = "generation=-1", .takes = "offsets"},

@@ -94,6 +94,36 @@ static void write_lost(struct metrics *m, const char *name, const struct group_s
     sample(m, name, g, g->verdict.lost);
 }
 
+/* Only a group that has more than unread records gets the other states, so that plain groups add one series each. */
+static void write_account(struct metrics *m, const char *name, const struct group_status *g)
+{
+    const struct group_account *a = &g->account;
+    const struct {
+        const char *state;
+        int64_t records;
+    } rows[] = {{"unread", a->unread},
+                {"retrying", a->retrying},
+                {"dead_letter", a->dead_letters},
+                {"dropped", a->dropped},
+                {"lost", a->lost}};
+    bool is_plain = a->retrying + a->dead_letters + a->dropped + a->lost == 0 && !a->has_queues;
+
+    for (size_t i = 0; g->has_account && i < (is_plain ? 1 : sizeof rows / sizeof rows[0]); i++) {
+        const struct metrics_label labels[] = {{"group", g->name}, {"state", rows[i].state}};
+        metrics_sample(&m->text, name, labels, 2, rows[i].records);
+    }
+}
+
+static void write_letter_age(struct metrics *m, const char *name, const struct group_status *g)
+{
+    sample_seconds(m, name, g, g->has_account ? g->account.letter_age_ms : -1);
+}
+
+static void write_letter_loss_in(struct metrics *m, const char *name, const struct group_status *g)
+{
+    sample_seconds(m, name, g, g->has_account ? g->account.letter_loss_in_ms : -1);
+}
+
 static void write_muted(struct metrics *m, const char *name, const struct group_status *g)
 {
     if (service_group_is_muted(m->service, g->name)) {
@@ -107,7 +137,13 @@ static const struct family {
     const char *help;
 } families[] = {
     {"cairn_group_alarm", write_alarms,
-     "1 for each warning that cairn cluster check has about the group. Muted and abandoned groups have none."},
+     "1 for each warning that cairn cluster check has about the group. Muted groups have none."},
+    {"cairn_group_account_records", write_account,
+     "The group's records that are unread, retrying, an open dead_letter, dropped or lost. Up to 10 s old. A consumer "
+     "group without retries has only unread, until it loses records."},
+    {"cairn_group_dead_letter_age_seconds", write_letter_age, "Age of the group's oldest open dead letter."},
+    {"cairn_group_dead_letter_loss_in_seconds", write_letter_loss_in,
+     "Time until retention may delete an open dead letter of the group."},
     {"cairn_group_status", write_status, "Always 1. The label has the worst status of the group's partitions."},
     {"cairn_group_lost_records", write_lost, "Records that were deleted unread, until they are acknowledged."},
     {"cairn_group_loss_in_seconds", write_loss_in, "Time until retention may delete a record that is unread now."},

@@ -17,6 +17,8 @@ static const struct metrics_row rows[] = {
     ROW(leaving, GAUGE, U32, "queue_leaving_records", "Records on their way to the dead letters or to a retry."),
     ROW(full, GAUGE, U32, "queue_full", "1 while the group is at its limit of unfinished records."),
     ROW(dead, COUNTER, U64, "queue_dead_letters_total", "Records that were moved to the dead letters."),
+    ROW(dropped, COUNTER, U64, "queue_dropped_records_total",
+        "Records that a share group without a dead-letter topic has given up."),
     ROW(lost, COUNTER, U64, "queue_lost_records_total",
         "Records that retention or compaction removed while they waited."),
 };

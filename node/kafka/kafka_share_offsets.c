@@ -263,8 +263,9 @@ static struct changing *changing_new(struct kafka_request *r, enum queue_verb ve
 
 static void add(struct changing *c, const struct metadata_partition *p, int64_t offset, int error, struct result result)
 {
-    c->places[c->n] =
-        (struct queue_place){p != NULL ? p->group : 0, offset, error == 0 && p == NULL ? ERR_UNKNOWN_TOPIC : error, NULL};
+    c->places[c->n] = (struct queue_place){.raft_group = p != NULL ? p->group : 0,
+                                           .offset = offset,
+                                           .error = error == 0 && p == NULL ? ERR_UNKNOWN_TOPIC : error};
     c->results[c->n++] = result;
 }
 

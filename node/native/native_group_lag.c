@@ -28,6 +28,7 @@ struct part_messages {
 struct group_messages {
     Cairn__Native__GroupLag lag;
     Cairn__Native__LagStatus status;
+    Cairn__Native__GroupAccount account;
     char *alarms[LAG_ALARM_COUNT];
 };
 
@@ -47,9 +48,26 @@ static Cairn__Native__LagStatus *fill_status(const struct lag_verdict *v, Cairn_
     return to;
 }
 
+static Cairn__Native__GroupAccount *fill_account(const struct group_account *a, Cairn__Native__GroupAccount *to)
+{
+    cairn__native__group_account__init(to);
+    to->unread_records = a->unread;
+    to->retrying_records = a->retrying;
+    to->dead_letters = a->dead_letters;
+    to->dropped_records = a->dropped;
+    to->lost_records = a->lost;
+    to->lost_dead_letters = a->lost_letters;
+    to->dead_letter_age_ms = a->letter_age_ms;
+    to->dead_letter_loss_in_ms = a->letter_loss_in_ms;
+    to->retry_topic_read = a->retry_topic_read;
+    to->complete = a->complete;
+    return to;
+}
+
 static void fill_group_status(const struct service *s, const struct service_lag_group *from, struct group_messages *m)
 {
     m->lag.status = fill_status(&from->verdict, &m->status);
+    m->lag.account = from->has_account ? fill_account(&from->account, &m->account) : NULL;
     m->lag.objective_ms = from->objective_ms;
     m->lag.muted = service_group_is_muted(s, from->group);
     m->lag.acknowledged_records = from->acknowledged;
@@ -114,7 +132,7 @@ static void measured(struct service_lag *lag)
         cairn__native__group_lag__init(group);
         group->group = (char *)(uintptr_t)from->group;
         group->error = (uint32_t)from->error;
-        if (from->error == 0 && !service_is_ending(lag->service)) {
+        if ((from->error == 0 || from->has_account) && !service_is_ending(lag->service)) {
             fill_group_status(lag->service, from, groups[i]);
         }
         group->n_partitions = from->n_parts;

@@ -1,6 +1,8 @@
 /* Queues: what members take and acknowledge, how a group stands, and its dead letters. */
 #include <stdlib.h>
+#include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/native/native_internal.h"
 #include "node/service/consumer/reset_preview.h"
 #include "node/service/queue/letters_decode.h"
@@ -112,6 +114,25 @@ int native_queue_fetch(struct native_session *session, struct native_call *call)
 
 /* ---- operators --------------------------------------------------------------------------------------------------- */
 
+/* An older node would ignore DeadLettersRequest.dead_topic, and act on the present topic. @names has room for all. */
+static size_t list_previous_dead_topics(const struct service *s, const Cairn__Native__DescribeQueuesResponse *m,
+                                        char **names)
+{
+    size_t n = 0;
+
+    if (metadata_fsm_version_possible(service_metadata(s)) < GROUP_ACCOUNT_VERSION) {
+        return 0;
+    }
+    for (size_t i = 0; i < m->n_queues; i++) {
+        const Cairn__Native__QueueStatus *q = m->queues[i];
+        if (q->kind == QUEUE_DEAD && q->lag > 0 && strcmp(q->topic, m->dead_topic) != 0 &&
+            (n == 0 || strcmp(q->topic, names[n - 1]) != 0)) {
+            names[n++] = q->topic;
+        }
+    }
+    return n;
+}
+
 static void described(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
 {
     Cairn__Native__DescribeQueuesResponse response = CAIRN__NATIVE__DESCRIBE_QUEUES_RESPONSE__INIT;
@@ -132,8 +153,16 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     response.backoff_max_ms = rules->backoff_max_ms;
     response.ordered = rules->ordered;
     response.dead_topic = (char *)(uintptr_t)rules->dead.name;
+    response.previous_dead_topics = (char **)calloc(n + 1, sizeof(char *));
+    if (response.previous_dead_topics == NULL) {
+        native_fail(request, ERR_NOMEM, NULL);
+        return;
+    }
+    response.n_previous_dead_topics =
+        list_previous_dead_topics(request->session->service, &response, response.previous_dead_topics);
     request->long_answer = true;
     native_answer(request, 0, &response.base, NULL);
+    free((void *)response.previous_dead_topics);
 }
 
 int native_describe_queues(struct native_session *session, struct native_call *call)

@@ -128,6 +128,7 @@ json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
     d.objective_ms = lag->groups[0]->objective_ms;
     d.muted = lag->groups[0]->muted;
     d.topics_hidden = lag->groups[0]->topics_hidden;
+    d.account = lag->groups[0]->account;
     d.queues = document_has_queues(queues) ? queues : NULL;
     return message_json(&d);
 }

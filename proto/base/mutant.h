@@ -208,6 +208,14 @@
     X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     X(FLUSH_HIDES_FAILED_ACK, "libcairn's queue reports a flush as durable although an acknowledgement failed")        \
     X(NEW_PARTITION_SKIPPED, "a share group begins at the end of a partition that was added to its topic")             \
+    X(DROP_NOT_COUNTED, "a share group drops a record after its last attempt without counting it")                     \
+    X(SNAPSHOT_WITHOUT_DROPS, "a snapshot lacks the count of dropped records")                                         \
+    X(RESET_FORGETS_COUNTS, "the reset of a share group clears its counts of dropped and lost records")                \
+    X(LETTER_LOSS_NOT_COUNTED, "open dead letters that retention deletes count as finished")                           \
+    X(COMPACTION_LOSS_NOT_COUNTED, "the account leaves out the unfinished records that compaction removes")            \
+    X(RETRY_TOPIC_NOT_COUNTED, "the account leaves out a retry topic in which the group has not committed")            \
+    X(DELETION_FORGETS_RETRIES, "the retries that a deleted group had not read count as finished")                     \
+    X(PREVIOUS_LETTERS_HIDDEN, "the account leaves out the letters in a previous dead-letter topic")                   \
     /* scheduled delivery */                                                                                           \
     X(SCHEDULE_IGNORES_IN_FLIGHT, "the tombstone of a delivery erases a reschedule that is not applied yet")           \
     X(SCHEDULE_IGNORES_OPEN, "the tombstone of a delivery erases a reschedule in an open transaction")                 \

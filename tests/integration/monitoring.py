@@ -91,14 +91,15 @@ def clusters_are_kept_apart():
 def alerts_name_groups(program, folder):
     """Each warning about a group fires one alert, which outlasts a change of coordinator."""
     tests = []
-    for code, alert in (("lost_records", "LostRecords"), ("retention_risk", "RetentionRisk"), ("stalled", "Behind"),
-                        ("stopped", "Behind"), ("falling_behind", "Behind"), ("lag_objective", "Behind")):
+    for code, alert in (("lost_records", "GroupLostRecords"), ("retention_risk", "GroupRetentionRisk"), ("stalled", "GroupBehind"),
+                        ("stopped", "GroupBehind"), ("falling_behind", "GroupBehind"), ("lag_objective", "GroupBehind"),
+                        ("dead_letters_expiring", "DeadLettersAtRisk")):
         series = {'up{job="cairn"}': "1+0x70", 'cairn_group_lost_records{job="cairn",group="muted"}': "5+0x70",
                   'cairn_check_finding{job="cairn",severity="warning",code="group_%s"}' % code: "1+0x70",
                   'cairn_group_alarm{job="cairn",instance="0",group="g",code="group_%s"}' % code: "1+0x68 stale",
                   'cairn_group_alarm{job="cairn",instance="1",group="g",code="group_%s"}' % code: "_x69 1 1"}
         tests.append(alert_rules.case(series, 'count by (alertname, group) (ALERTS{alertstate="firing"})', "69m",
-                                      ['{alertname="CairnGroup%s",group="g"}' % alert]))
+                                      ['{alertname="Cairn%s",group="g"}' % alert]))
     alert_rules.run_cases(program, folder, tests)
 
 

@@ -6,14 +6,17 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/groups/group_print.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
 #include "client/src/admin_call.h"
+#include "proto/native/merge.h"
 #include "proto/schema/schema_id.h"
 
 #define VALUE_MAX_BYTES (512u << 10)
 #define POLL_MS 50
+#define TOPIC_SIZE 250
 #define KIND_DEAD 2              /* QueueStatus.kind */
 enum { LIST, REDRIVE, DISCARD }; /* DeadLettersRequest.action */
 
@@ -47,6 +50,7 @@ struct search {
     struct dead_args args;
     Cairn__Native__DeadLettersRequest request;
     Cairn__Native__DeadLetterCursor from;
+    char letter_topic[TOPIC_SIZE]; /* of --letter; empty: the group's present dead-letter topic */
     struct table *table; /* one of these two, or neither */
     json_t *json;
     uint64_t count;
@@ -70,8 +74,13 @@ static int parse_filter(const struct command *command, struct search *s)
         (a->until != NULL && cli_time_or_age(command, "until", a->until, &s->request.until_ms) != EXIT_OK)) {
         return EXIT_USAGE;
     }
-    if (a->letter != NULL &&
-        (sscanf(a->letter, "%9u/%18" SCNd64 "%c", &s->from.partition, &s->from.offset, &more) != 2 ||
+    const char *place = a->letter;
+    if (place != NULL && strchr(place, '/') != strrchr(place, '/')) {
+        snprintf(s->letter_topic, sizeof s->letter_topic, "%.*s", (int)strcspn(place, "/"), place);
+        place = strchr(place, '/') + 1;
+    }
+    if (place != NULL &&
+        (sscanf(place, "%9u/%18" SCNd64 "%c", &s->from.partition, &s->from.offset, &more) != 2 ||
          s->from.offset < 0)) {
         return cli_usage(command, "--letter is a partition and an offset, like 0/17");
     }
@@ -119,12 +128,21 @@ static bool names_schema(const Cairn__Native__DeadLetter *l)
     return named;
 }
 
-static void print_whole(const Cairn__Native__DeadLetter *l, bool schema)
+/* As --letter takes it. A letter in a previous dead-letter topic has that topic in front. */
+static const char *letter_id(const struct search *s, const Cairn__Native__DeadLetter *l, char out[TOPIC_SIZE + 40])
+{
+    const char *topic = s->request.dead_topic;
+
+    snprintf(out, TOPIC_SIZE + 40, "%s%s%u/%" PRId64, topic, topic[0] != '\0' ? "/" : "", l->partition, l->offset);
+    return out;
+}
+
+static void print_whole(const Cairn__Native__DeadLetter *l, const char *id, bool schema)
 {
     char name[PRINTABLE_SIZE];
     char text[PRINTABLE_SIZE];
 
-    printf("Letter %u/%" PRId64 "\n  key: ", l->partition, l->offset);
+    printf("Letter %s\n  key: ", id);
     if (schema) {
         print_bytes(l->key, true);
     }
@@ -140,12 +158,11 @@ static void print_whole(const Cairn__Native__DeadLetter *l, bool schema)
     puts(l->value_size > (int32_t)l->value.len ? "... (cairn consume shows all of it)" : "");
 }
 
-static void add_row(struct table *t, const Cairn__Native__DeadLetter *l)
+static void add_row(struct table *t, const Cairn__Native__DeadLetter *l, const char *id)
 {
-    char id[40], when[32] = "", origin[PRINTABLE_SIZE + 40], attempts[12], key[PRINTABLE_SIZE], text[PRINTABLE_SIZE];
+    char when[32] = "", origin[PRINTABLE_SIZE + 40], attempts[12], key[PRINTABLE_SIZE], text[PRINTABLE_SIZE];
     struct tm tm;
 
-    snprintf(id, sizeof id, "%u/%" PRId64, l->partition, l->offset);
     if (gmtime_r(&(time_t){l->last_failure_ms / 1000}, &tm) != NULL) {
         strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
     }
@@ -183,13 +200,17 @@ static int go_through(struct cli *cli, struct search *s)
             snprintf(s->warning, sizeof s->warning, "%s", m->warning);
         }
         for (size_t i = 0; i < m->n_letters; i++, s->count++) {
+            char id[TOPIC_SIZE + 40];
+
             s->has_schemas |= !s->args.schema && s->json == NULL && names_schema(m->letters[i]);
             if (s->json != NULL) {
-                json_array_append_new(s->json, message_json(m->letters[i]));
+                json_t *letter = message_json(m->letters[i]);
+                json_object_set_new(letter, "letter", json_string(letter_id(s, m->letters[i], id)));
+                json_array_append_new(s->json, letter);
             } else if (s->table != NULL) {
-                add_row(s->table, m->letters[i]);
+                add_row(s->table, m->letters[i], letter_id(s, m->letters[i], id));
             } else if (s->request.action == LIST) {
-                print_whole(m->letters[i], s->args.schema);
+                print_whole(m->letters[i], letter_id(s, m->letters[i], id), s->args.schema);
             }
         }
         more = rv == EXIT_OK && m->next != NULL && s->args.letter == NULL;
@@ -201,6 +222,59 @@ static int go_through(struct cli *cli, struct search *s)
         cairn__native__dead_letters_response__free_unpacked(m, NULL);
     }
     return rv;
+}
+
+/* The group's previous dead-letter topics come first, because their letters are older. */
+static int go_through_topics(struct cli *cli, struct search *s)
+{
+    const Cairn__Native__DeadLetterCursor from = s->from;
+    Cairn__Native__DescribeQueuesResponse *m;
+    struct cairn_error error;
+    bool found = false;
+    int rv = EXIT_OK;
+
+    if (s->args.letter != NULL && s->letter_topic[0] == '\0') {
+        return go_through(cli, s);
+    }
+    if (admin_describe_queues(cli->client, s->request.group, cli_left_ms(cli), &m, &error) != 0) {
+        rv = s->args.letter != NULL ? cli_fail(&error) : go_through(cli, s);
+        if (rv == EXIT_OK) {
+            fprintf(stderr, "cairn: warning: previous dead-letter topics were not searched: %s\n", escaped(error.text));
+        }
+        return rv;
+    }
+    char *const present = s->request.dead_topic;
+    for (size_t i = 0; i < m->n_previous_dead_topics; i++) {
+        if (s->args.letter == NULL || strcmp(s->letter_topic, m->previous_dead_topics[i]) == 0) {
+            s->request.dead_topic = m->previous_dead_topics[i];
+            int result = go_through(cli, s);
+            rv = rv == EXIT_OK ? result : rv;
+            s->from = from;
+            found = true;
+        }
+    }
+    s->request.dead_topic = present;
+    if (s->args.letter != NULL ? strcmp(s->letter_topic, m->dead_topic) == 0 : !found || m->dead_topic[0] != '\0') {
+        int result = go_through(cli, s);
+        rv = rv == EXIT_OK ? result : rv;
+    }
+    message_free(m);
+    return rv;
+}
+
+static void warn_if_unread(struct cli *cli, const char *group)
+{
+    cli_answered(cli);
+    Cairn__Native__GroupLagResponse *m = account_ask(cli, group);
+    const Cairn__Native__GroupLag *lag = m != NULL ? m->groups[0] : NULL;
+
+    if (lag != NULL && (lag->error == CAIRN_ERR_GROUP_NOT_FOUND || (lag->account != NULL && !lag->account->retry_topic_read))) {
+        fprintf(stderr,
+                "cairn: warning: nobody reads %s.retry now. Redriven records wait there until a member of the group "
+                "subscribes to it and may read it\n",
+                escaped(group));
+    }
+    message_free(m);
 }
 
 static void tell_schemas(const struct search *s)
@@ -274,9 +348,12 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
     if (!cli->json && s->request.max_value_bytes == 0 && (action == LIST || s->args.dry_run)) {
         s->table = table_new(titles, "lllrll");
     }
-    rv = go_through(cli, s);
+    rv = go_through_topics(cli, s);
     if (rv == EXIT_OK && action == REDRIVE && !s->args.dry_run) {
         rv = await_arrival(cli, s->request.group);
+    }
+    if (rv == EXIT_OK && action == REDRIVE && s->count > 0) {
+        warn_if_unread(cli, s->request.group);
     }
     cli_limit(0);
     if (s->table != NULL && s->count > 0) {
@@ -331,6 +408,8 @@ const struct command command_dead_list = {
     .summary = "List a group's dead letters that were neither redriven nor discarded",
     .operands = "GROUP",
     .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --time -2h\n",
+    .notes = "Letters in the group's previous dead-letter topics come first, and are named TOPIC/PARTITION/OFFSET. They "
+             "can be redriven and discarded like the others.",
     .args = args + 2,
     .run = run,
 };

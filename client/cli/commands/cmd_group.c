@@ -256,6 +256,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         /* Its failed records may wait, although it has neither members nor offsets. */
         if (error.code == CAIRN_ERR_GROUP_NOT_FOUND && !cli->json &&
             admin_describe_queues(cli->client, name, cli_left_ms(cli), &queues, &error) == 0) {
+            account_print_leftovers(cli, name);
             queues_print(cli, queues);
         }
     } else {

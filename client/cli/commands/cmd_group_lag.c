@@ -25,7 +25,7 @@ static const struct arg lag_args[] = {
     {"interval", 0, ARG_DURATION_MS, offsetof(struct lag_options, interval_ms), "TIME",
      "time between samples of --watch (default 2s)"},
     {"acknowledge", 0, ARG_FLAG, offsetof(struct lag_options, acknowledge), NULL,
-     "clear the count of records that were deleted unread", ARG_DANGEROUS},
+     "clear the counts of lost and dropped records", ARG_DANGEROUS},
     {0},
 };
 
@@ -78,6 +78,14 @@ static void print_total(const struct cairn_group_lag *lag, bool topics_hidden)
     }
 }
 
+static void print_acknowledged(const struct lag_options *options, const Cairn__Native__GroupLag *group)
+{
+    if (options->acknowledge) {
+        printf("Acknowledged the loss of %lld record%s.\n", (long long)group->acknowledged_records,
+               plural(group->acknowledged_records));
+    }
+}
+
 static int show(struct cli *cli, const struct lag_options *options, const struct cairn_group_lag *lag)
 {
     const Cairn__Native__GroupLagResponse *answer = admin_answer_of(lag);
@@ -93,13 +101,15 @@ static int show(struct cli *cli, const struct lag_options *options, const struct
     } else if (lag->count > 0) {
         print_partitions(cli, lag, group);
         lag_status_print(lag);
-        if (options->acknowledge) {
-            printf("Acknowledged the loss of %lld record%s.\n", (long long)group->acknowledged_records,
-                   plural(group->acknowledged_records));
-        }
+        print_acknowledged(options, group);
         print_total(lag, group->topics_hidden);
+    } else {
+        account_print(group->account);
+        if (group->acknowledged_records > 0) {
+            print_acknowledged(options, group);
+        }
     }
-    if (lag->count == 0) {
+    if (lag->count == 0 && group->acknowledged_records == 0) {
         (void)fprintf(stderr, "cairn: the lag of group %s is not known: %s\n", escaped(lag->name),
                       group->topics_hidden ? "you may not describe its topics"
                                            : "it has committed nothing, and no member reads a topic");
@@ -162,6 +172,9 @@ static int run_lag(struct cli *cli, const struct command *command, int argc, cha
         }
         rv = code == 0 ? show(cli, &options, lag) : cli_fail(&error);
         cairn_group_lag_free(lag);
+        if (code == CAIRN_ERR_GROUP_NOT_FOUND && first) {
+            account_print_leftovers(cli, name);
+        }
         /* Once it has begun, a watch outlasts an outage. */
         if (!options.watch || (code != 0 && first) || code == CAIRN_ERR_AUTHENTICATION) {
             return rv;
@@ -180,7 +193,9 @@ const struct command command_group_lag = {
                 "  cairn group lag billing --acknowledge\n",
     .notes = "BEHIND is the age of the oldest record that the group has not processed. LOSS IN is the time until "
              "retention may delete that record. LOST counts the records that were deleted unread, until you "
-             "acknowledge them. COMMITTED is 'none' for a partition that the group reads and has not committed. Its "
+             "acknowledge them. The line Account adds the records that wait for another attempt, the open dead letters "
+             "and the dropped records, if there are any; it is also shown for a deleted group. COMMITTED is 'none' for "
+             "a partition that the group reads and has not committed. Its "
              "lag counts from the log start, as for a consumer with auto.offset.reset=earliest. Exits with 1 if the "
              "lag of a partition is not known, for example because it has no leader, and for a group that has no "
              "members and never committed, because its topics are unknown. Topics that you may not describe are left "

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "client/cli/output/json.h"
+#include "client/src/admin_call.h"
+#include "proto/native/merge.h"
 
 #define STALLS_SHOWN 10
 
@@ -96,6 +98,58 @@ static void print_stalls(const Cairn__Native__GroupLag *group)
     }
 }
 
+void account_print(const Cairn__Native__GroupAccount *a)
+{
+    char time[HUMAN_SIZE];
+
+    if (a == NULL || a->retrying_records + a->dead_letters + a->dropped_records + a->lost_records == 0) {
+        return;
+    }
+    printf("Account%s: %lld unread, %lld waiting for another attempt, %lld open dead letter%s, %lld dropped, %lld lost.\n",
+           a->complete ? "" : " (incomplete)", (long long)a->unread_records, (long long)a->retrying_records,
+           (long long)a->dead_letters, a->dead_letters == 1 ? "" : "s", (long long)a->dropped_records,
+           (long long)a->lost_records);
+    if (a->dead_letter_age_ms >= 0) {
+        printf("The oldest dead letter is %s old.", lag_duration(a->dead_letter_age_ms, time));
+        if (a->dead_letter_loss_in_ms >= 0) {
+            printf(" Retention may delete one in %s.", lag_duration(a->dead_letter_loss_in_ms, time));
+        }
+        printf("\n");
+    }
+    if (a->dropped_records + a->lost_dead_letters > 0) {
+        printf("To clear the counts of dropped and lost records, add --acknowledge to \"cairn group lag\".\n");
+    }
+}
+
+Cairn__Native__GroupLagResponse *account_ask(struct cli *cli, const char *group)
+{
+    Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+    Cairn__Native__GroupLagResponse *answer = NULL;
+    char *name = (char *)(uintptr_t)group;
+    struct cairn_error error;
+
+    m.long_answer = true;
+    m.groups = &name;
+    m.n_groups = 1;
+    if (admin_ask(cli->client, &m, cli_left_ms(cli), "lag of the group", &answer, &error) != 0 || answer->n_groups != 1) {
+        message_free(answer);
+        return NULL;
+    }
+    return answer;
+}
+
+void account_print_leftovers(struct cli *cli, const char *group)
+{
+    Cairn__Native__GroupLagResponse *answer = account_ask(cli, group);
+
+    if (answer != NULL && answer->groups[0]->account != NULL && cli->json) {
+        json_print(message_json(answer->groups[0]));
+    } else if (answer != NULL) {
+        account_print(answer->groups[0]->account);
+    }
+    message_free(answer);
+}
+
 void lag_status_print(const struct cairn_group_lag *lag)
 {
     const Cairn__Native__GroupLag *group = group_of(lag);
@@ -114,10 +168,12 @@ void lag_status_print(const struct cairn_group_lag *lag)
     }
     printf(".%s\n", group->muted ? " Warnings are muted." : "");
     print_stalls(group);
-    if (status->lost_records > 0) {
+    account_print(group->account);
+    int64_t lost = status->lost_records - (group->account != NULL ? group->account->lost_dead_letters : 0);
+    if (lost > 0) {
         printf("Deleted before the group committed them: %lld record%s. To clear this count, add --acknowledge to "
                "\"cairn group lag\".\n",
-               (long long)status->lost_records, status->lost_records == 1 ? "" : "s");
+               (long long)lost, lost == 1 ? "" : "s");
     }
     for (size_t i = 0; i < group->n_alarms; i++) {
         printf("%s%s%s", i == 0 ? "Warnings: " : ", ", escaped(group->alarms[i]), i + 1 == group->n_alarms ? "\n" : "");

@@ -3,6 +3,7 @@
 #define CAIRN_CLI_GROUP_PRINT_H
 
 #include "client/cli/cli.h"
+#include "proto/native/native.pb-c.h"
 
 struct lag_cells {
     char partition[16];
@@ -21,5 +22,11 @@ const char *lag_duration(int64_t ms, char out[HUMAN_SIZE]);             /* round
 const char *lag_status_words(const char *status, char out[HUMAN_SIZE]); /* @status NULL: it is unknown */
 /* The status of the whole group, with its stalls, losses and warnings. */
 void lag_status_print(const struct cairn_group_lag *lag);
+
+/* Prints nothing for a group that has only unread records, because its table shows these. @a may be NULL. */
+void account_print(const Cairn__Native__GroupAccount *a);
+/* An answer about one group, which may have an error. The caller frees it. NULL: there is none. */
+Cairn__Native__GroupLagResponse *account_ask(struct cli *cli, const char *group);
+void account_print_leftovers(struct cli *cli, const char *group); /* of a group that does not exist */
 
 #endif

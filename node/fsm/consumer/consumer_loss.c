@@ -35,6 +35,11 @@ struct consumer_loss consumer_loss_find(const struct blob *losses, const struct 
     return found != NULL ? *found : key;
 }
 
+bool consumer_loss_is_stored(const struct blob *losses, const struct consumer_loss *key)
+{
+    return losses != NULL && bsearch(key, items_of(losses), count_of(losses), sizeof *key, compare) != NULL;
+}
+
 bool consumer_loss_step(struct consumer_loss *loss, enum consumer_loss_step step, int64_t begin, int64_t end)
 {
     const struct consumer_loss before = *loss;

@@ -9,7 +9,7 @@
 /* Of one partition. A group's losses are a blob of these, sorted by topic and partition. NULL: it has none. */
 struct consumer_loss {
     struct uuid topic;
-    int64_t partition;
+    int64_t partition;  /* -1 - partition for the dead letters there, because the group may also read that topic */
     int64_t records;    /* not acknowledged yet */
     int64_t counted_to; /* offsets before this one are never counted again */
 };
@@ -27,6 +27,7 @@ enum consumer_loss_step {
 
 /* Zeroed if @losses has nothing for the partition. */
 struct consumer_loss consumer_loss_find(const struct blob *losses, const struct uuid *topic, int32_t partition);
+bool consumer_loss_is_stored(const struct blob *losses, const struct consumer_loss *key);
 /* Returns whether @loss has changed. Repeating a step changes nothing. */
 bool consumer_loss_step(struct consumer_loss *loss, enum consumer_loss_step step, int64_t begin, int64_t end);
 

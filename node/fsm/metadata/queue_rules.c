@@ -371,32 +371,78 @@ static bool fill(struct queue_book *book, const struct metadata_fsm *m, const st
     return ok;
 }
 
+const struct metadata_topic *queue_next_failed_topic(const struct metadata_fsm *m, const struct metadata_topic *previous)
+{
+    const struct list *all = metadata_fsm_topics(m);
+
+    for (struct list *pos = previous == NULL ? all->next : previous->link.next; pos != all; pos = pos->next) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const char *suffix = strrchr(t->name, '.');
+        if (suffix != NULL && suffix != t->name && strcmp(suffix, QUEUE_FAILED_SUFFIX) == 0) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
 static int by_raft_group(const void *left, const void *right)
 {
-    const struct queue_failed_partition *a = left;
-    const struct queue_failed_partition *b = right;
-    return (a->raft_group > b->raft_group) - (a->raft_group < b->raft_group);
+    const struct queue_home *a = left;
+    const struct queue_home *b = right;
+    int order = (a->raft_group > b->raft_group) - (a->raft_group < b->raft_group);
+
+    return order != 0 ? order : strcmp(a->group, b->group);
+}
+
+static void add_homes(struct queue_book *book, const char *group, enum queue_kind kind, const struct queue_topic *topic)
+{
+    for (uint32_t i = 0; i < topic->n; i++) {
+        book->homes[book->n_homes++] = (struct queue_home){topic->groups[i], i, kind, false, group, topic->name};
+    }
+}
+
+static void add_if_stray(struct queue_book *book, const struct metadata_topic *t)
+{
+    struct queue_stray *s = &book->strays[book->n_strays];
+
+    snprintf(s->group, sizeof s->group, "%.*s", (int)(strlen(t->name) - strlen(QUEUE_FAILED_SUFFIX)), t->name);
+    snprintf(s->topic, sizeof s->topic, "%s", t->name);
+    if (queue_book_find(book, s->group)->failed.n > 0) {
+        return;
+    }
+    book->n_strays++;
+    for (uint32_t i = 0; i < t->n_partitions; i++) {
+        book->homes[book->n_homes++] =
+            (struct queue_home){t->partitions[i].group, i, QUEUE_FAILED, true, s->group, s->topic};
+    }
 }
 
 /* False: out of memory. */
-static bool index_failed(struct queue_book *book)
+static bool index_homes(struct queue_book *book, const struct metadata_fsm *m)
 {
+    size_t strays = 0;
     size_t n = 0;
 
-    for (uint32_t i = 0; i < book->n; i++) {
-        n += book->rules[i]->failed.n;
+    for (const struct metadata_topic *t = NULL; (t = queue_next_failed_topic(m, t)) != NULL; strays++) {
+        n += t->n_partitions;
     }
-    book->failed = calloc(n + 1, sizeof *book->failed);
-    if (book->failed == NULL) {
+    for (uint32_t i = 0; i < book->n; i++) {
+        n += book->rules[i]->dead.n;
+        strays -= book->rules[i]->failed.n > 0;
+    }
+    book->homes = calloc(n + 1, sizeof *book->homes);
+    book->strays = calloc(strays + 1, sizeof *book->strays);
+    if (book->homes == NULL || book->strays == NULL) {
         return false;
     }
-    for (uint32_t at = 0; at < book->n; at++) {
-        const struct queue_rules *r = book->rules[at];
-        for (uint32_t i = 0; i < r->failed.n; i++) {
-            book->failed[book->n_failed++] = (struct queue_failed_partition){r->failed.groups[i], i, r};
-        }
+    for (uint32_t i = 0; i < book->n; i++) {
+        add_homes(book, book->rules[i]->group, QUEUE_FAILED, &book->rules[i]->failed);
+        add_homes(book, book->rules[i]->group, QUEUE_DEAD, &book->rules[i]->dead);
     }
-    qsort(book->failed, n, sizeof *book->failed, by_raft_group);
+    for (const struct metadata_topic *t = NULL; book->n_strays < strays && (t = queue_next_failed_topic(m, t)) != NULL;) {
+        add_if_stray(book, t);
+    }
+    qsort(book->homes, book->n_homes, sizeof *book->homes, by_raft_group);
     return true;
 }
 
@@ -414,7 +460,7 @@ struct queue_book *queue_book_new(const struct metadata_fsm *m, const struct que
         book->revision = metadata_fsm_revision(m);
         book->cluster_version = metadata_fsm_version(m);
         book->schedules = schedule_routes_new(m);
-        if (book->schedules == NULL || !fill(book, m, old, &changed) || !index_failed(book)) {
+        if (book->schedules == NULL || !fill(book, m, old, &changed) || !index_homes(book, m)) {
             queue_book_release(book);
             book = NULL;
         }
@@ -441,7 +487,8 @@ void queue_book_release(struct queue_book *book)
         rules_release(book->rules[i]);
     }
     schedule_routes_free(book->schedules);
-    free(book->failed);
+    free(book->homes);
+    free(book->strays);
     free(book);
 }
 
@@ -456,10 +503,21 @@ const struct queue_rules *queue_book_find(const struct queue_book *book, const c
     return found != NULL ? *found : book->rules[0];
 }
 
-const struct queue_failed_partition *queue_book_find_failed(const struct queue_book *book, uint64_t raft_group)
+const struct queue_home *queue_book_next_home(const struct queue_book *book, uint64_t raft_group,
+                                              const struct queue_home *previous)
 {
-    const struct queue_failed_partition key = {.raft_group = raft_group};
-    return bsearch(&key, book->failed, book->n_failed, sizeof key, by_raft_group);
+    size_t begin = previous == NULL ? 0 : (size_t)(previous - book->homes) + 1;
+    size_t end = previous == NULL ? book->n_homes : begin;
+
+    while (begin < end) {
+        size_t middle = begin + (end - begin) / 2;
+        if (book->homes[middle].raft_group < raft_group) {
+            begin = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    return begin < book->n_homes && book->homes[begin].raft_group == raft_group ? &book->homes[begin] : NULL;
 }
 
 static bool topics_equal(const struct queue_topic *a, const struct queue_topic *b)
@@ -477,8 +535,11 @@ bool queue_rules_equal(const struct queue_rules *a, const struct queue_rules *b)
 
 bool queue_book_equal(const struct queue_book *a, const struct queue_book *b)
 {
-    bool equal = a->n == b->n;
+    bool equal = a->n == b->n && a->n_homes == b->n_homes;
 
+    for (size_t i = 0; equal && i < a->n_homes; i++) {
+        equal = a->homes[i].raft_group == b->homes[i].raft_group;
+    }
     for (uint32_t i = 0; equal && i < a->n; i++) {
         equal = a->rules[i] == b->rules[i] || queue_rules_equal(a->rules[i], b->rules[i]);
     }

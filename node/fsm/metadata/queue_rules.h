@@ -36,19 +36,29 @@ struct queue_rules {
     _Atomic uint32_t refs; /* books share the rules that have not changed */
 };
 
-/* A partition of some GROUP.failed. */
-struct queue_failed_partition {
+/* A partition of GROUP.failed or of a dead-letter topic, in which the leader opens the group's queue by itself. */
+struct queue_home {
     uint64_t raft_group;
     uint32_t partition;
-    const struct queue_rules *rules;
+    enum queue_kind kind;
+    bool stray; /* the topic only has the name GROUP.failed: nothing moves its records */
+    const char *group;
+    const char *topic;
+};
+
+struct queue_stray {
+    char group[QUEUE_NAME_SIZE];
+    char topic[QUEUE_NAME_SIZE];
 };
 
 struct queue_book {
     _Atomic uint32_t refs;
     uint64_t revision; /* of the metadata */
     uint32_t cluster_version;
-    struct queue_failed_partition *failed; /* by Raft group */
-    size_t n_failed;
+    struct queue_home *homes; /* by Raft group */
+    size_t n_homes;
+    struct queue_stray *strays; /* the names of the stray homes */
+    size_t n_strays;
     struct schedule_routes *schedules;
     uint32_t n;
     struct queue_rules *rules[]; /* by name; the first has the name "", and is for groups without configs */
@@ -59,14 +69,18 @@ struct queue_book *queue_book_new(const struct metadata_fsm *m, const struct que
 struct queue_book *queue_book_acquire(struct queue_book *book);
 void queue_book_release(struct queue_book *book);                                            /* NULL is allowed */
 const struct queue_rules *queue_book_find(const struct queue_book *book, const char *group); /* never NULL */
-/* NULL: @raft_group is no partition of a GROUP.failed. */
-const struct queue_failed_partition *queue_book_find_failed(const struct queue_book *book, uint64_t raft_group);
-bool queue_book_equal(const struct queue_book *a, const struct queue_book *b); /* in their rules */
+/* Those of @raft_group, one after the other, because groups may share a dead-letter topic. NULL begins and ends. */
+const struct queue_home *queue_book_next_home(const struct queue_book *book, uint64_t raft_group,
+                                              const struct queue_home *previous);
+bool queue_book_equal(const struct queue_book *a, const struct queue_book *b); /* in their rules and homes */
 bool queue_rules_equal(const struct queue_rules *a, const struct queue_rules *b);
 
 /* The topic @name, if it exists and its owner allows nodes to use it for retries and dead letters. Otherwise NULL. */
 const struct metadata_topic *queue_usable_topic(const struct metadata_fsm *m, const char *name);
 const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, const char *group); /* the same: GROUP.retry */
+
+/* The first topic after @previous that has a name like GROUP.failed. NULL begins and ends. */
+const struct metadata_topic *queue_next_failed_topic(const struct metadata_fsm *m, const struct metadata_topic *previous);
 
 /* The delay after so many failed @attempts, which are at least 1. */
 uint32_t queue_backoff_ms(const struct queue_rules *rules, uint32_t attempts);

@@ -65,6 +65,10 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
     Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
 
     c.version = command->kind == QUEUE_SCHEDULED ? 6 : 4;
+    if (command->kind == QUEUE_RETIRED || (command->open != NULL && command->open->keeps_counts) ||
+        command->dropped > 0 || command->acknowledged_lost > 0 || command->acknowledged_dropped > 0) {
+        c.version = 8;
+    }
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
     c.queue = command;
     return partition_command_entry(&c);

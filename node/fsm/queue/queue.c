@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 
@@ -219,7 +220,7 @@ static int apply_run(struct queue *q, int64_t begin, const Cairn__Command__Queue
     for (uint32_t i = queue_seek(q, begin); rv == 0 && i < q->n && q->items[i].offset < end; i++) {
         if (may_become(q->states[i], state_of(run))) {
             rv = take_failure(&q->items[i], run, base_ms);
-            q->lost += run->state == QUEUE_LOST;
+            q->lost += run->state == QUEUE_LOST && !(q->kind == QUEUE_DEAD && MUTANT(LETTER_LOSS_NOT_COUNTED));
             enter(q, i, state_of(run));
         }
     }
@@ -268,6 +269,9 @@ int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t 
     }
     q->next = next;
     q->lost += c->lost;
+    q->dropped += c->dropped;
+    q->acknowledged_lost = MAX(q->acknowledged_lost, c->acknowledged_lost);
+    q->acknowledged_dropped = MAX(q->acknowledged_dropped, c->acknowledged_dropped);
     if (c->moved != 0 && c->moved == q->move) {
         end_move(q, time_ms);
     }

@@ -18,10 +18,11 @@
 
 /* The numbers of these two are stored. */
 enum queue_kind {
-    QUEUE_SHARE,  /* members take the records */
-    QUEUE_FAILED, /* GROUP.failed: the node takes them when they are due */
-    QUEUE_DEAD,   /* dead letters: an operator takes them */
-    QUEUE_SCHEDULED /* a schedule topic: it holds only the delivery under way (node/shard/schedule) */
+    QUEUE_SHARE,     /* members take the records */
+    QUEUE_FAILED,    /* GROUP.failed: the node takes them when they are due */
+    QUEUE_DEAD,      /* dead letters: an operator takes them */
+    QUEUE_SCHEDULED, /* a schedule topic: it holds only the delivery under way (node/shard/schedule) */
+    QUEUE_RETIRED    /* GROUP.retry: it has no items, and @next is how far the group had read when it was deleted */
 };
 enum queue_state {
     QUEUE_READY,
@@ -72,6 +73,9 @@ struct queue {
     bool imported;  /* a mirror has set @next, and no record was admitted since. So it may set it again */
     uint64_t lost;
     uint64_t dead;
+    uint64_t dropped;           /* given up by a share group that has no dead-letter topic */
+    uint64_t acknowledged_lost; /* how many of these an operator has seen */
+    uint64_t acknowledged_dropped;
     uint64_t move;   /* number of the move that is under way; 0: none */
     uint64_t target; /* its Raft group */
     uint64_t move_source; /* not 0: it began before a restore, and its target knows it by this; see queue_move_source() */

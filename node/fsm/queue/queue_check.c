@@ -69,6 +69,10 @@ static const char *check_queue(const struct queues *set, const struct queue *q, 
     if ((q->move == 0) != (q->target == 0) || (q->move == 0 && q->counts[QUEUE_MOVING] > 0)) {
         return "a transfer to a retry or dead-letter topic lacks its number or its target";
     }
+    /* Later drops would not be reported. */
+    if (q->acknowledged_dropped > q->dropped) {
+        return "more dropped records are acknowledged than a queue has dropped";
+    }
     /* Only the leader's timer ends a lock, and only its proposal ends a change. */
     if (q->desk == NULL && q->counts[QUEUE_LOCKED] + q->counts[QUEUE_CHANGING] > 0) {
         return "a replica that does not serve a queue holds some of its records";

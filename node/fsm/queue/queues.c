@@ -149,7 +149,7 @@ static int open_queue(struct queues *set, const Cairn__Command__QueueCommand *c,
     struct queue *q;
 
     if (strlen(c->group) >= QUEUE_NAME_SIZE || strlen(c->open->topic) >= QUEUE_NAME_SIZE ||
-        c->kind > QUEUE_SCHEDULED) {
+        c->kind > QUEUE_RETIRED) {
         return ERR_MALFORMED;
     }
     q = calloc(1, sizeof *q);
@@ -170,6 +170,14 @@ static int open_queue(struct queues *set, const Cairn__Command__QueueCommand *c,
     return 0;
 }
 
+static void keep_counts(struct queue *q, const struct queue *old)
+{
+    q->lost = old->lost;
+    q->dropped = old->dropped;
+    q->acknowledged_lost = old->acknowledged_lost;
+    q->acknowledged_dropped = old->acknowledged_dropped;
+}
+
 int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int64_t time_ms, int64_t high_watermark)
 {
     const Cairn__Command__QueueArrival *a = c->arrival;
@@ -183,11 +191,20 @@ int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int6
     if (a != NULL) {
         set->announced = (struct queue_arrival){a->source, a->number, a->term, a->crc};
     }
-    if (q != NULL && (c->remove || c->open != NULL)) {
-        drop(set, q);
+    if (c->remove || c->open != NULL) {
+        struct queue *old = q;
+
         q = NULL;
+        if (rv == 0 && c->open != NULL) {
+            rv = open_queue(set, c, time_ms, &q);
+        }
+        if (old != NULL && q != NULL && c->open->keeps_counts && !MUTANT(RESET_FORGETS_COUNTS)) {
+            keep_counts(q, old);
+        }
+        if (old != NULL) {
+            drop(set, old);
+        }
     }
-    rv = rv == 0 && c->open != NULL ? open_queue(set, c, time_ms, &q) : rv;
     if (rv != 0 || q == NULL) {
         return rv;
     }
@@ -205,6 +222,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
 {
     uint64_t words[] = {q->partition, q->kind, q->epoch,  (uint64_t)q->next, q->lost,
                         q->dead,      q->move, q->target, q->buries};
+    uint64_t counts[] = {q->dropped, q->acknowledged_lost, q->acknowledged_dropped};
 
     crc = crc32c(crc32c(crc, q->group, strlen(q->group)), q->topic, strlen(q->topic));
     for (uint32_t i = 0; i < q->n; i++) {
@@ -217,6 +235,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
     }
     crc = q->move_source == 0 ? crc : crc32c(crc, &q->move_source, sizeof q->move_source);
     crc = q->began_ms == 0 ? crc : crc32c(crc, &q->began_ms, sizeof q->began_ms);
+    crc = (counts[0] | counts[1] | counts[2]) == 0 ? crc : crc32c(crc, counts, sizeof counts);
     crc = q->imported ? ~crc : crc;
     return crc32c(crc, words, sizeof words);
 }
@@ -263,6 +282,9 @@ static int put_items(const struct queue *q, struct snapshot *s)
         open.move_source = q->move_source;
         c.command.open = &open;
         c.command.lost = q->lost;
+        c.command.dropped = MUTANT(SNAPSHOT_WITHOUT_DROPS) ? 0 : q->dropped;
+        c.command.acknowledged_lost = q->acknowledged_lost;
+        c.command.acknowledged_dropped = q->acknowledged_dropped;
         c.command.target = q->target;
         c.command.buries = q->buries;
     }

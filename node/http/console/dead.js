@@ -1,5 +1,5 @@
 // The records of a topic that a group has given up on, with redrive and discard.
-import {PAGE, actions, bones, button, change, column, count, empty, field, go, html, keep, linkWith, loaded, many, note, on, post, redraw,
+import {PAGE, actions, bones, button, change, column, count, empty, field, get, go, html, keep, linkWith, loaded, many, note, on, post, redraw,
   same, sum, table, textOf, time, use, word, zone} from './common.js'
 import {avroBytes, brief} from './record.js'
 import {needs} from './rights.js'
@@ -25,15 +25,20 @@ async function rangesOf(filter, verb) {
   return [...ranges.values()]
 }
 
+const isUnread = group => get(`groups/:${encodeURIComponent(group)}/lag?limit=1`)
+  .then(g => g.account?.retry_topic_read === false, error => error.code === 'GROUP_NOT_FOUND')
+
 const settle = (verb, filter, one) => change({
   title: `${verb} ${one ? 'a dead letter' : 'dead letters'} of group "${filter.group}"`,
   verb,
   async preview() {
     const action = verb.toLowerCase(), discards = action === 'discard'
     const ranges = one ? [{partition: one.partition, offset: one.offset, end_offset: one.offset + 1, letters: 1}] : await rangesOf(filter, action)
+    const unread = !discards && await isUnread(filter.group)
     return {
       facts: [[discards ? 'Discarded' : 'Redelivered', many(sum(ranges, r => r.letters), 'record')],
-        ['Affected', `Only this group${discards ? '' : `, through the topic ${filter.group}.retry`}`]],
+        ['Affected', `Only this group${discards ? '' : `, through the topic ${filter.group}.retry`}`],
+        ...unread ? [['Warning', `Nobody reads ${filter.group}.retry now, so they will wait there`]] : []],
       obstacle: !ranges.length && 'No dead letters match.',
       confirm: discards && filter.group,
       command: command(action, one ? {group: filter.group, letter: `${one.partition}/${one.offset}`} : filter),

@@ -1,15 +1,24 @@
-// The status of a consumer group and of its partitions, and the records that it has lost.
-import {button, change, column, count, dot, html, many, none, note, post, seconds, word} from './common.js'
+// The status of a consumer group and of its partitions, and its account.
+import {button, change, column, count, dot, html, many, none, note, post, seconds, tile, word} from './common.js'
 import {needs} from './rights.js'
 
 const STATUSES = {
   keeping_up: ['ok', 'Keeping up'],
   catching_up: ['ok', 'Catching up'],
   falling_behind: ['warning', 'Falling behind'],
+  failing: ['error', 'Failing'],
   stopped: ['', 'Stopped'],
   stalled: ['error', 'Stalled'],
 }
 const STALLS_SHOWN = 3
+const WARNINGS = {
+  group_lag_objective: 'The group misses its lag objective.',
+  group_failing: 'Its recent records fail, and wait for another attempt.',
+  group_retries_unread: 'Nobody reads its retry topic.',
+  group_retries_stopped: 'Failed records are neither retried nor moved to a dead-letter topic.',
+  group_topic_unread: 'Its members no longer read one of its topics, probably for lack of permission.',
+  group_dead_letters_expiring: 'Retention will soon delete open dead letters.',
+}
 
 function statusOf({status, catch_up_seconds, needs_attention}) {
   if (!STATUSES[status]) return none('unknown')
@@ -26,7 +35,7 @@ const acknowledge = ({id, name}, lost) => change({
   title: `Acknowledge the lost records of group "${name}"`,
   verb: 'Acknowledge',
   preview: async () => ({
-    facts: [['Deleted unread', many(lost, 'record')], ['Effect', 'The count is cleared. No record comes back.']],
+    facts: [['Lost or dropped', many(lost, 'record')], ['Effect', 'The count is cleared. No record comes back.']],
     command: `cairn group lag ${word(name)} --acknowledge`,
     async run() {
       const {acknowledged_records} = await post(`groups/:${id}/lag/acknowledge`, {})
@@ -41,15 +50,30 @@ function stall({topic, partition, committed, stalled_seconds, member}) {
   return note(`${topic}/${partition} has been stalled for ${seconds(stalled_seconds)} ${where}: ${who}.`, 'bad')
 }
 
+// Only a group that has more than unread records needs it.
+function account(a) {
+  if (!a || !(a.retrying_records + a.dead_letters + a.dropped_records + a.lost_records)) return ''
+  const states = [['Unread', a.unread_records, 'No attempt has ended yet'], ['Retrying', a.retrying_records, 'They wait for another attempt'],
+    ['Open dead letters', a.dead_letters, a.dead_letter_age_seconds != null ? `The oldest is ${seconds(a.dead_letter_age_seconds)} old` : 'Neither redriven nor discarded'],
+    ['Dropped or lost', a.dropped_records + a.lost_records, `${count(a.dropped_records)} dropped, ${count(a.lost_records)} lost`]]
+  return html`<h2>Account</h2><div class="panel tiles figures">${states.map(([title, n, text]) =>
+    tile(title, count(n), !a.complete, html`<p class="soft">${text}</p>`))}</div>`
+}
+
 // `g` is the group's document. Its status covers all partitions, also those on other pages.
 export function groupStatus(at, g) {
   if (!g.status) return ''
   const settings = [g.objective_seconds > 0 && ` Lag objective: ${seconds(g.objective_seconds)}.`, g.muted && ' Warnings are muted.']
+  const letters = g.account?.lost_dead_letters ?? 0, dropped = g.account?.dropped_records ?? 0
+  const losses = [g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
+    letters > 0 && `Deleted while open: ${many(letters, 'dead letter')}.`,
+    dropped > 0 && `Dropped without a dead letter: ${many(dropped, 'record')}.`].filter(Boolean).join(' ')
   return html`<p>Status: ${statusOf(g)}.${settings.filter(Boolean).join('')}</p>
-    ${note(g.lost_records > 0 && html`Deleted before the group committed them: ${many(g.lost_records, 'record')}.
-      ${button('Acknowledge…', needs('read', 'group', at.name, () => acknowledge(at, g.lost_records)))}`, 'bad')}
+    ${note(losses && html`${losses}
+      ${button('Acknowledge…', needs('read', 'group', at.name, () => acknowledge(at, g.lost_records + dropped)))}`, 'bad')}
     ${note(g.alarms.includes('group_retention_risk') && `Retention may delete unread records in ${seconds(g.loss_in_seconds)}.`)}
-    ${note(g.alarms.includes('group_lag_objective') && 'The group misses its lag objective.')}
+    ${note(g.alarms.map(code => WARNINGS[code]).filter(Boolean).join(' '))}
     ${note(g.topics_hidden && 'The group also reads topics that you may not describe. Their lag is missing.')}
-    <div>${g.offsets.filter(p => p.status === 'stalled').slice(0, STALLS_SHOWN).map(stall)}</div>`
+    <div>${g.offsets.filter(p => p.status === 'stalled').slice(0, STALLS_SHOWN).map(stall)}</div>
+    <div>${account(g.account)}</div>`
 }

@@ -38,6 +38,24 @@ int service_check_switchover(const struct service *s, struct coordinator_op *op)
 
 void service_init_lags(struct service *s);
 void service_lag_release(struct service_lag *l); /* one of its @pending has ended */
+void lag_measure(struct service_lag *l);
+/* Appends a zeroed part to l->parts, and its question for the leader to l->ends. NULL: out of memory. */
+struct service_lag_part *lag_add_part(struct service_lag *l, const struct uuid *topic, int32_t partition,
+                                      int64_t offset);
+
+/* account.c: the partition's lag, unless that consists only of transaction markers and the like. */
+int64_t account_records_of(const struct service_lag_part *p);
+
+/* lag_queues.c */
+bool lag_may_have_queues(const struct service *s, const char *group);
+void lag_ask_queues(struct service_groups *fetch);                                        /* lag_measure() follows */
+/* After the parts of @group, which begin at @first, have been added from @f. Errors: ERR_NOMEM. */
+int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
+                        uint32_t first) MUST_USE;
+void lag_note_held_records(struct group_status *g, const struct service_lag_group *group);
+/* For @acknowledge and @retire. It may add to l->pending. */
+void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
+void lag_free_queue_writes(struct service_lag *l);
 
 /* lag_loss.c. It sets the parts' verdict.lost, and may add to l->pending. */
 void lag_count_losses(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
@@ -47,6 +65,11 @@ void lag_free_writes(struct service_lag *l);
 void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 struct group_status *lag_status_of(struct service *s, const char *name); /* adds it; NULL: out of memory */
 void lag_status_note_commit(struct service *s, const char *name);
+void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name);
+/* Whether ACLs let the member that was last heard read @topic. @g may be NULL. */
+bool lag_status_may_read(const struct service *s, const struct group_status *g, const char *topic);
+/* The group's coordinator does. Before there are coordinators, the metadata leader does. */
+bool lag_status_is_kept_here(const struct service *s, const char *name);
 void lag_status_forget(struct service *s, const char *name);
 void lag_status_forget_before(struct service *s, uint64_t round); /* groups that were last evaluated earlier */
 

@@ -1,5 +1,5 @@
-/* Tells the other nodes which consumer groups are stalled, so that a warning outlasts a move of its coordinator. Each
- * round of the lag monitor repeats the notice. */
+/* Tells the other nodes which consumer groups are stalled or failing, so that a warning outlasts a move of its
+ * coordinator. Each round of the lag monitor repeats the notice. */
 #include <string.h>
 
 #include "node/service/consumer/consumer_internal.h"
@@ -17,20 +17,46 @@ void consumer_handle_stalls(struct task *t, void *data)
 
     for (size_t i = 0; i < m->n_stalls; i++) {
         const Cairn__Native__GroupStall *in = m->stalls[i];
-        bool is_wanted =
-            in->topic_id.len == sizeof(struct uuid) && service_coordinator_of(s, in->group) != service_self(s);
+        bool is_wanted = service_coordinator_of(s, in->group) != service_self(s);
         struct group_status *g = is_wanted ? lag_status_of(s, in->group) : NULL;
 
-        if (g != NULL) {
+        if (g == NULL) {
+            continue;
+        }
+        if (in->topic_id.len == sizeof(struct uuid)) {
             g->inherited = (struct inherited_stall){.partition = in->partition,
                                                     .offset = in->offset,
                                                     .stalled_ms = in->stalled_ms,
-                                                    .failed_runs = in->failed_runs,
-                                                    .until_ms = env_now_ms(s->env) + KEPT_MS};
+                                                    .failed_runs = in->failed_runs};
             memcpy(&g->inherited.topic, in->topic_id.data, in->topic_id.len);
         }
+        g->inherited.until_ms = env_now_ms(s->env) + KEPT_MS;
+        g->trend = (struct account_trend){.failing = in->failed_records > 0,
+                                          .read = in->read_records,
+                                          .failed = in->failed_records,
+                                          .failing_since_ms = (int64_t)env_now_ms(s->env) - in->failing_ms};
     }
     peer_respond_bytes(t, (const uint8_t *)"", 0);
+}
+
+static void describe(const struct group_status *g, int64_t now_ms, Cairn__Native__GroupStall *out)
+{
+    cairn__native__group_stall__init(out);
+    out->group = (char *)(uintptr_t)g->name;
+    if (g->trend.failing) {
+        out->failing_ms = now_ms - g->trend.failing_since_ms;
+        out->read_records = g->trend.read;
+        out->failed_records = g->trend.failed;
+    }
+    if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0) {
+        struct partition_status *p = &g->partitions[g->stalled];
+
+        out->topic_id = (ProtobufCBinaryData){sizeof p->topic.bytes, p->topic.bytes};
+        out->partition = p->partition;
+        out->offset = p->history.offset;
+        out->stalled_ms = p->verdict.stalled_ms;
+        out->failed_runs = p->history.failed_runs.count;
+    }
 }
 
 void lag_announce_stalls(struct service *s)
@@ -42,20 +68,12 @@ void lag_announce_stalls(struct service *s)
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL && m.n_stalls < STALLS_MAX;
          g = service_next_group_status(s, g)) {
-        if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) == 0 || strlen(g->name) > NAME_MAX_BYTES) {
-            continue;
+        if (((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0 || g->trend.failing) &&
+            strlen(g->name) <= NAME_MAX_BYTES) {
+            describe(g, (int64_t)env_now_ms(s->env), &stalls[m.n_stalls]);
+            pointers[m.n_stalls] = &stalls[m.n_stalls];
+            m.n_stalls++;
         }
-        struct partition_status *p = &g->partitions[g->stalled];
-        Cairn__Native__GroupStall *out = &stalls[m.n_stalls];
-
-        cairn__native__group_stall__init(out);
-        out->group = (char *)(uintptr_t)g->name;
-        out->topic_id = (ProtobufCBinaryData){sizeof p->topic.bytes, p->topic.bytes};
-        out->partition = p->partition;
-        out->offset = p->history.offset;
-        out->stalled_ms = p->verdict.stalled_ms;
-        out->failed_runs = p->history.failed_runs.count;
-        pointers[m.n_stalls++] = out;
     }
     m.stalls = pointers;
     /* A task of its own, so that a slow node does not hold up the monitor. */

@@ -1,7 +1,7 @@
 /* Counts the records that were deleted before a group had read them, and stores the count with the group.
  *
  * There are three ways to see a loss. The committed offset is below the log start. Or the consumer has already reset
- * its offset, and the partition remembers the fetch that failed. Or, for a share group, the partition has counted it.
+ * its offset, and the partition remembers the fetch that failed. Or a queue in the partition has counted it.
  *
  * The offsets of segments that a restore has given up (I12) count too. Those ahead of the group are shown, but stored
  * only when it has passed them, because nothing before a stored loss can be counted later.
@@ -13,8 +13,9 @@
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/shard/coordinator/coordinator_loss.h"
+#include "proto/base/mutant.h"
 
-#define STEPS_MAX 6
+#define STEPS_MAX 7
 #define STORE_EVERY_MS 60000 /* a stopped group on a busy topic loses records all the time */
 #define SKIP_AFTER_MS 60000  /* markers at the end of a partition are noted once it has been idle for so long */
 
@@ -34,20 +35,64 @@ struct loss_change {
     Cairn__Command__LossStep *pointers[STEPS_MAX];
 };
 
-static bool add_step(struct loss_change *c, enum consumer_loss_step step, int64_t begin, int64_t end)
+static void append_step(struct loss_change *c, enum consumer_loss_step step, int64_t begin, int64_t end)
 {
     size_t n = c->message.n_steps;
 
-    if (!consumer_loss_step(&c->loss, step, begin, end)) {
-        return false;
-    }
     assert(n < STEPS_MAX);
     cairn__command__loss_step__init(&c->steps[n]);
     c->steps[n].step = step;
     c->steps[n].begin = begin;
     c->steps[n].end = end;
     c->message.n_steps++;
-    return true;
+}
+
+static bool add_step(struct loss_change *c, enum consumer_loss_step step, int64_t begin, int64_t end)
+{
+    bool changes = consumer_loss_step(&c->loss, step, begin, end);
+
+    if (changes) {
+        append_step(c, step, begin, end);
+    }
+    return changes;
+}
+
+static struct consumer_loss loss_of(const struct blob *losses, const struct service_lag_part *p)
+{
+    return consumer_loss_find(losses, &p->topic, p->role == LAG_ROLE_DEAD ? -1 - p->partition : p->partition);
+}
+
+/* Returns how many lost records stay out of @c: those of a deleted topic come back if it is undeleted. */
+static int64_t observe_queue(const struct service_lag_part *p, bool acknowledge, struct loss_change *c)
+{
+    const struct lag_queue *q = &p->queue;
+    struct consumer_loss unstored = c->loss;
+
+    if (q->lost < 0 || (p->standby && p->role == LAG_ROLE_DEAD)) {
+        return 0;
+    }
+    c->urgent = uuid_is_nil(&p->topic); /* it is purged, and only this sample knows what it had */
+    if (q->deleted && !acknowledge && !c->urgent) {
+        (void)consumer_loss_step(&unstored, LOSS_COUNT, q->acknowledged_lost, q->lost + q->lag);
+        return unstored.records - c->loss.records;
+    }
+    int64_t lost = q->lost + (q->deleted ? q->lag : 0);
+    (void)add_step(c, lost < c->loss.counted_to ? LOSS_RESTART : LOSS_COUNT, q->acknowledged_lost, lost);
+    return 0;
+}
+
+/* A group reads all of GROUP.retry, so it loses the records there even before its first commit. What had been deleted
+ * when it was first evaluated belonged to an earlier group with its name. */
+static void observe_uncommitted_retries(const struct service_lag_part *p, const struct blob *losses,
+                                        struct loss_change *c)
+{
+    if (consumer_loss_is_stored(losses, &c->loss)) {
+        (void)add_step(c, p->standby ? LOSS_SKIP : LOSS_COUNT, 0, p->log_start);
+        return;
+    }
+    c->loss.counted_to = p->log_start;
+    c->urgent = true;
+    append_step(c, LOSS_SKIP, 0, p->log_start);
 }
 
 /* Returns how many lost records are ahead of the group, and stay out of @c. @t may be NULL. */
@@ -79,17 +124,24 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
 {
     const struct metadata_topic *t = metadata_fsm_topic(service_metadata(l->service), &p->topic);
 
-    c->loss = consumer_loss_find(losses, &p->topic, p->partition);
+    c->loss = loss_of(losses, p);
     c->urgent = false;
     c->message.n_steps = 0;
     p->lost_ahead = 0;
+    if (p->role == LAG_ROLE_DUE) {
+        return;
+    }
     if (p->queue.exists) {
-        /* A queue also counts what compaction removes. On a topic that only compacts, that is no loss. */
-        if (p->queue.lost >= 0 && t != NULL && t->rules.deletes) {
-            (void)add_step(c, p->queue.lost < c->loss.counted_to ? LOSS_RESTART : LOSS_COUNT, 0, p->queue.lost);
+        if (t == NULL || t->rules.deletes || !MUTANT(COMPACTION_LOSS_NOT_COUNTED)) {
+            p->lost_ahead = observe_queue(p, l->acknowledge, c);
         }
-    } else if (p->error == 0 && p->offset >= 0 && p->subscribed) {
+    } else if (p->error == 0 && p->offset >= 0 && (p->subscribed || p->role == LAG_ROLE_RETRY)) {
         p->lost_ahead = observe_offsets(t, p, l->acknowledge, c);
+        if (p->role == LAG_ROLE_RETRY) { /* in case that the offset is deleted */
+            (void)add_step(c, LOSS_SKIP, 0, MIN(p->offset, p->log_start));
+        }
+    } else if (p->error == 0 && p->role == LAG_ROLE_RETRY) {
+        observe_uncommitted_retries(p, losses, c);
     }
     if (l->acknowledge) {
         group->acknowledged += c->loss.records;
@@ -146,9 +198,9 @@ static void stored(struct shard_op *op)
     if (w->op.error != 0) {
         fail(w->lag, group, w->op.error);
     }
-    for (struct service_lag_part *p = group->parts; w->op.error == 0 && p != NULL && p < group->parts + group->n_parts;
+    for (struct service_lag_part *p = group->parts; w->op.error == 0 && p != NULL && p < group->parts + group->n_all;
          p++) {
-        p->verdict.lost = consumer_loss_find(w->op.losses, &p->topic, p->partition).records + p->lost_ahead;
+        p->verdict.lost = loss_of(w->op.losses, p).records + p->lost_ahead;
     }
     service_lag_release(w->lag);
 }
@@ -202,14 +254,14 @@ void lag_count_losses(struct service_lag *l, struct service_lag_group *group, co
     if (!can_store) {
         fail(l, group, ERR_VERSION);
     }
-    for (uint32_t i = 0; group->error == 0 && i < group->n_parts; i++) {
+    for (uint32_t i = 0; group->error == 0 && i < group->n_all; i++) {
         struct loss_change change;
 
         observe(l, group, &group->parts[i], f->activity.losses, &change);
-        if (change.message.n_steps == 0 || !can_store) {
+        if (change.message.n_steps == 0 || !can_store || group->missing) {
             continue;
         }
-        changes = changes != NULL ? changes : calloc(group->n_parts - i, sizeof *changes);
+        changes = changes != NULL ? changes : calloc(group->n_all - i, sizeof *changes);
         if (changes == NULL) {
             fail(l, group, ERR_NOMEM);
             continue;

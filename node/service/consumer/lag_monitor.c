@@ -1,6 +1,7 @@
-/* Evaluates all groups that this node coordinates, every LAG_MONITOR_MS. It takes a few at a time, with pauses in which
- * the loop serves clients. */
+/* Evaluates all groups that this node coordinates, every LAG_MONITOR_MS, and then those that do not exist but may have
+ * left retries or dead letters. It takes a few at a time, with pauses in which the loop serves clients. */
 #include "node/service/consumer/consumer_internal.h"
+#include "node/service/queue/service_queue.h"
 #include "node/service/task/job.h"
 
 #define BATCH_GROUPS 128 /* that are evaluated at a time */
@@ -23,6 +24,8 @@ struct monitor_round {
     struct service_list_groups list;
     uint32_t next_call;
     uint32_t next_group;
+    struct queue_book *book; /* names the groups that may not exist; NULL: there are none */
+    size_t next_name;
     struct service_lag lag;
     struct service_lag_group batch[BATCH_GROUPS];
 };
@@ -49,6 +52,7 @@ static void list_groups(struct task *t)
 
     *(struct monitor *)job_state(t) = monitor_now(t->service);
     t->service->consumer->round++;
+    r->book = service_acquire_queue_book(t->service);
     r->list = (struct service_list_groups){.done = list_groups_done, .data = &r->op};
     task_op_begin(t, &r->op, NULL);
     service_list_groups(t->service, &lag_monitor_context, &r->list);
@@ -71,6 +75,27 @@ static void evaluate_batch_done(struct service_lag *lag)
     }
 }
 
+/* NULL: there are no more. Groups that exist have been evaluated in this round by now. */
+static const char *next_missing(struct service *s, struct monitor_round *r)
+{
+    while (r->book != NULL && r->next_name < r->book->n + r->book->n_strays) {
+        size_t i = r->next_name++;
+        const char *name = i < r->book->n ? r->book->rules[i]->group : r->book->strays[i - r->book->n].group;
+        const struct queue_rules *rules = queue_book_find(r->book, name);
+        bool has_topics = rules->retries || rules->retry.n > 0 || rules->dead.n > 0;
+        const struct group_status *g;
+
+        if ((i < r->book->n) != has_topics || !lag_status_is_kept_here(s, name)) {
+            continue; /* it has nothing, or is also named by its rules */
+        }
+        HASH_FIND_STR(s->consumer->statuses, name, g);
+        if (g == NULL || g->missing || g->round != s->consumer->round) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
 static void evaluate_batch(struct task *t)
 {
     struct monitor_round *r = t->state;
@@ -86,6 +111,11 @@ static void evaluate_batch(struct task *t)
             r->next_call++;
             r->next_group = 0;
         }
+    }
+    bool all_listed = r->lag.n_groups == 0;
+    for (const char *name;
+         all_listed && r->lag.n_groups < BATCH_GROUPS && (name = next_missing(t->service, r)) != NULL;) {
+        r->batch[r->lag.n_groups++].group = name;
     }
     if (r->lag.n_groups > 0) {
         job_repeat(t, 0, PAUSE_MS);
@@ -110,6 +140,7 @@ static void monitor_round_free(struct task *t)
 
     service_lag_close(&r->lag);
     service_list_groups_close(&r->list);
+    queue_book_release(r->book);
 }
 
 /* A node that has taken over a coordinator does not wait for the next slot: until its first round, nobody reports the

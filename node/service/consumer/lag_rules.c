@@ -3,7 +3,6 @@
 #include <sys/param.h>
 
 #define TREND_MARGIN 20    /* a change of less than a twentieth is no trend */
-#define RISK_SHARE 3       /* at risk when the time that is left is less than a third of the record's age */
 #define TREND_FIRST_MS 900 /* the first estimate needs this much time */
 #define CLOCK_NOISE_MS 500 /* inactive_ms comes from the wall clock, and now_ms does not */
 #define LOOP_RUNS 2        /* so many runs without progress are a crash loop */
@@ -106,6 +105,11 @@ void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample 
     }
     g->running = gs->has_members || (gs->commits_alone && gs->inactive_ms <= g->allowed_ms);
     g->abandoned = !g->running && gs->objective_ms == 0 && gs->inactive_ms >= LAG_ABANDONED_MS;
+}
+
+int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_sample *gs)
+{
+    return gs->objective_ms > 0 ? gs->objective_ms : MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
 }
 
 /* ---- a partition ------------------------------------------------------------------------------------------------- */
@@ -304,13 +308,13 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
     /* Members that get no work, or keep leaving without a commit, are not waiting for a long commit interval. */
     bool cautious = !gs->share && !gs->not_ready && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN &&
                     h->failed_runs.count < LOOP_RUNS && !h->stall_inherited;
-    int64_t alarm_ms = MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
+    int64_t alarm_ms = lag_alarm_ms(g, gs);
     int64_t stall_ms = cautious ? MAX(alarm_ms, LAG_CAUTIOUS_FACTOR * gs->tolerance_ms) : alarm_ms;
     bool was_service = g->members_seen_ms - g->members_since_ms >= LAG_SERVICE_MS;
     unsigned alarms = 0;
 
     if (gs->objective_ms > 0) {
-        alarm_ms = stall_ms = gs->objective_ms;
+        stall_ms = alarm_ms;
     }
     if (v->status == LAG_STALLED && v->stalled_ms >= stall_ms) {
         alarms |= 1u << LAG_ALARM_STALLED;
@@ -325,7 +329,7 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
     if (gs->objective_ms > 0 && v->behind_ms > gs->objective_ms) {
         alarms |= 1u << LAG_ALARM_OBJECTIVE;
     }
-    if (v->status >= LAG_FALLING_BEHIND && v->loss_in_ms >= 0 && v->loss_in_ms < v->behind_ms / RISK_SHARE) {
+    if (v->status >= LAG_FALLING_BEHIND && v->loss_in_ms >= 0 && v->loss_in_ms < v->behind_ms / LAG_RISK_SHARE) {
         alarms |= 1u << LAG_ALARM_AT_RISK;
     }
     return g->abandoned ? 0 : alarms;

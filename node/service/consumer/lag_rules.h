@@ -19,6 +19,7 @@
 #define LAG_RETRY_GAP_MAX_MS 3600000             /* so long after its last attempt, a loop is over */
 #define LAG_SERVICE_MS (INT64_C(12) * 3600000)   /* a group that has had members for so long is no batch job */
 #define LAG_ABANDONED_MS (INT64_C(72) * 3600000) /* without members and commits */
+#define LAG_RISK_SHARE 3                         /* at risk when less than a third of the record's age is left */
 
 /* In order of severity: a group has the highest status of its partitions. X(NAME, the word in answers and metrics) */
 #define LAG_STATUSES(X)                                                                                                \
@@ -26,6 +27,7 @@
     X(KEEPING_UP, "keeping_up")         /* within the tolerance, or at a constant distance */                          \
     X(CATCHING_UP, "catching_up")       /* behind, and the lag shrinks or the group has just started */                \
     X(FALLING_BEHIND, "falling_behind") /* it moves, but too slowly */                                                 \
+    X(FAILING, "failing")               /* of a whole group: its recent records wait for a retry (account.h) */        \
     X(STOPPED, "stopped")               /* there are unread records, and nobody reads them */                          \
     X(STALLED, "stalled")               /* members try, but the offset does not advance */
 
@@ -36,7 +38,15 @@
     X(STALLED, "group_stalled")                                                                                        \
     X(STOPPED, "group_stopped")                                                                                        \
     X(FALLING_BEHIND, "group_falling_behind")                                                                          \
-    X(OBJECTIVE, "group_lag_objective")
+    X(OBJECTIVE, "group_lag_objective")                                                                                \
+    /* The account raises the rest. */                                                                                 \
+    X(FAILING, "group_failing")                                                                                        \
+    X(RETRIES_UNREAD, "group_retries_unread")                                                                          \
+    X(RETRIES_STOPPED, "group_retries_stopped")                                                                        \
+    X(TOPIC_UNREAD, "group_topic_unread")                                                                              \
+    X(DROPPED, "group_dropped_records")                                                                                \
+    X(LETTERS_EXPIRING, "group_dead_letters_expiring")                                                                 \
+    X(LETTERS_LOST, "group_dead_letters_lost")
 
 #define X(NAME, word) LAG_##NAME,
 enum lag_status { LAG_STATUSES(X) LAG_STATUS_COUNT };
@@ -156,6 +166,7 @@ struct lag_history {
 void lag_note_commit(struct lag_group_history *g, int64_t now_ms);
 /* Call it once for a sample, before the partitions. @waited_ms is the highest lag_waited_ms() of these. */
 void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample *gs, int64_t waited_ms);
+int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_sample *gs); /* before a warning */
 int64_t lag_waited_ms(const struct lag_history *h, int64_t now_ms);
 /* Before the first lag_judge() of a partition whose @offset the previous coordinator has reported as stalled. */
 void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms, uint32_t failed_runs, int64_t now_ms);

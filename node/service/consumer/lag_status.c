@@ -8,10 +8,17 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/consumer/consumer_internal.h"
+#include "node/service/service_view.h"
 #include "proto/base/crc32c.h"
 #include "proto/kafka/kafka_consumer.h"
 
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
+
+struct member_rights {
+    struct service_identity who;
+    char listener[sizeof((struct cluster_listener *)0)->name];
+    char address[SERVICE_PEER_SIZE];
+};
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
@@ -48,8 +55,59 @@ void lag_status_note_commit(struct service *s, const char *name)
     }
 }
 
+static void forget_member(struct group_status *g)
+{
+    if (g != NULL && g->member != NULL) {
+        service_identity_release(&g->member->who);
+        free(g->member);
+        g->member = NULL;
+    }
+}
+
+void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name)
+{
+    struct group_status *g;
+
+    if (!service_checks_rights(s, ctx)) {
+        HASH_FIND_STR(s->consumer->statuses, name, g);
+        forget_member(g);
+        return;
+    }
+    g = lag_status_of(s, name);
+    if (g == NULL) {
+        return;
+    }
+    g->round = s->consumer->round;
+    if (g->member == NULL) {
+        g->member = calloc(1, sizeof *g->member);
+    }
+    if (g->member != NULL) {
+        service_identity_copy(&g->member->who, ctx->who);
+        (void)snprintf(g->member->listener, sizeof g->member->listener, "%s", ctx->listener);
+        (void)snprintf(g->member->address, sizeof g->member->address, "%s", ctx->address);
+    }
+}
+
+bool lag_status_may_read(const struct service *s, const struct group_status *g, const char *topic)
+{
+    if (g == NULL || g->member == NULL || !service_is_current(s)) {
+        return true;
+    }
+    const struct service_context ctx = {
+        .who = &g->member->who, .listener = g->member->listener, .client = "", .address = g->member->address};
+    return service_may(s, &ctx, ACL_READ, ACL_TOPIC, topic);
+}
+
+bool lag_status_is_kept_here(const struct service *s, const char *name)
+{
+    bool has_coordinator = service_internal_group(s, name) != 0;
+
+    return (has_coordinator ? service_coordinator_of(s, name) : service_controller(s, NULL)) == service_self(s);
+}
+
 static void forget(struct service *s, struct group_status *g)
 {
+    forget_member(g);
     HASH_DEL(s->consumer->statuses, g);
     blob_release(g->stalled_member);
     blob_release(g->stalled_host);
@@ -83,7 +141,7 @@ const struct group_status *service_next_group_status(const struct service *s, co
 {
     const struct group_status *g = previous == NULL ? s->consumer->statuses : previous->hh.next;
 
-    while (g != NULL && (!g->history.begun || service_coordinator_of(s, g->name) != service_self(s))) {
+    while (g != NULL && (!g->history.begun || !lag_status_is_kept_here(s, g->name))) {
         g = g->hh.next;
     }
     return g;
@@ -105,7 +163,9 @@ bool service_group_is_muted(const struct service *s, const char *group)
 
 unsigned service_group_alarms(const struct service *s, const struct group_status *g, const struct lag_verdict *v)
 {
-    return v->alarms == 0 || g->history.abandoned || service_group_is_muted(s, g->name) ? 0 : v->alarms;
+    unsigned alarms = g->history.abandoned ? v->alarms & ACCOUNT_ALARMS : v->alarms;
+
+    return alarms == 0 || service_group_is_muted(s, g->name) ? 0 : alarms;
 }
 
 /* ---- partitions -------------------------------------------------------------------------------------------------- */
@@ -268,7 +328,7 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
         .not_ready = f->activity.not_ready,
         .commits_alone = f->activity.commits_alone,
         .commit_stamp = f->activity.commit_stamp,
-        .inactive_ms = service_wall_ms(s) - f->activity.active_ms,
+        .inactive_ms = f->known ? service_wall_ms(s) - f->activity.active_ms : 0,
     };
 }
 
@@ -288,15 +348,15 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         .committed = part->offset >= 0,
         .subscribed = part->subscribed,
         .readable = part->readable,
-        .backs_off = part->queue.delayed > 0,
-        .offset = part->offset,
+        .backs_off = part->queue.delayed > 0 && part->queue.due_offset == 0,
+        .offset = MAX(part->offset, part->queue.due_offset > 0 ? part->queue.due_offset : -1),
         .end_offset = part->end_offset,
         .lag = part->lag,
-        .age_ms = part->lag_ms,
+        .age_ms = part->queue.due_offset > 0 ? part->due_ms : part->lag_ms,
         .expires_in_ms = part->unread.known ? part->unread.expires_in_ms : -1,
     };
 
-    if (part->error == 0) {
+    if (part->error == 0 && !g->missing) {
         inherit_stall(&g->inherited, p, gs->now_ms);
         p->sample = sample;
         p->measured_ms = gs->now_ms;
@@ -323,10 +383,30 @@ static void summarize(struct group_status *g)
         }
         lag_verdict_add(&g->verdict, &g->partitions[i].verdict);
     }
+    account_add_to(&g->account, &g->verdict);
     blob_release(g->stalled_member);
     blob_release(g->stalled_host);
     g->stalled_member = owner != NULL ? blob_acquire(owner->id) : NULL;
     g->stalled_host = owner != NULL ? blob_acquire(owner->host) : NULL;
+}
+
+/* A caller that sees only some of the topics gets their sums, and leaves the group's account alone. */
+static void evaluate_account(struct group_status *g, struct service_lag_group *group, const struct lag_group_sample *gs)
+{
+    bool sees_all = !group->topics_hidden && !group->queues_hidden;
+
+    group->account = account_of(group, &g->history);
+    group->has_account = true;
+    if (group->account.complete) {
+        account_follow_trend(&g->trend, &group->account, gs->now_ms);
+    }
+    account_evaluate(&group->account, &g->trend, &g->history, gs);
+    account_add_to(&group->account, &group->verdict);
+    if (sees_all) {
+        g->account = group->account;
+        g->has_account = true;
+        lag_note_held_records(g, group);
+    }
 }
 
 void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
@@ -344,6 +424,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         p->seen = false;
         p->owner = NULL;
     }
+    g->missing = group->missing;
     lag_judge_group(&g->history, &gs, waited_ms);
     if (!l->rough || g->verdict.status == LAG_STALLED || waited_ms >= g->history.allowed_ms) {
         find_owners(s, g, &f->activity);
@@ -357,6 +438,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         part->owner = p->owner;
         lag_verdict_add(&group->verdict, &p->verdict);
     }
+    evaluate_account(g, group, &gs);
     if (l->ctx == &lag_monitor_context) { /* other callers may not see all partitions */
         judge_unseen(s, g, &gs);
     }
@@ -364,4 +446,11 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
     g->round = s->consumer->round;
     summarize(g);
     group->verdict.alarms = service_group_alarms(s, g, &group->verdict);
+    if (group->missing && group->acknowledged == 0) {
+        group->error = ERR_GROUP_NOT_FOUND;
+        group->has_account = !account_is_empty(&group->account);
+    }
+    if (group->missing && account_is_empty(&g->account)) {
+        forget(s, g);
+    }
 }

@@ -1,8 +1,8 @@
 /* The last known status of the consumer groups that this node coordinates, for metrics and "cairn cluster check". Each
  * call of service_lag() updates it. The monitor makes such calls for all groups, every LAG_MONITOR_MS.
  *
- * It is kept in memory only. A new coordinator measures waits and trends from the start, except for the stall that
- * lag_handover.c has told it of. Hub thread. */
+ * It is kept in memory only. A new coordinator measures waits and trends from the start, except for what
+ * lag_handover.c has told it. Hub thread. */
 #ifndef CAIRN_SERVICE_LAG_STATUS_H
 #define CAIRN_SERVICE_LAG_STATUS_H
 
@@ -12,6 +12,7 @@
 #include <uthash.h>
 
 #define LAG_MONITOR_MS 10000
+#define LAG_HELD_TOPICS 6 /* GROUP.failed, GROUP.retry, and the present and previous dead-letter topics */
 
 struct partition_status {
     struct uuid topic;
@@ -25,7 +26,18 @@ struct partition_status {
 };
 
 struct group_status {
-    struct lag_verdict verdict; /* of all partitions */
+    struct lag_verdict verdict;   /* of all partitions and the account */
+    struct group_account account; /* as of the last evaluation that could see all of the group's topics */
+    bool has_account;
+    bool missing; /* the group does not exist, but has left retries or dead letters */
+    struct account_trend trend;
+    struct held_records { /* the group's failed records in one topic; they are lost if that is gone at the next sample
+                           */
+        struct uuid topic;
+        enum lag_role role;
+        int64_t records; /* 0: this place is free */
+    } held[LAG_HELD_TOPICS];
+    struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */
     struct lag_group_history history;
     int64_t objective_ms;
     struct partition_status *partitions; /* sorted by topic id and number */
@@ -51,7 +63,8 @@ struct group_status {
 /* Iterate: NULL begins and ends. */
 const struct group_status *service_next_group_status(const struct service *s, const struct group_status *previous);
 bool service_group_is_muted(const struct service *s, const char *group);
-/* The alarms of @v that people should get: none if the group is muted or abandoned. */
+/* The alarms of @v that people should get: none if the group is muted, and only those of its account if it is
+ * abandoned. */
 unsigned service_group_alarms(const struct service *s, const struct group_status *g, const struct lag_verdict *v);
 
 /* The offset that the group had committed when the partition was last measured. -1: not known. */

@@ -9,6 +9,7 @@
 #include "node/fsm/coordinator/streams_topology.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "proto/kafka/kafka_consumer.h"
 #include "raft/env/env_uuid.h"
@@ -16,10 +17,10 @@
 #define ASSIGNMENT_MEMORY_BYTES (16u << 20)
 #define LOOKUPS_MAX 3 /* for one call; its group may change between question and answer */
 
-/* Evaluates a group before its offsets are reset. */
+/* Evaluates a group before its offsets are reset, or groups before they are deleted. */
 struct loss_check {
     struct service_lag lag;
-    struct service_lag_group group;
+    struct service_lag_group groups[];
 };
 
 struct service_groups *service_groups_new(uint32_t calls)
@@ -329,6 +330,9 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
         (void)snprintf(s->consumer->busy_clients[op->u.request.host % CONSUMER_HOSTS], SERVICE_PEER_SIZE, "%s",
                        g->ctx->address);
     }
+    if ((op->verb == COORDINATOR_HEARTBEAT || op->verb == COORDINATOR_BEAT) && op->u.request.error == 0 && !s->ending) {
+        lag_status_note_member(s, g->ctx, group_named(op));
+    }
     switch (op->verb) {
     case COORDINATOR_JOIN: /* every member joins again in each rebalance, so this is too much for the usual level */
         if (op->u.request.error == 0) {
@@ -498,10 +502,22 @@ static void current(struct cluster_barrier *barrier, int error)
     run_calls(g->service, g, error == 0 ? 0 : ERR_LEADER_NOT_READY);
 }
 
-/* The reset goes ahead even if the evaluation has failed. */
+/* The reset or deletion goes ahead even if the evaluation has failed. */
 static void losses_counted(struct service_lag *lag)
 {
     run_calls(lag->service, lag->data, 0);
+}
+
+/* A deleted group takes its offsets with it, so its retry topic must remember which retries it had finished. */
+static bool needs_evaluation(const struct service *s, const struct service_groups *g, const struct coordinator_op *op)
+{
+    uint32_t version = metadata_fsm_version(service_metadata(s));
+
+    if (g->resets) {
+        return version >= CONSUMER_LOSS_METADATA_VERSION && service_may(s, g->ctx, ACL_READ, ACL_GROUP, group_named(op));
+    }
+    return op->verb == COORDINATOR_DELETE && version >= GROUP_ACCOUNT_VERSION &&
+           queue_retry_topic(service_metadata(s), group_named(op)) != NULL && service_may(s, g->ctx, ACL_DELETE, ACL_GROUP, group_named(op));
 }
 
 /* Returns whether losses_counted() follows. */
@@ -509,20 +525,22 @@ static bool count_losses(struct service *s, struct service_groups *g)
 {
     static const struct service_context self = {
         .who = &service_identity_node, .listener = "", .client = "offset reset", .address = ""};
-    const char *group = g->calls[0].op.u.commit.group;
+    struct loss_check *c = s->ending ? NULL : calloc(1, sizeof *c + g->n * sizeof c->groups[0]);
 
-    if (s->ending || metadata_fsm_version(service_metadata(s)) < CONSUMER_LOSS_METADATA_VERSION ||
-        !service_may(s, g->ctx, ACL_READ, ACL_GROUP, group)) {
+    if (c == NULL) {
         return false;
     }
-    g->loss_check = calloc(1, sizeof *g->loss_check);
-    if (g->loss_check == NULL) {
+    g->loss_check = c;
+    c->lag = (struct service_lag){.groups = c->groups, .retire = !g->resets, .done = losses_counted, .data = g};
+    for (uint32_t i = 0; i < g->n; i++) {
+        if (needs_evaluation(s, g, &g->calls[i].op)) {
+            c->groups[c->lag.n_groups++].group = group_named(&g->calls[i].op);
+        }
+    }
+    if (c->lag.n_groups == 0) {
         return false;
     }
-    g->loss_check->group.group = group;
-    g->loss_check->lag =
-        (struct service_lag){.groups = &g->loss_check->group, .n_groups = 1, .done = losses_counted, .data = g};
-    service_lag(s, &self, &g->loss_check->lag);
+    service_lag(s, &self, &c->lag);
     return true;
 }
 
@@ -535,7 +553,7 @@ void service_groups(struct service *s, const struct service_context *ctx, struct
     for (uint32_t i = 0; i < g->n; i++) {
         g->calls[i].op.u.request.host = host;
     }
-    if (g->resets && count_losses(s, g)) {
+    if ((g->resets || (g->n > 0 && g->calls[0].op.verb == COORDINATOR_DELETE)) && count_losses(s, g)) {
         return;
     }
     for (uint32_t i = 0; i < g->n && !s->ending; i++) {

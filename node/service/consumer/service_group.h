@@ -15,7 +15,7 @@
 #ifndef CAIRN_SERVICE_GROUP_H
 #define CAIRN_SERVICE_GROUP_H
 
-#include "node/service/consumer/lag_rules.h"
+#include "node/service/consumer/account.h"
 #include "node/service/service_view.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 
@@ -124,6 +124,15 @@ void service_list_groups_close(struct service_list_groups *l); /* frees what the
 
 /* ---- lag ---------------------------------------------------------------------------------------------------------------- */
 
+/* What a partition is to a group. */
+enum lag_role {
+    LAG_ROLE_INPUT,  /* of a topic that it reads */
+    LAG_ROLE_RETRY,  /* of GROUP.retry */
+    LAG_ROLE_FAILED, /* of GROUP.failed, whose records wait on purpose */
+    LAG_ROLE_DEAD,   /* of its present or a previous dead-letter topic */
+    LAG_ROLE_DUE     /* a second look at a share group's partition, which finds the age at queue.due_offset */
+};
+
 /* How far a group is behind in each partition where it has committed an offset. @lag is the number of offsets up to the
  * high watermark. @lag_ms is the age of the first unprocessed record: this node's time minus the time when the leader
  * appended it (0 if nothing is left). The offsets come from the coordinator, which must be on this node (otherwise
@@ -143,16 +152,34 @@ struct service_lag_part {
     struct lag_verdict verdict;
     const struct coordinator_owner *owner; /* a member that is assigned the partition; NULL: none. Not with @rough */
     /* used by the service */
+    enum lag_role role;
     bool subscribed;
+    bool cut_off;  /* the group has members, but they have lost the permission to read the topic */
+    bool standby;  /* the topic follows a mirror */
     bool imported; /* no client has committed @offset here */
     bool readable;
     int64_t idle_ms; /* the age of the batch at @offset, even if it is only a marker */
+    int64_t due_ms;  /* the age of the first readable record that does not just wait for its next attempt */
+    uint32_t twin;   /* with LAG_ROLE_DUE: so many parts before this one is the partition's own */
     struct unread_answer unread;
     int64_t lost_ahead; /* the part of verdict.lost that is not stored with the group */
-    struct lag_queue {
-        bool exists;      /* the partition keeps the group's progress, and the coordinator does not */
-        bool of_failures; /* it is GROUP.failed, whose records wait on purpose */
-        int64_t lost;     /* ever; -1: not known now */
+    struct lag_queue {  /* see QueueStatus in queue.proto */
+        bool exists;    /* the partition keeps the group's progress, and the coordinator does not */
+        bool deleted;   /* with its topic, which can still be undeleted */
+        bool retry_unusable; /* so redriven letters cannot leave */
+        uint32_t kind;
+        uint64_t raft_group;
+        int64_t lost; /* ever; -1: not known now */
+        int64_t acknowledged_lost;
+        int64_t dropped;
+        int64_t acknowledged_dropped;
+        int64_t lag;
+        int64_t end_offset; /* 0: the leader runs an older release */
+        int64_t due_offset; /* 0: it is the start offset */
+        int64_t overdue_ms;
+        uint32_t unfinished;
+        uint32_t leaving;
+        uint32_t retrying;
         uint32_t delayed; /* records that wait for their next attempt, or for an earlier record of their key */
     } queue;
 };
@@ -161,16 +188,25 @@ struct service_lag_group {
     int error;         /* ERR_GROUP_NOT_FOUND, ERR_NOT_COORDINATOR, ... */
     struct service_lag_part *parts;
     uint32_t n_parts;
-    struct lag_verdict verdict; /* of all @parts. A muted or abandoned group has no alarms */
+    struct lag_verdict verdict; /* of all @parts and the account. A muted or abandoned group has no alarms */
     int64_t objective_ms;       /* 0: none */
-    int64_t acknowledged;       /* lost records that this request has cleared */
+    int64_t acknowledged;       /* lost and dropped records that this request has cleared */
     bool topics_hidden;         /* from the client, so that @parts are incomplete */
+    bool has_account;           /* also with ERR_GROUP_NOT_FOUND, if the group has left something */
+    struct group_account account;
+    /* used by the service */
+    bool missing;       /* the group does not exist, but it may have retries or dead letters */
+    bool queues_hidden; /* from the client, or they were not looked up */
+    uint32_t n_all;     /* @parts, and after them those that only the account needs */
+    uint32_t n_retries; /* the first of the latter. They join @parts unless they are empty */
+    uint32_t first_queue, n_queues; /* in service_lag.queues */
 };
 struct service_lag {
     struct service *service;
     bool all;                         /* report every group that this node coordinates; the answer allocates @groups */
     bool rough;                       /* @lag_ms may be estimated, to spare the disks */
-    /* Clear the groups' counts of lost records. Errors of a group: ERR_VERSION, ERR_BUSY, ERR_NOT_COORDINATOR. */
+    bool retire;                      /* the groups are about to be deleted: store how far they have read GROUP.retry */
+    /* Clear the groups' counts of lost and dropped records. Errors of a group: ERR_VERSION, ERR_BUSY, ERR_NOT_COORDINATOR. */
     bool acknowledge;
     struct service_lag_group *groups; /* belongs to the caller, unless @all is set */
     uint32_t n_groups;
@@ -188,9 +224,10 @@ struct service_lag {
     uint32_t shares; /* of these, so many have queues */
     struct cluster_log_ends ends;
     struct service_lag_part *parts; /* of all groups */
-    struct queue_part *queues;      /* of all groups, in their order */
+    struct service_lag_part *queues; /* of all groups, in their order */
     uint32_t n_queues;
     struct loss_write *writes;
+    struct queue_write *queue_writes;
     uint32_t pending; /* writes under way, plus one while they are submitted */
 };
 /* Requests with @all run one after the other: with thousands of groups each takes long, and the loop must not stand

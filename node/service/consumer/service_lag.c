@@ -8,20 +8,11 @@
 
 #include "node/fsm/consumer/consumer_loss.h"
 #include "node/fsm/metadata/offsets_topic.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/consumer_internal.h"
-#include "node/service/queue/service_queue.h"
 
-#define QUEUE_GROUPS_MAX 1000u /* of one request, whose queues are looked up; each lookup asks every node */
 #define PAUSE_MS 1 /* between two requests for all groups: the loop looks after everything else */
-
-/* A partition that keeps a group's progress itself. */
-struct queue_part {
-    uint32_t group; /* index in the request */
-    uint32_t part;  /* index in the group's fetch */
-    int64_t lag;
-    struct lag_queue queue;
-};
 
 static void finish(struct service_lag *l)
 {
@@ -46,14 +37,23 @@ static void measure(struct service_lag_part *part, const struct cluster_log_end 
     }
     part->log_start = end->log_start;
     part->end_offset = end->high_watermark;
-    part->lag = part->lag > 0 ? part->lag : from < end->high_watermark ? end->high_watermark - from : 0;
+    part->lag = MAX(end->high_watermark - from, 0);
+    if (part->queue.lag > 0) { /* with what has arrived since the queue was described, perhaps from another one */
+        part->lag = part->queue.lag + (part->queue.end_offset > 0 ? MAX(part->end_offset - part->queue.end_offset, 0) : 0);
+    }
     part->lag_ms = part->lag > 0 && end->time_ms >= 0 && wall_ms > end->time_ms ? wall_ms - end->time_ms : 0;
     part->idle_ms = part->lag_ms;
     part->unread = end->unread;
-    part->readable = part->lag > part->queue.delayed && !part->queue.of_failures;
+    part->readable = part->lag > part->queue.delayed && part->role != LAG_ROLE_FAILED;
+    part->due_ms = part->lag_ms;
     if (end->unread.known && from >= end->unread.readable_end) {
         part->readable = false;
+        part->due_ms = 0;
         part->lag_ms = from >= end->unread.stable_end ? part->lag_ms : 0; /* an open transaction has real records */
+    }
+    if (part->role == LAG_ROLE_DUE) {
+        (part - part->twin)->readable &= part->readable;
+        (part - part->twin)->due_ms = part->due_ms;
     }
 }
 
@@ -81,13 +81,28 @@ void service_lag_release(struct service_lag *l)
     finish(l);
 }
 
+/* GROUP.retry joins the group's lag as soon as it has records, even if nobody reads it. */
+static void list_retries(struct service_lag_group *group)
+{
+    for (uint32_t i = group->n_parts; i < group->n_parts + group->n_retries; i++) {
+        if (group->parts[i].lag > 0 || group->parts[i].verdict.lost > 0 || group->acknowledged > 0) {
+            group->n_parts += group->n_retries;
+            return;
+        }
+    }
+}
+
 static void ends_told(struct cluster_log_ends *ends)
 {
     struct service_lag *l = container_of(ends, struct service_lag, ends);
     int64_t wall_ms = service_wall_ms(l->service);
     for (uint32_t i = 0; i < ends->n; i++) {
+        const struct metadata_topic *t =
+            l->service->ending ? NULL : metadata_fsm_topic(service_metadata(l->service), &l->parts[i].topic);
+
         measure(&l->parts[i], &ends->ends[i], wall_ms);
         l->parts[i].verdict = LAG_VERDICT_NONE;
+        l->parts[i].standby = t != NULL && topic_follows(&t->mirroring);
     }
     l->pending = 1;
     for (uint32_t g = 0; g < l->n_groups; g++) {
@@ -95,6 +110,8 @@ static void ends_told(struct cluster_log_ends *ends)
             l->groups[g].error = ERR_SHUTDOWN;
         } else if (!l->service->ending && l->groups[g].error == 0) {
             lag_count_losses(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
+            list_retries(&l->groups[g]);
+            lag_write_queues(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
         }
     }
     service_lag_release(l);
@@ -258,6 +275,22 @@ static int grow(struct service_lag *l, uint32_t n)
     return 0;
 }
 
+struct service_lag_part *lag_add_part(struct service_lag *l, const struct uuid *topic, int32_t partition, int64_t offset)
+{
+    if (grow(l, 1) != 0) {
+        return NULL;
+    }
+    struct service_lag_part *part = &l->parts[l->ends.n];
+    struct cluster_log_end *end = &l->ends.ends[l->ends.n++];
+
+    *part = (struct service_lag_part){.topic = *topic, .partition = partition, .offset = offset};
+    *end = (struct cluster_log_end){.offset = MAX(offset, 0), .question = {.asked = true, .lost_from = INT64_MAX}};
+    if (service_find_group(l->service, topic, (uint32_t)partition, &end->group) != 0) {
+        end->group = UINT64_MAX;
+    }
+    return part;
+}
+
 static bool has_commit(const struct coordinator_fetch *f, const struct partition_status *p)
 {
     for (uint32_t i = 0; i < f->n_parts; i++) {
@@ -290,6 +323,26 @@ static void take_crash_loops(struct service_lag *l, struct service_lag_group *gr
         } else {
             group->topics_hidden = true;
         }
+    }
+}
+
+/* Clients drop a topic that they may not describe from their subscription, as if the group had given it up. But no
+ * group reads only its retries on purpose, and the ACLs tell about the rest. */
+static void find_cut_off(struct service_lag *l, uint32_t first, const struct coordinator_fetch *f,
+                         const struct read_topics *topics, const struct group_status *status)
+{
+    const struct metadata_topic *retry = queue_retry_topic(service_metadata(l->service), f->group);
+    bool only_retries = HASH_COUNT(topics->table) == 1 && topics->table->topic == retry;
+    const struct metadata_topic *t = NULL;
+    bool forbidden = false;
+
+    for (struct service_lag_part *p = l->parts + first; p < l->parts + l->ends.n && f->activity.n_members > 0; p++) {
+        if (t == NULL || !uuid_equal(&t->id, &p->topic)) {
+            t = metadata_fsm_topic(service_metadata(l->service), &p->topic);
+            forbidden = t != NULL && !lag_status_may_read(l->service, status, t->name);
+        }
+        p->cut_off = forbidden || (only_retries && !p->subscribed && p->offset >= 0);
+        p->subscribed |= p->cut_off;
     }
 }
 
@@ -329,26 +382,28 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
             }
         }
     }
+    find_cut_off(l, n, f, &topics, status);
     if (status != NULL) {
         take_crash_loops(l, group, f, &topics, status);
     }
-    group->n_parts = l->ends.n - n;
+    rv = lag_add_queue_parts(l, group, f, n);
 out:
     free_topics(&topics);
     return rv;
 }
 
-static void fetched(struct service_groups *fetch)
+void lag_measure(struct service_lag *l)
 {
-    struct service_lag *l = fetch->data;
+    const struct service_groups *fetch = l->fetch;
     uint32_t at = 0;
 
     l->error = grow(l, 0);
     for (uint32_t g = 0; g < fetch->n && l->error == 0; g++) {
         const struct coordinator_fetch *f = &fetch->calls[g].op.u.fetch;
-        l->groups[g].error = f->request.error != 0 ? f->request.error : f->known ? 0 : ERR_GROUP_NOT_FOUND;
+        bool is_known = f->known || l->groups[g].missing;
+        l->groups[g].error = f->request.error != 0 ? f->request.error : is_known ? 0 : ERR_GROUP_NOT_FOUND;
         l->groups[g].topics_hidden = fetch->calls[g].topics_hidden;
-        if (f->request.error == 0) {
+        if (l->groups[g].error == 0) {
             l->error = take_group(l, &l->groups[g], f);
         }
     }
@@ -358,67 +413,10 @@ static void fetched(struct service_groups *fetch)
     }
     for (uint32_t g = 0; g < l->n_groups; g++) { /* the array does not move any more */
         l->groups[g].parts = &l->parts[at];
-        at += l->groups[g].n_parts;
-    }
-    for (uint32_t i = 0; i < l->n_queues; i++) {
-        const struct queue_part *q = &l->queues[i];
-        if (q->part < l->groups[q->group].n_parts) {
-            l->groups[q->group].parts[q->part].lag = q->lag;
-            l->groups[q->group].parts[q->part].queue = q->queue;
-        }
+        at += l->groups[g].n_all;
     }
     l->ends.done = ends_told;
     cluster_log_ends(service_cluster(l->service), &l->ends);
-}
-
-static void ask_queues(struct service_groups *fetch);
-
-static void take_queues(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
-{
-    struct service_lag *l = data;
-    struct coordinator_fetch *f = &l->fetch->calls[l->looked++].op.u.fetch;
-    struct coordinator_part *parts = realloc(f->parts, (f->n_parts + n + 1) * sizeof *parts);
-    struct queue_part *all = realloc(l->queues, (l->n_queues + n + 1) * sizeof *all);
-
-    f->parts = parts != NULL ? parts : f->parts;
-    l->queues = all != NULL ? all : l->queues;
-    f->request.error = parts == NULL || all == NULL ? ERR_NOMEM : error;
-    for (size_t i = 0; f->request.error == 0 && i < n; i++) {
-        const Cairn__Native__QueueStatus *q = queues[i];
-        const struct metadata_partition *p =
-            metadata_fsm_partition_of_group(service_metadata(l->service), q->raft_group);
-        if (p != NULL && q->kind == (f->share ? QUEUE_SHARE : QUEUE_FAILED)) {
-            const struct lag_queue queue = {.exists = true,
-                                            .of_failures = !f->share,
-                                            .lost = q->leader_epoch != 0 ? (int64_t)q->lost : -1,
-                                            .delayed = q->delayed > 0 ? q->delayed + q->behind : 0};
-            l->queues[l->n_queues++] = (struct queue_part){l->looked - 1, f->n_parts, q->lag, queue};
-            f->parts[f->n_parts++] = (struct coordinator_part){
-                .topic = p->topic->id, .partition = (int32_t)p->partition, .offset = q->start_offset};
-        }
-    }
-    ask_queues(l->fetch);
-}
-
-/* The offsets of a share group are in its partitions, and so are the failed records of an ordinary group. Metrics do
- * not ask: there each leader tells of its own queues. */
-static void ask_queues(struct service_groups *fetch)
-{
-    struct service_lag *l = fetch->data;
-
-    for (; l->looked < fetch->n; l->looked++) {
-        struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
-        if (f->request.error != 0 || l->service->ending ||
-            !(f->share || service_has_retries(l->service, f->group))) {
-            continue;
-        }
-        if ((l->rough || l->ctx->who != &service_identity_node) && l->shares++ < QUEUE_GROUPS_MAX) {
-            service_describe_queues(l->service, l->ctx, f->group, take_queues, l);
-            return;
-        }
-        f->request.error = f->share ? ERR_GROUP_NOT_FOUND : 0;
-    }
-    fetched(fetch);
 }
 
 static void fetch(struct service_lag *l)
@@ -438,7 +436,7 @@ static void fetch(struct service_lag *l)
         op->u.fetch.unchecked = true;
     }
     l->looked = l->shares = 0;
-    l->fetch->done = ask_queues;
+    l->fetch->done = lag_ask_queues;
     l->fetch->data = l;
     service_groups(l->service, l->ctx, l->fetch);
 }
@@ -519,6 +517,7 @@ void service_lag(struct service *s, const struct service_context *ctx, struct se
     l->queues = NULL;
     l->n_queues = 0;
     l->writes = NULL;
+    l->queue_writes = NULL;
     l->ends = (struct cluster_log_ends){.rough = l->rough};
     l->list = (struct service_list_groups){.done = listed};
     if (!l->all) {
@@ -551,6 +550,7 @@ void service_lag_close(struct service_lag *l)
     free(l->queues);
     l->queues = NULL;
     lag_free_writes(l);
+    lag_free_queue_writes(l);
     if (l->all) {
         free(l->groups);
         l->groups = NULL;

@@ -1,5 +1,7 @@
-/* Consumer groups that this node coordinates, and that are behind or have lost records. */
+/* Consumer groups that this node coordinates, and that are behind or whose account needs attention. */
 #include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
 
 #include "node/service/consumer/lag_status.h"
 #include "node/service/health/service_check.h"
@@ -8,6 +10,7 @@
 #define NAMED_MAX 5 /* groups for each code, so that many groups do not push other findings out */
 #define QUOTED_SIZE 128
 #define WORDS_SIZE 32
+#define FIX_NAME_MAX 160 /* a fix has room for two names of this length */
 
 static const char *duration(int64_t ms, char out[WORDS_SIZE])
 {
@@ -21,6 +24,68 @@ static const char *duration(int64_t ms, char out[WORDS_SIZE])
         (void)snprintf(out, WORDS_SIZE, "%lld h", s / 3600);
     }
     return out;
+}
+
+static const char *plural(int64_t n)
+{
+    return n == 1 ? "" : "s";
+}
+
+static const char *topic_name(const struct service *s, const struct uuid *id)
+{
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), id);
+
+    return t != NULL ? t->name : "";
+}
+
+static void describe_wait(const struct service *s, const char *what, const struct account_wait *w, char *out,
+                          size_t size)
+{
+    char time[WORDS_SIZE];
+
+    (void)snprintf(out, size, "%s: %lld record%s waited in \"%.120s\" for up to %s", what, (long long)w->records,
+                   w->records == 1 ? " has" : "s have", topic_name(s, &w->topic), duration(w->age_ms, time));
+}
+
+static void describe_account(const struct service *s, const struct group_status *g, enum lag_alarm alarm, char *out,
+                             size_t size)
+{
+    const struct group_account *a = &g->account;
+    char time[WORDS_SIZE];
+
+    switch (alarm) {
+    case LAG_ALARM_FAILING:
+        (void)snprintf(out, size, "has been failing on its recent records for %s: %lld wait for another attempt",
+                       duration(a->failing_ms, time), (long long)a->retrying);
+        break;
+    case LAG_ALARM_RETRIES_UNREAD:
+        describe_wait(s, g->missing ? "does not exist, so nobody reads its retries" : "does not read its retries",
+                      &a->unread_retries, out, size);
+        break;
+    case LAG_ALARM_RETRIES_STOPPED:
+        describe_wait(s, "has failed records that are neither retried nor moved to a dead-letter topic", &a->unmoved,
+                      out, size);
+        break;
+    case LAG_ALARM_TOPIC_UNREAD:
+        describe_wait(s, "has members, but they no longer read one of its topics, probably for lack of permission",
+                      &a->unread_topic, out, size);
+        break;
+    case LAG_ALARM_DROPPED:
+        (void)snprintf(out, size, "dropped %lld failed record%s, because it has no dead-letter topic",
+                       (long long)a->dropped, plural(a->dropped));
+        break;
+    case LAG_ALARM_LETTERS_EXPIRING:
+        (void)snprintf(out, size,
+                       "has %lld open dead letter%s, and retention may delete the oldest from \"%.120s\" in %s",
+                       (long long)a->dead_letters, plural(a->dead_letters), topic_name(s, &a->letter_topic),
+                       duration(a->letter_loss_in_ms, time));
+        break;
+    default:
+        (void)snprintf(out, size,
+                       "lost %lld dead letter%s that had been neither redriven nor discarded before deletion",
+                       (long long)a->lost_letters, plural(a->lost_letters));
+        break;
+    }
 }
 
 static void describe_stall(const struct service *s, const struct group_status *g, char *out, size_t size)
@@ -61,14 +126,15 @@ static void describe(const struct service *s, const struct group_status *g, enum
                      size_t size)
 {
     const struct lag_verdict *v = &g->verdict;
+    int64_t lost = v->lost - g->account.lost_letters;
     char behind[WORDS_SIZE];
     char other[WORDS_SIZE];
 
     (void)duration(v->behind_ms, behind);
     switch (alarm) {
     case LAG_ALARM_LOST:
-        (void)snprintf(out, size, "lost %lld record%s that had not been committed before deletion", (long long)v->lost,
-                       v->lost == 1 ? "" : "s");
+        (void)snprintf(out, size, "lost %lld record%s that had not been committed before deletion", (long long)lost,
+                       plural(lost));
         break;
     case LAG_ALARM_AT_RISK:
         (void)snprintf(out, size, "is %s behind, and retention may delete unread records in %s", behind,
@@ -83,24 +149,59 @@ static void describe(const struct service *s, const struct group_status *g, enum
     case LAG_ALARM_FALLING_BEHIND:
         (void)snprintf(out, size, "reads more slowly than records arrive, and is %s behind", behind);
         break;
-    default:
+    case LAG_ALARM_OBJECTIVE:
         (void)snprintf(out, size, "is %s behind, but its lag objective is %s", behind,
                        duration(g->objective_ms, other));
+        break;
+    default:
+        describe_account(s, g, alarm, out, size);
         break;
     }
 }
 
-/* Returns false if it does not fit. */
-static bool write_fix(const struct group_status *g, enum lag_alarm alarm, const char *name, char fix[ERRMSG_SIZE])
+/* With GROUP in place of the group's name. */
+static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
 {
-    bool unread = g->verdict.status == LAG_STOPPED && (alarm == LAG_ALARM_AT_RISK || alarm == LAG_ALARM_STOPPED);
-
-    if (unread) {
-        return snprintf(fix, ERRMSG_SIZE,
-                        "cairn group lag %s; start its consumers, or if nobody needs the group: cairn group delete %s",
-                        name, name) < ERRMSG_SIZE;
+    switch (alarm) {
+    case LAG_ALARM_AT_RISK:
+    case LAG_ALARM_STOPPED:
+        return g->verdict.status == LAG_STOPPED ? "cairn group lag GROUP; start its consumers, or if nobody needs the "
+                                                  "group: cairn group delete GROUP"
+                                                : "cairn group lag GROUP";
+    case LAG_ALARM_FAILING:
+        return "cairn group describe GROUP; find the cause in the logs of its consumers";
+    case LAG_ALARM_RETRIES_UNREAD:
+        return g->missing ? "start consumers of this group, or to give up its retries: cairn group retries GROUP off"
+                          : "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
+    case LAG_ALARM_RETRIES_STOPPED:
+        return "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
+    case LAG_ALARM_TOPIC_UNREAD:
+        return "allow its consumers to read the topic, or if they no longer need it: cairn group delete-offsets GROUP "
+               "--topic TOPIC";
+    case LAG_ALARM_DROPPED:
+        return "to keep further ones: cairn group retries GROUP on; to clear the count: cairn group lag GROUP "
+               "--acknowledge";
+    case LAG_ALARM_LETTERS_EXPIRING:
+        return "cairn dead list GROUP; then redrive or discard them, or raise the topic's retention.ms";
+    case LAG_ALARM_LETTERS_LOST:
+        return "to clear the count: cairn group lag GROUP --acknowledge";
+    default:
+        return "cairn group lag GROUP";
     }
-    return snprintf(fix, ERRMSG_SIZE, "cairn group lag %s", name) < ERRMSG_SIZE;
+}
+
+/* Clients choose the name, and operators paste the command into a shell. */
+static const char *name_in_fix(const char *fix, const char *group, char out[2 * ERRMSG_SIZE])
+{
+    bool is_plain = metadata_check_topic_name(group, out) == 0 && group[0] != '-' && strlen(group) <= FIX_NAME_MAX;
+    int n = 0;
+
+    for (const char *at = strstr(fix, "GROUP"); at != NULL; at = strstr(fix, "GROUP")) {
+        n += snprintf(out + n, 2 * ERRMSG_SIZE - (size_t)n, "%.*s%s", (int)(at - fix), fix, is_plain ? group : "NAME");
+        fix = at + strlen("GROUP");
+    }
+    (void)snprintf(out + n, 2 * ERRMSG_SIZE - (size_t)n, "%s", fix);
+    return out;
 }
 
 static void report(struct check *c, const struct group_status *g, enum lag_alarm alarm, enum check_severity severity)
@@ -108,15 +209,10 @@ static void report(struct check *c, const struct group_status *g, enum lag_alarm
     struct check_finding *f;
     char quoted[QUOTED_SIZE];
     char text[2 * ERRMSG_SIZE];
-    char fix[ERRMSG_SIZE];
-    /* Clients choose the name, and operators paste the command into a shell. */
-    bool plain_name = metadata_check_topic_name(g->name, text) == 0 && g->name[0] != '-';
+    char fix[2 * ERRMSG_SIZE];
 
-    if (!plain_name || !write_fix(g, alarm, g->name, fix)) {
-        (void)write_fix(g, alarm, "NAME", fix);
-    }
     describe(c->service, g, alarm, text, sizeof text);
-    f = check_add(c, severity, lag_alarm_codes[alarm], fix, "%s group %s %s",
+    f = check_add(c, severity, lag_alarm_codes[alarm], name_in_fix(fix_of(g, alarm), g->name, fix), "%s group %s %s",
                   severity == CHECK_NOTE ? "Abandoned consumer" : "Consumer", log_quote(quoted, sizeof quoted, g->name),
                   text);
     for (const struct partition_status *p = g->partitions; p != NULL && p < g->partitions + g->n_partitions; p++) {
@@ -129,11 +225,26 @@ static void report(struct check *c, const struct group_status *g, enum lag_alarm
     }
 }
 
+static void report_letters(struct check *c, const struct group_status *g)
+{
+    const struct group_account *a = &g->account;
+    char quoted[QUOTED_SIZE];
+    char fix[2 * ERRMSG_SIZE];
+    char time[WORDS_SIZE];
+
+    check_add(c, CHECK_NOTE, "group_dead_letters",
+              name_in_fix("cairn dead list GROUP; then redrive or discard them", g->name, fix),
+              "Consumer group %s has %lld open dead letter%s; the oldest is %s old",
+              log_quote(quoted, sizeof quoted, g->name), (long long)a->dead_letters, plural(a->dead_letters),
+              duration(MAX(a->letter_age_ms, 0), time));
+}
+
 void check_groups(struct check *c)
 {
     const struct service *s = c->service;
     uint32_t counts[LAG_ALARM_COUNT] = {0};
     uint32_t abandoned = 0;
+    uint32_t with_letters = 0;
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
@@ -145,11 +256,22 @@ void check_groups(struct check *c)
                 report(c, g, alarm, CHECK_WARNING);
             }
         }
-        if (g->history.abandoned && g->verdict.lost > 0 && abandoned < NAMED_MAX &&
+        if (g->history.abandoned && g->verdict.lost > g->account.lost_letters && abandoned < NAMED_MAX &&
             !service_group_is_muted(s, g->name)) {
             abandoned++;
             report(c, g, LAG_ALARM_LOST, CHECK_NOTE);
         }
+        bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
+                           (alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0 && !service_group_is_muted(s, g->name);
+        with_letters += has_letters;
+        if (has_letters && with_letters <= NAMED_MAX) {
+            report_letters(c, g);
+        }
+    }
+    if (with_letters > NAMED_MAX) {
+        check_add(c, CHECK_NOTE, "group_dead_letters", "see the metric cairn_group_account_records for their names",
+                  "Node %u coordinates %u more consumer groups with open dead letters", service_self(s),
+                  with_letters - NAMED_MAX);
     }
     for (enum lag_alarm alarm = 0; alarm < LAG_ALARM_COUNT; alarm++) {
         if (counts[alarm] > NAMED_MAX) {

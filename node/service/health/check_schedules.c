@@ -21,6 +21,11 @@ static void check_lateness(struct check *c, const struct metadata_partition *p, 
     if (status->paused) {
         (void)snprintf(fix, sizeof fix, "if this cluster should deliver its records: cairn schedule resume %s", name);
         check_concerns(check_add(c, CHECK_NOTE, "schedule_paused", fix, "Schedule topic \"%s\" is paused", name), p);
+        if (status->late_ms >= SCHEDULE_LATE_MS) {
+            check_concerns(check_add(c, CHECK_WARNING, "schedule_late", fix,
+                                     "Schedule topic \"%s\" is late: it is paused, and records are overdue", name),
+                           p);
+        }
         return;
     }
     (void)snprintf(fix, sizeof fix, "cairn schedule describe %s", name);

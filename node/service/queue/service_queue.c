@@ -334,9 +334,9 @@ const struct queue_book *service_queue_book(const struct service *s)
     return s->queues->book;
 }
 
-bool service_has_retries(const struct service *s, const char *group)
+struct queue_book *service_acquire_queue_book(struct service *s)
 {
-    return s->queues->book != NULL && service_queue_rules(s, group)->retries;
+    return s->queues->book != NULL ? queue_book_acquire(s->queues->book) : NULL;
 }
 
 int queue_admit_group(struct service *s, const struct service_context *ctx, const char *group)
@@ -348,7 +348,7 @@ int queue_admit_group(struct service *s, const struct service_context *ctx, cons
     return rv == 0 && (group[0] == '\0' || strlen(group) >= QUEUE_NAME_SIZE) ? ERR_INVALID_GROUP : rv;
 }
 
-/* Without a config, a schedule topic or a request, the shards never hear of queues. */
+/* Without a config, a schedule topic, a GROUP.failed or a request, the shards never hear of queues. */
 void service_queues_tick(struct service *s)
 {
     service_queues_publish(s);
@@ -359,7 +359,8 @@ void service_queues_publish(struct service *s)
     uint64_t revision = metadata_fsm_revision(service_metadata(s));
     const struct metadata_setting *set = cluster_config_first(service_metadata(s));
     bool used = s->queues->book != NULL ||
-                (revision != s->queues->revision && schedule_count_partitions(service_metadata(s)) > 0);
+                (revision != s->queues->revision && (schedule_count_partitions(service_metadata(s)) > 0 ||
+                                                     queue_next_failed_topic(service_metadata(s), NULL) != NULL));
 
     for (; set != NULL && !used && revision != s->queues->revision; set = cluster_config_next(set)) {
         used = queue_is_config(cluster_config_find(set->key, NULL));

@@ -23,8 +23,8 @@ const char *service_queue_error_text(int error);
 const struct queue_rules *service_queue_rules(const struct service *s, const char *group);
 /* The rules of all groups, as of the last tick or request. NULL: no group has any. */
 const struct queue_book *service_queue_book(const struct service *s);
+struct queue_book *service_acquire_queue_book(struct service *s); /* the same, until queue_book_release() */
 uint32_t service_share_sessions(const struct service *s);
-bool service_has_retries(const struct service *s, const char *group);
 
 /* ---- members ----------------------------------------------------------------------------------------------------- */
 
@@ -87,6 +87,8 @@ void service_share(struct service *s, const struct service_context *ctx, struct 
 typedef void (*service_queues_cb)(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n);
 void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
                              service_queues_cb done, void *data);
+/* The same for the group's account: also QUEUE_RETIRED, and the queues in topics that are hidden or restorable. */
+void service_describe_all_queues(struct service *s, const char *group, service_queues_cb done, void *data);
 
 /* Looks for a share group that reads @topic in order per key, and prefers one with unfinished records. @group NULL: there
  * is none. Errors: ERR_NOMEM, ERR_SHUTDOWN. */
@@ -94,12 +96,15 @@ typedef void (*service_ordered_cb)(void *data, int error, const char *group, int
 void service_find_ordered_group(struct service *s, const char *topic, service_ordered_cb done, void *data);
 
 /* QUEUE_RESET, QUEUE_REMOVE or QUEUE_IMPORT in the partitions whose error is 0. The caller has checked the rights, and for
- * the first two that the group has no members. @done gets the first new error. QUEUE_LETTER_STATES only reads. */
+ * the first two that the group has no members. @done gets the first new error. QUEUE_LETTER_STATES only reads.
+ * QUEUE_ACKNOWLEDGE and QUEUE_RETIRE serve the group's account. */
 struct queue_place {
     uint64_t raft_group;
     int64_t offset;
     int error;
     Cairn__Native__LetterStates *letter_states; /* to import, or as read (valid until @done returns); may be NULL */
+    enum queue_kind kind;                       /* these two: for QUEUE_ACKNOWLEDGE */
+    uint64_t dropped;
 };
 void service_change_queues(struct service *s, const char *group, enum queue_verb verb, struct queue_place *places,
                            size_t n, void (*done)(void *data, int error), void *data);

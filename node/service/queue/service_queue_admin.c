@@ -42,6 +42,8 @@ static void listing_stop(struct task *t)
 
 /* ---- describe ---------------------------------------------------------------------------------------------------- */
 
+static const struct service_context account_context = {.who = &service_identity_node, .listener = ""};
+
 struct describing {
     const struct service_context *ctx;
     service_queues_cb done;
@@ -59,6 +61,7 @@ static int compare(const void *left, const void *right)
     int order = strcmp(a->topic, b->topic);
 
     order = order != 0 ? order : (a->partition > b->partition) - (a->partition < b->partition);
+    order = order != 0 ? order : (a->raft_group > b->raft_group) - (a->raft_group < b->raft_group);
     order = order != 0 ? order : (a->kind > b->kind) - (a->kind < b->kind);
     order = order != 0 ? order : strcmp(a->group, b->group);
     return order != 0 ? order : (a->leader_epoch < b->leader_epoch) - (a->leader_epoch > b->leader_epoch);
@@ -69,7 +72,10 @@ static bool may_show(const struct service *s, const struct describing *d, Cairn_
     while (q->n_keys > 0 && !service_may(s, d->ctx, ACL_READ, ACL_TOPIC, q->topic)) {
         cairn__native__queue_key__free_unpacked(q->keys[--q->n_keys], NULL);
     }
-    return !metadata_fsm_group_deleted(service_metadata(s), q->raft_group) &&
+    if (d->ctx == &account_context) {
+        return true;
+    }
+    return q->kind != QUEUE_RETIRED && !metadata_fsm_group_deleted(service_metadata(s), q->raft_group) &&
            !metadata_fsm_group_restorable(service_metadata(s), q->raft_group) && service_sees_topic(s, d->ctx, q->topic);
 }
 
@@ -164,6 +170,11 @@ void service_describe_queues(struct service *s, const struct service_context *ct
     task_when_idle(t, describe_done);
 }
 
+void service_describe_all_queues(struct service *s, const char *group, service_queues_cb done, void *data)
+{
+    service_describe_queues(s, &account_context, group, done, data);
+}
+
 /* ---- reset and remove -------------------------------------------------------------------------------------------- */
 
 struct changing {
@@ -226,6 +237,8 @@ static void send_changes(struct task *t)
         request_init(&request, place->offset == QUEUE_OFFSET_NONE ? QUEUE_REMOVE : c->verb, c->group, p);
         request.offset = place->offset;
         request.letter_states = place->letter_states;
+        request.kind = place->kind;
+        request.dropped = place->dropped;
         place->error = ERR_UNKNOWN_OUTCOME;
         c->under_way++;
         queue_call_leader(t, &request, c->deadline_ms, change_done, place);
@@ -265,7 +278,7 @@ void service_change_queues(struct service *s, const char *group, enum queue_verb
         .size = sizeof(struct changing), .cancelled = changes_cancelled, .check = changes_check};
     struct task *t = task_new(s, &kind);
 
-    assert(verb == QUEUE_RESET || verb == QUEUE_REMOVE || verb == QUEUE_IMPORT || verb == QUEUE_LETTER_STATES);
+    assert(verb == QUEUE_RESET || verb == QUEUE_REMOVE || (verb >= QUEUE_IMPORT && verb < QUEUE_OPEN));
     if (t == NULL) {
         fail_unsent(places, n, task_new_error(s));
         done(data, task_new_error(s));
@@ -320,37 +333,43 @@ static void letters_cancelled(struct task *t)
     search->done(search->data, search->changes ? ERR_UNKNOWN_OUTCOME : task_new_error(t->service), "", NULL);
 }
 
-static int check_topic(struct service *s, const struct service_context *ctx, const struct queue_topic *topic,
+static int check_topic(struct service *s, const struct service_context *ctx, const char *name,
                        enum acl_operation operation, char *text)
 {
-    int rv = service_authorize_as(s, ctx, operation, ACL_TOPIC, topic->name);
+    int rv = service_authorize_as(s, ctx, operation, ACL_TOPIC, name);
 
-    if (rv != 0 || topic->n > 0) {
+    if (rv != 0 || queue_usable_topic(service_metadata(s), name) != NULL) {
         return rv;
     }
-    snprintf(text, ERRMSG_SIZE, QUEUE_TOPIC_UNUSABLE, topic->name);
+    snprintf(text, ERRMSG_SIZE, QUEUE_TOPIC_UNUSABLE, name);
     return ERR_NOT_FOUND;
+}
+
+static const char *letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m)
+{
+    return m->dead_topic[0] != '\0' ? m->dead_topic : service_queue_rules(s, m->group)->dead.name;
 }
 
 static int check_letters(struct service *s, const struct service_context *ctx,
                          const Cairn__Native__DeadLettersRequest *m, char *text)
 {
     const struct queue_rules *rules = service_queue_rules(s, m->group);
+    const struct metadata_topic *dead = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, m));
     int rv;
 
-    if (rules->dead.name[0] == '\0') {
+    if (letters_topic(s, m)[0] == '\0' || (m->action == LETTERS_REDRIVE && rules->group[0] == '\0')) {
         snprintf(text, ERRMSG_SIZE, "the group keeps no dead letters: run \"cairn group retries %.128s on\"", m->group);
         return ERR_NOT_FOUND;
     }
-    rv = check_topic(s, ctx, &rules->dead, ACL_READ, text);
-    rv = rv == 0 && m->action == LETTERS_REDRIVE ? check_topic(s, ctx, &rules->retry, ACL_WRITE, text) : rv;
+    rv = check_topic(s, ctx, letters_topic(s, m), ACL_READ, text);
+    rv = rv == 0 && m->action == LETTERS_REDRIVE ? check_topic(s, ctx, rules->retry.name, ACL_WRITE, text) : rv;
     const struct metadata_topic *retry = metadata_fsm_topic_named(service_metadata(s), rules->retry.name);
     if (rv == 0 && m->action == LETTERS_REDRIVE && !m->dry_run && retry != NULL &&
         retry->mirroring.state == MIRROR_REVERSING) { /* the letter would never arrive */
         service_explain_read_only(s, &retry->id, text);
         return ERR_REFUSED;
     }
-    if (rv == 0 && (m->action > LETTERS_DISCARD || m->from->partition >= rules->dead.n || m->from->offset < 0 ||
+    if (rv == 0 && (m->action > LETTERS_DISCARD || m->from->partition >= dead->n_partitions || m->from->offset < 0 ||
                     cairn__native__dead_letters_request__get_packed_size(m) > QUEUE_PIECE_BYTES)) {
         snprintf(text, ERRMSG_SIZE, "no such action, partition or offset, or the filter is too long");
         return ERR_INVALID;
@@ -377,8 +396,7 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
         done(data, rv, text[0] != '\0' ? text : service_queue_error_text(rv), NULL);
         return;
     }
-    const struct metadata_topic *topic =
-        metadata_fsm_topic_named(service_metadata(s), service_queue_rules(s, m.group)->dead.name);
+    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, &m));
     request_init(&to_leader, QUEUE_LETTERS, m.group, &topic->partitions[m.from->partition]);
     to_leader.letters = &m;
     *(struct searching *)t->state = (struct searching){(m.from->partition + 1) % topic->n_partitions,

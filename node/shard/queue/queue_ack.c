@@ -20,6 +20,7 @@ static void fail(struct queue_desk *d, uint32_t i, bool final, uint32_t delay_ms
         queue_change_add(change, &item, QUEUE_LEAVING);
     } else {
         queue_change_mark(change, item.offset, QUEUE_DONE);
+        queue_count_drop(d, change);
     }
 }
 

@@ -16,10 +16,15 @@ void office_wake_at(struct queue_office *o, uint64_t ms)
 }
 
 /* Not the time of entries: that stands still after a clock was set back. */
+int64_t queue_wall_ms(const struct shard *shard, uint64_t now_ms)
+{
+    const struct group_clock *clock = shard->set->clock;
+    return clock == NULL ? env_wall_ms(shard->env) : clock->ahead_ms + (int64_t)now_ms;
+}
+
 int64_t office_wall_ms(const struct queue_office *o)
 {
-    const struct group_clock *clock = o->shard->set->clock;
-    return clock == NULL ? env_wall_ms(o->shard->env) : clock->ahead_ms + (int64_t)o->now_ms;
+    return queue_wall_ms(o->shard, o->now_ms);
 }
 
 /* ---- answers ----------------------------------------------------------------------------------------------------- */
@@ -164,7 +169,8 @@ int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job
     int rv = 0;
 
     assert(d->queue->desk == d);
-    if (change->failed || c->n_runs > 0 || c->next > d->queue->next || c->target != 0 || c->moved != 0) {
+    if (change->failed || c->n_runs > 0 || c->next > d->queue->next || c->target != 0 || c->moved != 0 ||
+        c->acknowledged_lost > 0 || c->acknowledged_dropped > 0) {
         rv = propose(d->office, change->failed ? NULL : partition_fsm_queue_entry(c),
                      (struct write){.op = op, .epoch = d->queue->epoch, .job = job});
         rv = rv == 0 ? QUEUE_PROPOSED : rv;
@@ -209,14 +215,14 @@ static void close_desk(struct queue *q)
     }
 }
 
-/* Open the queue that @op names at @start, or remove it. Only a reset and a removal end with this command. */
+/* Open the queue that @op names at @start, or remove it. Only an operator's or a mirror's request ends with it. */
 static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind kind, int64_t start)
 {
     Cairn__Command__QueueOpen open = CAIRN__COMMAND__QUEUE_OPEN__INIT;
     struct queue *old = queues_find(o->queues, op->group, kind);
     int64_t begin = partition_fsm_log_start(o->partition->fsm);
     int64_t end = partition_fsm_high_watermark(o->partition->fsm);
-    bool ends = op->verb == QUEUE_RESET || op->verb == QUEUE_REMOVE || op->verb == QUEUE_IMPORT;
+    bool ends = op->verb == QUEUE_RESET || op->verb == QUEUE_REMOVE || op->verb == QUEUE_IMPORT || op->verb == QUEUE_RETIRE;
     struct queue_change c;
     int rv;
 
@@ -230,6 +236,10 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     open.imported = op->verb == QUEUE_IMPORT;
     if (old != NULL && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
         open.began_ms = queue_began_ms(old);
+    }
+    if (old != NULL && op->verb == QUEUE_RESET && queue_stores_account(o->shard)) {
+        open.keeps_counts = true;
+        c.command.lost = old->desk->busy[JOB_ADMIT] ? 0 : queue_lost_unadmitted(o->partition, old);
     }
     c.command.remove = op->verb == QUEUE_REMOVE;
     c.command.open = c.command.remove ? NULL : &open;
@@ -256,29 +266,17 @@ int office_open_share(struct queue_office *o, struct queue_op *op, int64_t start
     return reshape(o, op, QUEUE_SHARE, start);
 }
 
-/* Not NULL: @p belongs to a GROUP.failed, and has no queue for that yet. While it is copied, its mirror opens one. */
-static const struct queue_failed_partition *unopened_failed(const struct partition *p)
+static void open_home(struct queue_office *o)
 {
-    const struct queue_book *book = shard_queues(p->replica.shard)->book;
-    const struct queue_failed_partition *failed = queue_book_find_failed(book, p->replica.id);
+    const struct queue_home *home = queue_unopened_home(o->partition, NULL);
 
-    if (failed == NULL || queue_check_writer(p) != 0 ||
-        queues_find(partition_fsm_queues(p->fsm), failed->rules->group, QUEUE_FAILED) != NULL) {
-        return NULL;
+    while (home != NULL && !queue_home_is_used(o, home)) {
+        home = queue_unopened_home(o->partition, home);
     }
-    return failed;
-}
-
-static void open_failed(struct queue_office *o)
-{
-    const struct queue_failed_partition *failed = unopened_failed(o->partition);
-
-    if (failed != NULL) {
-        struct queue_op own = {.verb = QUEUE_TAKE,
-                               .group = failed->rules->group,
-                               .topic = failed->rules->failed.name,
-                               .partition = failed->partition};
-        (void)reshape(o, &own, QUEUE_FAILED, 0); /* the next wake looks again */
+    if (home != NULL) {
+        struct queue_op own = {
+            .verb = QUEUE_TAKE, .group = home->group, .topic = home->topic, .partition = home->partition};
+        (void)reshape(o, &own, home->kind, 0); /* the next wake looks again */
     }
 }
 
@@ -303,6 +301,9 @@ static enum queue_kind kind_of(const struct queue_op *op)
 {
     size_t length = strlen(op->group);
 
+    if (op->verb == QUEUE_ACKNOWLEDGE) {
+        return op->ask->kind == QUEUE_SCHEDULED ? QUEUE_SHARE : (enum queue_kind)op->ask->kind;
+    }
     if (op->verb == QUEUE_LETTER_STATES || (op->verb == QUEUE_IMPORT && op->ask->letter_states != NULL)) {
         return QUEUE_DEAD;
     }
@@ -332,6 +333,10 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return needs_import(o, q, op->ask) ? reshape(o, op, kind_of(op), op->ask->offset) : 0;
     case QUEUE_LETTER_STATES:
         return queue_tell_letter_states(q, op);
+    case QUEUE_ACKNOWLEDGE:
+        return q == NULL ? 0 : queue_acknowledge(q->desk, op);
+    case QUEUE_RETIRE:
+        return queue_stores_account(o->shard) ? reshape(o, op, QUEUE_RETIRED, op->ask->offset) : ERR_LEADER_NOT_READY;
     case QUEUE_OPEN:
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;
@@ -340,6 +345,9 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_LET_GO:
         return q == NULL ? 0 : queue_let_go(q->desk, op);
     case QUEUE_LETTERS:
+        if (q == NULL && op->ask->letters != NULL && op->ask->letters->dead_topic[0] != '\0') {
+            return 0; /* the group has no letters in this partition of a previous dead-letter topic */
+        }
         return q == NULL ? reshape(o, op, QUEUE_DEAD, 0) : queue_letters(q->desk, op);
     case QUEUE_RESUMED:
         return q == NULL ? 0 : queue_resumed(q->desk, op);
@@ -379,7 +387,7 @@ static void work(struct queue_office *o, struct list *ended)
 
     assert(o->partition->replica.ready);
     if (!o->reshaping) {
-        open_failed(o);
+        open_home(o);
     }
     queues_for_each (q, o->queues) {
         if (!o->reshaping && q->kind != QUEUE_SCHEDULED && (q->desk != NULL || open_desk(o, q))) {
@@ -426,7 +434,7 @@ static struct queue_office *open_office(struct partition *p)
 
 static bool needs_office(const struct partition *p)
 {
-    return office_of(p) != NULL || partition_fsm_queues(p->fsm)->n > 0 || unopened_failed(p) != NULL;
+    return office_of(p) != NULL || partition_fsm_queues(p->fsm)->n > 0 || queue_unopened_home(p, NULL) != NULL;
 }
 
 static void partition_queues_wake(struct partition *p)
@@ -528,7 +536,7 @@ static bool has_new_rules(const struct partition *p, const struct queue_book *ol
             return true;
         }
     }
-    return unopened_failed(p) != NULL;
+    return queue_unopened_home(p, NULL) != NULL;
 }
 
 /* Each change of the metadata brings a new book, but few change a rule. Only the partitions concerned are woken. */

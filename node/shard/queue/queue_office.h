@@ -5,6 +5,7 @@
 #ifndef CAIRN_SHARD_QUEUE_OFFICE_H
 #define CAIRN_SHARD_QUEUE_OFFICE_H
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/queue/letter.h"
 #include "node/shard/queue/queue_op.h"
 #include "node/shard/partition/partition_internal.h"
@@ -38,6 +39,8 @@ struct queue_office {
     int unreadable_error;   /* why the record at @unreadable_offset cannot be parsed; 0: none is known */
     int64_t unreadable_offset;
     uint64_t lookup_until_ms; /* before this time, a struct queue_lookup may be under way */
+    int64_t inspected;        /* a stray GROUP.failed was searched for failure reports up to this offset, ... */
+    uint64_t inspect_ms;      /* ... and is searched again at this time */
     uint64_t now_ms;
     uint64_t wake_ms;
     struct timer timer;
@@ -61,6 +64,10 @@ struct queue_desk {
     } expiries;
     struct queue_resume resume; /* the last one that was answered */
     uint64_t resume_until_ms;   /* before this time, the next one may be under way */
+    uint64_t unstored_drops; /* before GROUP_ACCOUNT_VERSION, only the leader counts them */
+    /* Dead letters are read again after compaction or erasure: see queue_verify_letters(). */
+    uint64_t verified_extract;
+    int64_t verified_offset;
     /* the move under way */
     enum { MOVE_PACKING, MOVE_SENT, MOVE_ARRIVED, MOVE_HOMELESS } step;
     struct queue_parcel *parcel; /* while it is packed */
@@ -92,9 +99,15 @@ static inline struct shard_queues *shard_queues(const struct shard *shard)
     return shard_partitions(shard)->features[FEATURE_QUEUES];
 }
 
+static inline bool queue_stores_account(const struct shard *shard)
+{
+    return shard_queues(shard)->book->cluster_version >= GROUP_ACCOUNT_VERSION;
+}
+
 /* ---- queue_office.c */
 
 void office_wake_at(struct queue_office *o, uint64_t ms);
+int64_t queue_wall_ms(const struct shard *shard, uint64_t now_ms);
 int64_t office_wall_ms(const struct queue_office *o);
 /* Takes over @entry (NULL: out of memory). Unless there is an error, @op (may be NULL) ends with the proposal. */
 int office_propose(struct queue_office *o, struct entry *entry, struct queue_op *op) MUST_USE;
@@ -104,6 +117,18 @@ int office_open_share(struct queue_office *o, struct queue_op *op, int64_t start
 /* Propose @change, and close it. Returns QUEUE_PROPOSED, 0 if it changes nothing, or an error; then the partition is
  * woken again soon. */
 int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job job, struct queue_op *op);
+
+/* ---- queue_account.c */
+
+/* NULL: @p has the queues of all its homes. */
+const struct queue_home *queue_unopened_home(const struct partition *p, const struct queue_home *previous);
+bool queue_home_is_used(struct queue_office *o, const struct queue_home *home); /* so its queue is to be opened */
+void queue_verify_letters(struct queue_desk *d);
+void queue_count_drop(struct queue_desk *d, struct queue_change *change);
+uint64_t queue_lost_unadmitted(const struct partition *p, const struct queue *q);
+/* Fills in the counts of lost and dropped records, and the fields for the account. */
+void queue_describe_account(const struct partition *p, const struct queue *q, Cairn__Native__QueueStatus *s);
+int queue_acknowledge(struct queue_desk *d, struct queue_op *op) MUST_USE;
 
 /* ---- queue_read.c */
 

@@ -26,6 +26,8 @@ enum queue_verb {
                     * With ask->letter_states, the dead letters of a partition that is being copied get these */
     QUEUE_LETTER_STATES, /* answers with letter_states */
     QUEUE_COUNT,   /* ask->count; answers with count */
+    QUEUE_ACKNOWLEDGE,   /* an operator has seen ask->offset lost and ask->dropped dropped records of the queue ask->kind */
+    QUEUE_RETIRE,        /* the group is about to be deleted, and has read its retry topic up to ask->offset */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_RESUMED, /* @resume has its answer */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */

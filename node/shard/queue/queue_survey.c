@@ -81,7 +81,6 @@ static void count(const struct partition *p, struct queue *q, Cairn__Native__Que
     s->delayed = q->counts[QUEUE_DELAYED] + q->counts[QUEUE_RELEASED];
     s->behind = q->counts[QUEUE_BEHIND];
     s->leaving = q->counts[QUEUE_LEAVING] + q->counts[QUEUE_MOVING];
-    s->lost = q->lost + (uint64_t)(next - q->next);
     s->dead = q->dead;
     s->full = shard != NULL && q->kind != QUEUE_DEAD &&
               s->unfinished >= queue_book_find(shard->book, q->group)->unfinished_max;
@@ -98,6 +97,7 @@ static int describe(const struct partition *p, struct queue *q, struct queue_op 
     char problem[ERRMSG_SIZE];
 
     count(p, q, &s);
+    queue_describe_account(p, q, &s);
     for (size_t i = 0; q->desk != NULL && i < QUEUE_BLAMED; i++) {
         struct queue_blamed *b = &q->desk->blamed[i];
         if (b->records == 0 || b->size < 0) {

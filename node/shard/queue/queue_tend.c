@@ -124,6 +124,9 @@ void queue_tend(struct queue_desk *d)
     if (!d->busy[JOB_TRIM]) {
         trim(d, partition_fsm_log_start(d->office->partition->fsm));
     }
+    if (!d->busy[JOB_TRIM] && d->queue->kind == QUEUE_DEAD) {
+        queue_verify_letters(d);
+    }
 }
 
 /* ---- new records ------------------------------------------------------------------------------------------------- */
@@ -176,6 +179,28 @@ static void admit_record(const struct queue_desk *d, const struct queue_reader *
     queue_change_add(change, &item, QUEUE_READY);
 }
 
+static void admit_letter(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
+{
+    struct letter letter;
+
+    letter_read(d->queue, &r->record, &letter);
+    if (letter.ours) { /* groups may share the topic */
+        queue_change_mark(change, r->record.offset, QUEUE_READY);
+    }
+}
+
+/* Dead letters are admitted when they arrive, so that the group's account has their exact number. */
+static bool wants_records(const struct queue_desk *d)
+{
+    if (d->queue->kind == QUEUE_SHARE) {
+        return d->hungry;
+    }
+    if (queue_check_writer(d->office->partition) != 0) {
+        return false; /* until the promotion, the source looks after these records */
+    }
+    return d->queue->kind == QUEUE_DEAD || (d->queue->kind == QUEUE_FAILED && d->rules->failed.n > 0);
+}
+
 void queue_admit(struct queue_desk *d)
 {
     struct queue *q = d->queue;
@@ -186,10 +211,7 @@ void queue_admit(struct queue_desk *d)
     int64_t end = queue_readable_end(d);
     uint32_t room;
 
-    if (q->kind == QUEUE_FAILED && queue_check_writer(d->office->partition) != 0) {
-        return; /* until the promotion, the source retries these records */
-    }
-    if (!(q->kind == QUEUE_FAILED ? d->rules->failed.n > 0 : d->hungry) || d->busy[JOB_ADMIT] || !queue_can_admit(d)) {
+    if (!wants_records(d) || d->busy[JOB_ADMIT] || !queue_can_admit(d)) {
         return;
     }
     room = d->rules->unfinished_max - queue_unfinished(q);
@@ -198,8 +220,10 @@ void queue_admit(struct queue_desk *d)
     change.command.lost = at < log_start ? (uint64_t)(log_start - at) : 0;
     for (; at < end && room > 0 && queue_read(&reader, at); at = reader.next) {
         if (reader.found && !(reader.aborted && wants_committed(d))) {
-            if (q->kind != QUEUE_FAILED) {
+            if (q->kind == QUEUE_SHARE) {
                 admit_record(d, &reader, &change);
+            } else if (q->kind == QUEUE_DEAD) {
+                admit_letter(d, &reader, &change);
             } else if (!admit_failure(d, &reader, &change)) {
                 break;
             }

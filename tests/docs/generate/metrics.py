@@ -37,6 +37,7 @@ LABELS = {
     "partition_.*": "topic partition",
     "group_alarm": "group code",
     "group_status": "group status",
+    "group_account_records": "group state",
     "group_partition_status": "group topic partition status",
     "group_stalled_offset": "group topic partition member host",
     "group_committed_offset|group_lag_(records|seconds)": "group topic partition",

@@ -181,6 +181,17 @@ static uint64_t count_removed(struct clerk *c, const char *topic, uint32_t parti
     return n;
 }
 
+/* Nobody redrives the letters of "o", so they stay open, unless a mix removes them. */
+static bool is_at_rest(const struct clerk *c, const Cairn__Native__QueueStatus *q)
+{
+    int64_t open = 0;
+
+    for (unsigned n = 0; n < CLERK_FAILURES && strcmp(q->topic, topics[DLQ_O]) == 0; n++) {
+        open += c->books.failures[n].dead;
+    }
+    return q->leader_epoch != 0 && (c->books.w->mixed ? q->lag <= open : q->lag == open);
+}
+
 static void described(struct hand *h, const void *message, const struct frame *frame)
 {
     const Cairn__Native__DescribeQueuesResponse *m = message;
@@ -188,7 +199,7 @@ static void described(struct hand *h, const void *message, const struct frame *f
     bool quiet = clerk_complete(&c->books, NULL, 0) && m->n_queues > 0;
 
     for (size_t i = 0; i < m->n_queues; i++) {
-        quiet = quiet && m->queues[i]->lag == 0 && m->queues[i]->leader_epoch != 0;
+        quiet = quiet && is_at_rest(c, m->queues[i]);
         if ((m->queues[i]->lost > 0 &&
              m->queues[i]->lost > count_removed(c, m->queues[i]->topic, m->queues[i]->partition)) ||
             (m->queues[i]->kind != QUEUE_DEAD && m->queues[i]->unfinished > c->unfinished_max)) {

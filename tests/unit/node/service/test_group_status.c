@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/lag_status.h"
 #include "node/service/service_parts.h"
 #include "node/service/service_view.h"
@@ -590,6 +591,115 @@ static void subscription_to_a_missing_topic_is_no_stall(void **state)
     assert_false(warns("group_stalled", ""));
 }
 
+/* ---- the account; tests/integration/group_account.py and cairn-sim --account have more ------------------------------
+ */
+
+static struct uuid create_for_retries(const char *name)
+{
+    struct uuid id;
+
+    assert_int_equal(door_create_topic(&d, name, 1, 3, &id), 0);
+    set_topic_config(name, "errors.deadletterqueue.group.enable", "true");
+    return id;
+}
+
+/* Returns the id of g.failed. */
+static struct uuid enable_retries(const char *attempts)
+{
+    (void)create_for_retries("g.retry");
+    (void)create_for_retries("dlq.g");
+    set_config("group.g.retries.enable", "true");
+    set_config("group.g.share.delivery.count.limit", attempts);
+    set_config("group.g.retry.backoff.ms", "36000000");
+    set_config("group.g.retry.backoff.max.ms", "36000000");
+    return create_for_retries("g.failed");
+}
+
+static bool warns_after(uint64_t ms, const char *code, const char *text)
+{
+    door_run(&d, ms + LAG_MONITOR_MS);
+    return has_finding(code, text, "");
+}
+
+static void outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none(void **state)
+{
+    struct uuid failed = enable_retries("24");
+    int32_t epoch = join("g", "t", false);
+
+    set_config("group.lag.tolerance.seconds", "4");
+    write_records(&topic, 0, 1000);
+    write_records(&failed, 0, 100);
+    commit_as("g", "m", epoch, 1000);
+    assert_false(warns_after(30000, "group_failing", ""));
+    write_records(&topic, 0, 30); /* every second offset might be a marker */
+    write_records(&failed, 0, 15);
+    commit_as("g", "m", epoch, 1030);
+    assert_true(warns_after(30000, "group_failing", "115 wait for another attempt"));
+    door_kill(&d, coordinator_of("g"));
+    assert_true(warns_after(5000, "group_failing", "115 wait for another attempt"));
+}
+
+static void dead_letters_are_a_note_then_a_warning_then_lost(void **state)
+{
+    struct uuid failed = enable_retries("1");
+
+    set_topic_config("dlq.g", "retention.ms", "200000");
+    write_records(&failed, 0, 3); /* no group has ever existed */
+    assert_true(warns_after(120000, "group_dead_letters", "has 3 open dead letters; the oldest is 2 min old"));
+    assert_false(has_finding("group_dead_letters_expiring", "", ""));
+    assert_true(warns_after(25000, "group_dead_letters_expiring", "from \"dlq.g\""));
+    door_run(&d, 40000);
+    set_topic_config("dlq.g", "retention.ms", "1000");
+    commit("other", 0);
+    restart_all();
+    assert_true(warns_after(0, "group_dead_letters_lost", "lost 3 dead letters"));
+    assert_int_equal(ask_lag("g", true)->acknowledged_records, 3);
+    restart_all();
+    assert_false(warns_after(0, "group_dead_letters_lost", ""));
+}
+
+static void drops_are_counted_before_finalizing_too(void **state)
+{
+    static struct member m;
+
+    door_defaults(&d);
+    d.version_max = GROUP_ACCOUNT_VERSION - 1;
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    admin = door_connect_admin(&d, 1);
+    set_config("group.g.share.auto.offset.reset", "earliest");
+    set_config("group.g.share.delivery.count.limit", "1");
+    write_records(&topic, 0, 1);
+    (void)join("g", "t", true);
+    member_open(&m, "g", 0);
+    assert_int_equal(member_poll(&m), 1);
+    member_close(&m);
+    assert_int_equal(lag_of("g")->account->dropped_records, 1);
+    assert_int_equal(queues_after(partition_fsm_queues(leader_partition(&topic)->fsm), NULL)->dropped, 0);
+    assert_int_equal(ask_lag("g", true)->acknowledged_records, 1);
+    expect_healthy("g");
+}
+
+/* The member's client has dropped "t" from its subscription, and goes on with "u". */
+static void topic_that_the_members_may_no_longer_read_is_a_warning(void **state)
+{
+    Acl rules[] = {acl_make("ANONYMOUS", ACL_READ, ACL_GROUP, "g", "*"),
+                   acl_make("ANONYMOUS", ACL_READ, ACL_TOPIC, "u", "*"),
+                   acl_make("ANONYMOUS", ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME, "*")};
+    struct uuid other;
+
+    assert_int_equal(door_create_topic(&d, "u", 1, 3, &other), 0);
+    set_config("group.g.lag.objective.seconds", "5");
+    commit("g", 0);
+    write_records(&topic, 0, 7);
+    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+        assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_ACLS, &rules[i].base, true)), 0);
+    }
+    set_config("authorization", "enforce");
+    (void)join("g", "u", false);
+    assert_true(warns_after(2 * (uint64_t)LAG_MONITOR_MS, "group_topic_unread", "7 records have waited in \"t\""));
+}
+
 static void stall_outlasts_its_coordinator(void **state)
 {
     int32_t epoch = join("g", "t", false);
@@ -657,6 +767,12 @@ int main(void)
                                         close_all),
         cmocka_unit_test_setup_teardown(subscription_to_a_missing_topic_is_no_stall, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stall_outlasts_its_coordinator, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
+                                        open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
+        cmocka_unit_test_teardown(drops_are_counted_before_finalizing_too, close_all),
+        cmocka_unit_test_setup_teardown(topic_that_the_members_may_no_longer_read_is_a_warning, open_monitored,
+                                        close_all),
         cmocka_unit_test_setup_teardown(description_omits_hidden_topics, setup, close_all),
         cmocka_unit_test_setup_teardown(node_that_has_just_hung_counts_as_down, setup, close_all),
         cmocka_unit_test_setup_teardown(new_topic_is_not_leaderless, setup, close_all),

@@ -1,0 +1,206 @@
+#include "node/service/consumer/account.h"
+
+#include <sys/param.h>
+
+#include "node/service/consumer/consumer_internal.h"
+#include "proto/base/mutant.h"
+
+/* ---- the sums ---------------------------------------------------------------------------------------------------- */
+
+int64_t account_records_of(const struct service_lag_part *p)
+{
+    int64_t from = MAX(p->offset, p->log_start);
+
+    if (p->error != 0) {
+        return p->queue.deleted ? 0 : p->queue.lag; /* as far as a follower knows */
+    }
+    if (p->unread.known && from >= p->unread.readable_end) {
+        return MIN(p->lag, MAX(p->end_offset - MAX(from, p->unread.stable_end), 0));
+    }
+    return p->lag;
+}
+
+static void add_wait(struct account_wait *w, const struct service_lag_part *p, int64_t records, int64_t age_ms)
+{
+    if (records <= 0 || p->standby) {
+        return;
+    }
+    if (w->records == 0 || age_ms > w->age_ms) {
+        w->age_ms = age_ms;
+        w->topic = p->topic;
+    }
+    w->records += records;
+}
+
+static void add_input(struct group_account *a, const struct service_lag_part *p, int64_t records)
+{
+    int64_t retrying = MIN(p->queue.retrying, records);
+
+    a->unread += records - retrying;
+    a->retrying += retrying;
+    if (p->error == 0) {
+        a->start += p->log_start;
+        a->position += p->end_offset - MAX(p->lag - retrying, 0);
+    }
+    if (p->cut_off && p->readable && p->verdict.status >= LAG_STOPPED) {
+        add_wait(&a->unread_topic, p, records, p->lag_ms);
+    }
+}
+
+/* Where the group has committed and still subscribes, the rules for its lag apply, as in any other topic. */
+static void add_retries(struct group_account *a, const struct service_lag_group *group,
+                        const struct lag_group_history *g, const struct service_lag_part *p, int64_t records)
+{
+    bool is_read = !group->missing && p->subscribed && !p->cut_off;
+
+    if (p->offset < 0 && MUTANT(RETRY_TOPIC_NOT_COUNTED)) {
+        return;
+    }
+    if (group->missing && p->offset < 0 && p->lag_ms >= LAG_ABANDONED_MS) {
+        return; /* nobody knows how far it had read, and that was long ago */
+    }
+    a->retrying += records;
+    a->retry_topic_read |= is_read && g->running && (g->has_members || p->offset >= 0);
+    if (p->readable && (!is_read || p->offset < 0)) {
+        add_wait(&a->unread_retries, p, records, p->lag_ms);
+    }
+}
+
+static void add_letters(struct group_account *a, const struct service_lag_part *p, int64_t records)
+{
+    int64_t loss_in_ms = p->unread.known && p->queue.exists && !p->standby ? p->unread.expires_in_ms : -1;
+    bool expires_first = loss_in_ms >= 0 && (a->letter_loss_in_ms < 0 || loss_in_ms < a->letter_loss_in_ms);
+
+    a->lost_letters += p->verdict.lost;
+    if (records == 0) {
+        return;
+    }
+    if (expires_first || (a->letter_loss_in_ms < 0 && p->lag_ms >= a->letter_age_ms)) {
+        a->letter_topic = p->topic;
+        a->letter_loss_in_ms = loss_in_ms;
+    }
+    a->dead_letters += records;
+    a->letters_on_standby += p->standby ? records : 0;
+    a->letter_age_ms = MAX(a->letter_age_ms, p->lag_ms);
+    a->complete &= p->queue.exists; /* without a queue, the letters of other groups count too */
+    if (p->queue.retry_unusable) {
+        add_wait(&a->unmoved, p, p->queue.leaving, p->lag_ms);
+    }
+}
+
+static void add_part(struct group_account *a, const struct service_lag_group *group, const struct lag_group_history *g,
+                     const struct service_lag_part *p)
+{
+    int64_t records = account_records_of(p);
+
+    a->complete &= p->queue.deleted || (p->error == 0 && p->queue.lost >= 0);
+    a->has_queues |= p->queue.exists || p->role != LAG_ROLE_INPUT;
+    a->lost += p->verdict.lost;
+    a->unlisted_lost += p >= group->parts + group->n_parts ? p->verdict.lost : 0;
+    a->dropped += p->queue.dropped - p->queue.acknowledged_dropped;
+    a->failures += p->queue.dropped;
+    if (p->role != LAG_ROLE_FAILED && p->queue.overdue_ms > 0) {
+        add_wait(&a->unmoved, p, p->queue.leaving, p->queue.overdue_ms);
+    }
+    switch (p->role) {
+    case LAG_ROLE_INPUT:
+        add_input(a, p, records);
+        break;
+    case LAG_ROLE_RETRY:
+        add_retries(a, group, g, p, records);
+        break;
+    case LAG_ROLE_FAILED: /* if the queue has no records, the leader has not even admitted these reports */
+        a->retrying += records;
+        add_wait(&a->unmoved, p, records, p->queue.unfinished > 0 ? p->queue.overdue_ms : p->due_ms);
+        break;
+    default:
+        add_letters(a, p, records);
+        break;
+    }
+}
+
+struct group_account account_of(const struct service_lag_group *group, const struct lag_group_history *g)
+{
+    struct group_account a = {
+        .letter_age_ms = -1, .letter_loss_in_ms = -1, .failing_ms = -1, .complete = !group->topics_hidden};
+
+    a.complete &= !group->queues_hidden;
+    for (uint32_t i = 0; i < group->n_all; i++) {
+        if (group->parts[i].role != LAG_ROLE_DUE) {
+            add_part(&a, group, g, &group->parts[i]);
+        }
+    }
+    a.failures += a.retrying + a.dead_letters;
+    return a;
+}
+
+bool account_is_empty(const struct group_account *a)
+{
+    return a->unread + a->retrying + a->dead_letters + a->dropped + a->lost == 0;
+}
+
+/* ---- the warnings ------------------------------------------------------------------------------------------------ */
+
+/* No node sees a record succeed. But of the records that the group has read, those that added no failure have. */
+void account_follow_trend(struct account_trend *t, const struct group_account *a, int64_t now_ms)
+{
+    int64_t least = MAX(MIN(a->position, ACCOUNT_FAILING_RECORDS), ACCOUNT_FAILING_RECORDS_MIN);
+    bool was_failing = t->failing;
+
+    if (t->begun) {
+        t->read += MAX(a->position - t->position, 0);
+        t->failed += a->failures - t->failures;
+    } else if (!t->failing) { /* otherwise the previous coordinator has counted */
+        t->read = a->position - a->start;
+        t->failed = a->retrying;
+    }
+    if (t->failed * ACCOUNT_FAILING_SHARE < t->read) {
+        t->read = t->failed = 0;
+    }
+    t->begun = true;
+    t->position = a->position;
+    t->failures = a->failures;
+    t->failing = MIN(MIN(t->failed, t->read), a->retrying) >= least;
+    if (!was_failing) {
+        t->failing_since_ms = now_ms;
+    }
+}
+
+static void evaluate_wait(struct group_account *a, int64_t waited_ms, const struct lag_group_history *g,
+                          const struct lag_group_sample *gs, enum lag_status status, enum lag_alarm alarm)
+{
+    if (waited_ms >= g->allowed_ms) {
+        a->status = MAX(a->status, status);
+    }
+    if (waited_ms >= lag_alarm_ms(g, gs)) {
+        a->alarms |= 1u << alarm;
+    }
+}
+
+void account_evaluate(struct group_account *a, const struct account_trend *t, const struct lag_group_history *g,
+                      const struct lag_group_sample *gs)
+{
+    bool expiring = a->letter_loss_in_ms >= 0 && a->letter_loss_in_ms < a->letter_age_ms / LAG_RISK_SHARE;
+
+    a->failing_ms = t->failing ? gs->now_ms - t->failing_since_ms : -1;
+    evaluate_wait(a, a->unread_retries.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_RETRIES_UNREAD);
+    evaluate_wait(a, a->unmoved.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_RETRIES_STOPPED);
+    evaluate_wait(a, a->unread_topic.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_TOPIC_UNREAD);
+    if (g->running) { /* a batch job may leave failures for its next run */
+        evaluate_wait(a, a->failing_ms, g, gs, LAG_FAILING, LAG_ALARM_FAILING);
+    }
+    a->alarms |= (unsigned)(a->dropped > 0) << LAG_ALARM_DROPPED;
+    a->alarms |= (unsigned)expiring << LAG_ALARM_LETTERS_EXPIRING;
+    a->alarms |= (unsigned)(a->lost_letters > 0) << LAG_ALARM_LETTERS_LOST;
+    a->alarms |= (unsigned)(a->unlisted_lost > a->lost_letters) << LAG_ALARM_LOST;
+}
+
+void account_add_to(const struct group_account *a, struct lag_verdict *v)
+{
+    struct lag_verdict own = LAG_VERDICT_NONE;
+
+    own.status = a->status;
+    own.alarms = a->alarms;
+    own.lost = a->unlisted_lost;
+    lag_verdict_add(v, &own);
+}

@@ -1,0 +1,74 @@
+/* The account of a consumer group or share group (I18): where the records are that it has not finished, and which
+ * warnings follow from that. The commands, the console, the metrics and the check all show this one result. Pure: the
+ * caller passes in the measured partitions and the time. deploy/site/run/lag.md explains it to users. */
+#ifndef CAIRN_SERVICE_ACCOUNT_H
+#define CAIRN_SERVICE_ACCOUNT_H
+
+#include "node/service/consumer/lag_rules.h"
+#include "proto/base/uuid.h"
+
+/* A group is failing if at least one in so many of its recent offsets has failed. The share is that low because a
+ * transactional producer may use every second offset for a marker. */
+#define ACCOUNT_FAILING_SHARE 3
+#define ACCOUNT_FAILING_RECORDS 10    /* fewer are poison records, ... */
+#define ACCOUNT_FAILING_RECORDS_MIN 3 /* ... unless the group has read no others */
+#define ACCOUNT_ALARMS (~0u << LAG_ALARM_FAILING)
+
+struct service_lag_group;
+
+/* Records that wait for something that does not happen. */
+struct account_wait {
+    int64_t records;
+    int64_t age_ms;    /* the longest wait */
+    struct uuid topic; /* in which that is */
+};
+
+struct group_account {
+    int64_t unread;
+    int64_t retrying;
+    int64_t dead_letters;
+    int64_t dropped; /* this and the next two: not acknowledged */
+    int64_t lost;
+    int64_t lost_letters;       /* part of @lost */
+    int64_t letter_age_ms;      /* of the oldest open dead letter; -1: there is none */
+    int64_t letter_loss_in_ms;  /* until retention may delete one; -1: it will not */
+    int64_t letters_on_standby; /* part of @dead_letters; the mirror's source reports them */
+    struct uuid letter_topic;   /* of the letter that retention deletes first, or else of the oldest */
+    bool retry_topic_read;
+    bool complete;
+    bool has_queues;                    /* it is a share group, or has topics for retries or dead letters */
+    struct account_wait unread_retries; /* in GROUP.retry */
+    struct account_wait unmoved;        /* the nodes should have moved them to another topic */
+    struct account_wait unread_topic;   /* in a topic that the members can no longer read */
+    int64_t unlisted_lost;              /* the part of @lost that is in no partition of the group's lag */
+    /* for struct account_trend */
+    int64_t position; /* the sum of the offsets up to which the group has read its topics */
+    int64_t start;    /* the sum of their log starts */
+    int64_t failures; /* records that wait for a retry, are open dead letters, or were ever dropped */
+    /* from account_evaluate() */
+    unsigned alarms;
+    enum lag_status status; /* the group's status is at least this */
+    int64_t failing_ms;     /* for how long most records have failed; -1: they do not */
+};
+
+/* Counts the records since the last sample after which most succeeded. Begins zeroed. */
+struct account_trend {
+    bool begun;
+    bool failing;
+    int64_t position; /* at the last sample */
+    int64_t failures;
+    int64_t read;
+    int64_t failed;
+    int64_t failing_since_ms;
+};
+
+struct group_account account_of(const struct service_lag_group *group, const struct lag_group_history *g);
+bool account_is_empty(const struct group_account *a);
+/* @a is a new sample, and complete. */
+void account_follow_trend(struct account_trend *t, const struct group_account *a, int64_t now_ms);
+void account_evaluate(struct group_account *a, const struct account_trend *t, const struct lag_group_history *g,
+                      const struct lag_group_sample *gs);
+/* Adds its alarms, status and losses to the verdict of the group's partitions. */
+void account_add_to(const struct group_account *a, struct lag_verdict *v);
+
+#endif

@@ -1,0 +1,428 @@
+/* The partitions of a group's lag and account that its coordinator does not know: a share group's queues, GROUP.failed,
+ * the dead letters, and GROUP.retry before the first commit there. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/cluster_features.h"
+#include "node/fsm/consumer/consumer_loss.h"
+#include "node/service/consumer/consumer_internal.h"
+#include "node/service/queue/service_queue.h"
+#include "proto/base/mutant.h"
+
+#define QUEUE_GROUPS_MAX 1000u /* of one request, whose queues are looked up; each lookup asks every node */
+
+static const struct metadata_topic *topic_of(const struct service *s, const char *group, const char *suffix)
+{
+    char name[QUEUE_NAME_SIZE];
+
+    if ((size_t)snprintf(name, sizeof name, "%s%s", group, suffix) >= sizeof name) {
+        return NULL;
+    }
+    return metadata_fsm_topic_named(service_metadata(s), name);
+}
+
+bool lag_may_have_queues(const struct service *s, const char *group)
+{
+    return service_queue_book(s) != NULL &&
+           (service_queue_rules(s, group)->group[0] != '\0' || topic_of(s, group, QUEUE_FAILED_SUFFIX) != NULL);
+}
+
+static bool keeps_failures(const struct queue_rules *rules)
+{
+    return rules->retries || rules->dead.name[0] != '\0';
+}
+
+/* ---- asking the leaders ------------------------------------------------------------------------------------------ */
+
+static struct lag_queue queue_of(const Cairn__Native__QueueStatus *q, bool has_members)
+{
+    uint32_t delayed = q->delayed > 0 ? q->delayed + q->behind : 0;
+    bool skips_retries = q->kind == QUEUE_SHARE && has_members && q->retrying > 0 && q->due_offset > q->start_offset;
+
+    return (struct lag_queue){.exists = true,
+                              .kind = q->kind,
+                              .raft_group = q->raft_group,
+                              .lost = q->leader_epoch != 0 ? (int64_t)q->lost : -1,
+                              .acknowledged_lost = (int64_t)q->acknowledged_lost,
+                              .dropped = (int64_t)q->dropped,
+                              .acknowledged_dropped = (int64_t)q->acknowledged_dropped,
+                              .lag = q->lag,
+                              .end_offset = q->end_offset,
+                              .due_offset = skips_retries ? q->due_offset : 0,
+                              .overdue_ms = q->overdue_ms,
+                              .unfinished = q->unfinished,
+                              .leaving = q->leaving,
+                              .retrying = q->end_offset > 0 ? q->retrying : delayed + q->leaving,
+                              .delayed = delayed};
+}
+
+/* Deleting a topic loses the failed records in it. After "retries off", that is cleaning up. */
+static bool belongs_to_account(const struct service_lag_group *group, const struct coordinator_fetch *f,
+                               const struct queue_rules *rules, const Cairn__Native__QueueStatus *q, bool deleted)
+{
+    switch (q->kind) {
+    case QUEUE_SHARE:
+        return f->share && !deleted;
+    case QUEUE_FAILED:
+        return !deleted || keeps_failures(rules);
+    case QUEUE_DEAD:
+        return (!deleted || keeps_failures(rules)) &&
+               !(strcmp(q->topic, rules->dead.name) != 0 && MUTANT(PREVIOUS_LETTERS_HIDDEN));
+    default:
+        return group->missing && !deleted && keeps_failures(rules);
+    }
+}
+
+static void take_queue(struct service_lag *l, struct service_lag_group *group, struct coordinator_fetch *f,
+                       const Cairn__Native__QueueStatus *q)
+{
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(l->service), q->raft_group);
+    const struct queue_rules *rules = service_queue_rules(l->service, group->group);
+
+    if (p == NULL || !belongs_to_account(group, f, rules, q, p->topic->deleted_ms != 0)) {
+        return;
+    }
+    if (!service_sees_topic(l->service, l->ctx, q->topic)) {
+        group->queues_hidden = true;
+        return;
+    }
+    struct service_lag_part *part = &l->queues[l->n_queues++];
+    *part = (struct service_lag_part){.topic = p->topic->id,
+                                      .partition = (int32_t)p->partition,
+                                      .offset = q->start_offset,
+                                      .queue = queue_of(q, f->activity.n_members > 0)};
+    part->queue.deleted = p->topic->deleted_ms != 0;
+    part->queue.retry_unusable = rules->retry.n == 0;
+    group->n_queues++;
+    if (q->kind == QUEUE_SHARE) { /* in place of its commit */
+        f->parts[f->n_parts++] =
+            (struct coordinator_part){.topic = part->topic, .partition = part->partition, .offset = part->offset};
+    }
+}
+
+static void take_queues(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
+{
+    struct service_lag *l = data;
+    struct service_lag_group *group = &l->groups[l->looked];
+    struct coordinator_fetch *f = &l->fetch->calls[l->looked++].op.u.fetch;
+    struct coordinator_part *parts = realloc(f->parts, (f->n_parts + n + 1) * sizeof *parts);
+    struct service_lag_part *all = realloc(l->queues, (l->n_queues + n + 1) * sizeof *all);
+
+    f->parts = parts != NULL ? parts : f->parts;
+    l->queues = all != NULL ? all : l->queues;
+    f->request.error = parts == NULL || all == NULL ? ERR_NOMEM : error;
+    group->first_queue = l->n_queues;
+    for (size_t i = 0; f->request.error == 0 && i < n; i++) {
+        take_queue(l, group, f, queues[i]);
+    }
+    lag_ask_queues(l->fetch);
+}
+
+/* Metrics do not ask: there each leader tells of its own queues, and the account is that of the monitor. */
+void lag_ask_queues(struct service_groups *fetch)
+{
+    struct service_lag *l = fetch->data;
+    struct service *s = l->service;
+
+    for (; l->looked < fetch->n; l->looked++) {
+        struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
+        struct service_lag_group *group = &l->groups[l->looked];
+
+        if (s->ending || !(f->share || lag_may_have_queues(s, f->group))) {
+            continue;
+        }
+        if (l->ctx == &lag_monitor_context && service_internal_group(s, f->group) == 0) {
+            f->request.error = 0; /* no group exists yet */
+        }
+        if (f->request.error != 0) {
+            continue;
+        }
+        if ((l->rough || l->retire || l->ctx->who != &service_identity_node) && l->shares++ < QUEUE_GROUPS_MAX) {
+            group->missing = !f->known;
+            service_describe_all_queues(s, f->group, take_queues, l);
+            return;
+        }
+        group->queues_hidden = true;
+        f->request.error = f->share ? ERR_GROUP_NOT_FOUND : 0;
+    }
+    lag_measure(l);
+}
+
+/* ---- their parts ------------------------------------------------------------------------------------------------- */
+
+/* Adds the queues of @kind that are @deleted or not. Errors: ERR_NOMEM. */
+static int add_queues(struct service_lag *l, const struct service_lag_group *group, enum queue_kind kind, bool deleted)
+{
+    static const enum lag_role roles[] = {
+        [QUEUE_FAILED] = LAG_ROLE_FAILED, [QUEUE_DEAD] = LAG_ROLE_DEAD, [QUEUE_RETIRED] = LAG_ROLE_RETRY};
+
+    for (uint32_t i = 0; i < group->n_queues; i++) {
+        const struct service_lag_part *from = &l->queues[group->first_queue + i];
+        if (from->queue.kind != kind || from->queue.deleted != deleted) {
+            continue;
+        }
+        struct service_lag_part *part = lag_add_part(l, &from->topic, from->partition, from->offset);
+        if (part == NULL) {
+            return ERR_NOMEM;
+        }
+        part->role = roles[kind];
+        part->queue = from->queue;
+    }
+    return 0;
+}
+
+/* Gives the partitions of @t their @role, and with @all adds those that have no part yet. Errors: ERR_NOMEM. */
+static int add_topic(struct service_lag *l, struct service_lag_group *group, uint32_t first,
+                     const struct metadata_topic *t, enum lag_role role, bool all)
+{
+    bool *has_part = calloc(t->n_partitions, sizeof *has_part);
+    int rv = has_part != NULL ? 0 : ERR_NOMEM;
+
+    for (uint32_t i = first; rv == 0 && i < l->ends.n; i++) {
+        struct service_lag_part *p = &l->parts[i];
+        if (uuid_equal(&p->topic, &t->id) && (uint32_t)p->partition < t->n_partitions) {
+            p->role = role;
+            has_part[p->partition] = true;
+        }
+    }
+    if (all && !service_sees_topic(l->service, l->ctx, t->name)) {
+        group->queues_hidden = true;
+        all = false;
+    }
+    for (uint32_t i = 0; rv == 0 && all && i < t->n_partitions; i++) {
+        if (has_part[i]) {
+            continue;
+        }
+        struct service_lag_part *p = lag_add_part(l, &t->id, (int32_t)i, -1);
+        if (p == NULL) {
+            rv = ERR_NOMEM;
+        } else {
+            p->role = role;
+        }
+    }
+    free(has_part);
+    return rv;
+}
+
+static int add_retries(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
+                       uint32_t first)
+{
+    const struct queue_rules *rules = service_queue_rules(l->service, group->group);
+    const struct metadata_topic *t = topic_of(l->service, group->group, QUEUE_RETRY_SUFFIX);
+    bool is_used = keeps_failures(rules);
+    int rv = add_queues(l, group, QUEUE_RETIRED, false);
+
+    if (rv == 0 && t != NULL && (is_used || rules->retry.n > 0)) {
+        rv = add_topic(l, group, first, t, LAG_ROLE_RETRY, is_used);
+    }
+    group->n_retries = l->ends.n - first - group->n_parts;
+    for (uint32_t i = first + group->n_parts; i < l->ends.n; i++) {
+        l->parts[i].subscribed = f->activity.n_members == 0;
+    }
+    return rv;
+}
+
+/* A partition of the present topic has no queue while it is empty, or if its leader runs an older release. */
+static int add_letters(struct service_lag *l, struct service_lag_group *group)
+{
+    const char *name = service_queue_rules(l->service, group->group)->dead.name;
+    const struct metadata_topic *t = name[0] != '\0' ? queue_usable_topic(service_metadata(l->service), name) : NULL;
+    uint32_t first = l->ends.n;
+    int rv = add_queues(l, group, QUEUE_DEAD, false);
+
+    if (rv == 0 && t != NULL && !group->queues_hidden) {
+        rv = add_topic(l, group, first, t, LAG_ROLE_DEAD, true);
+    }
+    return rv;
+}
+
+/* A record that waits for its next attempt holds the start offset of a share group, but the group is not behind. */
+static int add_due_offsets(struct service_lag *l, const struct service_lag_group *group, uint32_t first)
+{
+    for (uint32_t i = first; i < first + group->n_parts; i++) {
+        const struct service_lag_part own = l->parts[i];
+        if (own.queue.due_offset == 0) {
+            continue;
+        }
+        struct service_lag_part *part = lag_add_part(l, &own.topic, own.partition, own.queue.due_offset);
+        if (part == NULL) {
+            return ERR_NOMEM;
+        }
+        part->role = LAG_ROLE_DUE;
+        part->twin = l->ends.n - 1 - i;
+    }
+    return 0;
+}
+
+void lag_note_held_records(struct group_status *g, const struct service_lag_group *group)
+{
+    memset(g->held, 0, sizeof g->held);
+    for (uint32_t i = 0; i < group->n_all; i++) {
+        const struct service_lag_part *p = &group->parts[i];
+        int64_t records = account_records_of(p) + p->verdict.lost;
+        struct held_records *h = g->held;
+
+        if (p->role == LAG_ROLE_INPUT || p->role == LAG_ROLE_DUE || p->standby || uuid_is_nil(&p->topic)) {
+            continue;
+        }
+        while (h < g->held + LAG_HELD_TOPICS && h->records > 0 && !uuid_equal(&h->topic, &p->topic)) {
+            h++;
+        }
+        if (h < g->held + LAG_HELD_TOPICS) {
+            *h = (struct held_records){p->topic, p->role, h->records + records};
+        }
+    }
+}
+
+/* A topic that is gone takes its queues and the group's offsets with it. So what the last sample found there is counted
+ * in a part with a nil topic id, for dead letters and for the rest. Errors: ERR_NOMEM. */
+static int add_vanished(struct service_lag *l, const struct service_lag_group *group, const struct coordinator_fetch *f,
+                        enum lag_role role)
+{
+    static const struct uuid nil;
+    const struct metadata_fsm *m = service_metadata(l->service);
+    struct consumer_loss stored = consumer_loss_find(f->activity.losses, &nil, role == LAG_ROLE_DEAD ? -1 : 0);
+    bool counts = !group->queues_hidden && keeps_failures(service_queue_rules(l->service, group->group));
+    const struct group_status *g;
+    int64_t vanished = 0;
+
+    HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
+    for (size_t i = 0; counts && g != NULL && i < LAG_HELD_TOPICS; i++) {
+        const struct held_records *h = &g->held[i];
+        bool is_kept = metadata_fsm_topic(m, &h->topic) != NULL ||
+                       (h->role != LAG_ROLE_RETRY && metadata_fsm_restorable_topic(m, &h->topic) != NULL);
+        vanished += !is_kept && (h->role == LAG_ROLE_DEAD) == (role == LAG_ROLE_DEAD) ? h->records : 0;
+    }
+    if (stored.records + vanished == 0) {
+        return 0;
+    }
+    struct service_lag_part *part = lag_add_part(l, &nil, 0, 0);
+    if (part == NULL) {
+        return ERR_NOMEM;
+    }
+    part->role = role;
+    part->queue = (struct lag_queue){.exists = true, .deleted = true, .lost = stored.counted_to + vanished};
+    return 0;
+}
+
+int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
+                        uint32_t first)
+{
+    struct service_lag_part *part = &l->parts[first];
+    int rv;
+
+    if (service_queue_book(l->service) == NULL) {
+        group->n_parts = group->n_all = l->ends.n - first;
+        return 0;
+    }
+    for (uint32_t i = 0; i < group->n_queues; i++) { /* the parts of a share group are in the order of its queues */
+        if (l->queues[group->first_queue + i].queue.kind == QUEUE_SHARE) {
+            assert(part < l->parts + l->ends.n && uuid_equal(&part->topic, &l->queues[group->first_queue + i].topic));
+            (part++)->queue = l->queues[group->first_queue + i].queue;
+        }
+    }
+    rv = add_queues(l, group, QUEUE_FAILED, false);
+    group->n_parts = l->ends.n - first;
+    if (rv == 0) {
+        rv = add_retries(l, group, f, first);
+    }
+    if (rv == 0) {
+        rv = add_letters(l, group);
+    }
+    for (enum queue_kind kind = QUEUE_FAILED; rv == 0 && kind <= QUEUE_DEAD; kind++) {
+        rv = add_queues(l, group, kind, true);
+    }
+    for (enum lag_role role = LAG_ROLE_FAILED; rv == 0 && role <= LAG_ROLE_DEAD; role++) {
+        rv = add_vanished(l, group, f, role);
+    }
+    if (rv == 0) {
+        rv = add_due_offsets(l, group, first);
+    }
+    group->n_all = l->ends.n - first;
+    return rv;
+}
+
+/* ---- acknowledging and retiring ---------------------------------------------------------------------------------- */
+
+struct queue_write {
+    struct service_lag *lag;
+    struct service_lag_group *group;
+    struct queue_write *next;
+    struct queue_place places[];
+};
+
+static void written(void *data, int error)
+{
+    struct queue_write *w = data;
+
+    if (error != 0) {
+        w->group->error = error;
+    }
+    service_lag_release(w->lag);
+}
+
+/* The coordinator forgets its acknowledgements with the group, but GROUP.failed and the dead letters stay. */
+static bool acknowledge(struct service_lag_group *group, struct service_lag_part *p, bool can_store,
+                        struct queue_place *place)
+{
+    struct lag_queue *q = &p->queue;
+    bool has_losses = q->lost > q->acknowledged_lost;
+
+    if (!q->exists || q->deleted || q->lost < 0 || (q->dropped == q->acknowledged_dropped && !has_losses)) {
+        return false;
+    }
+    if (!can_store && q->dropped == 0) {
+        group->error = group->missing ? ERR_VERSION : group->error;
+        return false;
+    }
+    *place = (struct queue_place){
+        .raft_group = q->raft_group, .offset = q->lost, .kind = q->kind, .dropped = (uint64_t)q->dropped};
+    group->acknowledged += q->dropped - q->acknowledged_dropped;
+    q->acknowledged_dropped = q->dropped;
+    return true;
+}
+
+static bool retire(const struct service *s, const struct service_lag_part *p, struct queue_place *place)
+{
+    *place = (struct queue_place){.offset = MUTANT(DELETION_FORGETS_RETRIES) ? INT64_MAX : MAX(p->offset, 0)};
+    return p->role == LAG_ROLE_RETRY &&
+           service_find_group(s, &p->topic, (uint32_t)p->partition, &place->raft_group) == 0;
+}
+
+void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
+{
+    bool can_store = metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION;
+    size_t n = 0;
+
+    if (!l->acknowledge && !(l->retire && f->known && f->activity.n_members == 0)) {
+        return;
+    }
+    struct queue_write *w = calloc(1, sizeof *w + group->n_all * sizeof w->places[0]);
+    if (w == NULL) {
+        group->error = ERR_NOMEM;
+        return;
+    }
+    *w = (struct queue_write){l, group, l->queue_writes};
+    l->queue_writes = w;
+    for (uint32_t i = 0; i < group->n_all; i++) {
+        n += l->retire ? retire(l->service, &group->parts[i], &w->places[n])
+                       : acknowledge(group, &group->parts[i], can_store, &w->places[n]);
+    }
+    if (n > 0) {
+        l->pending++;
+        service_change_queues(l->service, group->group, l->retire ? QUEUE_RETIRE : QUEUE_ACKNOWLEDGE, w->places, n,
+                              written, w);
+    }
+}
+
+void lag_free_queue_writes(struct service_lag *l)
+{
+    while (l->queue_writes != NULL) {
+        struct queue_write *w = l->queue_writes;
+
+        l->queue_writes = w->next;
+        free(w);
+    }
+}
