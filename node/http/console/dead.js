@@ -8,7 +8,7 @@ const PREFIX = 'dlq.' // of the topics that have them, unless a group names anot
 const DEAD_TOPIC_KEY = /^group\.(.+)\.errors\.deadletterqueue\.topic\.name$/s
 
 const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more, schema: true})
-const command = (verb, {group, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
+const command = (verb, {group, dead_topic: _, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
   ...Object.entries(filter).map(([name, value]) => value && `--${name.replace('_', '-')} ${word(value)}`)].filter(Boolean).join(' ')
 
 // The letters that match now, as one range for each partition. Those that come after the preview are left alone.
@@ -41,7 +41,7 @@ const settle = (verb, filter, one) => change({
         ...unread ? [['Warning', `Nobody reads ${filter.group}.retry now, so they will wait there`]] : []],
       obstacle: !ranges.length && 'No dead letters match.',
       confirm: discards && filter.group,
-      command: command(action, one ? {group: filter.group, letter: `${one.partition}/${one.offset}`} : filter),
+      command: command(action, one ? {group: filter.group, letter: [filter.dead_topic, one.partition, one.offset].filter(part => part != null).join('/')} : filter),
       async run() {
         let done = 0, closed = 0
         for (const {letters: _, ...range} of ranges) {
@@ -119,9 +119,12 @@ export function deadLetters({id, name, q}) {
   const owners = use(`activity/topics?contains=${PREFIX}&limit=200`), readers = use(`activity/groups?reads=${id}&limit=200`)
   const reading = readers.data?.groups.map(g => g.name) ?? []
   const owning = owners.data?.topics.filter(t => t.name.startsWith(PREFIX)).map(t => t.name.slice(PREFIX.length)) ?? []
-  const own = ownersOf(name, use('configs').data ?? [], name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : owning)
+  const configs = use('configs').data ?? []
+  const own = ownersOf(name, configs, name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : owning)
   const groups = own.length ? own : [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
   const filter = {group: q.group ?? groups[0], topic: own.length ? undefined : name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
+  const present = configs.find(c => DEAD_TOPIC_KEY.exec(c.name)?.[1] === filter.group)?.value ?? PREFIX + filter.group
+  if (name.startsWith(PREFIX) && name !== present) filter.dead_topic = name // a previous one
   return html`<form data-submit="${on(go)}"><div class="fields">
     ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
     <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups with dead letters:</span>${
