@@ -647,14 +647,16 @@ static void set_limits(struct full *f, unsigned n_small)
 }
 
 /* Retention keeps the topic at a size that fits, so it must take records for ever. */
-static void write_steadily(struct full *f, unsigned percent)
+static void write_steadily(struct full *f)
 {
-    for (unsigned done = 0; done < percent; done += STEP_PERCENT) {
+    int64_t lane_bytes = f->room_bytes / 100 * STEP_PERCENT / f->partitions;
+
+    for (unsigned done = 0; done < STEADY_PERCENT; done += STEP_PERCENT) {
         for (unsigned i = 0; i < f->partitions; i++) {
             f->lanes[i].refused = false;
             f->lanes[i].bytes = 0;
         }
-        write_until(f, f->room_bytes / 100 * STEP_PERCENT / f->partitions);
+        write_until(f, lane_bytes);
         sim_world_run_for(f->fleet->world, RETENTION_CHECK_NS);
         await(f, all_have_caught_up, "retention keeps what fits, but a node stays full or behind");
     }
@@ -692,7 +694,7 @@ static void strike(struct fleet *c)
     c->pinned = NULL;
     if (is_steady(f)) {
         set(f, "retention.bytes", f->room_bytes / 100 * STEADY_PERCENT / f->partitions);
-        write_steadily(f, STEADY_PERCENT);
+        write_steadily(f);
     }
 }
 
@@ -701,7 +703,7 @@ static void verify(struct fleet *c)
     struct full *f = c->full;
 
     if (is_steady(f)) {
-        write_steadily(f, STEADY_PERCENT);
+        write_steadily(f);
     }
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
