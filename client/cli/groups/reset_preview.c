@@ -64,8 +64,8 @@ static Cairn__Native__PreviewResetResponse *ask(struct cli *cli, const char *gro
             items[i].offset = offsets[i].offset;
             m.offsets[m.n_offsets++] = &items[i];
         }
-        cli_answered(cli);
-        if (admin_ask(cli->client, &m, cli_left_ms(cli), "count retries", (void *)&response, error) != 0) {
+        uint32_t timeout_ms = cli_left_ms(cli) / 2 + 1; /* the command goes on without an answer */
+        if (admin_ask(cli->client, &m, timeout_ms, "count retries", (void *)&response, error) != 0) {
             response = NULL;
         }
     }
@@ -91,7 +91,9 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
                       "counted, because the group's coordinator %s\n",
                       is_old ? "runs a release before 0.6.0" : "did not answer");
     }
+    if (response != NULL) {
+        cli_answered(cli);
+    }
     message_free(response);
-    cli_answered(cli);
     return json;
 }

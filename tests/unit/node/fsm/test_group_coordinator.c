@@ -627,6 +627,40 @@ static void offsets_expire_in_time_although_the_leader_keeps_changing(void **sta
     call_reset(&call);
 }
 
+static void keep_offsets_of_topic_2(struct group_world *w, bool known, bool by_topic)
+{
+    struct coordinator_kept kept = {known, by_topic, 1, calloc(1, sizeof *kept.topics)};
+
+    assert_non_null(kept.topics);
+    kept.topics[0] = (struct coordinator_kept_topic){topic_uuid(2), "g"};
+    coordinator_keep_offsets(w->c, &kept);
+}
+
+static void offsets_in_a_retry_topic_expire_only_after_retries_are_off(void **state)
+{
+    struct group_world *w = *state;
+    struct call call = {0};
+
+    w->config.offset_retention_ms = 3600000;
+    world_change_leader(w, 0);
+    for (uint8_t i = 1; i <= 2; i++) {
+        struct coordinator_part part = {.topic = topic_uuid(i), .offset = 1};
+        send_commit(w, &call, "", -1, &part);
+        world_commit(w);
+        call_reset(&call);
+    }
+    for (int step = 0; step < 3; step++) { /* before the configs are known, before finalizing, and after it */
+        keep_offsets_of_topic_2(w, step > 0, step == 2);
+        world_pass(w, 7200000);
+        assert_int_equal(consumer_groups_find(w->fsm, "g")->n_offsets, step < 2 ? 2 : 1);
+    }
+    struct uuid retry = topic_uuid(2);
+    assert_non_null(consumer_groups_offset(consumer_groups_find(w->fsm, "g"), &retry, 0));
+    coordinator_keep_offsets(w->c, &(struct coordinator_kept){.known = true});
+    world_pass(w, 2 * CONSUMER_EXPIRE_EVERY_MS);
+    assert_null(consumer_groups_find(w->fsm, "g"));
+}
+
 /* KIP-211. The member subscribes to "a" alone. */
 static void offsets_of_topics_that_a_living_group_reads_no_more_expire(void **state)
 {
@@ -669,6 +703,11 @@ static void offsets_of_topics_that_a_living_group_reads_no_more_expire(void **st
         send_heartbeat(w, &call, m.id, 1);
         world_pass(w, 9000);
     }
+    keep_offsets_of_topic_2(w, true, true); /* as if it were the group's retry topic */
+    coordinator_expire_unread(w->c, topics, 2);
+    world_commit(w);
+    assert_int_equal(g->n_offsets, 2);
+    coordinator_keep_offsets(w->c, &(struct coordinator_kept){.known = true});
     coordinator_expire_unread(w->c, topics, 2);
     world_commit(w);
     assert_int_equal(g->n_offsets, 1);
@@ -1047,6 +1086,7 @@ int main(void)
         T(anybody_commits_to_a_group_without_members),
         T(offsets_expire_some_time_after_the_group_is_empty),
         T(offsets_expire_in_time_although_the_leader_keeps_changing),
+        T(offsets_in_a_retry_topic_expire_only_after_retries_are_off),
         T(offsets_of_topics_that_a_living_group_reads_no_more_expire),
         T(groups_are_deleted_when_empty_and_offsets_when_not_subscribed),
         T(groups_are_listed_and_described),
