@@ -73,6 +73,15 @@ class Ledger:
         check(set(self.allowed) <= {*self.seen, *unread}, "a payment was skipped")
         twice = self.paid - self.allowed
         check(not twice, f"these were paid more often than was announced: {dict(twice)}")
+        if self.exists:
+            wanted = {"unread_records": len(unread), "retrying_records": len(waiting), "dead_letters": len(letters)}
+
+            def account():
+                have = self.cairn.json(f"group lag {self.group}", None)["account"]
+                same("account", {key: have[key] for key in wanted}, wanted)
+                return True
+
+            wait_until("the account is right", account, LIMIT_S, 0.2, (TestFailure, ValueError))
 
     # ---- the service
 
