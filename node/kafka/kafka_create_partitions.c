@@ -118,7 +118,6 @@ static int prepare(struct kafka_request *r, struct state *s, int32_t i)
     c->topic.partitions = in->count > 0 ? (uint32_t)in->count : 0;
     c->topic.validate_only = s->m.validate_only;
     c->topic.over_quota_allowed = r->version < 3; /* KIP-599 */
-    c->topic.cannot_warn = true;
     c->topic.done = created;
     return rv;
 }

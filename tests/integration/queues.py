@@ -429,13 +429,10 @@ def guarantees_stay(s):
         s.cairn("topic undelete " + topic)  # it fails if the name is taken
 
     s.write("a")
-    m = Member(s)
-    m.gets({0: 1})
-    more = {"name": s.name, "count": 2, "assignments": None, "timeout_ms": 60000}
-    equal(s.ask("create_partitions", **more).errors(), [44])
+    Member(s).gets({0: 1})
     s.cairn("topic alter @ --partitions 2 --dry-run", says='warning: share group "guarantees_stay" reads this topic in order')
-    m.says(0, ACCEPT)
-    equal(s.ask("create_partitions", **more).errors(), [])
+    equal(s.ask("create_partitions", name=s.name, count=2, assignments=None, timeout_ms=60000).errors(), [])
+    wait_until("the node logs a warning", lambda: "key_order_at_risk" in s.node.log(), LIMIT_S)
     s.cairn("topic alter @ --partitions 3", says="new records can overtake")
 
 

@@ -43,7 +43,6 @@ struct service_topic {
     bool automatic;          /* create: a client has only asked for the topic's metadata */
     bool purge;              /* delete: the topic does not stay restorable */
     bool over_quota_allowed; /* the client does not know ERR_THROTTLED; its door makes it wait afterwards */
-    bool cannot_warn;        /* more partitions: the client's protocol has no warnings */
     uint32_t timeout_ms;     /* of this verb alone; 0: until the context's deadline */
     struct uuid topic_id;    /* delete: used if there is no name. out: the id of the created topic */
     /* out */

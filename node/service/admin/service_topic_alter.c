@@ -36,25 +36,24 @@ static void partitions_created(struct cluster_proposal *proposal, int error, con
 }
 
 /* Most keys get another partition, where their new records do not wait for the older ones. */
-static int check_key_order(struct service_topic *t, const char *group, int64_t unfinished)
+static void warn_of_key_order(struct service_topic *t, const char *group, int64_t unfinished)
 {
     char name[ERRMSG_SIZE / 3] = "a share group";
+    char quoted[ERRMSG_SIZE];
 
     if (service_may(t->service, t->ctx, ACL_DESCRIBE, ACL_GROUP, group)) {
         (void)snprintf(name, sizeof name, "share group \"%.50s\"", group);
-    }
-    if (t->cannot_warn && unfinished > 0) {
-        (void)snprintf(t->text, sizeof t->text,
-                       "%s reads this topic in order per key, and new records could overtake its %lld unfinished ones: "
-                       "let it finish them, or use \"cairn topic alter\"",
-                       name, (long long)unfinished);
-        return ERR_REFUSED;
     }
     (void)snprintf(t->text, sizeof t->text,
                    "%s reads this topic in order per key. More partitions move keys, so new records can overtake older "
                    "ones that are unfinished (now: %lld)",
                    name, (long long)unfinished);
-    return 0;
+    if (!t->validate_only) { /* Kafka's protocol has no warnings */
+        log_event(t->service->env->logger, LOG_WARN, "key_order_at_risk",
+                  "topic=%s group=%s unfinished=%lld text=\"more partitions move keys, so new records can overtake "
+                  "unfinished ones\"",
+                  t->name, log_quote(quoted, sizeof quoted, group), (long long)unfinished);
+    }
 }
 
 static void add_partitions(void *data, int error, const char *ordered_group, int64_t unfinished)
@@ -83,7 +82,7 @@ static void add_partitions(void *data, int error, const char *ordered_group, int
         rv = service_topic_use_quota(t, command->create_partitions->n_partitions);
     }
     if (rv == 0 && ordered_group != NULL) {
-        rv = check_key_order(t, ordered_group, unfinished);
+        warn_of_key_order(t, ordered_group, unfinished);
     }
     if (rv != 0 || t->validate_only) {
         cairn__command__metadata_command__free_unpacked(command, NULL);
