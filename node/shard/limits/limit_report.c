@@ -26,7 +26,7 @@ static void note_partition(const struct replica *r, struct limit_report *report)
     const struct shard_queues *rules = shard_queues(r->shard);
 
     limit_note(report, LIMIT_PRODUCERS, partition_fsm_producers(r->fsm), PARTITION_PRODUCERS_MAX, r->id, NULL);
-    limit_note(report, LIMIT_SHARE_GROUPS, queues->n, QUEUES_MAX, r->id, NULL);
+    limit_note(report, LIMIT_SHARE_GROUPS, queues_count_shares(queues), QUEUES_MAX, r->id, NULL);
     queues_for_each (q, queues) {
         if (rules != NULL && (q->kind == QUEUE_SHARE || q->kind == QUEUE_FAILED)) {
             limit_note(report, LIMIT_UNFINISHED_RECORDS, queue_unfinished(q),

@@ -227,7 +227,7 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     int rv;
 
     assert(!o->reshaping);
-    if (old == NULL && kind == QUEUE_SHARE && op->verb != QUEUE_REMOVE && o->queues->n >= QUEUES_MAX) {
+    if (old == NULL && kind == QUEUE_SHARE && op->verb != QUEUE_REMOVE && queues_count_shares(o->queues) >= QUEUES_MAX) {
         return ERR_TOO_MANY_QUEUES;
     }
     queue_change_init(&c, op->group, kind);

@@ -99,6 +99,17 @@ static inline struct shard_queues *shard_queues(const struct shard *shard)
     return shard_partitions(shard)->features[FEATURE_QUEUES];
 }
 
+/* Groups that share a dead-letter topic have queues there too, but these do not count for QUEUES_MAX. */
+static inline uint32_t queues_count_shares(const struct queues *set)
+{
+    uint32_t n = 0;
+
+    queues_for_each (q, set) {
+        n += q->kind == QUEUE_SHARE;
+    }
+    return n;
+}
+
 static inline bool queue_stores_account(const struct shard *shard)
 {
     return shard_queues(shard)->book->cluster_version >= GROUP_ACCOUNT_VERSION;

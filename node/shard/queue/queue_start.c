@@ -46,7 +46,7 @@ int queue_start_share(struct queue_office *o, struct queue_op *op)
     const struct partition *p = o->partition;
     int64_t start = rules->committed ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
 
-    if (o->queues->n >= QUEUES_MAX) {
+    if (queues_count_shares(o->queues) >= QUEUES_MAX) {
         return ERR_TOO_MANY_QUEUES;
     }
     /* All of GROUP.retry is meant for the group, also what came before its first member. */
