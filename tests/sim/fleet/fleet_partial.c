@@ -316,6 +316,19 @@ static bool check_blame(struct partial *p)
     return is_named;
 }
 
+/* In a mix, topics are created during the fault. The victim may found such a group, and then has the time that I5
+ * allows to give it up. */
+static bool is_new(struct partial *p, const struct metadata_partition *part)
+{
+    if (part->topic->created_index <= p->begin_index) {
+        return false;
+    }
+    uint64_t *since_ns = &p->led_since_ns[part->group % FLEET_PARTITIONS_MAX];
+
+    *since_ns = *since_ns != 0 ? *since_ns : now_ns(p);
+    return now_ns(p) < *since_ns + WRITE_LIMIT_NS;
+}
+
 /* As the other nodes see it, because a victim whose loop hangs still takes itself for the leader. */
 static void check_leads_nothing(struct partial *p)
 {
@@ -328,7 +341,7 @@ static void check_leads_nothing(struct partial *p)
     bool leads = cluster_leader_of(witness, METADATA_GROUP, NULL) == victim;
 
     metadata_for_each_partition (part, cluster_metadata(witness)) {
-        leads |= cluster_leader_of(witness, part->group, NULL) == victim;
+        leads |= cluster_leader_of(witness, part->group, NULL) == victim && !is_new(p, part);
     }
     if (leads) {
         oracle_violation(p->fleet->oracle, "%s: node %u leads a group, although its fault lasts", p->scene->name,
@@ -429,6 +442,7 @@ static void endure(struct partial *p)
 
     p->revoke_at_ns = fleet_draw(c, 0, 1) * REVOKE_AT_NS;
     p->begin_ns = now_ns(p);
+    p->begin_index = oracle_committed(c->oracle, METADATA_GROUP);
     p->write_limit_ns = WRITE_LIMIT_NS;
     c->workload.healed_ns = p->begin_ns;
     p->operate_at_ns = OPERATE_AT_NS;

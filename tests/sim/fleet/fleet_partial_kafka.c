@@ -185,6 +185,9 @@ static void tick(void *data)
     uint64_t now_ns = sim_world_now(c->w->world);
     char address[32];
 
+    if (c->w->stop) {
+        return;
+    }
     if (c->metadata != NULL && c->metadata->sent_ns != 0 && now_ns > c->metadata->sent_ns + CALL_TIMEOUT_NS) {
         end_call(c->metadata);
     }
