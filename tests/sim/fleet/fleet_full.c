@@ -478,18 +478,18 @@ static void describe_node(const struct full *f, unsigned i)
     struct group_info info;
 
     wal_space(shard_wal(shard_on(f, i, 0)), &space);
-    printf("n%u: %" PRIu64 " of %" PRIu64 " bytes used, %" PRIu64 " dead; applied, log and bytes:", i + 1,
+    printf("n%u: %" PRIu64 " of %" PRIu64 " bytes used, %" PRIu64 " dead; applied, log, bytes and extract:", i + 1,
            space.used_bytes, space.limit_bytes, space.dead_bytes);
     for (unsigned number = 0; number < f->partitions && partition_on(f, i, number) != NULL; number++) {
         const struct partition *p = partition_on(f, i, number);
         group_info(p->replica.group, &info);
-        printf("  %" PRIu64 " %" PRIu64 "-%" PRIu64 " %" PRId64, info.applied, info.first, info.last,
-               batch_index_bytes(&p->index));
+        printf("  %" PRIu64 " %" PRIu64 "-%" PRIu64 " %" PRId64 " %" PRId64, info.applied, info.first, info.last,
+               batch_index_bytes(&p->index), p->index.extract.bytes);
     }
     printf("\n");
 }
 
-/* Whether a node is full, although its extracts have a tenth of its room in records before the log start. */
+/* Whether a node is full, although its extracts have a twentieth of its room in records before the log start. */
 static bool extracts_waste_room(const struct full *f)
 {
     for (unsigned i = 0; is_steady(f) && i < f->fleet->n; i++) {
@@ -500,7 +500,7 @@ static bool extracts_waste_room(const struct full *f)
                 bytes += p->index.extract.bytes - (p->index.extract.bytes_end - p->index.parts[0].bytes_before);
             }
         }
-        if (bytes > f->room_bytes / 10 && !accepts_records(f, i)) {
+        if (bytes > f->room_bytes / 20 && !accepts_records(f, i)) {
             return true;
         }
     }
