@@ -323,8 +323,14 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
             (part++)->queue = l->queues[group->first_queue + i].queue;
         }
     }
-    rv = add_queues(l, group, QUEUE_FAILED, false);
     group->n_parts = l->ends.n - first;
+    rv = add_queues(l, group, QUEUE_FAILED, false);
+    for (uint32_t i = first + group->n_parts; i < l->ends.n; i++) {
+        l->parts[i].subscribed = f->activity.n_members == 0;
+    }
+    if (!f->share && service_queue_rules(l->service, group->group)->retries) { /* otherwise only while it has records */
+        group->n_parts = l->ends.n - first;
+    }
     if (rv == 0) {
         rv = add_retries(l, group, f, first);
     }
