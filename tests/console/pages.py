@@ -294,7 +294,7 @@ class Tour:
         s.share_some()
         b.visit("groups/printers")
         b.shows("Share group", "Delayed 1", "Dead 1", "Retrying 1", "Open dead letters 1")
-        wait_until("it shows the locked records", lambda: "Locked %d " % s.api("groups/printers")["queues"][0]["locked"] in b.text(), 90, 0.2)
+        wait_until("it shows the locked records", lambda: "Locked %d " % sum(q["locked"] for q in s.api("groups/printers")["queues"]) in b.text(), 90, 0.2)
         check("Reset offsets" not in b.text(), "a share group has no offsets to reset")
         self.judge("share-group")
         b.press("the dead letters of jobs")
