@@ -133,6 +133,19 @@ static size_t list_previous_dead_topics(const struct service *s, const Cairn__Na
     return n;
 }
 
+/* They appear with the first dead letter, and must not change the places of the group's other queues then. */
+static void put_letters_last(Cairn__Native__QueueStatus **queues, size_t n)
+{
+    for (size_t i = n; i-- > 0;) {
+        Cairn__Native__QueueStatus *q = queues[i];
+        if (q->kind == QUEUE_DEAD) {
+            n--;
+            memmove((void *)&queues[i], (void *)&queues[i + 1], (n - i) * sizeof *queues);
+            queues[n] = q;
+        }
+    }
+}
+
 static void described(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n)
 {
     Cairn__Native__DescribeQueuesResponse response = CAIRN__NATIVE__DESCRIBE_QUEUES_RESPONSE__INIT;
@@ -145,6 +158,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
         return;
     }
     rules = service_queue_rules(request->session->service, m->group);
+    put_letters_last(queues, n);
     response.queues = queues;
     response.n_queues = n;
     response.retries = rules->retries;
