@@ -19,6 +19,22 @@ void outages_note_deposed(struct cluster *c, uint64_t group, uint32_t node)
     }
 }
 
+bool cluster_node_just_resigned(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    if (p == NULL || p->outage.deposed_ms == 0 || env_now_ms(c->env) - p->outage.deposed_ms >= STALE_MS ||
+        (cluster_node_condition(c, node) & NODE_LISTENER_UNREACHABLE) == 0) {
+        return false;
+    }
+    for (const struct leader *l = c->leaders.table; l != NULL; l = l->hh.next) {
+        if (l->node == node) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Every other node reports later. A client that loses all its working connections at once can only ask the silent node.
  */
 static uint64_t delay_ms(const struct cluster *c)

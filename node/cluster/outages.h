@@ -2,6 +2,7 @@
 #ifndef CAIRN_CLUSTER_OUTAGES_H
 #define CAIRN_CLUSTER_OUTAGES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;
@@ -16,6 +17,9 @@ struct cluster;
  * outage is reported at most once, and one report stands for all nodes that fail together. A node that was stopped or
  * has crashed does not count, because its connections have ended. */
 uint32_t cluster_take_outage(struct cluster *c);
+
+/* Whether @node has an unreachable listener, and has lost its last leadership within the past 30 s. */
+bool cluster_node_just_resigned(const struct cluster *c, uint32_t node);
 
 /* @node has led @group, and no longer does. */
 void outages_note_deposed(struct cluster *c, uint64_t group, uint32_t node);

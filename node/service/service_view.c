@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/cluster/condition.h"
+#include "node/cluster/outages.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
 #include "proto/base/crc32c.h"
@@ -174,6 +175,10 @@ bool service_node_presumed_alive(const struct service *s, uint32_t node)
 
 bool service_node_listed(const struct service *s, uint32_t node)
 {
+    /* librdkafka gives up the requests that it has sent to an unreachable broker only when that leaves the list. */
+    if (cluster_node_just_resigned(service_cluster(s), node)) {
+        return false;
+    }
     return service_node_presumed_alive(s, node) ||
            transport_peer_silent_ms(cluster_transport(service_cluster(s)), node) < LISTED_MS;
 }

@@ -10,6 +10,7 @@
 #include "node/cluster/outages.h"
 #include "node/conn/conn_internal.h"
 #include "proto/kafka/messages/api_versions.h"
+#include "proto/kafka/messages/metadata.h"
 #include "tests/unit/node/fixture/kafka_socket.h"
 
 #define CLIENTS 8
@@ -150,6 +151,21 @@ static void each_written_record_is_acknowledged_on_an_io_thread(void **state)
     check_each_written_record_is_acknowledged(true);
 }
 
+static bool is_victim_listed_for(const char *software)
+{
+    struct kafka_metadata_request m;
+    struct kafka_metadata_response r;
+    bool is_listed = false;
+
+    open_as(k, software, "2.16.0");
+    kafka_metadata_request_init(&m);
+    assert_true(kafka_socket_ask(k, KAFKA_API_METADATA, 12, &m, &r));
+    for (int32_t i = 0; i < r.brokers_count; i++) {
+        is_listed |= r.brokers[i].node_id == (int32_t)victim;
+    }
+    return is_listed;
+}
+
 static void an_unreachable_listener_counts_as_an_outage(void **state)
 {
     open_cluster();
@@ -157,6 +173,23 @@ static void an_unreachable_listener_counts_as_an_outage(void **state)
     cluster_set_listener_verdict(node_cluster(d.nodes[victim - 1].node), true, true);
     assert_true(door_until_ended(k->conn, 15000));
     assert_int_not_equal(door_leader(&d, &topic, 1), victim);
+    assert_false(is_victim_listed_for("librdkafka"));
+    assert_true(is_victim_listed_for("apache-kafka-java"));
+    door_run(&d, 30000);
+    assert_true(is_victim_listed_for("librdkafka"));
+}
+
+static void an_unreachable_node_that_still_leads_stays_listed(void **state)
+{
+    struct uuid single;
+
+    open_cluster();
+    assert_int_equal(door_create_topic(&d, "single", 3, 1, &single), 0);
+    door_run(&d, 5000);
+    open_fetching(k, "librdkafka", "2.16.0");
+    cluster_set_listener_verdict(node_cluster(d.nodes[victim - 1].node), true, true);
+    assert_true(door_until_ended(k->conn, 15000));
+    assert_true(is_victim_listed_for("librdkafka"));
 }
 
 static bool victim_is_down(void *unused)
@@ -209,6 +242,7 @@ int main(void)
         TEST(each_written_record_is_acknowledged_on_the_hub),
         TEST(each_written_record_is_acknowledged_on_an_io_thread),
         TEST(an_unreachable_listener_counts_as_an_outage),
+        TEST(an_unreachable_node_that_still_leads_stays_listed),
         TEST(a_stop_or_a_crash_closes_nothing),
         TEST(a_flapping_node_closes_connections_less_and_less_often),
     };
