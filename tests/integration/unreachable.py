@@ -260,7 +260,7 @@ def no_descriptors(env):
         limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         finding = await_finding(smith, "listener_unreachable", "run out of file descriptors", "note")
-        check("limit of open files" in finding["fix"], finding["fix"])
+        check("limit of open files" in finding["fix"] and "only hide" in finding["fix"], finding["fix"])
         resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
         wait_until("the finding ends", lambda: not findings(smith, "listener_unreachable"), 90, 1)
 
@@ -295,6 +295,7 @@ def incomplete_chain(env):
             install_server_certificate(smith, node, ["server", "root" if node is three else "middle"])
         tls = ["-Xsecurity.protocol=SSL", f"-Xssl.ca.location={smith.certs}/root.crt"]
         clients = kafka_clients(smith, *tls)
+        await_finding(smith, "listener_unreachable", "Node 3 may be unusable", "note")
         finding = await_finding(smith, "listener_unreachable", "lacks an intermediate CA", "error", clients)
         check(finding["text"].startswith("Node 3 "), finding["text"])
         await_no_leaders(smith, three, clients)

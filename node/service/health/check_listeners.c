@@ -30,7 +30,7 @@ static const char *fix_for(uint32_t outcome)
         return "append the certificates of the intermediate CAs to server.crt in its tls.dir, or get a certificate "
                "from the CA of the other nodes";
     case PROBE_OTHER_CLIENT_CA:
-        return "copy clients-ca.crt from another node to its tls.dir";
+        return "copy clients-ca.crt to its tls.dir from a node on which the clients succeed";
     case PROBE_NO_KEYS:
     case PROBE_OTHER_KEYS:
         return "compare its oauth.* settings with those of the other nodes, and check that it can load the issuer's "
@@ -47,10 +47,12 @@ static void add_finding(struct check *c, uint32_t node, const Cairn__Native__Pro
     char text[PROBE_TEXT_SIZE];
     const char *why = probe_failure_text(l, text);
     char fix[2 * ERRMSG_SIZE];
+    bool is_certain = l->outcome == PROBE_NO_LISTENER || l->outcome == PROBE_NO_DESCRIPTORS;
 
-    (void)snprintf(fix, sizeof fix,
-                   "%s%s. If clients can use the node as it is, listener.probes = false ends this check",
-                   l->is_harmless ? "if clients need this listener, " : "", fix_for(l->outcome));
+    (void)snprintf(fix, sizeof fix, "%s%s. %s", l->is_harmless ? "if clients need this listener, " : "",
+                   fix_for(l->outcome),
+                   is_certain ? "Setting listener.probes = false would only hide this fault"
+                              : "If clients can use the node as it is, listener.probes = false ends this check");
     if (l->outcome == PROBE_WRONG_CERTIFICATE) {
         check_add(c, severity, "certificate_wrong_host", fix,
                   "Node %u has a certificate that does not name the host of its listener \"%s\" at %s, so clients that "

@@ -47,8 +47,8 @@ struct review {
 /* What the peers that offer a need say. */
 struct comparison {
     struct listener_evidence evidence; /* without a suspicion */
-    bool has_agreeing;
-    bool has_differing;
+    uint32_t agreeing;
+    uint32_t differing;
     bool has_successor; /* one of the differing ones has no fault of its own there */
 };
 
@@ -115,10 +115,10 @@ static struct comparison compare(const struct review *v, enum listener_need need
 
         referred_ms = later(referred_ms, p, u->referred_ago_ms);
         if (u->offers[need] == offer) {
-            c.has_agreeing = true;
+            c.agreeing++;
             continue;
         }
-        c.has_differing = true;
+        c.differing++;
         c.has_successor |= (theirs == NULL || theirs->is_harmless) && !probe_rules_is_misrouted(p, v->name);
         c.evidence.peers.arrived_ms = later(c.evidence.peers.arrived_ms, p, u->arrived_ago_ms[need]);
         c.evidence.peers.used_ms = later(c.evidence.peers.used_ms, p, u->used_ago_ms[need]);
@@ -155,16 +155,20 @@ static void review_need(struct review *v, struct reviewed_listener *l, enum list
     bool is_login = row->if_lacking == PROBE_NO_KEYS;
     bool is_compared = row->is_within_tls ? l->offers[NEED_TLS] != 0 : !MUTANT(EXPIRED_CERTIFICATE_LEADS);
 
-    if (c.has_differing && is_compared) {
+    if (c.differing > 0 && is_compared) {
         e->suspicion = offer == 0 && !row->is_within_tls ? SUSPICION_LACK : SUSPICION_DIFFERENCE;
     }
-    if ((c.has_agreeing && !c.has_differing) || offer != l->offers[need]) {
+    if ((c.agreeing > 0 && c.differing == 0) || offer != l->offers[need]) {
         e->cleared_ms = e->now_ms;
     }
     l->offers[need] = offer;
     e->here = clients_here(v, need, row->is_of_address);
     e->failed_ms = time_of(is_login ? v->usage->login_failed_ms : v->usage->handshake_failed_ms);
     decide(v, &c, &l->verdicts[need], cause);
+    /* Clients that mind a difference may fail while others succeed. Nodes of the majority do not report it. */
+    if (e->suspicion == SUSPICION_DIFFERENCE && c.agreeing < c.differing) {
+        v->note = cause;
+    }
     /* An administrator with a token cannot ask this node for its own finding. */
     if (cause.outcome == PROBE_NO_KEYS && l->verdicts[need].doubts == LISTENER_DOUBT_ROUNDS) {
         v->note = cause;
@@ -210,7 +214,7 @@ static void review_probes(struct review *v, struct reviewed_listener *l, bool is
         e->suspicion = cause.outcome == PROBE_OTHER_NODE && shares_address(v, l) ? SUSPICION_ADDRESS : SUSPICION_PROBES;
         if (v->all->lacks_descriptors) {
             cause.outcome = PROBE_NO_DESCRIPTORS;
-        } else if (!is_on_network && compare(v, NEED_NETWORK, 0).has_differing) {
+        } else if (!is_on_network && compare(v, NEED_NETWORK, 0).differing > 0) {
             cause.outcome = PROBE_LOOPBACK;
         }
         v->note = cause;
@@ -270,7 +274,8 @@ static bool review_own(struct listener_review *r, const struct probe_peers *peer
     return v.resigns;
 }
 
-/* This node has lacked the listener since it started, and no client can refute that. So the verdict needs no memory. */
+/* This node has lacked the listener since it started, and no client can refute that. So the verdict needs no memory:
+ * any use since then has made it a fault. */
 static bool review_missing(struct listener_review *r, const struct probe_peers *peers, const char *name)
 {
     if (find(r->listeners, r->n, name) != NULL || find(r->suspects, r->report.n_suspects, name) != NULL) {
@@ -278,10 +283,11 @@ static bool review_missing(struct listener_review *r, const struct probe_peers *
     }
     struct review v = {.all = r, .peers = peers, .name = name};
     struct comparison c = compare(&v, NEED_CONNECTION, 0);
+    struct listener_verdict verdict = {.is_faulty = c.evidence.peers.used_ms > (int64_t)r->started_ms,
+                                       .doubts = LISTENER_DOUBT_ROUNDS};
 
     c.evidence.suspicion = SUSPICION_LACK;
-    decide(&v, &c, &(struct listener_verdict){.doubts = LISTENER_DOUBT_ROUNDS},
-           (struct probe_result){.outcome = PROBE_NO_LISTENER});
+    decide(&v, &c, &verdict, (struct probe_result){.outcome = PROBE_NO_LISTENER});
     add_suspect(r, &v, "");
     return v.resigns;
 }

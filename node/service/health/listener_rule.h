@@ -9,6 +9,7 @@
 
 #define LISTENER_NEVER (INT64_MIN / 2) /* as a time */
 #define LISTENER_USE_MS 60000          /* a listener is in use for so long after a client's last request */
+#define LISTENER_HOLD_MS 3600000       /* a fault lasts for so long after it: the clients may be periodic jobs */
 #define LISTENER_DOUBT_ROUNDS 3        /* a client has this long to arrive, and a setting to reach all nodes */
 
 enum listener_suspicion {
@@ -38,8 +39,13 @@ struct listener_evidence {
 /* Zero at first. */
 struct listener_verdict {
     bool is_faulty;
-    uint32_t doubts;  /* consecutive rounds in which the evidence was against the listener */
-    int64_t since_ms; /* only a client that connects after this time refutes the suspicion */
+    uint32_t doubts;            /* consecutive rounds in which the evidence was against the listener */
+    int64_t since_ms;           /* only a client that connects after this time refutes the suspicion */
+    struct listener_referrals { /* to this node while it is idle */
+        int64_t last_ms;
+        int64_t steady_ms; /* since then they have come without a pause */
+        uint32_t retries;  /* rounds with one that no new client explains */
+    } referrals;
 };
 
 /* The verdict of this round, after @last. */

@@ -86,13 +86,14 @@ static bool lacks_reports(const struct probe_peers *peers)
     return lacks;
 }
 
-/* Without another node to compare with, as while that one restarts, only the refusal of a listener that has worked
- * counts. A timeout could as well be a fault of this node's network. */
+/* Without another node to compare with, as while that one restarts, only a listener that has worked and now
+ * refuses or drops connections counts. If the fault is in this node's network instead, the clients refute it. */
 static void count_miss(const struct probe_peers *peers, struct probe_peer *p, size_t i)
 {
     struct probe_history *h = &p->history[i];
     struct comparison others = compare(peers, p, p->report->listeners[i]->name, 1);
-    bool has_closed = others.probed == 0 && (p->was_reached >> i & 1) != 0 && h->failure.outcome == PROBE_REFUSED;
+    bool is_blocked = h->failure.outcome == PROBE_REFUSED || h->failure.outcome == PROBE_TIMEOUT;
+    bool has_closed = others.probed == 0 && (p->was_reached >> i & 1) != 0 && is_blocked;
 
     if (others.working > 0 || has_closed || MUTANT(PROBE_WITHOUT_COMPARISON)) {
         h->misses = MIN(h->misses + 1, MISSES_MAX);

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -10,9 +11,9 @@
 #include "node/service/health/listener_rule.h"
 
 #define ROUND_MS 2000
-#define ROUNDS_MAX 64
+#define ROUNDS_MAX 2000
 
-/* Each text has one letter for each round, and its last letter repeats.
+/* Each text has one letter for each round, or for as many as the number after it says. Its last letter repeats.
  *
  *   suspicion  none (.), probes (p), difference (d), lack (l), address (a)
  *   here       nothing (.), a new client is served (N), an old one is active (o), a handshake or login fails (f)
@@ -33,6 +34,9 @@ static const struct row {
     {"the firewall admits only clients", "p", "N", "R", "."},
     {"the same, with long-lived clients", "p", "No", "Ro", "."},
     {"the same, and they fall idle", "p", "No.", "Rr", "."},
+    {"the same, and later a new one needs only the peers", "p", "N.", "R.20Ro", "."},
+    {"the same, and it refreshes its metadata", "p", "N.", "R.20Rro149ro149ro149ro149ro149ro", "."},
+    {"the same, and such clients come often", "p", "N.", "R.20R.4R.4R.4R.4R.4R.4R100.", "."},
     {"the same, and new clients need only the peers", "p", "No", "R", "."},
     {"the same, added later", "....p", "No", "Ror", "."},
     {"the same, added when the clients have left", "....p", "N.", "R.", "."},
@@ -40,13 +44,20 @@ static const struct row {
     {"a client needs a moment to arrive", "p", "...N.", "..R.", "."},
     {"a blocked port silences old clients", "......p", "No.", "Ro", "......F"},
     {"a firewall lets only old connections pass", "....p", "No", "RoooooRo", "........F"},
-    {"a firewall closes for clients, too", "p", "NN.", "R", "..............F"},
+    {"a firewall closes for clients, too", "p", "NN.", "R", ".163F"},
+    {"the same, and librdkafka keeps asking", "p", "N.", "R.20Rr", ".29F"},
+    {"the same, and Java does", "p", "N.", "R.20Ro4ro9ro14ro14ro", ".68F"},
+    {"the same, until a client is served", "p", "N.39N.", "R.20Rr12o30Ro", ".29F11."},
     {"a wrong address after a restart", "p", ".", "ooor.o", ".....F"},
     {"a client is served by chance", "a", "N", "o", "F"},
     {"the repair ends the fault at once", "pppppp.", ".", "R", "..FFFF."},
     {"so does a new client, without leaderships", "p", "......N.", ".Ro", "...FFF."},
     {"but not an old one", "p", ".....o", ".Ro", "...F"},
-    {"the fault ends a minute after the last client", "l", ".", "...n.", "...FFFFFFFFFFFFFFFFFFFFFFFFFFFFFF."},
+    {"the fault ends an hour after the last client", "l", ".", "...n.", "...F1800."},
+    {"a use before the suspicion counts for a minute", ".31l", ".", "n.", "."},
+    {"a job runs every two minutes", "p", ".", ".Rrr.57n.59n.59n.", "...F1978."},
+    {"the port is repaired between two jobs", "p50.", ".", ".Rrr.", "...F47."},
+    {"a client is served between two jobs", "p", ".50N.", ".Rrr.", "...F47."},
     {"a setting reaches the nodes one by one", "..ll.", "o", "R", "."},
     {"keys are missing", "l", ".", "o", "..F"},
     {"the certificate expires beside old clients", "..l", "No", "o", "....F"},
@@ -54,13 +65,25 @@ static const struct row {
     {"clients do not check host names", "d", "N", "R", "."},
     {"they need only the peers", "d", ".", "R", "."},
     {"a new CA that clients trust", "..d", "No", "R", "."},
+    {"some clients mind the CA, and the others leave", "d", "No9f", "Rr", ".25F"},
+    {"a stranger fails, and no client keeps asking", "d", "No9f", "Ro30ro", "."},
     {"an incomplete chain", "..d", "No.f", "Ro.R", ".....F"},
     {"the same, after a restart", "d", "..f.", "oor.o", "....F"},
 };
 
 static char letter(const char *text, size_t round)
 {
-    return text[round < strlen(text) ? round : strlen(text) - 1];
+    for (;;) {
+        char *next;
+        size_t count = strtoul(text + 1, &next, 10);
+
+        count += count == 0;
+        if (round < count || *next == '\0') {
+            return *text;
+        }
+        round -= count;
+        text = next;
+    }
 }
 
 static void observe(struct listener_evidence *e, const struct row *row, size_t round)
@@ -87,18 +110,14 @@ static void a_listener_is_faulty_only_if_clients_need_it_and_fail(void **state)
                                       .referred_ms = LISTENER_NEVER,
                                       .failed_ms = LISTENER_NEVER};
         struct listener_verdict verdict = {0};
-        char got[ROUNDS_MAX + 1] = "";
-        bool is_right = true;
 
         for (size_t round = 0; round < ROUNDS_MAX; round++) {
             e.now_ms += ROUND_MS;
             observe(&e, row, round);
             verdict = listener_rule(&e, verdict);
-            got[round] = verdict.is_faulty ? 'F' : '.';
-            is_right &= got[round] == letter(row->verdict, round);
-        }
-        if (!is_right) {
-            fail_msg("%s: %s", row->name, got);
+            if (verdict.is_faulty != (letter(row->verdict, round) == 'F')) {
+                fail_msg("%s: the verdict of round %zu is wrong", row->name, round);
+            }
         }
     }
 }

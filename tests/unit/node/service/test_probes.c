@@ -135,7 +135,9 @@ static void a_listener_is_suspected_only_if_it_works_elsewhere(void **state)
         {{"aaaabbbbb"}, 0, 0},
         {{"abcabcabc"}, 0, 0},
         {{"x.......x"}, 257, 0},
-        {{"..", ".t"}, 0, 0},
+        {{"..", ".t"}, 2, 0},
+        {{".t"}, 0, 0}, /* it has never worked */
+        {{"...", "-..", "-.t"}, 4, 0},
         {{"..", ".x"}, 2, 0},
         {{"..", "xx"}, 3, 0},
         {{"...", "-..", "-.x"}, 4, 0},
