@@ -285,6 +285,9 @@ static uint64_t resignations(struct cluster *cluster)
     struct group_host_stats stats;
     uint64_t n = 0;
 
+    if (cluster_shards(cluster) == NULL) { /* the node is stopping */
+        return 0;
+    }
     for (uint32_t i = 0; i < shards_count(cluster_shards(cluster)); i++) {
         group_host_stats(shard_host(shards_at(cluster_shards(cluster), i)), &stats);
         n += stats.resignations;
