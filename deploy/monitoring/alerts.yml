@@ -75,7 +75,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt"
+          summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt or become dead letters"
           description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupFailing"
       - alert: CairnClientsAffected

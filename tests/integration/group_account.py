@@ -105,6 +105,7 @@ def deleted_after_its_retries(g):
 
 
 def ordinary_topic_called_failed(g):
+    g.cairn("group retries @ off", says="a consumer group's failed records are not retried. A share group has 5")
     g.process(5)
     g.cairn("topic create @.failed --partitions 1")
     g.write(["k"], "@.failed", failed_at="2026/03/01")
@@ -146,6 +147,35 @@ def gateway_down(g):
     g.join("@", "@.retry")
     g.await_account("group_failing", retrying=20)
     equal(g.lag()["status"], "failing")
+
+
+def all_become_dead_letters(g):
+    g.cairn("group retries @ on")
+    g.process(1000)
+    g.await_account()
+    g.process(12, 12, failure_final="1")
+    g.join("@", "@.retry")
+    g.await_account("group_failing", dead_letter=12)
+    return "dead discard @ --yes"
+
+
+def worker_gone(g):
+    g.cairn("group retries @ on --first-delay 1ms")
+    g.process(100, 3)
+    g.read("@.retry", 3)
+    g.cairn("group reset-offsets @ --topic @.retry --to-offset 1 --execute -y")
+    g.await_account("group_retries_unread", "group_lag_objective", retrying=2)
+
+
+def transaction_stays_open(g):
+    """An earlier report waits for its retry. The record of the transaction counts, but its marker does not."""
+    g.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    g.process(100, 1)
+    g.begin(f"{g.name}.failed")
+    g.write(["k"], "@.failed", failed_at=f"{g.name}/0/1")
+    g.await_account("group_retries_stopped", retrying=3)
+    check("because an open transaction" in g.cairn("cluster check", None), "the check names the cause")
+    return "txn abort @ -y"
 
 
 def retries_not_subscribed(g):
@@ -252,10 +282,13 @@ HEALTHY = [
     losses_acknowledged,
     timers_and_duplicates,
 ]
-# If this has stopped for an hour, this alert fires.
+# If this has stopped for an hour, these alerts fire.
 STOPPED = [
     (schedule_paused, "CairnScheduleLate"),
     (gateway_down, "CairnGroupFailing"),
+    (all_become_dead_letters, "CairnGroupFailing"),
+    (worker_gone, "CairnRetriesStuck CairnGroupBehind"),
+    (transaction_stays_open, "CairnRetriesStuck"),
     (retries_not_subscribed, "CairnRetriesStuck"),
     (retries_of_a_deleted_group, "CairnRetriesStuck"),
     (retries_never_switched_on, "CairnRetriesStuck"),
@@ -301,7 +334,7 @@ def group_account(env):
         remedies = {case: case(groups[case]) for case, _ in STOPPED}
         wait_until("the schedule is late", lambda: 'code="schedule_late"' in scrape(node), SCHEDULE_LIMIT_S, 1)
         expect_alerts(cluster.dir, healthy, healthy, [])
-        labels = [labels_of(groups[case], alert) for case, alert in STOPPED]
+        labels = [labels_of(groups[case], alert) for case, alerts in STOPPED for alert in alerts.split()]
         expect_alerts(cluster.dir, healthy, samples(node), labels)
         for case, remedy in remedies.items():
             if remedy:

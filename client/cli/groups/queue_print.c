@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#define SHARE_QUEUE 0 /* QueueStatus.kind */
+
 const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE])
 {
     const uint8_t *in = bytes;
@@ -16,9 +18,23 @@ const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE])
     return out;
 }
 
+static bool has_share_queue(const Cairn__Native__DescribeQueuesResponse *m)
+{
+    for (size_t i = 0; i < m->n_queues; i++) {
+        if (m->queues[i]->kind == SHARE_QUEUE) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
 {
-    printf("Retries are %s: %u attempts, ", m->retries ? "on" : "off", m->attempts);
+    printf("Retries are %s: ", m->retries ? "on" : "off");
+    if (!m->retries && !has_share_queue(m)) { /* the group may not exist yet */
+        printf("a consumer group's failed records are not retried. A share group has ");
+    }
+    printf("%u attempts, ", m->attempts);
     if (m->backoff_ms > 0) {
         uint32_t first_ms = m->backoff_ms < m->backoff_max_ms ? m->backoff_ms : m->backoff_max_ms;
         printf("with delays from %g s to %g s, ", first_ms / 1000.0, m->backoff_max_ms / 1000.0);

@@ -13,7 +13,7 @@ const STATUSES = {
 const STALLS_SHOWN = 3
 const WARNINGS = {
   group_lag_objective: 'The group misses its lag objective.',
-  group_failing: 'Its recent records fail, and wait for another attempt.',
+  group_failing: 'Its recent records fail, and wait for another attempt or become dead letters.',
   group_retries_unread: 'Nobody reads its retry topic.',
   group_retries_stopped: 'Failed records are neither retried nor moved to a dead-letter topic.',
   group_topic_unread: 'Its members no longer read one of its topics, probably for lack of permission.',

@@ -26,8 +26,8 @@ export function queues({name}, g) {
   return html`<h2>${g.protocol_type === 'share' ? 'Records in progress' : 'Retries'}</h2>
     <div class="panel tiles figures">${STATES.map(([title, key, text]) =>
       tile(title, total(key), known.length > 0 && known.length < all.length, html`<p class="soft">${text}</p>`))}</div>
-    <p class="soft apart">Up to ${g.attempts} attempts${g.backoff_ms > 0 && `, with delays of up to ${seconds(g.backoff_max_ms / 1000)}`}.
-      Then a record ${g.dead_topic ? html`goes to ${topicLink(g.dead_topic)}` : 'is dropped'}.</p>
+    <p class="soft apart">${g.retries || g.protocol_type === 'share' ? html`Up to ${g.attempts} attempts${g.backoff_ms > 0 && `, with delays of up to ${seconds(g.backoff_max_ms / 1000)}`}.
+      Then a record ${g.dead_topic ? html`goes to ${topicLink(g.dead_topic)}` : 'is dropped'}.` : 'Retries are off, so failed records are not retried.'}</p>
     <div>${all.flatMap(problems).filter(Boolean).slice(0, NOTES_SHOWN).map(text => note(text))}</div>
     ${all.length > 0 && capped('Queues', [
       ['Queue', '', place, place], column('Unfinished', 'lag'), ...STATES.map(([title, key]) => column(title, key)),

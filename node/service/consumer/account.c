@@ -20,6 +20,14 @@ int64_t account_records_of(const struct service_lag_part *p)
     return p->lag;
 }
 
+bool account_waits_for_transaction(const struct service_lag_part *p)
+{
+    int64_t next = MAX(MAX(p->offset, p->log_start), p->queue.due_offset);
+
+    return p->role == LAG_ROLE_FAILED && p->error == 0 && p->unread.known && next >= p->unread.readable_end &&
+           p->unread.stable_end < p->end_offset;
+}
+
 static void add_wait(struct account_wait *w, const struct service_lag_part *p, int64_t records, int64_t age_ms)
 {
     if (records <= 0 || p->standby) {
@@ -47,7 +55,7 @@ static void add_input(struct group_account *a, const struct service_lag_part *p,
     }
 }
 
-/* Where the group has committed and still subscribes, the rules for its lag apply, as in any other topic. */
+/* Where a running group has committed and still subscribes, the rules for its lag apply, as in any other topic. */
 static void add_retries(struct group_account *a, const struct service_lag_group *group,
                         const struct lag_group_history *g, const struct service_lag_part *p, int64_t records)
 {
@@ -56,14 +64,20 @@ static void add_retries(struct group_account *a, const struct service_lag_group 
     if (p->offset < 0 && MUTANT(RETRY_TOPIC_NOT_COUNTED)) {
         return;
     }
-    if (group->missing && p->offset < 0 && p->lag_ms >= LAG_ABANDONED_MS) {
-        return; /* nobody knows how far it had read, and that was long ago */
-    }
     a->retrying += records;
     a->retry_topic_read |= is_read && g->running && (g->has_members || p->offset >= 0);
-    if (p->readable && (!is_read || p->offset < 0)) {
+    if (p->readable && (!is_read || !g->running || p->offset < 0)) {
         add_wait(&a->unread_retries, p, records, p->lag_ms);
     }
+}
+
+/* The leader admits no report while retries are off, or behind an open transaction. */
+static void add_reports(struct group_account *a, const struct service_lag_part *p, int64_t records)
+{
+    bool is_unadmitted = p->queue.unfinished == 0 || account_waits_for_transaction(p);
+
+    a->retrying += records;
+    add_wait(&a->unmoved, p, records, MAX(p->queue.overdue_ms, is_unadmitted ? p->due_ms : 0));
 }
 
 static void add_letters(struct group_account *a, const struct service_lag_part *p, int64_t records)
@@ -109,9 +123,8 @@ static void add_part(struct group_account *a, const struct service_lag_group *gr
     case LAG_ROLE_RETRY:
         add_retries(a, group, g, p, records);
         break;
-    case LAG_ROLE_FAILED: /* if the queue has no records, the leader has not even admitted these reports */
-        a->retrying += records;
-        add_wait(&a->unmoved, p, records, p->queue.unfinished > 0 ? p->queue.overdue_ms : p->due_ms);
+    case LAG_ROLE_FAILED:
+        add_reports(a, p, records);
         break;
     default:
         add_letters(a, p, records);
@@ -130,7 +143,7 @@ struct group_account account_of(const struct service_lag_group *group, const str
             add_part(&a, group, g, &group->parts[i]);
         }
     }
-    a.failures += a.retrying + a.dead_letters;
+    a.failures += a.retrying + a.dead_letters + a.lost_letters;
     return a;
 }
 
@@ -141,26 +154,40 @@ bool account_is_empty(const struct group_account *a)
 
 /* ---- the warnings ------------------------------------------------------------------------------------------------ */
 
+/* Dead letters stay after an outage. If they all counted, it would take as many successes to end the warning. Failures
+ * that the group has not committed yet stay, or their commit would look like successes. */
+static void forget_failures(struct account_trend *t, int64_t kept)
+{
+    int64_t excess = MIN(t->failed, t->read) - kept;
+
+    if (excess > 0) {
+        t->read = t->read > t->failed ? (int64_t)((double)t->read / (double)t->failed * (double)kept) : kept;
+        t->failed -= excess;
+    }
+}
+
 /* No node sees a record succeed. But of the records that the group has read, those that added no failure have. */
 void account_follow_trend(struct account_trend *t, const struct group_account *a, int64_t now_ms)
 {
     int64_t least = MAX(MIN(a->position, ACCOUNT_FAILING_RECORDS), ACCOUNT_FAILING_RECORDS_MIN);
+    int64_t new_failures = t->begun ? a->failures - t->failures : 0;
     bool was_failing = t->failing;
 
     if (t->begun) {
         t->read += MAX(a->position - t->position, 0);
-        t->failed += a->failures - t->failures;
+        t->failed += new_failures;
     } else if (!t->failing) { /* otherwise the previous coordinator has counted */
         t->read = a->position - a->start;
-        t->failed = a->retrying;
+        t->failed = a->retrying + (a->letter_age_ms < LAG_TREND_MS ? a->dead_letters : 0);
     }
     if (t->failed * ACCOUNT_FAILING_SHARE < t->read) {
         t->read = t->failed = 0;
     }
+    forget_failures(t, MAX(MAX(a->retrying, new_failures), ACCOUNT_FAILING_RECORDS));
     t->begun = true;
     t->position = a->position;
     t->failures = a->failures;
-    t->failing = MIN(MIN(t->failed, t->read), a->retrying) >= least;
+    t->failing = MIN(MIN(t->failed, t->read), a->retrying + a->dead_letters) >= least;
     if (!was_failing) {
         t->failing_since_ms = now_ms;
     }

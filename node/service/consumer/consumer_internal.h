@@ -16,6 +16,7 @@ struct consumer_feature {
     struct group_status *statuses;
     struct lag_observer *observer; /* NULL: the lag monitor does not run */
     uint64_t round;                /* of the lag monitor */
+    uint64_t retires_since_ms;     /* a group that was deleted later has stored how far it had read GROUP.retry */
     struct topic_table replaced;   /* see service_replaced_topics() */
 };
 
@@ -45,6 +46,7 @@ struct service_lag_part *lag_add_part(struct service_lag *l, const struct uuid *
 
 /* account.c: the partition's lag, unless that consists only of transaction markers and the like. */
 int64_t account_records_of(const struct service_lag_part *p);
+bool account_waits_for_transaction(const struct service_lag_part *p); /* in GROUP.failed; p->due_ms is its age */
 
 /* lag_queues.c */
 bool lag_may_have_queues(const struct service *s, const char *group);
@@ -52,8 +54,9 @@ void lag_ask_queues(struct service_groups *fetch);                              
 /* After the parts of @group, which begin at @first, have been added from @f. Errors: ERR_NOMEM. */
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
                         uint32_t first) MUST_USE;
+void lag_skip_unknown_retries(const struct service *s, struct service_lag_group *group); /* once it is measured */
 void lag_note_held_records(struct group_status *g, const struct service_lag_group *group);
-/* For @acknowledge and @retire. It may add to l->pending. */
+/* For @acknowledge, @retire and the monitor. It may add to l->pending. */
 void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 void lag_free_queue_writes(struct service_lag *l);
 
@@ -64,6 +67,8 @@ void lag_free_writes(struct service_lag *l);
 /* lag_status.c */
 void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 struct group_status *lag_status_of(struct service *s, const char *name); /* adds it; NULL: out of memory */
+/* See unknown_end in struct partition_status. -1: there is none. */
+int64_t lag_status_unknown_end(const struct service *s, const char *group, const struct uuid *topic, int32_t partition);
 void lag_status_note_commit(struct service *s, const char *name);
 void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name);
 /* Whether ACLs let the member that was last heard read @topic. @g may be NULL. */

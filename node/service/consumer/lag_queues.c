@@ -39,7 +39,8 @@ static bool keeps_failures(const struct queue_rules *rules)
 static struct lag_queue queue_of(const Cairn__Native__QueueStatus *q, bool has_members)
 {
     uint32_t delayed = q->delayed > 0 ? q->delayed + q->behind : 0;
-    bool skips_retries = q->kind == QUEUE_SHARE && has_members && q->retrying > 0 && q->due_offset > q->start_offset;
+    bool skips_retries = (q->kind == QUEUE_FAILED || (q->kind == QUEUE_SHARE && has_members)) && q->retrying > 0 &&
+                         q->due_offset > q->start_offset;
 
     return (struct lag_queue){.exists = true,
                               .kind = q->kind,
@@ -195,7 +196,8 @@ static int add_topic(struct service_lag *l, struct service_lag_group *group, uin
         if (has_part[i]) {
             continue;
         }
-        struct service_lag_part *p = lag_add_part(l, &t->id, (int32_t)i, -1);
+        int64_t offset = group->missing ? lag_status_unknown_end(l->service, group->group, &t->id, (int32_t)i) : -1;
+        struct service_lag_part *p = lag_add_part(l, &t->id, (int32_t)i, offset);
         if (p == NULL) {
             rv = ERR_NOMEM;
         } else {
@@ -238,7 +240,7 @@ static int add_letters(struct service_lag *l, struct service_lag_group *group)
     return rv;
 }
 
-/* A record that waits for its next attempt holds the start offset of a share group, but the group is not behind. */
+/* A record that waits for its next attempt holds the start offset of a queue, but the queue is not behind. */
 static int add_due_offsets(struct service_lag *l, const struct service_lag_group *group, uint32_t first)
 {
     for (uint32_t i = first; i < first + group->n_parts; i++) {
@@ -254,6 +256,24 @@ static int add_due_offsets(struct service_lag *l, const struct service_lag_group
         part->twin = l->ends.n - 1 - i;
     }
     return 0;
+}
+
+/* Before GROUP_ACCOUNT_VERSION, deleting a group did not store how far it had read GROUP.retry. So if records are that
+ * old, the account has only those that arrive from now on. */
+void lag_skip_unknown_retries(const struct service *s, struct service_lag_group *group)
+{
+    bool retires = metadata_fsm_version(service_metadata(s)) >= GROUP_ACCOUNT_VERSION;
+    int64_t known_ms = retires ? (int64_t)(env_now_ms(s->env) - s->consumer->retires_since_ms) : 0;
+
+    for (uint32_t i = 0; group->missing && i < group->n_all; i++) {
+        struct service_lag_part *p = &group->parts[i];
+
+        if (p->role == LAG_ROLE_RETRY && p->offset < 0 && p->lag > 0 && p->lag_ms >= known_ms) {
+            p->offset = p->end_offset;
+            p->lag = p->lag_ms = 0;
+            p->readable = false;
+        }
+    }
 }
 
 void lag_note_held_records(struct group_status *g, const struct service_lag_group *group)
@@ -397,12 +417,24 @@ static bool retire(const struct service *s, const struct service_lag_part *p, st
            service_find_group(s, &p->topic, (uint32_t)p->partition, &place->raft_group) == 0;
 }
 
+/* The group has never existed, has expired, or was deleted by an older release. After a restart, no node would know
+ * that these retries are unread. */
+static bool has_unstored_warning(const struct service_lag *l, const struct service_lag_group *group)
+{
+    const struct group_status *g;
+
+    HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
+    return l->ctx == &lag_monitor_context && group->missing && g != NULL && g->missing &&
+           (g->account.alarms >> LAG_ALARM_RETRIES_UNREAD & 1) != 0;
+}
+
 void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
     bool can_store = metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION;
+    bool retires = l->retire ? f->known && f->activity.n_members == 0 : can_store && has_unstored_warning(l, group);
     size_t n = 0;
 
-    if (!l->acknowledge && !(l->retire && f->known && f->activity.n_members == 0)) {
+    if (!l->acknowledge && !retires) {
         return;
     }
     struct queue_write *w = calloc(1, sizeof *w + group->n_all * sizeof w->places[0]);
@@ -413,12 +445,17 @@ void lag_write_queues(struct service_lag *l, struct service_lag_group *group, co
     *w = (struct queue_write){l, group, l->queue_writes};
     l->queue_writes = w;
     for (uint32_t i = 0; i < group->n_all; i++) {
-        n += l->retire ? retire(l->service, &group->parts[i], &w->places[n])
-                       : acknowledge(group, &group->parts[i], can_store, &w->places[n]);
+        struct service_lag_part *p = &group->parts[i];
+
+        if (!retires) {
+            n += acknowledge(group, p, can_store, &w->places[n]);
+        } else if (l->retire || (!p->queue.exists && p->lag > 0 && !p->standby)) {
+            n += retire(l->service, p, &w->places[n]);
+        }
     }
     if (n > 0) {
         l->pending++;
-        service_change_queues(l->service, group->group, l->retire ? QUEUE_RETIRE : QUEUE_ACKNOWLEDGE, w->places, n,
+        service_change_queues(l->service, group->group, retires ? QUEUE_RETIRE : QUEUE_ACKNOWLEDGE, w->places, n,
                               written, w);
     }
 }

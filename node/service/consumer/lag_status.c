@@ -197,6 +197,15 @@ int64_t lag_status_last_offset(const struct service *s, const char *group, const
     return p != NULL && p->sample.committed ? p->sample.offset : -1;
 }
 
+int64_t lag_status_unknown_end(const struct service *s, const char *group, const struct uuid *topic, int32_t partition)
+{
+    const struct group_status *g;
+
+    HASH_FIND_STR(s->consumer->statuses, group, g);
+    const struct partition_status *p = g != NULL ? find(g, topic, partition) : NULL;
+    return p != NULL && p->unknown_end > 0 ? p->unknown_end : -1;
+}
+
 /* False: out of memory. */
 static bool add_partitions(struct group_status *g, const struct service_lag_group *group)
 {
@@ -362,6 +371,7 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         p->measured_ms = gs->now_ms;
         v = lag_judge(&g->history, gs, &p->history, &sample);
     }
+    p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
     v.lost = part->verdict.lost;
     v.incomplete = part->error != 0;
     if (v.status == LAG_KEEPING_UP && v.lost > 0 && part->offset < part->log_start) { /* deletion has removed its lag */
@@ -390,6 +400,18 @@ static void summarize(struct group_status *g)
     g->stalled_host = owner != NULL ? blob_acquire(owner->host) : NULL;
 }
 
+static void note_causes(struct group_status *g, const struct service_lag_group *group)
+{
+    g->waits_for_transaction = false;
+    g->unknown_retries = 0;
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        const struct service_lag_part *part = &group->parts[i];
+
+        g->waits_for_transaction |= account_waits_for_transaction(part) && part->due_ms >= g->history.allowed_ms;
+        g->unknown_retries += MAX(find(g, &part->topic, part->partition)->unknown_end - MAX(part->log_start, 0), 0);
+    }
+}
+
 /* A caller that sees only some of the topics gets their sums, and leaves the group's account alone. */
 static void evaluate_account(struct group_status *g, struct service_lag_group *group, const struct lag_group_sample *gs)
 {
@@ -406,6 +428,7 @@ static void evaluate_account(struct group_status *g, struct service_lag_group *g
         g->account = group->account;
         g->has_account = true;
         lag_note_held_records(g, group);
+        note_causes(g, group);
     }
 }
 
@@ -450,7 +473,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         group->error = ERR_GROUP_NOT_FOUND;
         group->has_account = !account_is_empty(&group->account);
     }
-    if (group->missing && account_is_empty(&g->account)) {
+    if (group->missing && account_is_empty(&g->account) && g->unknown_retries == 0) {
         forget(s, g);
     }
 }

@@ -20,6 +20,7 @@ struct partition_status {
     bool seen; /* by the monitor's present sample */
     int64_t measured_ms;
     struct lag_sample sample; /* of that time */
+    int64_t unknown_end;      /* nobody knows which records of GROUP.retry before it the deleted group had read */
     struct lag_history history;
     struct lag_verdict verdict;
     const struct coordinator_owner *owner; /* only during an evaluation */
@@ -30,6 +31,8 @@ struct group_status {
     struct group_account account; /* as of the last evaluation that could see all of the group's topics */
     bool has_account;
     bool missing; /* the group does not exist, but has left retries or dead letters */
+    bool waits_for_transaction; /* an open one holds back GROUP.failed */
+    int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trend trend;
     struct held_records { /* the group's failed records in one topic; they are lost if that is gone at the next sample
                            */

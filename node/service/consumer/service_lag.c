@@ -50,6 +50,9 @@ static void measure(struct service_lag_part *part, const struct cluster_log_end 
         part->readable = false;
         part->due_ms = 0;
         part->lag_ms = from >= end->unread.stable_end ? part->lag_ms : 0; /* an open transaction has real records */
+        if ((part - part->twin)->role == LAG_ROLE_FAILED) {
+            part->due_ms = part->lag_ms; /* the reports behind it wait too */
+        }
     }
     if (part->role == LAG_ROLE_DUE) {
         (part - part->twin)->readable &= part->readable;
@@ -85,7 +88,7 @@ void service_lag_release(struct service_lag *l)
 static void list_retries(struct service_lag_group *group)
 {
     for (uint32_t i = group->n_parts; i < group->n_parts + group->n_retries; i++) {
-        if (group->parts[i].lag > 0 || group->parts[i].verdict.lost > 0 || group->acknowledged > 0) {
+        if (group->parts[i].lag > 0 || group->parts[i].verdict.lost > 0 || group->acknowledged > 0 || group->missing) {
             group->n_parts += group->n_retries;
             return;
         }
@@ -109,6 +112,7 @@ static void ends_told(struct cluster_log_ends *ends)
         if (l->service->ending && l->acknowledge) {
             l->groups[g].error = ERR_SHUTDOWN;
         } else if (!l->service->ending && l->groups[g].error == 0) {
+            lag_skip_unknown_retries(l->service, &l->groups[g]);
             lag_count_losses(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
             list_retries(&l->groups[g]);
             lag_write_queues(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
@@ -485,6 +489,7 @@ static void next_lag(struct timer *timer)
 
 void service_init_lags(struct service *s)
 {
+    s->consumer->retires_since_ms = env_now_ms(s->env);
     list_init(&s->consumer->lags);
     timer_init(&s->consumer->lag_timer, next_lag);
 }

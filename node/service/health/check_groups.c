@@ -55,16 +55,22 @@ static void describe_account(const struct service *s, const struct group_status 
 
     switch (alarm) {
     case LAG_ALARM_FAILING:
-        (void)snprintf(out, size, "has been failing on its recent records for %s: %lld wait for another attempt",
-                       duration(a->failing_ms, time), (long long)a->retrying);
+        (void)snprintf(out, size,
+                       "has been failing on its recent records for %s: %lld wait for another attempt, and it has %lld "
+                       "open dead letter%s",
+                       duration(a->failing_ms, time), (long long)a->retrying, (long long)a->dead_letters,
+                       plural(a->dead_letters));
         break;
     case LAG_ALARM_RETRIES_UNREAD:
         describe_wait(s, g->missing ? "does not exist, so nobody reads its retries" : "does not read its retries",
                       &a->unread_retries, out, size);
         break;
     case LAG_ALARM_RETRIES_STOPPED:
-        describe_wait(s, "has failed records that are neither retried nor moved to a dead-letter topic", &a->unmoved,
-                      out, size);
+        describe_wait(s,
+                      g->waits_for_transaction
+                          ? "gets no retries or dead letters, because an open transaction holds back its failed records"
+                          : "has failed records that are neither retried nor moved to a dead-letter topic",
+                      &a->unmoved, out, size);
         break;
     case LAG_ALARM_TOPIC_UNREAD:
         describe_wait(s, "has members, but they no longer read one of its topics, probably for lack of permission",
@@ -174,7 +180,9 @@ static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
         return g->missing ? "start consumers of this group, or to give up its retries: cairn group retries GROUP off"
                           : "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
     case LAG_ALARM_RETRIES_STOPPED:
-        return "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
+        return g->waits_for_transaction
+                   ? "cairn txn list; wait for the transaction's timeout, or if its producer is gone: cairn txn abort ID"
+                   : "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
     case LAG_ALARM_TOPIC_UNREAD:
         return "allow its consumers to read the topic, or if they no longer need it: cairn group delete-offsets GROUP "
                "--topic TOPIC";
@@ -239,45 +247,143 @@ static void report_letters(struct check *c, const struct group_status *g)
               duration(MAX(a->letter_age_ms, 0), time));
 }
 
-void check_groups(struct check *c)
+static void report_unknown_retries(struct check *c, const struct group_status *g)
+{
+    char quoted[QUOTED_SIZE];
+    char fix[2 * ERRMSG_SIZE];
+
+    check_add(c, CHECK_NOTE, lag_alarm_codes[LAG_ALARM_RETRIES_UNREAD],
+              name_in_fix("if it had finished them: cairn group retries GROUP off", g->name, fix),
+              "Consumer group %s does not exist, and it is not known whether it had read the %lld record%s in its "
+              "retry topic",
+              log_quote(quoted, sizeof quoted, g->name), (long long)g->unknown_retries, plural(g->unknown_retries));
+}
+
+/* The groups with one finding. */
+struct ranking {
+    uint32_t count;
+    struct ranked {
+        const struct group_status *group;
+        int64_t weight;
+    } worst[NAMED_MAX]; /* in descending order */
+};
+
+static void rank(struct ranking *r, const struct group_status *g, int64_t weight)
+{
+    uint32_t at = MIN(r->count, NAMED_MAX);
+
+    for (; at > 0 && r->worst[at - 1].weight < weight; at--) {
+        if (at < NAMED_MAX) {
+            r->worst[at] = r->worst[at - 1];
+        }
+    }
+    if (at < NAMED_MAX) {
+        r->worst[at] = (struct ranked){g, weight};
+    }
+    r->count++;
+}
+
+static int64_t weight_of(const struct group_status *g, enum lag_alarm alarm)
+{
+    const struct group_account *a = &g->account;
+
+    switch (alarm) {
+    case LAG_ALARM_LOST:
+        return g->verdict.lost - a->lost_letters;
+    case LAG_ALARM_AT_RISK:
+        return -g->verdict.loss_in_ms;
+    case LAG_ALARM_FAILING:
+        return a->retrying + a->dead_letters;
+    case LAG_ALARM_RETRIES_UNREAD:
+        return a->unread_retries.records;
+    case LAG_ALARM_RETRIES_STOPPED:
+        return a->unmoved.records;
+    case LAG_ALARM_TOPIC_UNREAD:
+        return a->unread_topic.records;
+    case LAG_ALARM_DROPPED:
+        return a->dropped;
+    case LAG_ALARM_LETTERS_EXPIRING:
+        return -a->letter_loss_in_ms;
+    case LAG_ALARM_LETTERS_LOST:
+        return a->lost_letters;
+    default:
+        return g->verdict.behind_ms;
+    }
+}
+
+static void check_warnings(struct check *c)
 {
     const struct service *s = c->service;
-    uint32_t counts[LAG_ALARM_COUNT] = {0};
-    uint32_t abandoned = 0;
-    uint32_t with_letters = 0;
+    struct ranking rankings[LAG_ALARM_COUNT] = {0};
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
         unsigned alarms = service_group_alarms(s, g, &g->verdict);
 
         for (enum lag_alarm alarm = 0; alarm < LAG_ALARM_COUNT; alarm++) {
-            counts[alarm] += alarms >> alarm & 1;
-            if ((alarms >> alarm & 1) != 0 && counts[alarm] <= NAMED_MAX) {
-                report(c, g, alarm, CHECK_WARNING);
+            if ((alarms >> alarm & 1) != 0) {
+                rank(&rankings[alarm], g, weight_of(g, alarm));
             }
         }
-        if (g->history.abandoned && g->verdict.lost > g->account.lost_letters && abandoned < NAMED_MAX &&
-            !service_group_is_muted(s, g->name)) {
-            abandoned++;
-            report(c, g, LAG_ALARM_LOST, CHECK_NOTE);
-        }
-        bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
-                           (alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0 && !service_group_is_muted(s, g->name);
-        with_letters += has_letters;
-        if (has_letters && with_letters <= NAMED_MAX) {
-            report_letters(c, g);
-        }
-    }
-    if (with_letters > NAMED_MAX) {
-        check_add(c, CHECK_NOTE, "group_dead_letters", "see the metric cairn_group_account_records for their names",
-                  "Node %u coordinates %u more consumer groups with open dead letters", service_self(s),
-                  with_letters - NAMED_MAX);
     }
     for (enum lag_alarm alarm = 0; alarm < LAG_ALARM_COUNT; alarm++) {
-        if (counts[alarm] > NAMED_MAX) {
+        const struct ranking *r = &rankings[alarm];
+
+        for (uint32_t i = 0; i < MIN(r->count, NAMED_MAX); i++) {
+            report(c, r->worst[i].group, alarm, CHECK_WARNING);
+        }
+        if (r->count > NAMED_MAX) {
             check_add(c, CHECK_WARNING, lag_alarm_codes[alarm], "see the metric cairn_group_alarm for their names",
                       "Node %u coordinates %u more consumer groups with the finding %s", service_self(s),
-                      counts[alarm] - NAMED_MAX, lag_alarm_codes[alarm]);
+                      r->count - NAMED_MAX, lag_alarm_codes[alarm]);
         }
     }
+}
+
+static void check_notes(struct check *c)
+{
+    const struct service *s = c->service;
+    struct ranking abandoned = {0};
+    struct ranking letters = {0};
+    struct ranking unknown = {0};
+
+    for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
+         g = service_next_group_status(s, g)) {
+        bool has_losses = g->history.abandoned && g->verdict.lost > g->account.lost_letters;
+        bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
+                           (g->verdict.alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0;
+
+        if (!(has_losses || has_letters || g->unknown_retries > 0) || service_group_is_muted(s, g->name)) {
+            continue;
+        }
+        if (has_losses) {
+            rank(&abandoned, g, weight_of(g, LAG_ALARM_LOST));
+        }
+        if (has_letters) {
+            rank(&letters, g, g->account.dead_letters);
+        }
+        if (g->unknown_retries > 0) {
+            rank(&unknown, g, g->unknown_retries);
+        }
+    }
+    for (uint32_t i = 0; i < MIN(abandoned.count, NAMED_MAX); i++) {
+        report(c, abandoned.worst[i].group, LAG_ALARM_LOST, CHECK_NOTE);
+    }
+    for (uint32_t i = 0; i < MIN(unknown.count, NAMED_MAX); i++) {
+        report_unknown_retries(c, unknown.worst[i].group);
+    }
+    for (uint32_t i = 0; i < MIN(letters.count, NAMED_MAX); i++) {
+        report_letters(c, letters.worst[i].group);
+    }
+    if (letters.count > NAMED_MAX) {
+        check_add(c, CHECK_NOTE, "group_dead_letters", "see the metric cairn_group_account_records for their names",
+                  "Node %u coordinates %u more consumer groups with open dead letters", service_self(s),
+                  letters.count - NAMED_MAX);
+    }
+}
+
+void check_groups(struct check *c)
+{
+    check_warnings(c);
+    check_notes(c);
 }

@@ -658,15 +658,71 @@ static void dead_letters_are_a_note_then_a_warning_then_lost(void **state)
     assert_false(warns_after(0, "group_dead_letters_lost", ""));
 }
 
-static void drops_are_counted_before_finalizing_too(void **state)
+static void open_before_finalizing(void)
 {
-    static struct member m;
-
     door_defaults(&d);
     d.version_max = GROUP_ACCOUNT_VERSION - 1;
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
     admin = door_connect_admin(&d, 1);
+}
+
+static void retries_that_a_deleted_group_may_have_read_are_only_a_note(void **state)
+{
+    open_before_finalizing();
+    struct uuid failed = enable_retries("24");
+
+    set_config("group.lag.tolerance.seconds", "4");
+    set_config("group.g.retry.backoff.ms", "1");
+    write_records(&failed, 0, 7);
+    restart_all();
+    assert_true(warns_after(30000, "group_retries_unread", "not known whether it had read the 7 records"));
+    assert_false(has_finding("group_retries_unread", "waited", ""));
+    assert_null(ask_lag("g", false)->account);
+    write_records(&failed, 0, 2);
+    assert_true(warns_after(30000, "group_retries_unread", "2 records have waited"));
+}
+
+static void retries_of_a_group_that_has_never_existed_stay_a_warning(void **state)
+{
+    struct uuid failed = enable_retries("24");
+
+    set_config("group.lag.tolerance.seconds", "4");
+    set_config("group.g.retry.backoff.ms", "1");
+    write_records(&failed, 0, 7);
+    assert_true(warns_after(40000, "group_retries_unread", "7 records have waited"));
+    restart_all();
+    assert_true(warns_after(0, "group_retries_unread", "7 records have waited"));
+}
+
+static void check_names_the_groups_with_most_dead_letters(void **state)
+{
+    char name[64];
+    struct uuid id;
+
+    for (uint32_t i = 1; i <= 7; i++) { /* no coordinator exists, so one node has them all */
+        (void)snprintf(name, sizeof name, "dlq.g%u", i);
+        (void)create_for_retries(name);
+        (void)snprintf(name, sizeof name, "g%u.failed", i);
+        id = create_for_retries(name);
+        write_records(&id, 0, i);
+        (void)snprintf(name, sizeof name, "group.g%u.share.delivery.count.limit", i);
+        set_config(name, "1");
+        (void)snprintf(name, sizeof name, "group.g%u.retries.enable", i);
+        set_config(name, "true");
+    }
+    assert_true(warns_after(LAG_MONITOR_MS, "group_dead_letters", "2 more consumer groups"));
+    for (uint32_t i = 1; i <= 7; i++) {
+        (void)snprintf(name, sizeof name, "\"g%u\" has %u open", i, i);
+        assert_int_equal(has_finding("group_dead_letters", name, ""), i > 2);
+    }
+}
+
+static void drops_are_counted_before_finalizing_too(void **state)
+{
+    static struct member m;
+
+    open_before_finalizing();
     set_config("group.g.share.auto.offset.reset", "earliest");
     set_config("group.g.share.delivery.count.limit", "1");
     write_records(&topic, 0, 1);
@@ -770,6 +826,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
                                         open_monitored, close_all),
         cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
+        cmocka_unit_test_teardown(retries_that_a_deleted_group_may_have_read_are_only_a_note, close_all),
+        cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
+                                        close_all),
+        cmocka_unit_test_setup_teardown(check_names_the_groups_with_most_dead_letters, open_monitored, close_all),
         cmocka_unit_test_teardown(drops_are_counted_before_finalizing_too, close_all),
         cmocka_unit_test_setup_teardown(topic_that_the_members_may_no_longer_read_is_a_warning, open_monitored,
                                         close_all),

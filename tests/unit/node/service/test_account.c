@@ -1,0 +1,130 @@
+/* The rules of a group's account, as tables. test_group_status.c has them on whole nodes. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "node/service/consumer/consumer_internal.h"
+
+#define PHASES 3
+#define OLD_MS 600000
+
+/* In each of so many samples, the position and the counts change by so much. */
+struct phase {
+    int samples;
+    int64_t read;
+    int64_t retrying;
+    int64_t letters;
+    bool failing; /* after the last of them */
+};
+
+static void failing_follows_the_recent_records(void **state)
+{
+    static const struct {
+        const char *name;
+        struct phase phases[PHASES];
+    } rows[] = {
+        {"all become dead letters", {{360, 100, 0, 100, true}, {2, 100, 0, 0, false}}},
+        {"the same, slowly", {{9, 1, 0, 1, false}, {500, 1, 0, 1, true}, {21, 1, 0, 0, false}}},
+        {"the same, with markers", {{360, 200, 0, 100, true}, {2, 200, 0, 0, false}}},
+        {"nearly all", {{360, 100, 0, 90, true}, {3, 100, 0, 2, false}}},
+        {"the attempts are used up", {{5, 100, 100, 0, true}, {5, 0, -100, 100, true}, {1, 100, 0, 0, false}}},
+        {"the commits come late", {{1, 0, 0, 1000, false}, {10, 100, 0, 0, true}, {1, 100, 0, 0, false}}},
+        {"the letters are discarded", {{5, 100, 0, 100, true}, {100, 0, 0, 0, true}, {1, 0, 0, -500, false}}},
+        {"retries wait, and succeed", {{5, 100, 100, 0, true}, {1, 100, 0, 0, true}, {5, 0, -100, 0, false}}},
+        {"poison among successes", {{1000, 100, 0, 5, false}, {1, 9, 0, 9, false}}},
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct group_account a = {.position = 1000};
+        struct account_trend t = {0};
+
+        account_follow_trend(&t, &a, 0);
+        for (const struct phase *p = rows[i].phases; p < rows[i].phases + PHASES && p->samples > 0; p++) {
+            for (int k = 0; k < p->samples; k++) {
+                bool was_right = t.failing == p->failing;
+
+                a.position += p->read;
+                a.retrying += p->retrying;
+                a.dead_letters += p->letters;
+                a.failures = a.retrying + a.dead_letters;
+                account_follow_trend(&t, &a, 0);
+                if (t.failing != p->failing && (was_right || k + 1 == p->samples)) {
+                    fail_msg("%s: phase %td, sample %d", rows[i].name, p - rows[i].phases, k);
+                }
+            }
+        }
+    }
+}
+
+static void only_new_letters_count_in_the_first_sample(void **state)
+{
+    struct group_account a = {.position = 50, .dead_letters = 50, .failures = 50, .letter_age_ms = 5000};
+    struct account_trend recent = {0};
+    struct account_trend old = {0};
+
+    account_follow_trend(&recent, &a, 0);
+    a.letter_age_ms = OLD_MS;
+    account_follow_trend(&old, &a, 0);
+    assert_true(recent.failing);
+    assert_false(old.failing);
+}
+
+/* A partition that ends at offset 10. */
+#define PART(ROLE, from, readable_to, stable_to)                                                                       \
+    .role = LAG_ROLE_##ROLE, .offset = (from), .end_offset = 10, .lag = 10 - (from), .lag_ms = OLD_MS,                 \
+    .unread = {.known = true, .readable_end = (readable_to), .stable_end = (stable_to)}
+#define READ .subscribed = true, .readable = true
+#define UNREAD (1u << LAG_ALARM_RETRIES_UNREAD)
+#define STOPPED (1u << LAG_ALARM_RETRIES_STOPPED)
+
+static void old_records_warn_if_they_are_stuck(void **state)
+{
+    static const struct {
+        const char *name;
+        struct service_lag_part part;
+        bool running;
+        int64_t retrying;
+        unsigned alarms;
+    } rows[] = {
+        {"the members read their retries", {PART(RETRY, 8, 10, 10), READ}, true, 2, 0},
+        {"the members are gone", {PART(RETRY, 8, 10, 10), READ}, false, 2, UNREAD},
+        {"they have left no retries", {PART(RETRY, 10, 10, 10), .subscribed = true}, false, 0, 0},
+        {"reports wait for their delay", {PART(FAILED, 8, 10, 10), .due_ms = OLD_MS, .queue.unfinished = 2}, true, 2, 0},
+        {"only markers are left", {PART(FAILED, 8, 8, 10), .due_ms = OLD_MS}, true, 0, 0},
+        {"a transaction stays open", {PART(FAILED, 7, 7, 7), .due_ms = OLD_MS}, true, 3, STOPPED},
+        {"the same, behind waiting reports",
+         {PART(FAILED, 5, 7, 7), .due_ms = OLD_MS, .queue = {.unfinished = 2, .due_offset = 7}},
+         true,
+         5,
+         STOPPED},
+        {"it has just begun", {PART(FAILED, 5, 7, 7), .due_ms = 1, .queue = {.unfinished = 2, .due_offset = 7}}, true, 5, 0},
+    };
+    const struct lag_group_sample gs = {.tolerance_ms = 60000};
+    const struct account_trend trend = {0};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct service_lag_part part = rows[i].part;
+        const struct service_lag_group group = {.parts = &part, .n_parts = 1, .n_all = 1};
+        const struct lag_group_history g = {.running = rows[i].running, .allowed_ms = gs.tolerance_ms};
+        struct group_account a = account_of(&group, &g);
+
+        account_evaluate(&a, &trend, &g, &gs);
+        if (a.retrying != rows[i].retrying || a.alarms != rows[i].alarms) {
+            fail_msg("%s: %lld wait, alarms %x", rows[i].name, (long long)a.retrying, a.alarms);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failing_follows_the_recent_records),
+        cmocka_unit_test(only_new_letters_count_in_the_first_sample),
+        cmocka_unit_test(old_records_warn_if_they_are_stuck),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
