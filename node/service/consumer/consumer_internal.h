@@ -70,7 +70,10 @@ struct group_status *lag_status_of(struct service *s, const char *name); /* adds
 /* See unknown_end in struct partition_status. -1: there is none. */
 int64_t lag_status_unknown_end(const struct service *s, const char *group, const struct uuid *topic, int32_t partition);
 void lag_status_note_commit(struct service *s, const char *name);
-void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name);
+/* After a heartbeat. If ACLs have refused it, @refused_topic is the reason; otherwise that is empty. */
+void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name,
+                            const char *refused_topic);
+bool lag_status_is_refused(const struct service *s, const struct group_status *g); /* and would still be. @g may be NULL */
 /* Whether ACLs let the member that was last heard read @topic. @g may be NULL. */
 bool lag_status_may_read(const struct service *s, const struct group_status *g, const char *topic);
 /* The group's coordinator does. Before there are coordinators, the metadata leader does. */

@@ -241,11 +241,11 @@ static int add_letters(struct service_lag *l, struct service_lag_group *group)
 }
 
 /* A record that waits for its next attempt holds the start offset of a queue, but the queue is not behind. */
-static int add_due_offsets(struct service_lag *l, const struct service_lag_group *group, uint32_t first)
+static int add_due_offsets(struct service_lag *l, uint32_t first)
 {
-    for (uint32_t i = first; i < first + group->n_parts; i++) {
+    for (uint32_t i = first, end = l->ends.n; i < end; i++) {
         const struct service_lag_part own = l->parts[i];
-        if (own.queue.due_offset == 0) {
+        if (own.queue.due_offset == 0 || own.queue.deleted) {
             continue;
         }
         struct service_lag_part *part = lag_add_part(l, &own.topic, own.partition, own.queue.due_offset);
@@ -364,7 +364,7 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
         rv = add_vanished(l, group, f, role);
     }
     if (rv == 0) {
-        rv = add_due_offsets(l, group, first);
+        rv = add_due_offsets(l, first);
     }
     group->n_all = l->ends.n - first;
     return rv;

@@ -18,6 +18,7 @@ struct member_rights {
     struct service_identity who;
     char listener[sizeof((struct cluster_listener *)0)->name];
     char address[SERVICE_PEER_SIZE];
+    char refused_topic[METADATA_NAME_MAX + 1]; /* because of which its heartbeat was refused; empty: it was not */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -64,7 +65,8 @@ static void forget_member(struct group_status *g)
     }
 }
 
-void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name)
+void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name,
+                            const char *refused_topic)
 {
     struct group_status *g;
 
@@ -85,6 +87,7 @@ void lag_status_note_member(struct service *s, const struct service_context *ctx
         service_identity_copy(&g->member->who, ctx->who);
         (void)snprintf(g->member->listener, sizeof g->member->listener, "%s", ctx->listener);
         (void)snprintf(g->member->address, sizeof g->member->address, "%s", ctx->address);
+        (void)snprintf(g->member->refused_topic, sizeof g->member->refused_topic, "%s", refused_topic);
     }
 }
 
@@ -96,6 +99,12 @@ bool lag_status_may_read(const struct service *s, const struct group_status *g, 
     const struct service_context ctx = {
         .who = &g->member->who, .listener = g->member->listener, .client = "", .address = g->member->address};
     return service_may(s, &ctx, ACL_READ, ACL_TOPIC, topic);
+}
+
+bool lag_status_is_refused(const struct service *s, const struct group_status *g)
+{
+    return g != NULL && g->member != NULL && g->member->refused_topic[0] != '\0' &&
+           !lag_status_may_read(s, g, g->member->refused_topic);
 }
 
 bool lag_status_is_kept_here(const struct service *s, const char *name)

@@ -331,7 +331,7 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
                        g->ctx->address);
     }
     if ((op->verb == COORDINATOR_HEARTBEAT || op->verb == COORDINATOR_BEAT) && op->u.request.error == 0 && !s->ending) {
-        lag_status_note_member(s, g->ctx, group_named(op));
+        lag_status_note_member(s, g->ctx, group_named(op), "");
     }
     switch (op->verb) {
     case COORDINATOR_JOIN: /* every member joins again in each rebalance, so this is too much for the usual level */

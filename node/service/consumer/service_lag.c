@@ -331,21 +331,24 @@ static void take_crash_loops(struct service_lag *l, struct service_lag_group *gr
 }
 
 /* Clients drop a topic that they may not describe from their subscription, as if the group had given it up. But no
- * group reads only its retries on purpose, and the ACLs tell about the rest. */
+ * group reads only its retries on purpose, and the ACLs tell about the rest. With the newer protocols, such a client
+ * cannot join at all. */
 static void find_cut_off(struct service_lag *l, uint32_t first, const struct coordinator_fetch *f,
                          const struct read_topics *topics, const struct group_status *status)
 {
     const struct metadata_topic *retry = queue_retry_topic(service_metadata(l->service), f->group);
     bool only_retries = HASH_COUNT(topics->table) == 1 && topics->table->topic == retry;
     const struct metadata_topic *t = NULL;
+    bool cannot_join = f->activity.n_members == 0 && lag_status_is_refused(l->service, status);
+    bool has_clients = f->activity.n_members > 0 || cannot_join;
     bool forbidden = false;
 
-    for (struct service_lag_part *p = l->parts + first; p < l->parts + l->ends.n && f->activity.n_members > 0; p++) {
+    for (struct service_lag_part *p = l->parts + first; p < l->parts + l->ends.n && has_clients; p++) {
         if (t == NULL || !uuid_equal(&t->id, &p->topic)) {
             t = metadata_fsm_topic(service_metadata(l->service), &p->topic);
             forbidden = t != NULL && !lag_status_may_read(l->service, status, t->name);
         }
-        p->cut_off = forbidden || (only_retries && !p->subscribed && p->offset >= 0);
+        p->cut_off = cannot_join || forbidden || (only_retries && !p->subscribed && p->offset >= 0);
         p->subscribed |= p->cut_off;
     }
 }

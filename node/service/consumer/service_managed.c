@@ -55,6 +55,17 @@ static int32_t streams_config(const struct metadata_fsm *m, enum cluster_config 
     return (int32_t)strtol(cluster_config_for(m, id, group), NULL, 10);
 }
 
+/* A client that is refused cannot join, so only this shows that the group's consumers are running. */
+static int authorize_topic(struct service *s, const struct service_context *ctx, const char *group, const char *topic)
+{
+    int rv = service_authorize(s, ctx, ACL_TOPIC, topic);
+
+    if (rv == ERR_TOPIC_FORBIDDEN) {
+        lag_status_note_member(s, ctx, group, topic);
+    }
+    return rv;
+}
+
 /* A member that joins needs Describe on each topic of its topology. */
 static int prepare_streams(struct service *s, const struct service_context *ctx, struct coordinator_beat *b)
 {
@@ -63,7 +74,7 @@ static int prepare_streams(struct service *s, const struct service_context *ctx,
     int rv = 0;
 
     for (uint32_t i = 0; rv == 0 && t != NULL && i < t->n_topics; i++) {
-        rv = service_authorize(s, ctx, ACL_TOPIC, t->topics[i].name);
+        rv = authorize_topic(s, ctx, b->group, t->topics[i].name);
     }
     b->session_timeout_ms = streams_config(m, CLUSTER_CONFIG_STREAMS_SESSION_MS, b->group);
     b->interval_ms = streams_config(m, CLUSTER_CONFIG_STREAMS_HEARTBEAT_MS, b->group);
@@ -108,7 +119,7 @@ int service_managed_prepare(struct service *s, struct service_group_call *call)
         return ERR_VERSION;
     }
     for (uint32_t i = 0; i < b->n_names; i++) {
-        rv = service_authorize(s, call->request->ctx, ACL_TOPIC, b->names[i]);
+        rv = authorize_topic(s, call->request->ctx, b->group, b->names[i]);
         if (rv != 0) {
             return rv;
         }

@@ -73,7 +73,7 @@ static void describe_account(const struct service *s, const struct group_status 
                       &a->unmoved, out, size);
         break;
     case LAG_ALARM_TOPIC_UNREAD:
-        describe_wait(s, "has members, but they no longer read one of its topics, probably for lack of permission",
+        describe_wait(s, "has consumers, but they no longer read one of its topics, probably for lack of permission",
                       &a->unread_topic, out, size);
         break;
     case LAG_ALARM_DROPPED:

@@ -756,6 +756,41 @@ static void topic_that_the_members_may_no_longer_read_is_a_warning(void **state)
     assert_true(warns_after(2 * (uint64_t)LAG_MONITOR_MS, "group_topic_unread", "7 records have waited in \"t\""));
 }
 
+static void share_group_whose_members_may_not_join_is_a_warning(void **state)
+{
+    Acl rules[] = {acl_make("ANONYMOUS", ACL_READ, ACL_GROUP, "g", "*"),
+                   acl_make("ANONYMOUS", ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME, "*")};
+    Cairn__Native__ConsumerHeartbeatRequest m = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+    static struct member member;
+    char *topics = TEXT("t");
+
+    set_config("group.lag.tolerance.seconds", "4");
+    m.group = TEXT("g");
+    m.member = TEXT("m");
+    m.share = true;
+    (void)join("g", "t", true);
+    member_open(&member, "g", 0);
+    write_records(&topic, 0, 1);
+    (void)member_poll(&member);
+    member_close(&member);
+    m.epoch = -1;
+    release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &m, consumer_heartbeat));
+    write_records(&topic, 0, 20);
+    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+        assert_int_equal(access_wait(admin, access_send_item(admin, ACCESS_ACLS, &rules[i].base, true)), 0);
+    }
+    set_config("authorization", "enforce");
+    assert_false(warns_after(30000, "group_topic_unread", ""));
+    m.epoch = 0;
+    m.topics = &topics;
+    m.n_topics = 1;
+    m.rebalance_timeout_ms = SESSION_MS;
+    struct door_conn *c = door_connect(&d, coordinator_of("g"));
+    assert_int_equal(access_call(c, CALL_CONSUMER_HEARTBEAT, &m.base), ERR_TOPIC_FORBIDDEN);
+    door_disconnect(c);
+    assert_true(warns_after(0, "group_topic_unread", "records have waited in \"t\""));
+}
+
 static void stall_outlasts_its_coordinator(void **state)
 {
     int32_t epoch = join("g", "t", false);
@@ -833,6 +868,7 @@ int main(void)
         cmocka_unit_test_teardown(drops_are_counted_before_finalizing_too, close_all),
         cmocka_unit_test_setup_teardown(topic_that_the_members_may_no_longer_read_is_a_warning, open_monitored,
                                         close_all),
+        cmocka_unit_test_setup_teardown(share_group_whose_members_may_not_join_is_a_warning, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(description_omits_hidden_topics, setup, close_all),
         cmocka_unit_test_setup_teardown(node_that_has_just_hung_counts_as_down, setup, close_all),
         cmocka_unit_test_setup_teardown(new_topic_is_not_leaderless, setup, close_all),
