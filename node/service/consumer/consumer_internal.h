@@ -50,7 +50,7 @@ bool account_waits_for_transaction(const struct service_lag_part *p); /* in GROU
 
 /* lag_queues.c */
 bool lag_may_have_queues(const struct service *s, const char *group);
-void lag_ask_queues(struct service_groups *fetch);                                        /* lag_measure() follows */
+void lag_ask_queues(struct service_groups *fetch); /* lag_measure() follows */
 /* After the parts of @group, which begin at @first, have been added from @f. Errors: ERR_NOMEM. */
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
                         uint32_t first) MUST_USE;
@@ -73,7 +73,7 @@ void lag_status_note_commit(struct service *s, const char *name);
 /* After a heartbeat. If ACLs have refused it, @refused_topic is the reason; otherwise that is empty. */
 void lag_status_note_member(struct service *s, const struct service_context *ctx, const char *name,
                             const char *refused_topic);
-bool lag_status_is_refused(const struct service *s, const struct group_status *g); /* and would still be. @g may be NULL */
+bool lag_status_is_refused(const struct service *s, const struct group_status *g); /* and still would be */
 /* Whether ACLs let the member that was last heard read @topic. @g may be NULL. */
 bool lag_status_may_read(const struct service *s, const struct group_status *g, const char *topic);
 /* The group's coordinator does. Before there are coordinators, the metadata leader does. */

@@ -30,7 +30,7 @@ struct group_status {
     struct lag_verdict verdict;   /* of all partitions and the account */
     struct group_account account; /* as of the last evaluation that could see all of the group's topics */
     bool has_account;
-    bool missing; /* the group does not exist, but has left retries or dead letters */
+    bool missing;               /* the group does not exist, but has left retries or dead letters */
     bool waits_for_transaction; /* an open one holds back GROUP.failed */
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trend trend;

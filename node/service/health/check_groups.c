@@ -181,7 +181,7 @@ static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
                           : "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
     case LAG_ALARM_RETRIES_STOPPED:
         return g->waits_for_transaction
-                   ? "cairn txn list; wait for the transaction's timeout, or if its producer is gone: cairn txn abort ID"
+                   ? "cairn txn list; wait for its timeout, or if its producer is gone: cairn txn abort ID"
                    : "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
     case LAG_ALARM_TOPIC_UNREAD:
         return "allow its consumers to read the topic, or if they no longer need it: cairn group delete-offsets GROUP "

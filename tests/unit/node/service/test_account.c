@@ -92,7 +92,11 @@ static void old_records_warn_if_they_are_stuck(void **state)
         {"the members read their retries", {PART(RETRY, 8, 10, 10), READ}, true, 2, 0},
         {"the members are gone", {PART(RETRY, 8, 10, 10), READ}, false, 2, UNREAD},
         {"they have left no retries", {PART(RETRY, 10, 10, 10), .subscribed = true}, false, 0, 0},
-        {"reports wait for their delay", {PART(FAILED, 8, 10, 10), .due_ms = OLD_MS, .queue.unfinished = 2}, true, 2, 0},
+        {"reports wait for their delay",
+         {PART(FAILED, 8, 10, 10), .due_ms = OLD_MS, .queue.unfinished = 2},
+         true,
+         2,
+         0},
         {"only markers are left", {PART(FAILED, 8, 8, 10), .due_ms = OLD_MS}, true, 0, 0},
         {"a transaction stays open", {PART(FAILED, 7, 7, 7), .due_ms = OLD_MS}, true, 3, STOPPED},
         {"the same, behind waiting reports",
@@ -100,7 +104,11 @@ static void old_records_warn_if_they_are_stuck(void **state)
          true,
          5,
          STOPPED},
-        {"it has just begun", {PART(FAILED, 5, 7, 7), .due_ms = 1, .queue = {.unfinished = 2, .due_offset = 7}}, true, 5, 0},
+        {"it has just begun",
+         {PART(FAILED, 5, 7, 7), .due_ms = 1, .queue = {.unfinished = 2, .due_offset = 7}},
+         true,
+         5,
+         0},
     };
     const struct lag_group_sample gs = {.tolerance_ms = 60000};
     const struct account_trend trend = {0};
