@@ -6,7 +6,8 @@
 #define KIND(name) &cairn__native__##name##__descriptor
 #define LONG "long_answer=true"
 #define PATIENT "timeout_ms=10000"
-#define LETTER_FIELDS "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema avro_bytes"
+#define LETTER_FIELDS                                                                                                  \
+    "from topic reason key since_ms until_ms max_letters max_value_bytes dry_run schema avro_bytes dead_topic"
 #define BRIEF "timeout_ms=3000" /* a page says in time that there is no quorum */
 #define ACL_FIELDS "user role permission operation resource name prefixed host"
 #define QUOTA_FIELDS "quota value user client address"

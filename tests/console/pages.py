@@ -699,6 +699,16 @@ class Tour:
         b.press("Redrive")
         b.shows("Redrove 2 dead letters", "No dead letters")
         wait_until("they are back", lambda: sorted(r["key"] for r in self.s.read("billing.retry")) == ["cus_0", "cus_1"], 90, 0.5)
+        headers = {"failed_at": "orders/0/2", "failure_reason": "replayed", "failure_final": "1", "attempts": "1"}
+        self.s.write("billing.failed", [{"key": "cus_2", "value": '{"amount": 2}',
+                                         "headers": [{"key": k, "value": v} for k, v in headers.items()]}])
+        wait_until("it has a second letter", lambda: "replayed" in self.s.run("dead list billing"), 90, 0.5)
+        b.visit("topics/orders/dead?reason=replayed")
+        b.press("Redrive all")
+        b.shows("already has 2 waiting retries")
+        b.keys(Keys.ESCAPE)
+        b.press("Discard all")
+        self.confirm("billing", "Still open: 1 other letter with the same origin and key")
         b.visit("topics/orders/dead")
         b.press("Discard all")
         b.shows("Discarded 1 record")

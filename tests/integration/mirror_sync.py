@@ -181,7 +181,19 @@ def registry_is_removed_during_a_round(source, target, guard):
     wait_until("the round has set the rules", lambda: call(target, "/config/removed")[0] == 200, LIMIT_S)
 
 
+def forced_promotion_with_retries(env):
+    with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
+        source.until("group retries charging on --first-delay 1h --longest-delay 1h", "Retries are on")
+        fail(source, "pending", 0)
+        target.until("cluster upgrade", f"version {newest_version()}")
+        target.run("mirror create east --from %s" % source.cluster.kafka_bootstrap())
+        target.until("consume --topic charging.failed", "pending")
+        target.until("group retries charging", "Retries are on")
+        target.run("mirror promote east --force", says="group charging may get retries and dead letters a second time")
+
+
 def mirror_sync(env):
+    forced_promotion_with_retries(env)
     with Locksmith.of_new_cluster(env.build_dir, 1) as source, Locksmith.of_new_cluster(env.build_dir, 1) as target:
         for side in source, target:
             side.until("cluster upgrade", f"version {newest_version()}")

@@ -366,15 +366,67 @@ def forwarded_headers(s):
 def redrive_each_origin_once(s):
     """Also across pages, and if only one of a record's letters is named."""
     s.cairn("group retries @ on")
+    s.write("a")
     for attempts in "12":
-        s.write(map(str, range(1500)), "@.failed", failed_at="t/0/0", failure_final="1", group=s.name, original_topic="t",
-                attempts=attempts)
+        s.write(map(str, range(1500)), "@.failed", failed_at=s.name + "/0/0", failure_final="1", group=s.name,
+                original_topic=s.name, attempts=attempts)
     s.await_count("dead", 3000)
     for options, counts in ("--dry-run", [1500, 1500]), ("--letter 0/1507", [1, 1]), ("--key 8 --schema", [1, 1]), ("", [1498, 1498]):
         done = json.loads(s.cairn("dead redrive @ --json " + options))
         equal([len(done["letters"]), done["duplicates"]], counts)
     equal(sorted(int(r["key"]) for r in s.read("@.retry", 1500)), list(range(1500)))
     s.cairn("dead list @", says="0 dead")
+
+
+def fail_finally(s, attempts, letters):
+    """The record at offset 0 gets another letter. Other attempts keep its report from being taken for a repeat."""
+    s.write("k", "@.failed", failed_at=s.name + "/0/0", failure_final="1", group=s.name, original_topic=s.name,
+            attempts=str(attempts))
+    s.await_count("dead", letters)
+
+
+def recreated_topic(s):
+    """Its records are different ones, even with the same offset, key and value."""
+    s.cairn("group retries @ on")
+    s.write("k")
+    fail_finally(s, 1, 1)
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic create @ --partitions 1")
+    s.write("k")
+    fail_finally(s, 2, 2)
+    fail_finally(s, 3, 3)
+    for options in "--dry-run", "":
+        done = json.loads(s.cairn("dead redrive @ --json " + options, says="1 letter has the same origin and key as another one"))
+        equal([[letter["offset"] for letter in done["letters"]], done["duplicates"]], [[0, 1], 1])
+    s.read("@.retry", 2)
+
+
+def letters_in_two_topics(s):
+    s.cairn("group retries @ on")
+    s.write("k")
+    s.cairn("group reset-offsets @ -t @ --to-latest --no-dry-run")
+    fail_finally(s, 1, 1)
+    s.cairn("topic create dlq.new --partitions 1 -c errors.deadletterqueue.group.enable=true")
+    s.set("errors.deadletterqueue.topic.name=dlq.new")
+    s.cairn("group reset-offsets @ -t @ --to-earliest", says="1 dead letter stays open")
+    fail_finally(s, 2, 2)
+    fail_finally(s, 3, 3)
+    s.cairn("dead discard @ --letter 0/1 --yes", says="2 other letters with the same origin and key stay open, such as dlq.%s/0/0" % s.name)
+    s.cairn("dead redrive @ --dry-run", says="1 letter has the same origin and key as another one, and would be delivered too")
+    s.cairn("dead redrive @ --limit 1", says="1 other letter with the same origin and key stays open, such as 0/0")
+    s.read("@.retry", 1)
+    s.cairn("group retries @ off")
+    s.cairn("group reset-offsets @ -t @ --to-earliest", says="1 dead letter stays open")
+
+
+def redrive_beside_a_retry(s):
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    s.write("k")
+    fail_finally(s, 1, 1)
+    s.write("k", "@.failed", failed_at=s.name + "/0/0")
+    s.await_count("delayed", 1)
+    s.cairn("dead discard @ --until 7d --dry-run", says="0 dead letters would be discarded")
+    s.cairn("dead redrive @", says="the group already has 1 waiting retry. If it was rewound")
 
 
 def reset_preview(s):
@@ -465,7 +517,7 @@ def queues(env):
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
                      redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
                      forwarded_headers, redrive_each_origin_once, reset_preview, share_reset_preview, guarantees_stay,
-                     group_configs, order_and_limits, full_partition):
+                     recreated_topic, letters_in_two_topics, redrive_beside_a_retry, group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

@@ -7,6 +7,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
+#include "client/cli/groups/letter_origins.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
@@ -55,6 +56,10 @@ struct search {
     json_t *json;
     uint64_t count;
     uint64_t duplicates;
+    struct letter_origins taken;           /* of a redrive or discard */
+    const struct letter_origins *relative; /* not NULL: only count the letters that have one of these origins */
+    uint64_t related;
+    char first_related[TOPIC_SIZE + 40];
     uint64_t undecoded;
     char first_undecoded[ERRMSG_SIZE];
     char warning[ERRMSG_SIZE];
@@ -202,6 +207,15 @@ static int go_through(struct cli *cli, struct search *s)
         for (size_t i = 0; i < m->n_letters; i++, s->count++) {
             char id[TOPIC_SIZE + 40];
 
+            if (s->relative != NULL) {
+                if (letter_origins_has(s->relative, m->letters[i]) && s->related++ == 0) {
+                    letter_id(s, m->letters[i], s->first_related);
+                }
+                continue;
+            }
+            if (s->request.action != LIST) {
+                letter_origins_add(&s->taken, m->letters[i]);
+            }
             s->has_schemas |= !s->args.schema && s->json == NULL && names_schema(m->letters[i]);
             if (s->json != NULL) {
                 json_t *letter = message_json(m->letters[i]);
@@ -262,19 +276,67 @@ static int go_through_topics(struct cli *cli, struct search *s)
     return rv;
 }
 
-static void warn_if_unread(struct cli *cli, const char *group)
+/* @m is from before the redrive, whose own records count as retries afterwards. NULL: the cluster did not answer. */
+static void warn_of_account(const Cairn__Native__GroupLagResponse *m, const char *group)
 {
-    cli_answered(cli);
-    Cairn__Native__GroupLagResponse *m = account_ask(cli, group);
     const Cairn__Native__GroupLag *lag = m != NULL ? m->groups[0] : NULL;
+    int64_t retrying = lag != NULL && lag->account != NULL ? lag->account->retrying_records : 0;
 
+    if (retrying > 0) {
+        fprintf(stderr,
+                "cairn: warning: the group already has %" PRId64 " waiting retr%s. If it was rewound, a record can have "
+                "both a retry and a dead letter, and is then delivered twice\n",
+                retrying, retrying == 1 ? "y" : "ies");
+    } else if (lag == NULL || (lag->account != NULL && !lag->account->complete)) {
+        cli_warn("not all waiting retries could be counted. If the group was rewound, a record can have both a retry "
+                 "and a dead letter, and is then delivered twice");
+    }
     if (lag != NULL && (lag->error == CAIRN_ERR_GROUP_NOT_FOUND || (lag->account != NULL && !lag->account->retry_topic_read))) {
         fprintf(stderr,
                 "cairn: warning: nobody reads %s.retry now. Redriven records wait there until a member of the group "
                 "subscribes to it and may read it\n",
                 escaped(group));
     }
-    message_free(m);
+}
+
+static bool takes_all(const struct dead_args *a)
+{
+    return a->reason == NULL && a->since == NULL && a->until == NULL && a->letter == NULL && a->limit == UINT64_MAX;
+}
+
+/* All letters of a record have the same key and topic, so those two filters leave none of them behind. */
+static void warn_of_other_letters(struct cli *cli, struct search *s)
+{
+    struct search open = {.args.limit = UINT64_MAX,
+                          .request = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT,
+                          .from = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT,
+                          .relative = &s->taken};
+    uint64_t repeats = letter_origins_finish(&s->taken);
+    bool is_checked = !s->taken.failed;
+
+    if (repeats > 0 && s->request.action == REDRIVE) {
+        fprintf(stderr,
+                "cairn: warning: %" PRIu64 " letter%s the same origin and key as another one, and %s delivered too. Cairn "
+                "cannot merge letters that are in different topics or partitions, or older than all records of the "
+                "partition that they came from\n",
+                repeats, repeats == 1 ? " has" : "s have", s->args.dry_run ? "would be" : repeats == 1 ? "is" : "are");
+    }
+    open.request.group = s->request.group;
+    open.request.from = &open.from;
+    if (!s->args.dry_run && !takes_all(&s->args)) {
+        cli_answered(cli);
+        is_checked &= go_through_topics(cli, &open) == EXIT_OK && !cli_interrupted(cli);
+    }
+    if (open.related > 0) {
+        fprintf(stderr,
+                "cairn: warning: %" PRIu64 " other letter%s with the same origin and key %s open, such as %s. A redrive "
+                "delivers those records unless you discard these letters too\n",
+                open.related, open.related == 1 ? "" : "s", open.related == 1 ? "stays" : "stay",
+                escaped(open.first_related));
+    }
+    if (!is_checked) {
+        cli_warn("the same records may have other letters: see \"cairn dead list\"");
+    }
 }
 
 static void tell_schemas(const struct search *s)
@@ -340,8 +402,10 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
 {
     static const char *const titles[] = {"LETTER", "LAST FAILURE", "ORIGIN", "ATTEMPTS", "KEY", "REASON"};
     static const char *const results[] = {"open", "redriven", "discarded"};
+    Cairn__Native__GroupLagResponse *before = action == REDRIVE ? account_ask(cli, s->request.group) : NULL;
     int rv;
 
+    cli_answered(cli);
     s->request.action = action;
     s->request.dry_run = s->args.dry_run;
     s->json = cli->json ? json_array() : NULL;
@@ -352,9 +416,14 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
     if (rv == EXIT_OK && action == REDRIVE && !s->args.dry_run) {
         rv = await_arrival(cli, s->request.group);
     }
-    if (rv == EXIT_OK && action == REDRIVE && s->count > 0) {
-        warn_if_unread(cli, s->request.group);
+    if (action == REDRIVE && s->count > 0) {
+        warn_of_account(before, s->request.group);
     }
+    if (action != LIST && s->count > 0) {
+        warn_of_other_letters(cli, s);
+    }
+    message_free(before);
+    letter_origins_close(&s->taken);
     cli_limit(0);
     if (s->table != NULL && s->count > 0) {
         table_print(s->table, cli);
@@ -430,9 +499,10 @@ const struct command command_dead_redrive = {
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
     .notes = "The cluster writes them to GROUP.retry, oldest first, and their attempt count is reset. Each letter is "
-             "redriven once, so it is safe to repeat the command. A record that has several letters after a "
-             "replay is delivered once, and its other letters are closed. It returns when all are written. Dead letters "
-             "without a copy of their record are skipped.",
+             "redriven once, so it is safe to repeat the command. A record that has several letters in one partition "
+             "after a replay is delivered once, and its other letters are closed. Where that is not possible, or retries "
+             "are waiting, the command warns of a second delivery; --dry-run warns too. It returns when all are written. "
+             "Dead letters without a copy of their record are skipped.",
     .args = args + 1,
     .run = run,
 };
@@ -444,7 +514,8 @@ const struct command command_dead_discard = {
     .summary = "Discard dead letters without retrying them",
     .operands = "GROUP",
     .examples = "  cairn dead discard billing --until 7d --dry-run\n  cairn dead discard billing --key order-7 --yes\n",
-    .notes = "They stay in the topic until its retention ends, but are not listed or redriven any more.",
+    .notes = "They stay in the topic until its retention ends, but are not listed or redriven any more. Other "
+             "letters of the same records stay open, with a warning.",
     .args = args,
     .run = run,
 };

@@ -9,6 +9,7 @@
 #include "proto/schema/topic_regex.h"
 
 #define QUEUE_OF_READ_TOPIC 0 /* QueueStatus.kind */
+#define FAILED_SUFFIX ".failed"
 
 /* As on the nodes. @unsure is the result for a pattern that cannot be compiled here. */
 static bool matches(const char *pattern, const char *name, bool unsure)
@@ -153,6 +154,38 @@ static json_int_t count_repeats(struct cli *cli, const MirrorStatus *m, const js
     return rv == 0 ? n : -1;
 }
 
+/* Retries continue at the oldest one that was waiting, so all later reports in GROUP.failed are processed again. */
+static bool warn_of_failure_reports(struct cli *cli, const MirrorStatus *m, const json_t *topics)
+{
+    struct cairn_error error;
+    bool ok = true;
+
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const MirrorTopic *t = m->topics[i];
+        size_t length = strlen(t->name) - MIN(strlen(t->name), strlen(FAILED_SUFFIX));
+        Cairn__Native__DescribeQueuesResponse *queues = NULL;
+        char group[256];
+        json_int_t n = 0;
+
+        if (length == 0 || strcmp(t->name + length, FAILED_SUFFIX) != 0) {
+            continue;
+        }
+        (void)snprintf(group, sizeof group, "%.*s", (int)length, t->name);
+        ok &= admin_describe_queues(cli->client, group, cli->timeout_ms, &queues, &error) == 0;
+        for (size_t k = 0; queues != NULL && queues->retries && k < t->n_partitions; k++) {
+            n += count_unread(m, topics, t->name, k, 0);
+        }
+        if (n > 0) {
+            fprintf(stderr,
+                    "warning: group %s may get retries and dead letters a second time, also letters that were redriven "
+                    "or discarded. Check \"cairn dead list\" before you redrive.\n",
+                    escaped(group));
+        }
+        message_free(queues);
+    }
+    return ok;
+}
+
 json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, const json_t *topics, int64_t age_ms)
 {
     json_t *groups = json_array();
@@ -175,6 +208,7 @@ json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, con
             (void)json_array_append_new(groups, json_pack("{s:s, s:I}", "group", name, "records", n));
         }
     }
+    ok &= warn_of_failure_reports(promoted, m, topics);
     if (!ok || list == NULL || list->nodes_silent > 0) {
         fprintf(stderr, "warning: not all groups could be checked for repeats: see \"cairn group list\".\n");
     }

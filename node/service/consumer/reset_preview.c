@@ -243,9 +243,25 @@ static void add_topic(struct preview *p, const struct metadata_topic *topic, enu
     }
 }
 
-/* A share group may have finished records beyond its start offset, so its ranges have no end. @deleted are its queues,
- * if it is to be deleted. */
-static void plan(struct task *t, Cairn__Native__QueueStatus **deleted, size_t n_deleted)
+/* What is left in a topic that the group no longer uses is delivered by a redrive, or when retries are on again. */
+static void add_previous(struct task *t, Cairn__Native__QueueStatus **queues, size_t n, enum queue_kind kind,
+                         const struct metadata_topic *present)
+{
+    struct preview *p = t->state;
+
+    for (size_t i = 0; i < n; i++) {
+        const struct metadata_partition *partition =
+            metadata_fsm_partition_of_group(service_metadata(t->service), queues[i]->raft_group);
+        if (queues[i]->kind == kind && queues[i]->lag > 0 && partition != NULL && partition->topic->deleted_ms == 0 &&
+            partition->topic != present && visible(t, partition->topic) != NULL) {
+            p->steps[p->n_steps++] =
+                (struct step){kind == QUEUE_DEAD ? SOURCE_DEAD : SOURCE_FAILED, partition->group, -1, -1};
+        }
+    }
+}
+
+/* A share group may have finished records beyond its start offset, so its ranges have no end. */
+static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_queues)
 {
     struct preview *p = t->state;
     const struct metadata_fsm *m = service_metadata(t->service);
@@ -257,18 +273,20 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **deleted, size_t n_
     struct range *ranges = task_alloc(t, n + 1, sizeof *ranges);
     size_t n_ranges = 0;
 
-    p->steps = task_alloc(t, n + n_deleted + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
+    p->steps = task_alloc(t, n + n_queues + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
     if (ranges == NULL || p->steps == NULL) {
         return;
     }
     add_topic(p, failed, SOURCE_FAILED);
+    add_previous(t, queues, n_queues, QUEUE_FAILED, failed);
     struct step *retry_steps = &p->steps[p->n_steps];
     add_topic(p, retry, SOURCE_RETRY);
     add_topic(p, dead, SOURCE_DEAD);
-    for (size_t i = 0; i < n_deleted; i++) {
-        if (deleted[i]->kind == QUEUE_SHARE && !queue_is_retry_topic(p->request->group, deleted[i]->topic)) {
+    add_previous(t, queues, n_queues, QUEUE_DEAD, dead);
+    for (size_t i = 0; i < n_queues && p->committed->share && p->request->delete_group; i++) {
+        if (queues[i]->kind == QUEUE_SHARE && !queue_is_retry_topic(p->request->group, queues[i]->topic)) {
             int64_t restart = rules->start == QUEUE_START_EARLIEST ? 0 : INT64_MAX;
-            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, deleted[i]->raft_group, -1, restart};
+            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, queues[i]->raft_group, -1, restart};
         }
     }
     for (size_t i = 0; i < n; i++) {
@@ -322,12 +340,8 @@ static void offsets_fetched(struct task *t, void *data)
         qsort(f->parts, f->n_parts, sizeof *f->parts, by_partition);
     }
     p->committed = f;
-    if (f->share && p->request->delete_group) {
-        task_op_begin(t, &p->op, NULL);
-        service_describe_queues(t->service, p->ctx, p->request->group, queues_described, p);
-    } else {
-        plan(t, NULL, 0);
-    }
+    task_op_begin(t, &p->op, NULL);
+    service_describe_queues(t->service, p->ctx, p->request->group, queues_described, p);
 }
 
 static void preview_cancelled(struct task *t)

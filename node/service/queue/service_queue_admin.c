@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/queue/letter.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
 #include "proto/native/merge.h"
@@ -11,6 +12,7 @@
 #define CHANGE_TIMEOUT_MS 10000
 #define CHANGES_MAX 64 /* of a request that are under way at once */
 #define LETTERS_TIMEOUT_MS 3000
+#define ORIGINS_MAX 2048 /* partitions; the letters of one answer come from at most half as many */
 #define LISTINGS_MAX 16 /* under way on a node; their responses are large, and share links with heartbeats */
 
 static char *borrow(const char *text)
@@ -301,7 +303,75 @@ struct searching {
     bool changes;
     service_letters_cb done;
     void *data;
+    uint64_t deadline_ms;
+    Cairn__Native__QueueAsk *ask;
+    /* For a redrive: since when the partitions that its letters came from exist (node/shard/queue/queue_letters.c). */
+    Cairn__Native__QueueCountRequest beginnings;
+    uint64_t partitions[ORIGINS_MAX];
+    int64_t begins[ORIGINS_MAX];
+    uint32_t under_way;
+    bool is_unanswered;
 };
+
+static void letters_received(struct task *t, struct peer_response *response);
+
+static void ask_for_letters(struct task *t)
+{
+    struct searching *search = t->state;
+    Cairn__Native__QueueAsk ask = *search->ask;
+
+    if (search->is_unanswered) {
+        task_finish(t);
+        search->done(search->data, ERR_LEADER_NOT_READY,
+                     "several letters have the same origin, and the leader of that partition does not answer", NULL);
+        return;
+    }
+    search->beginnings.partitions = search->partitions;
+    search->beginnings.begins = search->begins;
+    search->beginnings.n_begins = search->beginnings.n_partitions;
+    ask.count = ask.letters->action == LETTERS_REDRIVE ? &search->beginnings : NULL;
+    queue_call_leader(t, &ask, search->deadline_ms, letters_received, NULL);
+}
+
+static void beginning_received(struct task *t, struct peer_response *response)
+{
+    const Cairn__Native__QueueAnswer *m = response->message;
+    struct searching *search = t->state;
+
+    if (response->error == 0 && m->began_ms > 0) {
+        *(int64_t *)response->data = m->began_ms;
+    }
+    search->is_unanswered |= response->error != 0;
+    if (--search->under_way == 0) {
+        ask_for_letters(t);
+    }
+}
+
+/* A partition that is gone, or has no records, keeps INT64_MAX: all its letters are delivered. */
+static void ask_for_beginnings(struct task *t, Cairn__Native__QueueStatus **wanted, size_t n)
+{
+    Cairn__Native__QueueCountRequest flag = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
+    struct searching *search = t->state;
+
+    search->is_unanswered = search->beginnings.n_partitions + n > ORIGINS_MAX;
+    for (size_t i = 0; i < n && !search->is_unanswered; i++) {
+        const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), wanted[i]->topic);
+        size_t at = search->beginnings.n_partitions++;
+        Cairn__Native__QueueAsk request;
+
+        search->partitions[at] = letter_partition_id(wanted[i]->topic, wanted[i]->partition);
+        search->begins[at] = INT64_MAX;
+        if (topic != NULL && wanted[i]->partition < topic->n_partitions) {
+            request_init(&request, QUEUE_BEGAN, search->ask->group, &topic->partitions[wanted[i]->partition]);
+            request.count = &flag;
+            search->under_way++;
+            queue_call_leader(t, &request, search->deadline_ms, beginning_received, &search->begins[at]);
+        }
+    }
+    if (search->under_way == 0) {
+        ask_for_letters(t);
+    }
+}
 
 static void letters_received(struct task *t, struct peer_response *response)
 {
@@ -311,6 +381,10 @@ static void letters_received(struct task *t, struct peer_response *response)
     struct searching *search = t->state;
     int error = response->error;
 
+    if (error == 0 && m->n_queues > 0) {
+        ask_for_beginnings(t, m->queues, m->n_queues);
+        return;
+    }
     if (error == 0 && m->letters != NULL) {
         letters = *m->letters;
     }
@@ -399,7 +473,15 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, &m));
     request_init(&to_leader, QUEUE_LETTERS, m.group, &topic->partitions[m.from->partition]);
     to_leader.letters = &m;
-    *(struct searching *)t->state = (struct searching){(m.from->partition + 1) % topic->n_partitions,
-                                                       queue_request_changes(&to_leader), done, data};
-    queue_call_leader(t, &to_leader, service_deadline_ms(s, LETTERS_TIMEOUT_MS), letters_received, NULL);
+    struct searching *search = t->state;
+    search->next_partition = (m.from->partition + 1) % topic->n_partitions;
+    search->changes = queue_request_changes(&to_leader);
+    search->done = done;
+    search->data = data;
+    search->deadline_ms = service_deadline_ms(s, LETTERS_TIMEOUT_MS);
+    cairn__native__queue_count_request__init(&search->beginnings);
+    search->ask = task_own(t, message_copy(&to_leader.base), message_free);
+    if (search->ask != NULL) {
+        ask_for_letters(t);
+    }
 }

@@ -2,7 +2,12 @@
  * are still open.
  *
  * A record that fails again in a replay has several letters. A redrive delivers one of them, and closes the others in
- * the same command. For that it first admits all letters of the partition, and reads their origins. */
+ * the same command. For that it first admits all letters of the partition, and reads their origins.
+ *
+ * A topic that is created again uses the same offsets for other records. So two letters with the same origin are of one
+ * record only if both have failed since the origin's partition began. The hub finds that out (service_queue_admin.c):
+ * a redrive that needs such times changes nothing, and answers with the partitions in QueueAnswer.queues. It is then
+ * sent again with their ids and times in QueueAsk.count. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -19,17 +24,31 @@
 #define CHOSEN_SLOTS 2048u         /* twice LETTERS_MAX */
 #define PREPARE_MS 1000            /* then a redrive answers without letters, before its request times out */
 #define ORIGIN_NONE 1              /* the record is gone */
+#define WANTED_MAX 64              /* partitions in one answer */
+#define TIME_BITS 10               /* of the first failure's time that do not fit in queue_item.holder */
+#define TIME_MASK ((UINT64_C(1) << TIME_BITS) - 1)
+#define BEGAN_UNKNOWN (-1)
+
+/* A letter's original record, as far as the letter itself tells. */
+struct origin {
+    uint64_t hash; /* never 0, and without the bits of TIME_MASK */
+    int64_t first_ms;
+};
 
 struct search {
     const struct queue *queue;
     const Cairn__Native__DeadLettersRequest *request;
+    const Cairn__Native__QueueCountRequest *beginnings; /* NULL: the hub cannot look them up */
     Cairn__Native__DeadLettersResponse response;
+    Cairn__Native__QueueStatus *wanted[WANTED_MAX]; /* partitions whose beginning is needed */
+    size_t n_wanted;
     struct queue_change change;
     struct arena arena;
     bool failed; /* out of memory */
     struct chosen {
-        uint64_t origin; /* 0: this slot is free */
+        struct origin origin; /* hash 0: this slot is free */
         int64_t offset;
+        const Cairn__Native__DeadLetter *letter;
     } chosen[CHOSEN_SLOTS]; /* a hash table of the letters that a redrive delivers */
 };
 
@@ -97,11 +116,70 @@ static bool matches(const Cairn__Native__DeadLettersRequest *m, const struct rec
             (record->key_length == (int32_t)m->key.len && memcmp(record->key, m->key.data, m->key.len) == 0));
 }
 
-static struct chosen *find_chosen(struct search *s, uint64_t origin)
+static struct origin origin_of(const struct letter *l, const struct record *record)
 {
-    uint32_t at = (uint32_t)(origin >> 32) % CHOSEN_SLOTS;
+    return (struct origin){(letter_origin(l, record) & ~TIME_MASK) | (TIME_MASK + 1),
+                           MIN(l->first_ms, (int64_t)UINT32_MAX << TIME_BITS)};
+}
 
-    while (s->chosen[at].origin != 0 && s->chosen[at].origin != origin) {
+/* Nobody locks a dead letter, so its item has room in the fields of the lock. */
+static void store_origin(struct queue_item *item, struct origin origin)
+{
+    item->origin = origin.hash | ((uint64_t)origin.first_ms & TIME_MASK);
+    item->holder = (uint32_t)(origin.first_ms >> TIME_BITS);
+}
+
+static struct origin stored_origin(const struct queue_item *item)
+{
+    return (struct origin){item->origin & ~TIME_MASK,
+                           (int64_t)((uint64_t)item->holder << TIME_BITS | (item->origin & TIME_MASK))};
+}
+
+static void want_beginning(struct search *s, const Cairn__Native__DeadLetter *l)
+{
+    Cairn__Native__QueueStatus place = CAIRN__NATIVE__QUEUE_STATUS__INIT;
+
+    place.topic = l->original_topic;
+    place.partition = (uint32_t)l->original_partition;
+    for (size_t i = 0; i < s->n_wanted; i++) {
+        if (s->wanted[i]->partition == place.partition && strcmp(s->wanted[i]->topic, place.topic) == 0) {
+            return;
+        }
+    }
+    if (s->n_wanted < WANTED_MAX) {
+        s->wanted[s->n_wanted] = keep(s, &place, sizeof place);
+        s->n_wanted += !s->failed;
+    }
+}
+
+/* Since when the partition that @l came from is known to exist. */
+static int64_t began_ms(struct search *s, const Cairn__Native__DeadLetter *l)
+{
+    if (s->beginnings == NULL || s->failed) {
+        return INT64_MAX;
+    }
+    uint64_t id = letter_partition_id(l->original_topic, (uint32_t)l->original_partition);
+    for (size_t i = 0; i < s->beginnings->n_partitions; i++) {
+        if (s->beginnings->partitions[i] == id) {
+            return s->beginnings->begins[i];
+        }
+    }
+    want_beginning(s, l);
+    return BEGAN_UNKNOWN;
+}
+
+static bool is_same_record(struct search *s, const struct chosen *c, struct origin origin)
+{
+    return c->origin.hash == origin.hash && ((c->origin.first_ms == origin.first_ms && origin.first_ms > 0) ||
+                                             MIN(c->origin.first_ms, origin.first_ms) >= began_ms(s, c->letter));
+}
+
+static struct chosen *find_chosen(struct search *s, struct origin origin, int64_t offset)
+{
+    uint32_t at = (uint32_t)(origin.hash >> 32) % CHOSEN_SLOTS;
+
+    while (s->chosen[at].origin.hash != 0 && s->chosen[at].offset != offset &&
+           !is_same_record(s, &s->chosen[at], origin)) {
         at = (at + 1) % CHOSEN_SLOTS;
     }
     return &s->chosen[at];
@@ -109,12 +187,12 @@ static struct chosen *find_chosen(struct search *s, uint64_t origin)
 
 static void choose(struct search *s, const struct record *record, const struct letter *l)
 {
-    uint64_t origin = letter_origin(l, record);
-    struct chosen *c = find_chosen(s, origin);
+    struct origin origin = origin_of(l, record);
+    struct chosen *c = find_chosen(s, origin, record->offset);
 
-    if (c->origin == 0) {
-        *c = (struct chosen){origin, record->offset};
+    if (c->origin.hash == 0) {
         describe(s, *record, l);
+        *c = (struct chosen){origin, record->offset, s->response.letters[s->response.n_letters - 1]};
     }
 }
 
@@ -172,7 +250,9 @@ static int answer(struct search *s, struct queue_op *op, int64_t at, int64_t end
     next.offset = at;
     next.end_offset = end;
     response.next = at < end ? &next : NULL;
-    m.letters = &response;
+    m.letters = s->n_wanted == 0 ? &response : NULL;
+    m.queues = s->wanted;
+    m.n_queues = s->n_wanted;
     return s->failed ? ERR_NOMEM : queue_op_answer(op, &m);
 }
 
@@ -201,7 +281,7 @@ static bool read_origins(struct queue_desk *d, int64_t end, bool *advanced)
         q->items[i].origin = ORIGIN_NONE;
         if (reader.found) {
             letter_read(q, &reader.record, &letter);
-            q->items[i].origin = letter_origin(&letter, &reader.record);
+            store_origin(&q->items[i], origin_of(&letter, &reader.record));
         }
         *advanced = true;
     }
@@ -250,8 +330,8 @@ static void mark_chosen(struct search *s)
 
     queue_for_each (i, q, QUEUE_READY) {
         int64_t offset = q->items[i].offset;
-        struct chosen *c = find_chosen(s, q->items[i].origin);
-        if (c->origin == 0 || c->offset < 0) {
+        struct chosen *c = find_chosen(s, stored_origin(&q->items[i]), offset);
+        if (c->origin.hash == 0 || c->offset < 0) {
             continue;
         }
         if (offset == c->offset || MUTANT(REPLAY_REDRIVEN_TWICE)) {
@@ -298,7 +378,8 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     int64_t begin, at;
     int rv;
 
-    if (m == NULL || m->from == NULL) {
+    s.beginnings = op->ask->count;
+    if (m == NULL || m->from == NULL || (s.beginnings != NULL && s.beginnings->n_begins != s.beginnings->n_partitions)) {
         return ERR_MALFORMED;
     }
     if (d->busy[JOB_ADMIT]) {
@@ -329,7 +410,7 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     if (changes(m) && s.change.command.next > q->next && is_full(q)) {
         rv = q->counts[QUEUE_LEAVING] > 0 ? ERR_BUSY : ERR_TOO_BIG;
     }
-    if (!changes(m) || rv > 0) {
+    if (!changes(m) || rv > 0 || s.n_wanted > 0) {
         queue_change_close(&s.change);
         return rv;
     }

@@ -328,7 +328,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     case QUEUE_TAKE:
         return q == NULL ? queue_start_share(o, op) : queue_take(q->desk, op);
     case QUEUE_BEGAN:
-        return queue_tell_began(q, op);
+        return queue_tell_began(o, q, op);
     case QUEUE_IMPORT:
         return needs_import(o, q, op->ask) ? reshape(o, op, kind_of(op), op->ask->offset) : 0;
     case QUEUE_LETTER_STATES:

@@ -61,10 +61,16 @@ int queue_start_share(struct queue_office *o, struct queue_op *op)
     return office_open_share(o, op, start);
 }
 
-int queue_tell_began(const struct queue *q, struct queue_op *op)
+/* With ask->count, a redrive wants the earliest time at which the partition is known to have existed. An older node
+ * ignores that, and its answer is such a time too. */
+int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op)
 {
     Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
 
     answer.began_ms = q != NULL ? queue_began_ms(q) : 0;
+    int64_t oldest_ms = op->ask->count != NULL ? partition_oldest_ms(o->partition) : -1;
+    if (oldest_ms > 0 && (answer.began_ms == 0 || oldest_ms < answer.began_ms)) {
+        answer.began_ms = oldest_ms;
+    }
     return queue_op_answer(op, &answer);
 }

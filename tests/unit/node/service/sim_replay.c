@@ -311,6 +311,7 @@ static void run_seed(uint64_t seed)
     door_open(&d, NODES);
     admin = door_connect_admin(&d, 1);
     require(door_create_topic(&d, "t", 1, NODES, &topic) == 0, "t", "it cannot be created");
+    require(door_produce(admin, &topic, 0, 10) == 0, "t", "it takes no record"); /* so its age is known */
     create_queue_topic("g.failed", &failed);
     create_queue_topic("g.retry", &retry);
     create_queue_topic("dlq.g", &dead);
