@@ -105,10 +105,10 @@ static unsigned long node_of(const Finding *f)
     return at != NULL && isdigit((unsigned char)at[strlen("node ")]) ? strtoul(at + strlen("node "), NULL, 10) : 0;
 }
 
-/* The length of 'Consumer group "NAME"' at the start of the text. 0: it is about something else. */
+/* The length of 'Consumer group "NAME"' or 'Share group "NAME"' at the start of the text. 0: it has neither. */
 static size_t group_prefix_size(const Finding *f)
 {
-    static const char start[] = "Consumer group \"";
+    const char *start = f->text[0] == 'S' ? "Share group \"" : "Consumer group \"";
     size_t at = strlen(start);
 
     if (strncmp(f->text, start, strlen(start)) != 0) {

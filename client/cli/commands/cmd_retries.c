@@ -3,6 +3,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
+#include "client/cli/topics/undelete_warning.h"
 
 #define GROUP_MAX_BYTES 249
 #define NAME_SIZE 320
@@ -66,6 +67,9 @@ static int make_topic(struct cli *cli, const char *begin, const char *end, uint3
 
     snprintf(name, sizeof name, "%s%s", begin, end);
     rv = cairn_admin_create_topic(cli->client, &spec, cli->timeout_ms, error);
+    if (rv == 0) {
+        undelete_warn_of_new_topic(cli, name);
+    }
     return rv == CAIRN_ERR_TOPIC_EXISTS ? cairn_admin_alter_topic(cli->client, name, configs, 1, cli->timeout_ms, error)
                                         : rv;
 }

@@ -68,6 +68,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
         undelete_warn_renamed(request.name, name);
         undelete_warn_of_rules(cli, request.name, name);
     }
+    if (!purge && answer->replaced) {
+        undelete_warn_of_retries(cli, name);
+    }
     if (!purge && (answer->replaced || !answer->name_tracked)) {
         undelete_warn(cli, name, answer->name_tracked);
     }
@@ -138,9 +141,11 @@ const struct command command_topic_undelete = {
     .summary = "Restore a deleted topic with its records, configs and groups' offsets",
     .operands = "NAME",
     .examples = "  cairn topic undelete refunds\n  cairn topic undelete refunds --as refunds-old\n",
-    .notes = "\"cairn topic list --deleted\" shows which topics can be restored, and until when. If another topic "
-             "has had the name since, members of consumer groups return to their committed offsets by themselves; stop "
-             "consumers that assign partitions themselves first.",
+    .notes =
+        "\"cairn topic list --deleted\" shows which topics can be restored, and until when. If another topic "
+        "has had the name since, members of consumer groups return to their committed offsets by themselves; stop "
+        "consumers that assign partitions themselves first. Before you replace a GROUP.retry, stop all consumers of "
+        "that group, or they can process retries twice.",
     .args = undelete_table,
     .run = run_change,
 };

@@ -138,6 +138,27 @@ Cairn__Native__GroupLagResponse *account_ask(struct cli *cli, const char *group)
     return answer;
 }
 
+/* A group that has a retry topic has a name that is safe in a shell. */
+static void print_last_offsets(const Cairn__Native__GroupLag *group)
+{
+    size_t length = strlen(group->group);
+    bool has_offsets = false;
+
+    for (size_t i = 0; i < group->n_partitions; i++) {
+        const Cairn__Native__PartitionLag *p = group->partitions[i];
+
+        if (p->offset <= 0 || strncmp(p->topic, group->group, length) != 0 || strcmp(p->topic + length, ".retry") != 0) {
+            continue;
+        }
+        if (!has_offsets) {
+            printf("Before you start its consumers, run these commands, or earlier attempts are delivered again:\n");
+        }
+        has_offsets = true;
+        printf("  cairn group reset-offsets %s --topic %s:%u --to-offset %lld --no-dry-run\n", escaped(group->group),
+               escaped(p->topic), p->partition, (long long)p->offset);
+    }
+}
+
 void account_print_leftovers(struct cli *cli, const char *group)
 {
     Cairn__Native__GroupLagResponse *answer = account_ask(cli, group);
@@ -146,6 +167,9 @@ void account_print_leftovers(struct cli *cli, const char *group)
         json_print(message_json(answer->groups[0]));
     } else if (answer != NULL) {
         account_print(answer->groups[0]->account);
+        if (answer->groups[0]->account != NULL) {
+            print_last_offsets(answer->groups[0]);
+        }
     }
     message_free(answer);
 }

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/escape.h"
 #include "client/cli/schedules/schedules.h"
+#include "client/src/admin/admin_answer.h"
 #include "proto/native/merge.h"
 #include "proto/schema/json_exact.h"
 #include "proto/schema/write_rules.h"
@@ -120,6 +122,48 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
         (void)fprintf(stderr, "Of the groups that you may describe, none has offsets from such a consumer.\n");
     }
     cairn_group_list_free(list);
+}
+
+void undelete_warn_of_retries(struct cli *cli, const char *topic)
+{
+    const char *dot = strrchr(topic, '.');
+    char group[256];
+
+    (void)snprintf(group, sizeof group, "%.*s", dot != NULL ? (int)(dot - topic) : 0, topic);
+    if (dot != NULL && group_is_retry_topic(cli, group, topic)) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "Warning: stop the consumers of group \"%s\" before you replace its retry topic. If one was "
+                      "running, it can process retries twice: check the records that it gets now.\n",
+                      group);
+    }
+}
+
+void undelete_warn_of_new_topic(struct cli *cli, const char *topic)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    struct cairn_error error;
+    bool found = false;
+
+    cli_answered(cli);
+    request.long_answer = true;
+    request.timeout_ms = cli_left_ms(cli);
+    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
+        return; /* "cairn cluster check" also names deleted topics that hold failed records */
+    }
+    for (size_t i = 0; i < answer->n_topics; i++) {
+        found = found || strcmp(answer->topics[i]->name, topic) == 0;
+    }
+    if (found) {
+        (void)fprintf(
+            stderr,
+            "Warning: created an empty topic \"%s\" in place of a deleted one that can still be undeleted. To "
+            "get its records back, let the group finish those in the new topic, stop its consumers, and run "
+            "\"cairn topic undelete %s --replace\".\n",
+            topic, topic);
+    }
+    message_free(answer);
 }
 
 void undelete_warn_renamed(const char *old_name, const char *name)

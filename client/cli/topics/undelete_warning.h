@@ -8,6 +8,12 @@
  * Otherwise the cluster is too old for both, and nothing is printed unless a group may be affected. */
 void undelete_warn(struct cli *cli, const char *topic, bool replaced);
 
+/* After @topic has replaced another one: prints to standard error if it is a GROUP.retry. */
+void undelete_warn_of_retries(struct cli *cli, const char *topic);
+
+/* After @topic was created for a group's failed records: prints to standard error if a deleted one has its name. */
+void undelete_warn_of_new_topic(struct cli *cli, const char *topic);
+
 /* Prints to standard error that a topic has kept its id under a new name. */
 void undelete_warn_renamed(const char *old_name, const char *name);
 

@@ -62,6 +62,16 @@ static struct consumer_loss loss_of(const struct blob *losses, const struct serv
     return consumer_loss_find(losses, &p->topic, p->role == LAG_ROLE_DEAD ? -1 - p->partition : p->partition);
 }
 
+/* Lowers the count, so that it ends at @end. Repeating these steps changes nothing. */
+static void take_back(struct loss_change *c, int64_t end)
+{
+    int64_t kept = c->loss.records - (c->loss.counted_to - end);
+
+    (void)add_step(c, LOSS_ACKNOWLEDGE, 0, 0);
+    (void)add_step(c, LOSS_RESTART, 0, end - kept);
+    (void)add_step(c, LOSS_COUNT, end - kept, end);
+}
+
 /* Returns how many lost records stay out of @c: those of a deleted topic come back if it is undeleted. */
 static int64_t observe_queue(const struct service_lag_part *p, bool acknowledge, struct loss_change *c)
 {
@@ -77,6 +87,9 @@ static int64_t observe_queue(const struct service_lag_part *p, bool acknowledge,
         return unstored.records - c->loss.records;
     }
     int64_t lost = q->lost + (q->deleted ? q->lag : 0);
+    if (uuid_is_nil(&p->topic) && lost < c->loss.counted_to) { /* GROUP.retry was undeleted */
+        take_back(c, lost);
+    }
     (void)add_step(c, lost < c->loss.counted_to ? LOSS_RESTART : LOSS_COUNT, q->acknowledged_lost, lost);
     return 0;
 }

@@ -296,6 +296,22 @@ void lag_note_held_records(struct group_status *g, const struct service_lag_grou
     }
 }
 
+/* How much of the @stored loss an undelete of GROUP.retry has brought back. Once that count has changed, nobody knows
+ * which part of it an operator has acknowledged. */
+static int64_t count_undeleted(const struct service *s, struct group_status *g, const struct consumer_loss *stored)
+{
+    const struct metadata_topic *t = topic_of(s, g->name, QUEUE_RETRY_SUFFIX);
+    struct deleted_retries *d = &g->deleted_retries;
+
+    if (t == NULL || !uuid_equal(&t->id, &d->topic)) {
+        return 0;
+    }
+    if (stored->counted_to != d->counted_to) {
+        d->records = 0;
+    }
+    return MIN(d->records, stored->records);
+}
+
 /* A topic that is gone takes its queues and the group's offsets with it. So what the last sample found there is counted
  * in a part with a nil topic id, for dead letters and for the rest. Errors: ERR_NOMEM. */
 static int add_vanished(struct service_lag *l, const struct service_lag_group *group, const struct coordinator_fetch *f,
@@ -305,7 +321,8 @@ static int add_vanished(struct service_lag *l, const struct service_lag_group *g
     const struct metadata_fsm *m = service_metadata(l->service);
     struct consumer_loss stored = consumer_loss_find(f->activity.losses, &nil, role == LAG_ROLE_DEAD ? -1 : 0);
     bool counts = !group->queues_hidden && keeps_failures(service_queue_rules(l->service, group->group));
-    const struct group_status *g;
+    struct deleted_retries deleted = {0};
+    struct group_status *g;
     int64_t vanished = 0;
 
     HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
@@ -314,8 +331,16 @@ static int add_vanished(struct service_lag *l, const struct service_lag_group *g
         bool is_kept = metadata_fsm_topic(m, &h->topic) != NULL ||
                        (h->role != LAG_ROLE_RETRY && metadata_fsm_restorable_topic(m, &h->topic) != NULL);
         vanished += !is_kept && (h->role == LAG_ROLE_DEAD) == (role == LAG_ROLE_DEAD) ? h->records : 0;
+        if (!is_kept && h->role == LAG_ROLE_RETRY && h->records > 0) {
+            deleted = (struct deleted_retries){h->topic, h->records, 0};
+        }
     }
-    if (stored.records + vanished == 0) {
+    if (counts && g != NULL && role != LAG_ROLE_DEAD) {
+        vanished -= count_undeleted(l->service, g, &stored);
+        deleted.counted_to = stored.counted_to + vanished;
+        g->deleted_retries = deleted.records > 0 ? deleted : g->deleted_retries;
+    }
+    if (stored.records == 0 && vanished == 0) {
         return 0;
     }
     struct service_lag_part *part = lag_add_part(l, &nil, 0, 0);

@@ -441,6 +441,22 @@ static void evaluate_account(struct group_status *g, struct service_lag_group *g
     }
 }
 
+/* The nodes read GROUP.failed, so it has a status although no member subscribes to it. The group's own status is left
+ * to its account. */
+static void show_failed_topic(const struct group_status *g, struct service_lag_group *group)
+{
+    const struct account_wait *unmoved = &group->account.unmoved;
+
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        struct service_lag_part *p = &group->parts[i];
+        bool is_stuck = uuid_equal(&unmoved->topic, &p->topic) && unmoved->age_ms >= g->history.allowed_ms;
+
+        if (p->role == LAG_ROLE_FAILED && p->error == 0 && p->verdict.status == LAG_UNKNOWN) {
+            p->verdict.status = is_stuck ? LAG_STOPPED : LAG_KEEPING_UP;
+        }
+    }
+}
+
 void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
     struct service *s = l->service;
@@ -457,6 +473,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         p->owner = NULL;
     }
     g->missing = group->missing;
+    g->share = f->share;
     lag_judge_group(&g->history, &gs, waited_ms);
     if (!l->rough || g->verdict.status == LAG_STALLED || waited_ms >= g->history.allowed_ms) {
         find_owners(s, g, &f->activity);
@@ -466,11 +483,13 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         struct partition_status *p = find(g, &part->topic, part->partition);
 
         p->seen = true;
+        p->retired_offset = group->missing && part->role == LAG_ROLE_RETRY ? part->offset : 0;
         p->verdict = part->verdict = judge(g, &gs, p, part);
         part->owner = p->owner;
         lag_verdict_add(&group->verdict, &p->verdict);
     }
     evaluate_account(g, group, &gs);
+    show_failed_topic(g, group);
     if (l->ctx == &lag_monitor_context) { /* other callers may not see all partitions */
         judge_unseen(s, g, &gs);
     }

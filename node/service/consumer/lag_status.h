@@ -23,6 +23,7 @@ struct partition_status {
     int64_t unknown_end;      /* nobody knows which records of GROUP.retry before it the deleted group had read */
     struct lag_history history;
     struct lag_verdict verdict;
+    int64_t retired_offset;                /* up to which a deleted group had read this partition of GROUP.retry */
     const struct coordinator_owner *owner; /* only during an evaluation */
 };
 
@@ -40,6 +41,12 @@ struct group_status {
         enum lag_role role;
         int64_t records; /* 0: this place is free */
     } held[LAG_HELD_TOPICS];
+    struct deleted_retries { /* counted as lost, but an undelete of GROUP.retry can bring them back */
+        struct uuid topic;
+        int64_t records;
+        int64_t counted_to; /* of the stored loss that includes them */
+    } deleted_retries;
+    bool share;
     struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */
     struct lag_group_history history;
     int64_t objective_ms;

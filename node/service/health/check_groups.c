@@ -3,14 +3,13 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/service/consumer/lag_status.h"
+#include "node/service/health/group_remedy.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 
 #define NAMED_MAX 5 /* groups for each code, so that many groups do not push other findings out */
 #define QUOTED_SIZE 128
 #define WORDS_SIZE 32
-#define FIX_NAME_MAX 160 /* a fix has room for two names of this length */
 
 static const char *duration(int64_t ms, char out[WORDS_SIZE])
 {
@@ -177,39 +176,44 @@ static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
     case LAG_ALARM_FAILING:
         return "cairn group describe GROUP; find the cause in the logs of its consumers";
     case LAG_ALARM_RETRIES_UNREAD:
-        return g->missing ? "start consumers of this group, or to give up its retries: cairn group retries GROUP off"
-                          : "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
+        return "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
     case LAG_ALARM_RETRIES_STOPPED:
         return g->waits_for_transaction
                    ? "cairn txn list; wait for its timeout, or if its producer is gone: cairn txn abort ID"
                    : "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
     case LAG_ALARM_TOPIC_UNREAD:
-        return "allow its consumers to read the topic, or if they no longer need it: cairn group delete-offsets GROUP "
-               "--topic TOPIC";
+        return "allow its consumers to read the topic, and revoke deny rules";
     case LAG_ALARM_DROPPED:
         return "to keep further ones: cairn group retries GROUP on; to clear the count: cairn group lag GROUP "
                "--acknowledge";
     case LAG_ALARM_LETTERS_EXPIRING:
         return "cairn dead list GROUP; then redrive or discard them, or raise the topic's retention.ms";
     case LAG_ALARM_LETTERS_LOST:
-        return "to clear the count: cairn group lag GROUP --acknowledge";
+        return "clear the count with cairn group lag GROUP --acknowledge";
     default:
         return "cairn group lag GROUP";
     }
 }
 
-/* Clients choose the name, and operators paste the command into a shell. */
 static const char *name_in_fix(const char *fix, const char *group, char out[2 * ERRMSG_SIZE])
 {
-    bool is_plain = metadata_check_topic_name(group, out) == 0 && group[0] != '-' && strlen(group) <= FIX_NAME_MAX;
+    const char *name = remedy_name(group, "NAME");
     int n = 0;
 
     for (const char *at = strstr(fix, "GROUP"); at != NULL; at = strstr(fix, "GROUP")) {
-        n += snprintf(out + n, 2 * ERRMSG_SIZE - (size_t)n, "%.*s%s", (int)(at - fix), fix, is_plain ? group : "NAME");
+        n += snprintf(out + n, 2 * ERRMSG_SIZE - (size_t)n, "%.*s%s", (int)(at - fix), fix, name);
         fix = at + strlen("GROUP");
     }
     (void)snprintf(out + n, 2 * ERRMSG_SIZE - (size_t)n, "%s", fix);
     return out;
+}
+
+static const char *kind_of(const struct group_status *g, bool abandoned)
+{
+    if (abandoned) {
+        return g->share ? "Abandoned share" : "Abandoned consumer";
+    }
+    return g->share ? "Share" : "Consumer";
 }
 
 static void report(struct check *c, const struct group_status *g, enum lag_alarm alarm, enum check_severity severity)
@@ -217,12 +221,13 @@ static void report(struct check *c, const struct group_status *g, enum lag_alarm
     struct check_finding *f;
     char quoted[QUOTED_SIZE];
     char text[2 * ERRMSG_SIZE];
-    char fix[2 * ERRMSG_SIZE];
+    char general[REMEDY_SIZE];
+    char specific[REMEDY_SIZE];
+    const char *fix = group_remedy(c->service, g, alarm, name_in_fix(fix_of(g, alarm), g->name, general), specific);
 
     describe(c->service, g, alarm, text, sizeof text);
-    f = check_add(c, severity, lag_alarm_codes[alarm], name_in_fix(fix_of(g, alarm), g->name, fix), "%s group %s %s",
-                  severity == CHECK_NOTE ? "Abandoned consumer" : "Consumer", log_quote(quoted, sizeof quoted, g->name),
-                  text);
+    f = check_add(c, severity, lag_alarm_codes[alarm], fix, "%s group %s %s", kind_of(g, severity == CHECK_NOTE),
+                  log_quote(quoted, sizeof quoted, g->name), text);
     for (const struct partition_status *p = g->partitions; p != NULL && p < g->partitions + g->n_partitions; p++) {
         const struct metadata_partition *at = metadata_topic_partition(
             metadata_fsm_topic(service_metadata(c->service), &p->topic), (uint32_t)p->partition);
@@ -242,7 +247,7 @@ static void report_letters(struct check *c, const struct group_status *g)
 
     check_add(c, CHECK_NOTE, "group_dead_letters",
               name_in_fix("cairn dead list GROUP; then redrive or discard them", g->name, fix),
-              "Consumer group %s has %lld open dead letter%s; the oldest is %s old",
+              "%s group %s has %lld open dead letter%s; the oldest is %s old", kind_of(g, false),
               log_quote(quoted, sizeof quoted, g->name), (long long)a->dead_letters, plural(a->dead_letters),
               duration(MAX(a->letter_age_ms, 0), time));
 }

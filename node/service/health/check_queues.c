@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "node/service/health/group_remedy.h"
 #include "node/service/health/service_check.h"
 #include "node/service/queue/service_queue.h"
 #include "node/service/service_internal.h"
@@ -39,7 +40,8 @@ void check_queues(struct check *c)
 
 static void report_if_unusable(struct check *c, const struct queue_rules *rules, const struct queue_topic *topic)
 {
-    char fix[ERRMSG_SIZE + QUEUE_NAME_SIZE];
+    char general[REMEDY_SIZE];
+    char specific[REMEDY_SIZE];
 
     if (topic->name[0] == '\0' || queue_usable_topic(service_metadata(c->service), topic->name) != NULL) {
         return;
@@ -47,10 +49,9 @@ static void report_if_unusable(struct check *c, const struct queue_rules *rules,
     bool exists = metadata_fsm_topic_named(service_metadata(c->service), topic->name) != NULL;
     /* Such a topic acknowledges failed records that nothing reads. In the other cases, records wait or are refused. */
     bool accepts_records = exists && topic == &rules->failed;
-    /* Clients choose the name, and operators paste the command into a shell. */
-    bool plain_name = metadata_check_topic_name(rules->group, fix) == 0;
 
-    (void)snprintf(fix, sizeof fix, "cairn group retries %s on", plain_name ? rules->group : "NAME");
+    (void)snprintf(general, sizeof general, "cairn group retries %s on", remedy_name(rules->group, "NAME"));
+    const char *fix = retry_topic_remedy(c->service, topic->name, general, specific);
     check_add(c, accepts_records ? CHECK_WARNING : CHECK_NOTE, "retry_topic_unusable", fix,
               "Topic \"%.120s\" is needed for retries, but %s", topic->name,
               exists ? "does not have errors.deadletterqueue.group.enable=true" : "does not exist");

@@ -163,9 +163,8 @@ static void a_failing_bucket_is_one_problem(void **state)
 static void each_consumer_group_is_its_own_problem(void **state)
 {
     const struct finding all[] = {
-        {WARNING, "group_lag_objective", "Consumer group \"a\\\": b\" is 5 min behind", 0, 0},
-        {WARNING, "group_stalled", "Consumer group \"a\\\": b\" has been stalled for 5 min, which member x reads", 0,
-         0},
+        {WARNING, "group_lag_objective", "Share group \"a\\\": b\" is 5 min behind", 0, 0},
+        {WARNING, "group_stalled", "Share group \"a\\\": b\" has been stalled for 5 min, which member x reads", 0, 0},
         {WARNING, "group_lag_objective", "Consumer group \"a\\\": c\" is 5 min behind", 0, 0},
         {WARNING, "group_stalled", "Consumer group \"a\" has been stalled for 2 min: its members have left", 0, 0},
         {WARNING, "group_stalled", "Consumer group \"cut off", 0, 0},
@@ -173,7 +172,7 @@ static void each_consumer_group_is_its_own_problem(void **state)
     };
 
     expect(3, 0, all,
-           "Consumer group \"a\\\": b\" has been stalled for 5 min [1 > 0]\n"
+           "Share group \"a\\\": b\" has been stalled for 5 min [1 > 0]\n"
            "Consumer group \"a\\\": c\" is 5 min behind [2 >]\n"
            "Consumer group \"a\" has been stalled for 2 min [3 >]\n"
            "Consumer group \"cut off [4 >]\n");
