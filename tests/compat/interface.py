@@ -163,12 +163,19 @@ class Recorded:
 def lacking_in_one_run(release, build, cairn, wanted):
     """The recorded lines that the steps which cannot be repeated did not give. Other steps repeat until they do."""
     lacking = {}
+
+    def problem_with(step, output):
+        problem = wanted.missing(step.line, lines_of(step, output))
+        if "members[].partitions" in problem:
+            session.rejoin_streams(step)
+        return problem
+
     with Session(release, build, cairn) as session:
         session.config.update(release.settings("config after upgrading"))
         session.begin()
         for step in steps_of(release):
             if step.repeats:
-                session.run(step, lambda output, step=step: wanted.missing(step.line, lines_of(step, output)))
+                session.run(step, lambda output, step=step: problem_with(step, output))
             elif step.line in wanted.lines:
                 found = {line.strip() for line in lines_of(step, session.run(step))}
                 lacking.setdefault(step.line, set()).update(wanted.lines[step.line] - found)

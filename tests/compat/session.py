@@ -57,6 +57,7 @@ class Session(Cluster):
         self.release, self.cairn = release, cairn or build.cairn
         self.ports = iter(range(first_port + 4, first_port + PORTS) if first_port else free_ports(PORTS))
         self.others, self.servers, self.variables = {}, [], {}
+        self.streams_members = {}  # the arguments of do_streams(), by group
         self.http_ports = dict(zip(self.nodes, free_ports(len(self.nodes)), strict=True))
         for node in self.nodes.values():
             node.peer_port = first_port + node.id if first_port else node.peer_port
@@ -245,6 +246,7 @@ class Session(Cluster):
 
     def do_streams(self, group, topic, offset, subtopology="0"):
         """Joins a streams group with one state store, waits for its task, commits the offset, and stays a member."""
+        self.streams_members[group] = (topic, offset, subtopology)
         who, tasks = (
             {"group_id": group, "member_id": "m"},
             {"active_tasks": [], "standby_tasks": [], "warmup_tasks": []},
@@ -268,6 +270,12 @@ class Session(Cluster):
                 return not door.ask("offset_commit", 9, **who, **commit, generation_id_or_member_epoch=epoch).errors()
 
         wait_until(f"the streams group {group} commits", lambda: any(map(commits, self.running())), LIMIT_S, 0.2)
+
+    def rejoin_streams(self, step):
+        """A new coordinator learns a member's partitions from its next heartbeat, which do_streams() does not send."""
+        for group, arguments in list(self.streams_members.items()):
+            if step.command.startswith(f"cairn group describe {group} "):
+                self.do_streams(group, *arguments)
 
     def do_share(self, group, topic, *verdicts):
         """Takes the topic's first records in a share group, and acknowledges them. Node 1 must lead everything."""
