@@ -18,15 +18,15 @@ struct shard_stats {
     uint64_t rotten_groups[SHARD_ROTTEN_NAMED]; /* the first of those that have them */
     uint64_t uncommitted_bytes;
     uint64_t log_bytes;
-    uint64_t log_bytes_max; /* while log_bytes is above this, new records are refused: shard_stats_divide_limits() */
-    uint32_t log_disk;      /* the same for all logs of a directory */
-    bool log_max_by_disk;   /* the free space of the disk, which shards may share, sets log_bytes_max */
-    uint32_t log_full;      /* 1: it is full now */
-    uint64_t log_full_in_s; /* at the rate of the last day; ten years: it does not grow */
+    uint64_t log_bytes_max;  /* while log_bytes is above this, new records are refused: shard_stats_divide_limits() */
+    uint32_t log_disk;       /* the same for all logs of a directory */
+    bool log_max_by_disk;    /* the free space of the disk, which shards may share, sets log_bytes_max */
+    uint32_t log_full;       /* 1: it is full now */
+    uint64_t log_full_in_s;  /* at the rate of the last day; ten years: it does not grow */
     uint64_t log_dead_bytes; /* of log_bytes: they wait for the cleaner */
     struct wal_stats wal;
-    uint64_t refused_full;  /* record batches */
-    uint64_t compactions;   /* passes */
+    uint64_t refused_full; /* record batches */
+    uint64_t compactions;  /* passes */
     uint64_t compactions_failed;
     uint64_t compaction_holds; /* times that producers had to wait for it */
     uint64_t orphans_ended;    /* txn_orphans.h */
@@ -41,8 +41,8 @@ struct shard_stats {
     uint64_t once_merges;
     uint64_t schedule_delivered; /* records */
     uint64_t schedule_refused;   /* batches, because of schedule.max.pending or memory */
-    uint64_t produces_waited; /* batches that had to wait because too much was uncommitted */
-    uint32_t consumer_groups; /* groups whose coordinator is here, and that have members or joins under way */
+    uint64_t produces_waited;    /* batches that had to wait because too much was uncommitted */
+    uint32_t consumer_groups;    /* groups whose coordinator is here, and that have members or joins under way */
     uint32_t consumer_group_members;
     uint64_t group_rebalances;
     uint64_t group_sessions_expired;

@@ -11,7 +11,7 @@ struct wal;
 struct wal_stats {
     uint64_t flushes;
     uint64_t flush_bytes;
-    uint64_t flush_ns;        /* spent in write + sync */
+    uint64_t flush_ns; /* spent in write + sync */
     struct latency flush_latency;
     uint64_t queue_bytes;     /* wait for the next flush */
     uint64_t inline_flushes;  /* done on the loop itself, because the log was idle */
@@ -22,14 +22,14 @@ struct wal_stats {
     uint64_t files;
     uint64_t files_recycled;
     uint64_t bytes_live;
-    uint64_t bytes_carried;   /* COPY records written */
-    uint64_t bytes_total;     /* all files */
-    uint64_t files_damaged;   /* found since the start */
-    uint64_t scrub_bytes;     /* read */
-    uint64_t scrub_passes;    /* complete ones */
+    uint64_t bytes_carried;    /* COPY records written */
+    uint64_t bytes_total;      /* all files */
+    uint64_t files_damaged;    /* found since the start */
+    uint64_t scrub_bytes;      /* read */
+    uint64_t scrub_passes;     /* complete ones */
     uint64_t scrub_pass_bytes; /* of the present or last pass */
     uint64_t scrub_left_bytes;
-    uint64_t scrub_age_s;     /* since the end of the last pass, or since the start */
+    uint64_t scrub_age_s; /* since the end of the last pass, or since the start */
     uint64_t scrub_interval_s;
     uint64_t cache_bytes;
     uint64_t cache_misses;    /* reads that a worker had to do */
