@@ -19,9 +19,9 @@ struct wal_write {
     bool has_hard_state;
     uint64_t term;
     uint64_t vote;
-    struct entry *
-        *entries; /* consecutive, with index, term and group set. They replace all entries of the group from the
-                   * first one's index on: at once for wal_read and the accessors, on disk with this write */
+    /* Consecutive, with index, term and group set. They replace all entries of the group from the first one's index on:
+     * at once for wal_read and the accessors, on disk with this write. */
+    struct entry **entries;
     uint32_t n_entries;
     void (*done)(struct wal_write *write);
     struct list link; /* used by the wal */
