@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Limits how many source files, those of tests included, are compiled again after a change of a busy header.
 
-    check_rebuilds.py ROOT
+check_rebuilds.py ROOT
 """
 
 import collections
