@@ -14,7 +14,8 @@ void cli_warn_review(const ChangeReview *review, const struct cairn_setting *set
     for (size_t i = 0; review != NULL && i < review->n_warnings; i++) {
         cli_warn(review->warnings[i]);
     }
-    for (const struct cairn_setting *s = settings; review == NULL && s < settings + n; s++) {
+    for (size_t i = 0; review == NULL && i < n; i++) {
+        const struct cairn_setting *s = &settings[i];
         cli_warn(warning_of_config(s->name, units_setting(s->name, s->value, plain) ? plain : s->value));
     }
 }
