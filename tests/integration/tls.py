@@ -138,7 +138,8 @@ def foreign_files(smith):
     for words in "refuses the certificate of node", "does not name this host":
         smith.until("cluster check", words, "plain")
     smith.copy_certificates([node])
-    check("certificate" not in smith.attempt("cluster check", "plain")[1], "good files are reported")
+    # The nodes compare their certificates in each round of probes, so the findings end a little later.
+    wait_until("good files are not reported", lambda: "certificate" not in smith.attempt("cluster check", "plain")[1], 60)
 
 
 def unlock(smith, old):
