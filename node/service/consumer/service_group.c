@@ -40,8 +40,11 @@ void service_groups_free(struct service_groups *g)
         return;
     }
     for (uint32_t i = 0; i < g->n; i++) {
-        if (g->calls[i].op.verb == COORDINATOR_BEAT) { /* it owns memory even if no coordinator has seen it */
-            g->calls[i].op.u.request.verb = COORDINATOR_BEAT;
+        struct coordinator_op *op = &g->calls[i].op;
+
+        /* These can own memory even if no coordinator has seen them. */
+        if (op->verb == COORDINATOR_BEAT || (op->verb == COORDINATOR_FETCH && op->u.fetch.all)) {
+            op->u.request.verb = op->verb;
         }
         coordinator_request_release(&g->calls[i].op.u.request);
         topic_table_clear(&g->calls[i].op.u.request.replaced);
