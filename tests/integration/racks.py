@@ -12,7 +12,6 @@ from locked import Locked
 from monitoring import scrape
 
 RACKS = "abc"
-ATTEMPTS = 6  # on a busy machine, a follower may fall behind and a pause may last longer than planned
 
 
 @contextlib.contextmanager
@@ -87,17 +86,19 @@ class Traffic:
 
     def expect(self, what, at_most, **wanted):
         """Per byte produced: @at_most cross racks in all, and each counter is close to what is @wanted."""
-        for attempt in range(ATTEMPTS):
+        sizes = itertools.chain([RECORDS, 2 * RECORDS, 4 * RECORDS], itertools.repeat(8 * RECORDS))
+
+        def has_settled():
+            """A consumer reads from the leader while its follower is behind. Pings weigh less in a longer round."""
             before = self.counters()
-            self.write(RECORDS << min(attempt, 3))  # pings count too, and weigh more on a slow machine
+            self.write(next(sizes))
             after = self.counters()
             ratio = {name: (after[name] - before[name]) / (after["produced"] - before["produced"]) for name in after}
             crossing = ratio["replication"] + ratio["fetch"] + ratio["produce"]
             say(f"{what}: {crossing:.3f} " + " ".join(f"{name}={value:.3f}" for name, value in ratio.items()))
-            if crossing <= at_most and all(abs(ratio[name] - value) < 0.03 for name, value in wanted.items()):
-                break
-        else:
-            check(False, f"{what}: expected {wanted}, and at most {at_most} in all")
+            return crossing <= at_most and all(abs(ratio[name] - value) < 0.03 for name, value in wanted.items())
+
+        wait_until(f"{what}: the traffic is {wanted}, and at most {at_most} in all", has_settled, 60)
         for consumer in self.consumers:
             consumer.close()
 
@@ -182,19 +183,13 @@ def follower_fails(env):
 def failure_detection(env):
     with three_zones(env, **{"raft.failure.detection.ms": 3000}) as cluster:
         cluster.create_topic("events", 1, limit_s=60)
-        for _ in range(ATTEMPTS):
-            cluster.cairn("produce --topic events", profile={})
-            leader, epoch = cluster.leader("events", 0)
-            leader.stop()
-            time.sleep(1.5)  # the fault itself
-            leader.cont()
-            cluster.cairn("produce --topic events", profile={})
-            if cluster.leader("events", 0) == (leader, epoch):
-                break
-        else:
-            check(False, "each pause of 1.5 s has cost the leader its place")
+        began = time.monotonic()
+        cluster.cairn("produce --topic events", profile={})  # so a follower has heard the leader since then
+        leader, _ = cluster.leader("events", 0)
         leader.stop()
-        cluster.leader("events", 0, not_node=leader, limit_s=60)  # a longer one does
+        cluster.leader("events", 0, not_node=leader, limit_s=60)
+        waited_s = time.monotonic() - began  # a slow machine only makes it longer
+        check(waited_s > 2.5, f"the leader was replaced after {waited_s:.1f} s of silence")
 
 
 TESTS = {"cross_rack_bytes": cross_rack_bytes, "follower_fails": follower_fails, "failure_detection": failure_detection}

@@ -19,7 +19,6 @@ EXEMPT = {  # FILE:FUNCTION
     "jepsen/sick.py:watch jepsen/workload.py:live jepsen/operations/__init__.py:run": "they run for a fixed time",
     "*/limits.py:deaf_readers */small_container.py:overload */keycloak.py:across_expiries": "the same",
     "jepsen/operations/observe.py:repair */handshakes.py:storm": "the interval between two attempts",
-    "tests/integration/racks.py:failure_detection": "the sleep is the fault",
 }
 
 
