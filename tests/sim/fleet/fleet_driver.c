@@ -255,7 +255,7 @@ void fleet_run(struct fleet_params *params, struct fleet_result *result)
     for (unsigned i = 0; i < c->n; i++) {
         sim_node_kill(c->nodes[i].machine, SIM_END_KILL);
     }
-    for (unsigned i = 0; i < c->n_machines && params->mixed; i++) { /* they would use what others have freed */
+    for (unsigned i = 0; i < c->n_machines; i++) { /* their timers are in the memory that the features free */
         sim_node_kill(c->machines[i].machine, SIM_END_KILL);
     }
     run_phase(c, cluster, offsetof(struct fleet_feature, free));

@@ -70,9 +70,6 @@ static void heal(struct fleet *c)
 
 static void free_threads(struct fleet *c)
 {
-    for (unsigned i = 0; i < c->n_machines; i++) { /* the threads' timers are in this memory */
-        sim_node_kill(c->machines[i].machine, SIM_END_KILL);
-    }
     free(c->workload.stream_threads);
 }
 
