@@ -80,6 +80,7 @@ struct seen_group {
     size_t n_leaders;
     struct seen_state *states;
     int64_t high_watermark; /* committed and applied somewhere */
+    bool imported;          /* by a restore, so the entries before its first snapshot are unknown */
     bool purged;            /* with its topic, by the metadata of some node */
     uint32_t voters;
     /* The newest configuration that a leader knew to be committed. */

@@ -105,8 +105,12 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
     if (o->erasure != NULL && p != NULL) {
         oracle_erasure_check_replica(o, p);
     }
-    /* A restored log lacks the history of its extract; oracle_restore.c compares it with the source instead. */
-    if (p == NULL || o->restores || (p->settings.compaction.segment_bytes == 0 && x->index == 0)) {
+    if (p == NULL || (p->settings.compaction.segment_bytes == 0 && x->index == 0)) {
+        return;
+    }
+    if (r->group->imported) { /* its history is in another cluster, with which oracle_restore.c compares it */
+        o->counts.compaction_skipped += x->index != 0 && r->extract != x->end + r->session;
+        r->extract = x->end + r->session;
         return;
     }
     const struct history *h = oracle_history(o, g->id);

@@ -100,6 +100,7 @@ void oracle_follow_base(struct oracle *o, struct seen_replica *r, uint64_t base,
     r->base = base;
     if (o->restores && r->group->n_committed == 0 && base > 0) { /* all founders import the same snapshot */
         oracle_founded_at(o, r->key.group, base, term);
+        r->group->imported = true;
     }
     if (base > r->group->n_committed || (base > 0 && term != 0 && term != committed_at(r->group, base)->term)) {
         oracle_violation(o, "group %" PRIu64 ": the log of node %" PRIu64 " begins after entry %" PRIu64 ".%" PRIu64
