@@ -88,17 +88,20 @@ static unsigned fill(const struct uuid *id, unsigned batches)
     return n;
 }
 
-/* The bytes of the batch at @offset; 0: it cannot be read. */
+/* The bytes of the batch at @offset; 0: it cannot be read. A new partition's leadership may move meanwhile. */
 static size_t read_at(const struct uuid *id, int64_t offset)
 {
-    struct door_conn *c = door_connect(&d, door_leader(&d, id, 0));
     struct door_fetch fetch = {.offset = offset, .part_max_bytes = 1, .max_wait_ms = 3000, .min_bytes = 1};
     int64_t high_watermark;
     size_t bytes = 0;
+    int rv = ERR_NOT_LEADER;
 
     fetch.max_bytes = 1;
-    int rv = door_wait_fetch(c, door_send_fetch(c, id, &fetch), LIMIT_MS, &bytes, &high_watermark);
-    door_disconnect(c);
+    for (int i = 0; i < 10 && (rv == ERR_NOT_LEADER || rv == ERR_LEADER_NOT_READY); i++) {
+        struct door_conn *c = door_connect(&d, door_leader(&d, id, 0));
+        rv = door_wait_fetch(c, door_send_fetch(c, id, &fetch), LIMIT_MS, &bytes, &high_watermark);
+        door_disconnect(c);
+    }
     return rv == 0 ? bytes : 0;
 }
 
