@@ -12,6 +12,7 @@ import abi
 from cluster import TestFailure, check
 from session import Session, Step
 
+WHILE_A_NODE_IS_DOWN = {".series[].partial[] number"}  # Otherwise such lines come only by chance.
 RECORDINGS = 3  # A line is recorded only if each run has it, which leaves out fields that come and go.
 
 
@@ -165,7 +166,7 @@ def lacking_in_one_run(release, build, cairn, wanted):
     lacking = {}
 
     def problem_with(step, output):
-        problem = wanted.missing(step.line, lines_of(step, output))
+        problem = wanted.missing(step.line, lines_of(step, output) | WHILE_A_NODE_IS_DOWN)
         if "members[].partitions" in problem:
             session.rejoin_streams(step)
         return problem
@@ -181,6 +182,10 @@ def lacking_in_one_run(release, build, cairn, wanted):
                 lacking.setdefault(step.line, set()).update(wanted.lines[step.line] - found)
             else:
                 session.run(step)
+        for step in steps_of(release):
+            if lines := WHILE_A_NODE_IS_DOWN & wanted.lines.get(step.line, set()):
+                check(len(session.running()) < len(session.nodes), "the session must end with a node that is down")
+                session.run(step, lambda output, step=step, lines=lines: "\n".join(lines - lines_of(step, output)))
     return lacking
 
 

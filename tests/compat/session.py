@@ -274,7 +274,7 @@ class Session(Cluster):
     def rejoin_streams(self, step):
         """A new coordinator learns a member's partitions from its next heartbeat, which do_streams() does not send."""
         for group, arguments in list(self.streams_members.items()):
-            if step.command.startswith(f"cairn group describe {group} "):
+            if re.search(rf"(group describe |/groups/){group}\b", step.command):
                 self.do_streams(group, *arguments)
 
     def do_share(self, group, topic, *verdicts):
