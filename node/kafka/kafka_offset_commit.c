@@ -1,5 +1,4 @@
 /* OffsetCommit. */
-#include "node/fsm/queue/queue.h"
 #include "node/kafka/kafka_group.h"
 #include "node/service/service_audit.h"
 #include "proto/base/crc32c.h"
@@ -11,7 +10,7 @@
 struct commit_state {
     struct service_groups *calls;
     struct kafka_offset_commit_request message;
-    bool *refused; /* for each topic: it is a GROUP.retry that must not be rewound, and has no parts in the call */
+    bool *is_kept; /* for each partition: it is in GROUP.retry, must not be rewound, and has no part in the call */
 };
 
 static void free_state(struct kafka_request *r)
@@ -43,20 +42,21 @@ static const char *name_of(struct kafka_request *r, const struct kafka_offset_co
     return t != NULL ? t->name : "";
 }
 
-static bool rewinds_all_topics(struct kafka_request *r, const struct kafka_offset_commit_request *m, const char *group)
+static uint32_t kept_retries(struct kafka_request *r, const struct kafka_offset_commit_request *m, const char *group)
 {
     struct kafka_offset_summary set = {0};
 
     if (m->generation_id_or_member_epoch >= 0 || r->session->listed.n_retry == 0) {
-        return false;
+        return 0;
     }
     for (int32_t i = 0; i < m->topics_count; i++) {
         const char *name = name_of(r, &m->topics[i]);
         for (int32_t k = 0; k < m->topics[i].partitions_count; k++) {
-            kafka_summarize_offset(&set, group, name, m->topics[i].partitions[k].committed_offset);
+            const struct kafka_offset_commit_request_partition *in = &m->topics[i].partitions[k];
+            kafka_summarize_offset(&set, group, name, (uint32_t)in->partition_index, in->committed_offset);
         }
     }
-    return kafka_rewinds_all_topics(r->service, group, &r->session->listed, &set);
+    return kafka_kept_retries(r->service, group, &r->session->listed, &set);
 }
 
 /* The offset of a topic that was deleted is dropped, as if it had been committed just before the deletion. After an
@@ -78,6 +78,7 @@ static void committed(struct service_groups *g)
     struct kafka_offset_commit_response response;
     int16_t whole = kafka_group_error(commit->request.error);
     uint32_t next = 0;
+    uint32_t seen = 0;
 
     if (commit->unknown_group && r->version >= NEW_GROUPS_VERSION_MIN) {
         whole = KAFKA_ERROR_GROUP_ID_NOT_FOUND;
@@ -97,10 +98,9 @@ static void committed(struct service_groups *g)
         }
         for (int32_t k = 0; k < in->partitions_count; k++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
-            if (!state->refused[i]) {
+            out->partitions[k].error_code = whole;
+            if (!state->is_kept[seen++]) {
                 out->partitions[k].error_code = code_of(r, &commit->parts[next++], whole);
-            } else {
-                out->partitions[k].error_code = whole != 0 ? whole : (int16_t)KAFKA_ERROR_POLICY_VIOLATION;
             }
         }
     }
@@ -113,16 +113,6 @@ static void committed(struct service_groups *g)
         r->ctx.call = g->resets ? &service_call_reset_offsets : r->ctx.call;
     }
     kafka_answer(r, &response);
-}
-
-static void fill_parts(struct coordinator_part *parts, const struct kafka_offset_commit_request_topic *topic,
-                       const char *name)
-{
-    for (int32_t k = 0; k < topic->partitions_count; k++) {
-        const struct kafka_offset_commit_request_partition *in = &topic->partitions[k];
-        parts[k] = kafka_group_offset(name, &topic->topic_id, in->partition_index, in->committed_offset,
-                                      in->committed_leader_epoch, in->committed_metadata);
-    }
 }
 
 int kafka_offset_commit(struct kafka_request *r)
@@ -147,8 +137,8 @@ int kafka_offset_commit(struct kafka_request *r)
         n += (size_t)m->topics[i].partitions_count;
     }
     parts = kafka_alloc(r, n, sizeof *parts);
-    state->refused = kafka_alloc(r, (size_t)m->topics_count, sizeof *state->refused);
-    state->calls = parts != NULL && state->refused != NULL ? kafka_group_calls(r, 1, COORDINATOR_COMMIT) : NULL;
+    state->is_kept = kafka_alloc(r, n, sizeof *state->is_kept);
+    state->calls = parts != NULL && state->is_kept != NULL ? kafka_group_calls(r, 1, COORDINATOR_COMMIT) : NULL;
     if (state->calls == NULL) {
         return ERR_NOMEM;
     }
@@ -162,13 +152,18 @@ int kafka_offset_commit(struct kafka_request *r)
     commit->classic_only = r->version < NEW_GROUPS_VERSION_MIN;
     commit->retention_ms = m->retention_time_ms;
     commit->parts = parts;
-    bool keeps_retry_topic = ok && rewinds_all_topics(r, m, commit->group);
+    uint32_t kept = ok ? kept_retries(r, m, commit->group) : 0;
+    bool *is_kept = state->is_kept;
     for (int32_t i = 0; i < m->topics_count; i++) {
         const char *name = r->version >= TOPIC_ID_VERSION_MIN ? NULL : kafka_group_text(r, m->topics[i].name, &ok);
-        state->refused[i] = keeps_retry_topic && queue_is_retry_topic(commit->group, name_of(r, &m->topics[i]));
-        if (!state->refused[i]) {
-            fill_parts(parts + commit->n_parts, &m->topics[i], name);
-            commit->n_parts += (uint32_t)m->topics[i].partitions_count;
+        for (int32_t k = 0; k < m->topics[i].partitions_count; k++, is_kept++) {
+            const struct kafka_offset_commit_request_partition *in = &m->topics[i].partitions[k];
+            *is_kept = kept != 0 && kafka_keeps_offset(kept, commit->group, name_of(r, &m->topics[i]), in->partition_index);
+            if (!*is_kept) {
+                parts[commit->n_parts++] = kafka_group_offset(name, &m->topics[i].topic_id, in->partition_index,
+                                                              in->committed_offset, in->committed_leader_epoch,
+                                                              in->committed_metadata);
+            }
         }
     }
     if (!ok) {

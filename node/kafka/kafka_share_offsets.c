@@ -163,7 +163,8 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     }
     for (size_t i = 0; ok && in->topics_count < 0 && i < n; i++) {
         if (queues[i]->kind == QUEUE_SHARE) {
-            kafka_summarize_offset(&r->session->listed, queues[i]->group, queues[i]->topic, queues[i]->start_offset);
+            kafka_summarize_offset(&r->session->listed, queues[i]->group, queues[i]->topic, queues[i]->partition,
+                                   queues[i]->start_offset);
         }
         if (queues[i]->kind == QUEUE_SHARE && strcmp(queues[i]->topic, last) != 0) {
             struct kafka_describe_share_group_offsets_request_topic topic = {
@@ -276,8 +277,7 @@ static void changed(void *data, int error)
     for (size_t i = 0; i < c->n; i++) {
         if (*c->results[i].code == 0) {
             *c->results[i].code = kafka_group_error(c->places[i].error);
-            *c->results[i].message =
-                c->places[i].error == ERR_REFUSED ? kafka_string(KAFKA_ALL_TOPICS_TEXT) : message_of(c->places[i].error);
+            *c->results[i].message = message_of(c->places[i].error);
         }
     }
     kafka_answer(c->request, &c->response);
@@ -314,18 +314,19 @@ static int confirm(struct changing *c, struct kafka_string group)
     return 0;
 }
 
-static bool rewinds_all_topics(struct kafka_request *r, const struct kafka_alter_share_group_offsets_request *m,
-                               const char *group)
+static uint32_t kept_retries(struct kafka_request *r, const struct kafka_alter_share_group_offsets_request *m,
+                             const char *group)
 {
     struct kafka_offset_summary set = {0};
 
     for (int32_t i = 0; i < m->topics_count; i++) {
         const struct metadata_topic *t = kafka_find_topic(r, m->topics[i].topic_name);
         for (int32_t k = 0; t != NULL && k < m->topics[i].partitions_count; k++) {
-            kafka_summarize_offset(&set, group, t->name, m->topics[i].partitions[k].start_offset);
+            kafka_summarize_offset(&set, group, t->name, (uint32_t)m->topics[i].partitions[k].partition_index,
+                                   m->topics[i].partitions[k].start_offset);
         }
     }
-    return kafka_rewinds_all_topics(r->service, group, &r->session->listed, &set);
+    return kafka_kept_retries(r->service, group, &r->session->listed, &set);
 }
 
 int kafka_alter_share_group_offsets(struct kafka_request *r)
@@ -352,15 +353,18 @@ int kafka_alter_share_group_offsets(struct kafka_request *r)
     c->response.alter = (struct kafka_alter_share_group_offsets_response){
         .error_message = message_of(0), .responses = topics, .responses_count = m.topics_count};
     const char *group = kafka_text(r, m.group_id);
-    bool keeps_retry_topic = group != NULL && rewinds_all_topics(r, &m, group);
+    uint32_t kept = group != NULL ? kept_retries(r, &m, group) : 0;
     for (int32_t i = 0; i < m.topics_count; i++) {
         const struct metadata_topic *t = find_topic(r, m.topics[i].topic_name, &topics[i].topic_id, &rv);
-        rv = keeps_retry_topic && t != NULL && queue_is_retry_topic(group, t->name) ? ERR_REFUSED : rv;
         topics[i].topic_name = m.topics[i].topic_name;
         topics[i].partitions = out;
         topics[i].partitions_count = m.topics[i].partitions_count;
         for (int32_t k = 0; k < m.topics[i].partitions_count; k++, out++) {
             out->partition_index = m.topics[i].partitions[k].partition_index;
+            if (rv == 0 && t != NULL && kafka_keeps_offset(kept, group, t->name, out->partition_index)) {
+                out->error_message = message_of(0);
+                continue;
+            }
             add(c, metadata_topic_partition(t, out->partition_index), m.topics[i].partitions[k].start_offset, rv,
                 (struct result){&out->error_code, &out->error_message});
         }

@@ -113,14 +113,14 @@ def consumer_groups(t):
 
 
 def retry_topics(t):
-    """--all-topics rewinds everything except GROUP.retry, and says so."""
+    """--all-topics rewinds everything except GROUP.retry, and succeeds."""
     fill(t, "paid")
     for group, tool in ("payers", "consumer-groups"), ("sharers", "share-groups"):
         reset = f"{tool} @ {SLOW} --reset-offsets --group {group} --execute"
         t.cairn.run(f"group retries {group} on")
         t.cairn.run(f"produce --topic {group}.retry", stdin="retried\n")
         t.run(f"{reset} --topic paid --topic {group}.retry --to-latest", f"{group}.retry 0 1")
-        t.attempt(f"{reset} --all-topics --to-earliest", "")
+        t.run(f"{reset} --all-topics --to-earliest", "paid 0 0")
         plan = t.cairn.json(f"group reset-offsets {group} --topic paid:0 --topic {group}.retry --to-latest")
         check([row["committed"] for row in plan["offsets"]] == [0, 1], f"{tool} has left {plan}")
         t.run(f"{reset} --topic paid --topic {group}.retry --to-earliest", f"{group}.retry 0 0")

@@ -280,7 +280,9 @@ class ConsumerLedger(Ledger):
         listed = admin.list_consumer_group_offsets([request(self.group)])[self.group].result(LIMIT_S).topic_partitions
         wanted = [self.kafka.TopicPartition(p.topic, p.partition, 0) for p in listed]
         done = admin.alter_consumer_group_offsets([request(self.group, wanted)])[self.group].result(LIMIT_S)
-        same("refused", [p.topic for p in done.topic_partitions if p.error], [self.retry] * (self.retry_offset > 0))
+        same("refused", [p.topic for p in done.topic_partitions if p.error], [])
+        logs = [node.log() for node in self.cluster.nodes.values()]
+        check(self.retry_offset == 0 or any("retry_topic_not_rewound" in log for log in logs), "no node has warned")
         self.rewound([0] * PARTITIONS)
 
 
