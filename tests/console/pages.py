@@ -708,7 +708,7 @@ class Tour:
         b.shows("already has 2 waiting retries")
         b.keys(Keys.ESCAPE)
         b.press("Discard all")
-        self.confirm("billing", "Still open: 1 other letter with the same origin and key")
+        self.confirm("billing", "other letters with the same origin, key and value were open")
         b.visit("topics/orders/dead")
         b.press("Discard all")
         b.shows("Discarded 1 record")

@@ -344,8 +344,11 @@ def repeated_reports(s):
     s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
     earlier = {"group": s.name, "original_topic": "t", "attempts": "1"}
     for report in {}, {"failure_reason": "a repeat"}, {"value": "w"}, earlier, earlier, {**earlier, "attempts": "2"}:
-        s.write("k", "@.failed", failed_at="t/0/0", failure_final="1", **report)
-    equal([(r["value"], r["attempts"]) for r in s.read("dlq.@", 4)], [("v", "1"), ("w", "1"), ("v", "2"), ("v", "3")])
+        s.write("k", "@.failed", failed_at="t/0/0", **report)
+    for count in 1, 2:  # no topic "t" exists, so Cairn cannot tell a repeat once the first report has left
+        s.write("k", "@.failed", failed_at="t/0/1", failure_final="1")
+        s.await_count("dead", count)
+    s.await_count("delayed", 4)
 
 
 def forwarded_headers(s):
@@ -378,27 +381,38 @@ def redrive_each_origin_once(s):
     s.cairn("dead list @", says="0 dead")
 
 
-def fail_finally(s, attempts, letters):
+def fail_finally(s, attempts, letters, **headers):
     """The record at offset 0 gets another letter. Other attempts keep its report from being taken for a repeat."""
     s.write("k", "@.failed", failed_at=s.name + "/0/0", failure_final="1", group=s.name, original_topic=s.name,
-            attempts=str(attempts))
+            attempts=str(attempts), **headers)
     s.await_count("dead", letters)
+
+
+def redrives(s, letters, duplicates, options="", **checks):
+    for dry_run in " --dry-run", "":
+        done = json.loads(s.cairn("dead redrive @ --json " + options + dry_run, **checks))
+        equal([[letter["letter"] for letter in done["letters"]], done["duplicates"]], [letters, duplicates])
 
 
 def recreated_topic(s):
     """Its records are different ones, even with the same offset, key and value."""
-    s.cairn("group retries @ on")
+    later = {"first_failure_ms": str(2**41)}  # too late for a report about the deleted topic
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
     s.write("k")
-    fail_finally(s, 1, 1)
+    s.write("w", "@.failed", failed_at=s.name + "/0/1")
     s.cairn("topic delete @ --yes")
     s.cairn("topic create @ --partitions 1")
     s.write("k")
-    fail_finally(s, 2, 2)
-    fail_finally(s, 3, 3)
-    for options in "--dry-run", "":
-        done = json.loads(s.cairn("dead redrive @ --json " + options, says="1 letter has the same origin and key as another one"))
-        equal([[letter["offset"] for letter in done["letters"]], done["duplicates"]], [[0, 1], 1])
-    s.read("@.retry", 2)
+    s.write("w", "@.failed", failed_at=s.name + "/0/1")
+    s.await_count("delayed", 2)
+    for n, headers in enumerate([{}, later, later], 1):
+        fail_finally(s, n, n, **headers)
+    redrives(s, ["0/0", "0/1"], 1, says="Cairn cannot tell whether they are of one record")
+    fail_finally(s, 4, 4, **later)
+    s.cairn("topic undelete @ --replace", says="can process records twice")
+    fail_finally(s, 5, 5, **later)
+    redrives(s, ["0/3", "0/4"], 0, says="Cairn cannot tell whether they are of one record")
+    s.read("@.retry", 4)
 
 
 def letters_in_two_topics(s):
@@ -409,24 +423,41 @@ def letters_in_two_topics(s):
     s.cairn("topic create dlq.new --partitions 1 -c errors.deadletterqueue.group.enable=true")
     s.set("errors.deadletterqueue.topic.name=dlq.new")
     s.cairn("group reset-offsets @ -t @ --to-earliest", says="1 dead letter stays open")
-    fail_finally(s, 2, 2)
-    fail_finally(s, 3, 3)
-    s.cairn("dead discard @ --letter 0/1 --yes", says="2 other letters with the same origin and key stay open, such as dlq.%s/0/0" % s.name)
-    s.cairn("dead redrive @ --dry-run", says="1 letter has the same origin and key as another one, and would be delivered too")
-    s.cairn("dead redrive @ --limit 1", says="1 other letter with the same origin and key stays open, such as 0/0")
+    for n in 2, 3, 4:
+        fail_finally(s, n, n)
+    s.cairn("dead discard @ --letter 0/1 --yes", says="other letters with the same origin, key and value were open")
+    redrives(s, [f"dlq.{s.name}/0/0"], 2)
     s.read("@.retry", 1)
+    fail_finally(s, 5, 5)
     s.cairn("group retries @ off")
     s.cairn("group reset-offsets @ -t @ --to-earliest", says="1 dead letter stays open")
 
 
+def letters_in_two_partitions(s):
+    s.cairn("topic alter @ --partitions 2")
+    s.cairn("group retries @ on --partitions 1")
+    for n in 1, 2:
+        s.write("k", "@.failed", failed_at=s.name + "/1/0", failure_final="1", attempts=str(n))
+        s.await_count("dead", n)
+        s.cairn(f"topic alter dlq.@ --partitions {n + 1}")
+        s.cairn(f"dead list @ --letter {n - 1}/0", says="1 dead letter open")  # this also updates the shards' rules
+    redrives(s, ["0/0"], 1)
+    s.read("@.retry", 1)
+
+
 def redrive_beside_a_retry(s):
+    """The retry serves the letter, in both kinds of group."""
     s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
-    s.write("k")
-    fail_finally(s, 1, 1)
-    s.write("k", "@.failed", failed_at=s.name + "/0/0")
-    s.await_count("delayed", 1)
-    s.cairn("dead discard @ --until 7d --dry-run", says="0 dead letters would be discarded")
-    s.cairn("dead redrive @", says="the group already has 1 waiting retry. If it was rewound")
+    s.write("jk")
+    m = Member(s)
+    m.gets({0: 1, 1: 1})
+    m.says(0, REJECT, RELEASE)
+    s.write("j", "@.failed", failed_at=s.name + "/0/0")
+    s.write("kx", "@.failed", failed_at=s.name + "/0/1", failure_final="1")
+    s.await_count("dead", 3)
+    s.await_count("delayed", 2)
+    done = json.loads(s.cairn("dead redrive @ --json", says="If it was rewound, a record whose retry is already in"))
+    equal([[letter["key"] for letter in done["letters"]], done["duplicates"]], [["x"], 2])
 
 
 def reset_preview(s):
@@ -444,6 +475,7 @@ def reset_preview(s):
     s.cairn("group delete-offsets @ --all-topics", says="3 retries are waiting")
     answer = repr(Http(s.node).ask("", method="DELETE", target="/api/v1/groups/" + s.name))
     check("1 processed retry in reset_preview.retry will be delivered again" in answer, answer)
+    wait_until("the node logs it", lambda: "retries_will_repeat" in s.node.log(), LIMIT_S)
 
 
 def share_reset_preview(s):
@@ -517,7 +549,8 @@ def queues(env):
         for case in (sessions_and_locks, offsets_and_types, compaction, dead_letters, only_committed, too_many_failures, work,
                      redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
                      forwarded_headers, redrive_each_origin_once, reset_preview, share_reset_preview, guarantees_stay,
-                     recreated_topic, letters_in_two_topics, redrive_beside_a_retry, group_configs, order_and_limits, full_partition):
+                     recreated_topic, letters_in_two_topics, letters_in_two_partitions, redrive_beside_a_retry,
+                     group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)

@@ -7,7 +7,6 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
-#include "client/cli/groups/letter_origins.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/parser/times.h"
 #include "client/cli/records/coded.h"
@@ -52,14 +51,11 @@ struct search {
     Cairn__Native__DeadLettersRequest request;
     Cairn__Native__DeadLetterCursor from;
     char letter_topic[TOPIC_SIZE]; /* of --letter; empty: the group's present dead-letter topic */
+    const char *previous_topic;    /* that is being searched; NULL: the present one is */
     struct table *table; /* one of these two, or neither */
     json_t *json;
     uint64_t count;
     uint64_t duplicates;
-    struct letter_origins taken;           /* of a redrive or discard */
-    const struct letter_origins *relative; /* not NULL: only count the letters that have one of these origins */
-    uint64_t related;
-    char first_related[TOPIC_SIZE + 40];
     uint64_t undecoded;
     char first_undecoded[ERRMSG_SIZE];
     char warning[ERRMSG_SIZE];
@@ -136,7 +132,7 @@ static bool names_schema(const Cairn__Native__DeadLetter *l)
 /* As --letter takes it. A letter in a previous dead-letter topic has that topic in front. */
 static const char *letter_id(const struct search *s, const Cairn__Native__DeadLetter *l, char out[TOPIC_SIZE + 40])
 {
-    const char *topic = s->request.dead_topic;
+    const char *topic = s->previous_topic != NULL ? s->previous_topic : "";
 
     snprintf(out, TOPIC_SIZE + 40, "%s%s%u/%" PRId64, topic, topic[0] != '\0' ? "/" : "", l->partition, l->offset);
     return out;
@@ -207,15 +203,6 @@ static int go_through(struct cli *cli, struct search *s)
         for (size_t i = 0; i < m->n_letters; i++, s->count++) {
             char id[TOPIC_SIZE + 40];
 
-            if (s->relative != NULL) {
-                if (letter_origins_has(s->relative, m->letters[i]) && s->related++ == 0) {
-                    letter_id(s, m->letters[i], s->first_related);
-                }
-                continue;
-            }
-            if (s->request.action != LIST) {
-                letter_origins_add(&s->taken, m->letters[i]);
-            }
             s->has_schemas |= !s->args.schema && s->json == NULL && names_schema(m->letters[i]);
             if (s->json != NULL) {
                 json_t *letter = message_json(m->letters[i]);
@@ -260,18 +247,20 @@ static int go_through_topics(struct cli *cli, struct search *s)
     char *const present = s->request.dead_topic;
     for (size_t i = 0; i < m->n_previous_dead_topics; i++) {
         if (s->args.letter == NULL || strcmp(s->letter_topic, m->previous_dead_topics[i]) == 0) {
-            s->request.dead_topic = m->previous_dead_topics[i];
+            s->previous_topic = s->request.dead_topic = m->previous_dead_topics[i];
             int result = go_through(cli, s);
             rv = rv == EXIT_OK ? result : rv;
             s->from = from;
             found = true;
         }
     }
-    s->request.dead_topic = present;
+    s->previous_topic = NULL;
+    s->request.dead_topic = found && s->args.dry_run ? m->dead_topic : present; /* so it lists no record again */
     if (s->args.letter != NULL ? strcmp(s->letter_topic, m->dead_topic) == 0 : !found || m->dead_topic[0] != '\0') {
         int result = go_through(cli, s);
         rv = rv == EXIT_OK ? result : rv;
     }
+    s->request.dead_topic = present;
     message_free(m);
     return rv;
 }
@@ -284,9 +273,9 @@ static void warn_of_account(const Cairn__Native__GroupLagResponse *m, const char
 
     if (retrying > 0) {
         fprintf(stderr,
-                "cairn: warning: the group already has %" PRId64 " waiting retr%s. If it was rewound, a record can have "
-                "both a retry and a dead letter, and is then delivered twice\n",
-                retrying, retrying == 1 ? "y" : "ies");
+                "cairn: warning: the group already has %" PRId64 " waiting retr%s. If it was rewound, a record whose "
+                "retry is already in %s.retry is delivered twice\n",
+                retrying, retrying == 1 ? "y" : "ies", escaped(group));
     } else if (lag == NULL || (lag->account != NULL && !lag->account->complete)) {
         cli_warn("not all waiting retries could be counted. If the group was rewound, a record can have both a retry "
                  "and a dead letter, and is then delivered twice");
@@ -296,46 +285,6 @@ static void warn_of_account(const Cairn__Native__GroupLagResponse *m, const char
                 "cairn: warning: nobody reads %s.retry now. Redriven records wait there until a member of the group "
                 "subscribes to it and may read it\n",
                 escaped(group));
-    }
-}
-
-static bool takes_all(const struct dead_args *a)
-{
-    return a->reason == NULL && a->since == NULL && a->until == NULL && a->letter == NULL && a->limit == UINT64_MAX;
-}
-
-/* All letters of a record have the same key and topic, so those two filters leave none of them behind. */
-static void warn_of_other_letters(struct cli *cli, struct search *s)
-{
-    struct search open = {.args.limit = UINT64_MAX,
-                          .request = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT,
-                          .from = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT,
-                          .relative = &s->taken};
-    uint64_t repeats = letter_origins_finish(&s->taken);
-    bool is_checked = !s->taken.failed;
-
-    if (repeats > 0 && s->request.action == REDRIVE) {
-        fprintf(stderr,
-                "cairn: warning: %" PRIu64 " letter%s the same origin and key as another one, and %s delivered too. Cairn "
-                "cannot merge letters that are in different topics or partitions, or older than all records of the "
-                "partition that they came from\n",
-                repeats, repeats == 1 ? " has" : "s have", s->args.dry_run ? "would be" : repeats == 1 ? "is" : "are");
-    }
-    open.request.group = s->request.group;
-    open.request.from = &open.from;
-    if (!s->args.dry_run && !takes_all(&s->args)) {
-        cli_answered(cli);
-        is_checked &= go_through_topics(cli, &open) == EXIT_OK && !cli_interrupted(cli);
-    }
-    if (open.related > 0) {
-        fprintf(stderr,
-                "cairn: warning: %" PRIu64 " other letter%s with the same origin and key %s open, such as %s. A redrive "
-                "delivers those records unless you discard these letters too\n",
-                open.related, open.related == 1 ? "" : "s", open.related == 1 ? "stays" : "stay",
-                escaped(open.first_related));
-    }
-    if (!is_checked) {
-        cli_warn("the same records may have other letters: see \"cairn dead list\"");
     }
 }
 
@@ -419,11 +368,7 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
     if (action == REDRIVE && s->count > 0) {
         warn_of_account(before, s->request.group);
     }
-    if (action != LIST && s->count > 0) {
-        warn_of_other_letters(cli, s);
-    }
     message_free(before);
-    letter_origins_close(&s->taken);
     cli_limit(0);
     if (s->table != NULL && s->count > 0) {
         table_print(s->table, cli);
@@ -499,9 +444,10 @@ const struct command command_dead_redrive = {
     .operands = "GROUP",
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
     .notes = "The cluster writes them to GROUP.retry, oldest first, and their attempt count is reset. Each letter is "
-             "redriven once, so it is safe to repeat the command. A record that has several letters in one partition "
-             "after a replay is delivered once, and its other letters are closed. Where that is not possible, or retries "
-             "are waiting, the command warns of a second delivery; --dry-run warns too. It returns when all are written. "
+             "redriven once, so it is safe to repeat the command. A record that has several letters after a replay is "
+             "delivered once, and its other letters are closed. So is the letter of a record that waits for a retry. Where "
+             "Cairn cannot tell, the command warns of a second delivery; --dry-run warns too. It returns when all are "
+             "written. "
              "Dead letters without a copy of their record are skipped.",
     .args = args + 1,
     .run = run,

@@ -96,8 +96,8 @@ void undelete_warn(struct cli *cli, const char *topic, bool replaced)
     if (replaced) {
         (void)fprintf(stderr,
                       "Warning: another topic has had the name \"%s\". Members of groups return to their committed "
-                      "offsets by themselves, but a running consumer that calls assign() keeps its position, and can "
-                      "skip records.\n",
+                      "offsets by themselves, and can process records twice. A running consumer that calls assign() "
+                      "keeps its position, and can skip records.\n",
                       topic);
     }
     if (on_socket && cairn_admin_cluster_status(cli->client, TIMEOUT_MS, &status, &error) == 0) {

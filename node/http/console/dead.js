@@ -11,14 +11,12 @@ const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURICompon
 const command = (verb, {group, dead_topic: _, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
   ...Object.entries(filter).map(([name, value]) => value && `--${name.replace('_', '-')} ${word(value)}`)].filter(Boolean).join(' ')
 
-const originOf = l => JSON.stringify([l.original_topic, l.original_partition, l.original_offset, l.value_size, l.key, l.key_base64])
-
 // The letters that match now, as one range for each partition. Those that come after the preview are left alone.
-async function rangesOf(filter, verb, origins) {
+async function rangesOf(filter, verb, warnings) {
   const ranges = new Map()
   for (let from = {}; from;) {
-    const {letters, next} = await ask(filter, verb, {from, dry_run: true})
-    origins.push(...letters.map(originOf))
+    const {letters, next, warning} = await ask(filter, verb, {from, dry_run: true})
+    if (warning) warnings.add(warning)
     for (const {partition, offset} of letters) {
       const range = ranges.get(partition) ?? {partition, offset, letters: 0}
       ranges.set(partition, {...range, end_offset: offset + 1, letters: range.letters + 1})
@@ -28,48 +26,25 @@ async function rangesOf(filter, verb, origins) {
   return [...ranges.values()]
 }
 
-const TWICE = 'If it was rewound, a record can have both a retry and a dead letter, and is then delivered twice'
+const TWICE = 'If it was rewound, a record whose retry is already in the retry topic is delivered twice'
 
-async function redriveWarnings(group, origins) {
+async function redriveWarnings(group) {
   const {account, code} = await get(`groups/:${encodeURIComponent(group)}/lag?limit=1`).catch(error => ({code: error.code ?? 'UNKNOWN'}))
-  const repeats = origins.length - new Set(origins).size
   return [
     (account?.retry_topic_read === false || code === 'GROUP_NOT_FOUND') && `Nobody reads ${group}.retry now, so they will wait there`,
     account?.retrying_records > 0 ? `The group already has ${count(account.retrying_records)} waiting ${
       account.retrying_records === 1 ? 'retry' : 'retries'}. ${TWICE}`
       : (code || account?.complete === false) && `Not all of the group's waiting retries could be counted. ${TWICE}`,
-    repeats > 0 && `${many(repeats, 'letter')} with the same origin and key as another one will be delivered too. Cairn cannot merge ` +
-      `letters that are in different partitions, or older than all records of the partition that they came from`,
   ].filter(Boolean)
 }
-
-// How many letters with one of these origins are open, in all of the group's dead-letter topics.
-async function countOpen({group, dead_topic: shown = ''}, origins) {
-  const path = `groups/:${encodeURIComponent(group)}`
-  const g = await get(`${path}?limit=1`).catch(error => error.code === 'GROUP_NOT_FOUND' ? {} : Promise.reject(error))
-  const topics = [...g.previous_dead_topics ?? [], g.dead_topic].filter(Boolean)
-  let n = 0
-  for (const dead_topic of topics.length ? topics : new Set([shown, ''])) {
-    for (let from = {}; from;) {
-      const {letters, next} = await post(`${path}/dead/list`, {from, dead_topic})
-      n += letters.filter(l => origins.has(originOf(l))).length
-      from = next
-    }
-  }
-  return n
-}
-
-const otherLetters = (filter, origins) => countOpen(filter, origins).then(
-  n => n ? ` Still open: ${many(n, 'other letter')} with the same origin and key. A redrive delivers those records unless you discard these letters too.` : '',
-  () => ' The same records may have other letters that are still open.')
 
 const settle = (verb, filter, one) => change({
   title: `${verb} ${one ? 'a dead letter' : 'dead letters'} of group "${filter.group}"`,
   verb,
   async preview() {
-    const action = verb.toLowerCase(), discards = action === 'discard', origins = []
-    const ranges = one ? [{partition: one.partition, offset: one.offset, end_offset: one.offset + 1, letters: 1}] : await rangesOf(filter, action, origins)
-    const warnings = discards ? [] : await redriveWarnings(filter.group, origins)
+    const action = verb.toLowerCase(), discards = action === 'discard', found = new Set()
+    const ranges = one ? [{partition: one.partition, offset: one.offset, end_offset: one.offset + 1, letters: 1}] : await rangesOf(filter, action, found)
+    const warnings = discards ? [] : [...await redriveWarnings(filter.group), ...found]
     return {
       facts: [[discards ? 'Discarded' : 'Redelivered', many(sum(ranges, r => r.letters), 'record')],
         ['Affected', `Only this group${discards ? '' : `, through the topic ${filter.group}.retry`}`],
@@ -78,19 +53,18 @@ const settle = (verb, filter, one) => change({
       confirm: discards && filter.group,
       command: command(action, one ? {group: filter.group, letter: [filter.dead_topic, one.partition, one.offset].filter(part => part != null).join('/')} : filter),
       async run() {
-        const taken = new Set()
-        let done = 0, closed = 0
+        let done = 0, closed = 0, warned = ''
         for (const {letters: _, ...range} of ranges) {
           for (let from = range; from?.partition === range.partition;) {
-            const {letters, next, duplicates} = await ask(filter, action, {from})
-            letters.forEach(l => taken.add(originOf(l)))
+            const {letters, next, duplicates, warning} = await ask(filter, action, {from})
+            warned = warning ? ` Warning: ${warning}.` : warned
             done += letters.length
             closed += duplicates ?? 0
             from = next
           }
         }
         return `${discards ? 'Discarded' : 'Redrove'} ${many(done, 'dead letter')}.${
-          closed ? ` Closed ${many(closed, 'more letter')} of the same records without a second delivery.` : ''}${await otherLetters(filter, taken)}`
+          closed ? ` Closed ${many(closed, 'more letter')} of the same records without a second delivery.` : ''}${warned}`
       },
     }
   },

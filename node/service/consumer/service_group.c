@@ -373,6 +373,11 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
         if (op->u.request.error == 0) {
             lag_status_forget(s, op->u.del.group);
         }
+        if (op->u.request.error == 0 && queue_retry_topic(service_metadata(s), op->u.del.group) != NULL) {
+            log_event(service_env(s)->logger, LOG_WARN, "retries_will_repeat", /* Kafka's protocol has no warnings */
+                      "group=%s text=\"the group was deleted, and gets its finished retries again if it comes back\"",
+                      op->u.del.group); /* it is a part of a topic's name, so it needs no quotes */
+        }
         break;
     case COORDINATOR_DESCRIBE: /* as in Kafka, the assignments of a classic group are opaque */
         for (uint32_t i = 0; op->u.request.error == 0 && op->u.describe.managed && i < op->u.describe.n_members; i++) {

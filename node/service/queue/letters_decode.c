@@ -191,6 +191,7 @@ static void changed(void *data, int error, const char *text, const Cairn__Native
         d->response.letters = response->letters;
         d->response.n_letters = response->n_letters;
         d->response.duplicates = response->duplicates;
+        d->response.warning = response->warning[0] != '\0' ? response->warning : d->response.warning;
     }
     /* The leader has stopped early. The cursor of a next partition has no end. */
     if (error == 0 && response->next != NULL && response->next->end_offset > 0) {
@@ -229,6 +230,7 @@ static void selected(struct task *t, void *data)
         return;
     }
     d->response.next = listed->next;
+    d->response.warning = !d->changes && listed->warning[0] != '\0' ? listed->warning : d->response.warning;
     d->response.duplicates = d->request->dry_run && d->request->key.len == 0 ? listed->duplicates : 0;
     if (listed->n_letters > 0) {
         const Letter *last = listed->letters[listed->n_letters - 1];

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
@@ -294,8 +295,10 @@ static int publish_rules(struct service *s)
     s->queues->book = queue_book_acquire(book);
     s->queues->publish_failed = false;
     for (uint32_t i = 0; i < service_shards(s); i++) {
-        ops[i] = (struct queue_configure){
-            {.run = queue_configure_run}, book, {start_move, queue_look_up_start, queue_find_resume, s}};
+        ops[i] = (struct queue_configure){.op.run = queue_configure_run,
+                                          .book = book,
+                                          .carrier = {start_move, queue_look_up_start, queue_find_resume, s},
+                                          .has_reused_names = name_history_last_replacement(service_metadata(s)) != 0};
         task_on_shard_at(t, i, &ops[i].op, NULL);
     }
     task_when_idle(t, task_finish);

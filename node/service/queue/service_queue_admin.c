@@ -1,9 +1,7 @@
 /* What operators do with queues. A queue is part of its partition's state, so this node calls the partitions' nodes. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/fsm/queue/letter.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
 #include "proto/native/merge.h"
@@ -11,32 +9,24 @@
 #define QUEUE_OFFSET_NONE (-1) /* in a reset, as in Kafka: share.auto.offset.reset applies again */
 #define CHANGE_TIMEOUT_MS 10000
 #define CHANGES_MAX 64 /* of a request that are under way at once */
-#define LETTERS_TIMEOUT_MS 3000
-#define ORIGINS_MAX 2048 /* partitions; the letters of one answer come from at most half as many */
-#define LISTINGS_MAX 16 /* under way on a node; their responses are large, and share links with heartbeats */
 
-static char *borrow(const char *text)
-{
-    return (char *)(uintptr_t)text;
-}
-
-static void request_init(Cairn__Native__QueueAsk *request, enum queue_verb verb, const char *group,
-                         const struct metadata_partition *p)
+void queue_request_init(Cairn__Native__QueueAsk *request, enum queue_verb verb, const char *group,
+                        const struct metadata_partition *p)
 {
     cairn__native__queue_ask__init(request);
     request->verb = verb;
-    request->group = borrow(group);
+    request->group = (char *)(uintptr_t)group;
     request->raft_group = p->group;
     request->topic = p->topic->name;
     request->partition = p->partition;
 }
 
-static void listing_init(struct task *t)
+void queue_listing_init(struct task *t)
 {
     t->service->queues->listings++;
 }
 
-static void listing_stop(struct task *t)
+void queue_listing_stop(struct task *t)
 {
     assert(t->service->queues->listings > 0);
     t->service->queues->listings--;
@@ -139,7 +129,7 @@ void service_describe_queues(struct service *s, const struct service_context *ct
                              service_queues_cb done, void *data)
 {
     static const struct task_kind kind = {
-        .size = sizeof(struct describing), .init = listing_init, .stop = listing_stop, .cancelled = describe_cancelled};
+        .size = sizeof(struct describing), .init = queue_listing_init, .stop = queue_listing_stop, .cancelled = describe_cancelled};
     Cairn__Native__QueueAsk request = CAIRN__NATIVE__QUEUE_ASK__INIT;
     int rv = group != NULL ? queue_admit_group(s, ctx, group) : 0;
 
@@ -148,7 +138,7 @@ void service_describe_queues(struct service *s, const struct service_context *ct
         done(data, 0, &none, 0);
         return;
     }
-    if (rv == 0 && group != NULL && s->queues->listings >= LISTINGS_MAX) {
+    if (rv == 0 && group != NULL && s->queues->listings >= QUEUE_LISTINGS_MAX) {
         rv = ERR_BUSY;
     }
     struct task *t = rv == 0 ? task_new(s, &kind) : NULL;
@@ -166,7 +156,7 @@ void service_describe_queues(struct service *s, const struct service_context *ct
     d->done = done;
     d->data = data;
     request.verb = QUEUE_SURVEY;
-    request.group = borrow(group != NULL ? group : "");
+    request.group = (char *)(uintptr_t)(group != NULL ? group : "");
     uint32_t node = group != NULL ? PEER_ALL_LIVE_NODES : service_self(s);
     task_call(t, &(struct peer_call){.name = PEER_QUEUES, .request = &request, .node = node}, status_received);
     task_when_idle(t, describe_done);
@@ -236,7 +226,7 @@ static void send_changes(struct task *t)
             continue;
         }
         Cairn__Native__QueueAsk request;
-        request_init(&request, place->offset == QUEUE_OFFSET_NONE ? QUEUE_REMOVE : c->verb, c->group, p);
+        queue_request_init(&request, place->offset == QUEUE_OFFSET_NONE ? QUEUE_REMOVE : c->verb, c->group, p);
         request.offset = place->offset;
         request.letter_states = place->letter_states;
         request.kind = place->kind;
@@ -294,194 +284,4 @@ void service_change_queues(struct service *s, const char *group, enum queue_verb
                                                      .places = places,
                                                      .n = n};
     send_changes(t);
-}
-
-/* ---- dead letters ------------------------------------------------------------------------------------------------ */
-
-struct searching {
-    uint32_t next_partition; /* 0: this is the last one */
-    bool changes;
-    service_letters_cb done;
-    void *data;
-    uint64_t deadline_ms;
-    Cairn__Native__QueueAsk *ask;
-    /* For a redrive: since when the partitions that its letters came from exist (node/shard/queue/queue_letters.c). */
-    Cairn__Native__QueueCountRequest beginnings;
-    uint64_t partitions[ORIGINS_MAX];
-    int64_t begins[ORIGINS_MAX];
-    uint32_t under_way;
-    bool is_unanswered;
-};
-
-static void letters_received(struct task *t, struct peer_response *response);
-
-static void ask_for_letters(struct task *t)
-{
-    struct searching *search = t->state;
-    Cairn__Native__QueueAsk ask = *search->ask;
-
-    if (search->is_unanswered) {
-        task_finish(t);
-        search->done(search->data, ERR_LEADER_NOT_READY,
-                     "several letters have the same origin, and the leader of that partition does not answer", NULL);
-        return;
-    }
-    search->beginnings.partitions = search->partitions;
-    search->beginnings.begins = search->begins;
-    search->beginnings.n_begins = search->beginnings.n_partitions;
-    ask.count = ask.letters->action == LETTERS_REDRIVE ? &search->beginnings : NULL;
-    queue_call_leader(t, &ask, search->deadline_ms, letters_received, NULL);
-}
-
-static void beginning_received(struct task *t, struct peer_response *response)
-{
-    const Cairn__Native__QueueAnswer *m = response->message;
-    struct searching *search = t->state;
-
-    if (response->error == 0 && m->began_ms > 0) {
-        *(int64_t *)response->data = m->began_ms;
-    }
-    search->is_unanswered |= response->error != 0;
-    if (--search->under_way == 0) {
-        ask_for_letters(t);
-    }
-}
-
-/* A partition that is gone, or has no records, keeps INT64_MAX: all its letters are delivered. */
-static void ask_for_beginnings(struct task *t, Cairn__Native__QueueStatus **wanted, size_t n)
-{
-    Cairn__Native__QueueCountRequest flag = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
-    struct searching *search = t->state;
-
-    search->is_unanswered = search->beginnings.n_partitions + n > ORIGINS_MAX;
-    for (size_t i = 0; i < n && !search->is_unanswered; i++) {
-        const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), wanted[i]->topic);
-        size_t at = search->beginnings.n_partitions++;
-        Cairn__Native__QueueAsk request;
-
-        search->partitions[at] = letter_partition_id(wanted[i]->topic, wanted[i]->partition);
-        search->begins[at] = INT64_MAX;
-        if (topic != NULL && wanted[i]->partition < topic->n_partitions) {
-            request_init(&request, QUEUE_BEGAN, search->ask->group, &topic->partitions[wanted[i]->partition]);
-            request.count = &flag;
-            search->under_way++;
-            queue_call_leader(t, &request, search->deadline_ms, beginning_received, &search->begins[at]);
-        }
-    }
-    if (search->under_way == 0) {
-        ask_for_letters(t);
-    }
-}
-
-static void letters_received(struct task *t, struct peer_response *response)
-{
-    Cairn__Native__DeadLettersResponse letters = CAIRN__NATIVE__DEAD_LETTERS_RESPONSE__INIT;
-    Cairn__Native__DeadLetterCursor next = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
-    const Cairn__Native__QueueAnswer *m = response->message;
-    struct searching *search = t->state;
-    int error = response->error;
-
-    if (error == 0 && m->n_queues > 0) {
-        ask_for_beginnings(t, m->queues, m->n_queues);
-        return;
-    }
-    if (error == 0 && m->letters != NULL) {
-        letters = *m->letters;
-    }
-    next.partition = search->next_partition;
-    if (letters.next == NULL && next.partition != 0) {
-        letters.next = &next;
-    }
-    /* The client must not look for another node: this one finds the leader. */
-    error = error == ERR_NOT_LEADER || error == ERR_UNKNOWN_TOPIC ? ERR_LEADER_NOT_READY : error;
-    task_finish(t);
-    search->done(search->data, error,
-                 error == ERR_TOO_BIG ? "a million older letters are open: redrive or discard those first" : "",
-                 &letters);
-}
-
-static void letters_cancelled(struct task *t)
-{
-    struct searching *search = t->state;
-
-    search->done(search->data, search->changes ? ERR_UNKNOWN_OUTCOME : task_new_error(t->service), "", NULL);
-}
-
-static int check_topic(struct service *s, const struct service_context *ctx, const char *name,
-                       enum acl_operation operation, char *text)
-{
-    int rv = service_authorize_as(s, ctx, operation, ACL_TOPIC, name);
-
-    if (rv != 0 || queue_usable_topic(service_metadata(s), name) != NULL) {
-        return rv;
-    }
-    snprintf(text, ERRMSG_SIZE, QUEUE_TOPIC_UNUSABLE, name);
-    return ERR_NOT_FOUND;
-}
-
-static const char *letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m)
-{
-    return m->dead_topic[0] != '\0' ? m->dead_topic : service_queue_rules(s, m->group)->dead.name;
-}
-
-static int check_letters(struct service *s, const struct service_context *ctx,
-                         const Cairn__Native__DeadLettersRequest *m, char *text)
-{
-    const struct queue_rules *rules = service_queue_rules(s, m->group);
-    const struct metadata_topic *dead = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, m));
-    int rv;
-
-    if (letters_topic(s, m)[0] == '\0' || (m->action == LETTERS_REDRIVE && rules->group[0] == '\0')) {
-        snprintf(text, ERRMSG_SIZE, "the group keeps no dead letters: run \"cairn group retries %.128s on\"", m->group);
-        return ERR_NOT_FOUND;
-    }
-    rv = check_topic(s, ctx, letters_topic(s, m), ACL_READ, text);
-    rv = rv == 0 && m->action == LETTERS_REDRIVE ? check_topic(s, ctx, rules->retry.name, ACL_WRITE, text) : rv;
-    const struct metadata_topic *retry = metadata_fsm_topic_named(service_metadata(s), rules->retry.name);
-    if (rv == 0 && m->action == LETTERS_REDRIVE && !m->dry_run && retry != NULL &&
-        retry->mirroring.state == MIRROR_REVERSING) { /* the letter would never arrive */
-        service_explain_read_only(s, &retry->id, text);
-        return ERR_REFUSED;
-    }
-    if (rv == 0 && (m->action > LETTERS_DISCARD || m->from->partition >= dead->n_partitions || m->from->offset < 0 ||
-                    cairn__native__dead_letters_request__get_packed_size(m) > QUEUE_PIECE_BYTES)) {
-        snprintf(text, ERRMSG_SIZE, "no such action, partition or offset, or the filter is too long");
-        return ERR_INVALID;
-    }
-    return rv;
-}
-
-void service_dead_letters(struct service *s, const struct service_context *ctx,
-                          const Cairn__Native__DeadLettersRequest *request, service_letters_cb done, void *data)
-{
-    static const struct task_kind kind = {
-        .size = sizeof(struct searching), .init = listing_init, .stop = listing_stop, .cancelled = letters_cancelled};
-    Cairn__Native__DeadLetterCursor beginning = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
-    Cairn__Native__DeadLettersRequest m = *request;
-    Cairn__Native__QueueAsk to_leader;
-    char text[ERRMSG_SIZE] = "";
-    int rv = queue_admit_group(s, ctx, m.group);
-
-    m.from = m.from != NULL ? m.from : &beginning;
-    rv = rv != 0 ? rv : check_letters(s, ctx, &m, text);
-    struct task *t = rv == 0 && s->queues->listings < LISTINGS_MAX ? task_new(s, &kind) : NULL;
-    if (t == NULL) {
-        rv = rv != 0 ? rv : ERR_BUSY;
-        done(data, rv, text[0] != '\0' ? text : service_queue_error_text(rv), NULL);
-        return;
-    }
-    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, &m));
-    request_init(&to_leader, QUEUE_LETTERS, m.group, &topic->partitions[m.from->partition]);
-    to_leader.letters = &m;
-    struct searching *search = t->state;
-    search->next_partition = (m.from->partition + 1) % topic->n_partitions;
-    search->changes = queue_request_changes(&to_leader);
-    search->done = done;
-    search->data = data;
-    search->deadline_ms = service_deadline_ms(s, LETTERS_TIMEOUT_MS);
-    cairn__native__queue_count_request__init(&search->beginnings);
-    search->ask = task_own(t, message_copy(&to_leader.base), message_free);
-    if (search->ask != NULL) {
-        ask_for_letters(t);
-    }
 }

@@ -2,6 +2,7 @@
  * (node/shard/queue/queue_repeat.c). */
 #include <stdlib.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
 #include "proto/native/cluster.pb-c.h"
@@ -36,7 +37,6 @@ static void resume_received(struct task *t, struct peer_response *response)
                                                    .next_offset = m->resume->next_offset,
                                                    .next_ms = m->resume->next_ms};
     }
-    tell_partition(t);
 }
 
 void queue_find_resume(void *service, struct queue_resume *resume)
@@ -56,9 +56,14 @@ void queue_find_resume(void *service, struct queue_resume *resume)
     free(resume);
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), r->resume.topic);
     uint64_t coordinator = service_internal_group(s, r->resume.group);
-    r->resume.no_such_topic = topic == NULL;
+    uint64_t deadline_ms = service_deadline_ms(s, QUEUE_RESUME_MS);
+    if (topic != NULL && name_history_replaced_index(service_metadata(s), topic) != 0) {
+        queue_find_since(t, topic, r->resume.partition, r->resume.group, deadline_ms, &r->resume.since_ms);
+    } else if (topic == NULL && name_history_last_topic(service_metadata(s), r->resume.topic) != NULL) {
+        r->resume.since_ms = INT64_MAX;
+    }
+    task_when_idle(t, tell_partition);
     if (topic == NULL || coordinator == 0) {
-        tell_partition(t);
         return;
     }
     struct uuid id = topic->id;
@@ -67,9 +72,7 @@ void queue_find_resume(void *service, struct queue_resume *resume)
     request.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
     request.resume = &wanted;
     task_call(t,
-              &(struct peer_call){.name = PEER_TOPIC_OFFSETS,
-                                  .request = &request,
-                                  .group = coordinator,
-                                  .deadline_ms = service_deadline_ms(s, QUEUE_RESUME_MS)},
+              &(struct peer_call){
+                  .name = PEER_TOPIC_OFFSETS, .request = &request, .group = coordinator, .deadline_ms = deadline_ms},
               resume_received);
 }

@@ -32,6 +32,19 @@ static int by_id(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
+ptrdiff_t queue_find_id(const Request *m, uint64_t id)
+{
+    const uint64_t *found =
+        m != NULL && m->n_partitions > 0 ? bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id) : NULL;
+
+    return found != NULL ? found - m->partitions : -1;
+}
+
+bool queue_has_whole_rows(const Request *m)
+{
+    return m->n_begins == m->n_partitions && m->n_ends == m->n_partitions;
+}
+
 static bool counts(const Request *m, const struct queue *q, const struct record *record)
 {
     struct letter l;
@@ -43,10 +56,8 @@ static bool counts(const Request *m, const struct queue *q, const struct record 
     if (m->n_partitions == 0) {
         return true;
     }
-    uint64_t id = letter_partition_id(l.original.topic, (uint32_t)l.original.partition);
-    const uint64_t *found = bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id);
-    return found != NULL && l.original.offset >= m->begins[found - m->partitions] &&
-           l.original.offset < m->ends[found - m->partitions];
+    ptrdiff_t row = queue_find_id(m, letter_partition_id(l.original.topic, (uint32_t)l.original.partition));
+    return row >= 0 && l.original.offset >= m->begins[row] && l.original.offset < m->ends[row];
 }
 
 static void count_reset(const struct queue *q, int64_t log_start, int64_t to, Response *out)
@@ -79,7 +90,7 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     int64_t end = partition_fsm_last_stable(o->partition->fsm);
     struct queue_reader reader = {.office = o};
 
-    if (m == NULL || m->kind > QUEUE_DEAD || m->n_begins != m->n_partitions || m->n_ends != m->n_partitions) {
+    if (m == NULL || m->kind > QUEUE_DEAD || !queue_has_whole_rows(m)) {
         return ERR_MALFORMED;
     }
     struct queue unopened = {.kind = m->kind, .partition = op->partition, .next = MIN(MAX(m->position, 0), end)};

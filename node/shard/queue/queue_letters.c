@@ -4,10 +4,8 @@
  * A record that fails again in a replay has several letters. A redrive delivers one of them, and closes the others in
  * the same command. For that it first admits all letters of the partition, and reads their origins.
  *
- * A topic that is created again uses the same offsets for other records. So two letters with the same origin are of one
- * record only if both have failed since the origin's partition began. The hub finds that out (service_queue_admin.c):
- * a redrive that needs such times changes nothing, and answers with the partitions in QueueAnswer.queues. It is then
- * sent again with their ids and times in QueueAsk.count. */
+ * The hub first makes a dry run, and sends the redrive with what it has found out about the listed letters' origins
+ * (enum queue_origin_state; node/service/queue/service_letters.c). */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -24,10 +22,8 @@
 #define CHOSEN_SLOTS 2048u         /* twice LETTERS_MAX */
 #define PREPARE_MS 1000            /* then a redrive answers without letters, before its request times out */
 #define ORIGIN_NONE 1              /* the record is gone */
-#define WANTED_MAX 64              /* partitions in one answer */
 #define TIME_BITS 10               /* of the first failure's time that do not fit in queue_item.holder */
 #define TIME_MASK ((UINT64_C(1) << TIME_BITS) - 1)
-#define BEGAN_UNKNOWN (-1)
 
 /* A letter's original record, as far as the letter itself tells. */
 struct origin {
@@ -38,17 +34,16 @@ struct origin {
 struct search {
     const struct queue *queue;
     const Cairn__Native__DeadLettersRequest *request;
-    const Cairn__Native__QueueCountRequest *beginnings; /* NULL: the hub cannot look them up */
+    const Cairn__Native__QueueCountRequest *known; /* NULL: the hub has not looked at the origins */
     Cairn__Native__DeadLettersResponse response;
-    Cairn__Native__QueueStatus *wanted[WANTED_MAX]; /* partitions whose beginning is needed */
-    size_t n_wanted;
+    int64_t origins[LETTERS_MAX]; /* their hashes, for a redrive or discard */
+    bool stopped;                 /* at a letter that the hub does not know yet */
     struct queue_change change;
     struct arena arena;
     bool failed; /* out of memory */
     struct chosen {
         struct origin origin; /* hash 0: this slot is free */
         int64_t offset;
-        const Cairn__Native__DeadLetter *letter;
     } chosen[CHOSEN_SLOTS]; /* a hash table of the letters that a redrive delivers */
 };
 
@@ -135,43 +130,24 @@ static struct origin stored_origin(const struct queue_item *item)
                            (int64_t)((uint64_t)item->holder << TIME_BITS | (item->origin & TIME_MASK))};
 }
 
-static void want_beginning(struct search *s, const Cairn__Native__DeadLetter *l)
+/* The row of @known that is about the record of this letter or retry. -1: there is none, or Cairn cannot tell. */
+static ptrdiff_t find_record(const Cairn__Native__QueueCountRequest *known, struct origin origin)
 {
-    Cairn__Native__QueueStatus place = CAIRN__NATIVE__QUEUE_STATUS__INIT;
+    ptrdiff_t row = queue_find_id(known, origin.hash);
 
-    place.topic = l->original_topic;
-    place.partition = (uint32_t)l->original_partition;
-    for (size_t i = 0; i < s->n_wanted; i++) {
-        if (s->wanted[i]->partition == place.partition && strcmp(s->wanted[i]->topic, place.topic) == 0) {
-            return;
-        }
-    }
-    if (s->n_wanted < WANTED_MAX) {
-        s->wanted[s->n_wanted] = keep(s, &place, sizeof place);
-        s->n_wanted += !s->failed;
-    }
+    return row >= 0 && origin.first_ms >= known->begins[row] ? row : -1;
 }
 
-/* Since when the partition that @l came from is known to exist. */
-static int64_t began_ms(struct search *s, const Cairn__Native__DeadLetter *l)
+static enum queue_origin_state state_of(const struct search *s, struct origin origin)
 {
-    if (s->beginnings == NULL || s->failed) {
-        return INT64_MAX;
-    }
-    uint64_t id = letter_partition_id(l->original_topic, (uint32_t)l->original_partition);
-    for (size_t i = 0; i < s->beginnings->n_partitions; i++) {
-        if (s->beginnings->partitions[i] == id) {
-            return s->beginnings->begins[i];
-        }
-    }
-    want_beginning(s, l);
-    return BEGAN_UNKNOWN;
+    ptrdiff_t row = find_record(s->known, origin);
+
+    return row >= 0 ? (enum queue_origin_state)s->known->ends[row] : ORIGIN_UNSERVED;
 }
 
-static bool is_same_record(struct search *s, const struct chosen *c, struct origin origin)
+static bool is_same_record(const struct search *s, const struct chosen *c, struct origin origin)
 {
-    return c->origin.hash == origin.hash && ((c->origin.first_ms == origin.first_ms && origin.first_ms > 0) ||
-                                             MIN(c->origin.first_ms, origin.first_ms) >= began_ms(s, c->letter));
+    return c->origin.hash == origin.hash && find_record(s->known, c->origin) >= 0 && find_record(s->known, origin) >= 0;
 }
 
 static struct chosen *find_chosen(struct search *s, struct origin origin, int64_t offset)
@@ -180,6 +156,9 @@ static struct chosen *find_chosen(struct search *s, struct origin origin, int64_
 
     while (s->chosen[at].origin.hash != 0 && s->chosen[at].offset != offset &&
            !is_same_record(s, &s->chosen[at], origin)) {
+        if (s->chosen[at].origin.hash == origin.hash) {
+            s->response.warning = (char *)(uintptr_t)QUEUE_CANNOT_TELL;
+        }
         at = (at + 1) % CHOSEN_SLOTS;
     }
     return &s->chosen[at];
@@ -190,9 +169,11 @@ static void choose(struct search *s, const struct record *record, const struct l
     struct origin origin = origin_of(l, record);
     struct chosen *c = find_chosen(s, origin, record->offset);
 
-    if (c->origin.hash == 0) {
+    s->stopped = s->known != NULL && queue_find_id(s->known, origin.hash) < 0;
+    if (c->origin.hash == 0 && !s->stopped) {
+        s->origins[s->response.n_letters] = (int64_t)origin.hash;
         describe(s, *record, l);
-        *c = (struct chosen){origin, record->offset, s->response.letters[s->response.n_letters - 1]};
+        *c = (struct chosen){origin, record->offset};
     }
 }
 
@@ -209,6 +190,9 @@ static void visit(struct search *s, const struct record *record)
             choose(s, record, &letter);
         }
     } else if (matches(s->request, record, &letter)) {
+        if (s->request->action == LETTERS_DISCARD) {
+            s->origins[s->response.n_letters] = (int64_t)origin_of(&letter, record).hash;
+        }
         describe(s, *record, &letter);
         queue_change_mark(&s->change, record->offset, QUEUE_DONE);
     } else if (record->offset >= s->queue->next) {
@@ -235,6 +219,9 @@ static int64_t scan(struct queue_desk *d, struct search *s, int64_t at, int64_t 
         if (reader.found && !reader.aborted) {
             visit(s, &reader.record);
         }
+        if (s->stopped) {
+            break;
+        }
         at = next_open(s->queue, reader.next);
     }
     return at;
@@ -244,15 +231,18 @@ static int answer(struct search *s, struct queue_op *op, int64_t at, int64_t end
 {
     Cairn__Native__DeadLetterCursor next = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
     Cairn__Native__QueueAnswer m = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
+    Cairn__Native__LetterStates origins = CAIRN__NATIVE__LETTER_STATES__INIT;
     Cairn__Native__DeadLettersResponse response = s->response;
 
     next.partition = op->partition;
     next.offset = at;
     next.end_offset = end;
     response.next = at < end ? &next : NULL;
-    m.letters = s->n_wanted == 0 ? &response : NULL;
-    m.queues = s->wanted;
-    m.n_queues = s->n_wanted;
+    origins.end = op->awaited_end;
+    origins.open = s->origins;
+    origins.n_open = response.n_letters;
+    m.letters = &response;
+    m.letter_states = s->request->action != LETTERS_LIST ? &origins : NULL;
     return s->failed ? ERR_NOMEM : queue_op_answer(op, &m);
 }
 
@@ -315,13 +305,15 @@ static void unlist(struct search *s, int64_t offset)
 
     for (size_t i = 0; i < s->response.n_letters; i++) {
         if (s->response.letters[i] != NULL && s->response.letters[i]->offset != offset) {
+            s->origins[n] = s->origins[i];
             s->response.letters[n++] = s->response.letters[i];
         }
     }
     s->response.n_letters = n;
 }
 
-static void mark_chosen(struct search *s)
+/* A retry serves only the letters before @end, because a later one may be its own. */
+static void mark_chosen(struct search *s, int64_t end)
 {
     const Cairn__Native__DeadLettersRequest *m = s->request;
     const struct queue *q = s->queue;
@@ -334,11 +326,18 @@ static void mark_chosen(struct search *s)
         if (c->origin.hash == 0 || c->offset < 0) {
             continue;
         }
-        if (offset == c->offset || MUTANT(REPLAY_REDRIVEN_TWICE)) {
-            queue_change_mark(&s->change, offset, QUEUE_LEAVING);
-        } else if (offset < c->offset && is_listed) {
+        enum queue_origin_state state = state_of(s, c->origin);
+        if (is_listed && (offset < c->offset || state == ORIGIN_LISTED)) {
             unlist(s, c->offset);
             c->offset = -1;
+        } else if (state == ORIGIN_RETRYING) {
+            unlist(s, offset);
+            if (offset < end) {
+                queue_change_mark(&s->change, offset, QUEUE_DONE);
+                s->response.duplicates++;
+            }
+        } else if (offset == c->offset || MUTANT(REPLAY_REDRIVEN_TWICE)) {
+            queue_change_mark(&s->change, offset, QUEUE_LEAVING);
         } else {
             queue_change_mark(&s->change, offset, QUEUE_DONE);
             s->response.duplicates++;
@@ -353,7 +352,7 @@ static int prepare_redrive(struct queue_desk *d, struct queue_op *op, bool *wait
     bool advanced = false;
 
     if (op->awaited_end == 0) {
-        op->awaited_end = partition_fsm_last_stable(d->office->partition->fsm);
+        op->awaited_end = op->ask->offset > 0 ? op->ask->offset : partition_fsm_last_stable(d->office->partition->fsm);
         op->grace_end_ms = d->office->now_ms + PREPARE_MS;
     }
     *waits = !read_origins(d, op->awaited_end, &advanced);
@@ -378,8 +377,8 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     int64_t begin, at;
     int rv;
 
-    s.beginnings = op->ask->count;
-    if (m == NULL || m->from == NULL || (s.beginnings != NULL && s.beginnings->n_begins != s.beginnings->n_partitions)) {
+    s.known = op->ask->count;
+    if (m == NULL || m->from == NULL || (s.known != NULL && !queue_has_whole_rows(s.known))) {
         return ERR_MALFORMED;
     }
     if (d->busy[JOB_ADMIT]) {
@@ -401,16 +400,16 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     queue_change_init(&s.change, q->group, QUEUE_DEAD);
     if (m->action == LETTERS_REDRIVE) {
         at = scan(d, &s, begin, changes(m) ? MIN(end, q->next) : end);
-        mark_chosen(&s);
+        mark_chosen(&s, op->awaited_end);
     } else {
         s.change.command.next = at = scan(d, &s, begin, end);
     }
-    rv = at < end && (at == begin || at <= m->from->offset) ? QUEUE_LATER : answer(&s, op, at, end);
+    rv = at < end && !s.stopped && (at == begin || at <= m->from->offset) ? QUEUE_LATER : answer(&s, op, at, end);
     arena_close(&s.arena);
     if (changes(m) && s.change.command.next > q->next && is_full(q)) {
         rv = q->counts[QUEUE_LEAVING] > 0 ? ERR_BUSY : ERR_TOO_BIG;
     }
-    if (!changes(m) || rv > 0 || s.n_wanted > 0) {
+    if (!changes(m) || rv > 0) {
         queue_change_close(&s.change);
         return rv;
     }
@@ -419,6 +418,73 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
         return rv;
     }
     return desk_write(d, &s.change, JOB_ADMIT, op);
+}
+
+/* Returns the offset at which it must go on, 0 at the end, or QUEUE_LATER. */
+static int64_t match_retries(struct queue_desk *d, const struct queue_op *op, int64_t *counts)
+{
+    struct queue_reader reader = {.office = d->office};
+    const struct queue *q = d->queue;
+    struct letter letter;
+
+    for (uint32_t i = queue_seek(q, op->ask->offset); i < q->n; i++) {
+        if (!queue_is_open(q->states[i]) || q->items[i].attempts == 0) {
+            continue;
+        }
+        if (!queue_read(&reader, q->items[i].offset)) {
+            return q->items[i].offset > op->ask->offset ? q->items[i].offset : QUEUE_LATER;
+        }
+        if (reader.found) {
+            letter_read(q, &reader.record, &letter);
+            letter_update(&letter, q, &q->items[i]);
+            ptrdiff_t row = find_record(op->ask->count, origin_of(&letter, &reader.record));
+            counts[MAX(row, 0)] += row >= 0;
+        }
+    }
+    return 0;
+}
+
+int queue_match(struct queue_desk *d, struct queue_op *op)
+{
+    Cairn__Native__LetterStates found = CAIRN__NATIVE__LETTER_STATES__INIT;
+    Cairn__Native__QueueAnswer m = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
+    const Cairn__Native__QueueCountRequest *known = op->ask->count;
+    const struct queue *q = d->queue;
+    int64_t counts[LETTERS_MAX + 1] = {0};
+    int64_t end = MIN(op->ask->offset, queue_readable_end(d));
+    struct queue_change change;
+    bool advanced = false;
+
+    if (known == NULL || !queue_has_whole_rows(known) || known->n_partitions > LETTERS_MAX) {
+        return ERR_MALFORMED;
+    }
+    if (q->kind != QUEUE_DEAD) {
+        found.end = match_retries(d, op, counts);
+    }
+    if (found.end < 0 || (q->kind == QUEUE_DEAD && (d->busy[JOB_ADMIT] || !read_origins(d, end, &advanced)))) {
+        return QUEUE_LATER;
+    }
+    queue_change_init(&change, q->group, q->kind);
+    queue_for_each (i, q, QUEUE_READY) {
+        struct origin origin = stored_origin(&q->items[i]);
+        if (q->kind != QUEUE_DEAD || q->items[i].offset >= end || queue_find_id(known, origin.hash) < 0) {
+            continue;
+        }
+        ptrdiff_t row = find_record(known, origin);
+        counts[row >= 0 ? (size_t)row : known->n_partitions]++;
+        if (row >= 0) {
+            queue_change_mark(&change, q->items[i].offset, QUEUE_DONE);
+        }
+    }
+    found.open = counts;
+    found.n_open = known->n_partitions + 1;
+    m.letter_states = &found;
+    int rv = queue_op_answer(op, &m);
+    if (rv != 0 || op->ask->letters == NULL) {
+        queue_change_close(&change);
+        return rv;
+    }
+    return desk_write(d, &change, JOB_ADMIT, op);
 }
 
 /* A letter that is being redriven counts as open, because it may not have arrived. */

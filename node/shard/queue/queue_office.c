@@ -301,7 +301,7 @@ static enum queue_kind kind_of(const struct queue_op *op)
 {
     size_t length = strlen(op->group);
 
-    if (op->verb == QUEUE_ACKNOWLEDGE) {
+    if (op->verb == QUEUE_ACKNOWLEDGE || op->verb == QUEUE_MATCH) {
         return op->ask->kind == QUEUE_SCHEDULED ? QUEUE_SHARE : (enum queue_kind)op->ask->kind;
     }
     if (op->verb == QUEUE_LETTER_STATES || (op->verb == QUEUE_IMPORT && op->ask->letter_states != NULL)) {
@@ -353,6 +353,8 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return q == NULL ? 0 : queue_resumed(q->desk, op);
     case QUEUE_COUNT:
         return queue_count(o, op);
+    case QUEUE_MATCH:
+        return q == NULL ? 0 : queue_match(q->desk, op);
     case QUEUE_ARRIVE:
         return queue_arrive(o, op);
     default:
@@ -559,6 +561,7 @@ void queue_configure_run(struct shard *shard, struct shard_op *op)
     old = queues->book;
     queues->book = queue_book_acquire(configure->book);
     queues->carrier = configure->carrier;
+    queues->has_reused_names = configure->has_reused_names;
     if (old == NULL || !queue_book_equal(old, configure->book)) {
         partitions_for_each (p, shard) {
             if (p->replica.ready && has_new_rules(p, old)) {

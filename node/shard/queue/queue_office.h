@@ -21,6 +21,7 @@ enum { QUEUE_LATER = -1, QUEUE_PROPOSED = -2 /* it ends with its command */ };
 struct shard_queues {
     struct queue_book *book;
     struct queue_carrier carrier;
+    bool has_reused_names;
     struct record_filter filter;
     struct list orphans; /* reads under way that nobody wants any more */
 };
@@ -195,6 +196,9 @@ int queue_classify_report(struct queue_desk *d, const struct letter *letter, con
                           struct queue_item *item) MUST_USE;
 int queue_resumed(struct queue_desk *d, const struct queue_op *op) MUST_USE;
 int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
+ptrdiff_t queue_find_id(const Cairn__Native__QueueCountRequest *m, uint64_t id); /* -1: no such row, or @m is NULL */
+bool queue_has_whole_rows(const Cairn__Native__QueueCountRequest *m);
+int queue_match(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_letters(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_tell_letter_states(const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 void queue_blame(struct queue_desk *d);

@@ -13,6 +13,9 @@
 #define QUEUE_OPEN_LETTERS_MAX 20000   /* in a LetterStates; its end is then the next open one */
 #define QUEUE_RESUME_MS 10000          /* so long the hub tries to answer a struct queue_resume */
 #define QUEUE_LOOKUP_MS 30000          /* so long the hub tries to answer a struct queue_lookup */
+#define QUEUE_CANNOT_TELL                                                                                              \
+    "several letters have the same origin, key and value, and a redrive delivers each of them. Cairn cannot tell "     \
+    "whether they are of one record, because another topic may have had that name"
 
 /* Nodes send the numbers below QUEUE_OPEN to each other. */
 enum queue_verb {
@@ -28,6 +31,7 @@ enum queue_verb {
     QUEUE_COUNT,   /* ask->count; answers with count */
     QUEUE_ACKNOWLEDGE,   /* an operator has seen ask->offset lost and ask->dropped dropped records of the queue ask->kind */
     QUEUE_RETIRE,        /* the group is about to be deleted, and has read its retry topic up to ask->offset */
+    QUEUE_MATCH,   /* look for a redrive's origins in the queue ask->kind; see enum queue_origin_state */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_RESUMED, /* @resume has its answer */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */
@@ -35,6 +39,18 @@ enum queue_verb {
     QUEUE_LET_GO   /* release all that @holder has, and end its QUEUE_TAKE */
 };
 enum queue_letters_action { LETTERS_LIST, LETTERS_REDRIVE, LETTERS_DISCARD };
+
+/* A redrive and QUEUE_MATCH have a row in ask->count for each origin: its hash in `partitions`, the time of
+ * queue_find_since() in `begins`, and one of these states in `ends`. Both answer with letter_states:
+ * - A redrive or discard has the hash of each listed letter in `open`. Its `end` is the next request's ask->offset.
+ * - QUEUE_MATCH has a count for each row in `open`: of the letters before ask->offset, which it closes if there is
+ *   ask->letters, or of the waiting retries from ask->offset on. Unless `end` is 0, ask again from there. A last count
+ *   has the letters that are older than their row's time, and stay open. */
+enum queue_origin_state {
+    ORIGIN_UNSERVED,
+    ORIGIN_LISTED,  /* a dry run has passed one of its letters in another partition */
+    ORIGIN_RETRYING /* a waiting retry will deliver it */
+};
 
 /* Kafka's numbers. */
 enum queue_ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW };
@@ -178,7 +194,7 @@ struct queue_resume {
     char topic[QUEUE_NAME_SIZE];
     uint32_t partition;
     /* the answer */
-    bool no_such_topic;
+    int64_t since_ms;             /* earlier reports may be about another topic of this name */
     struct consumer_resume found; /* all 0: the coordinator cannot tell */
 };
 
@@ -187,6 +203,7 @@ struct queue_configure {
     struct shard_op op;
     struct queue_book *book; /* borrowed */
     struct queue_carrier carrier;
+    bool has_reused_names; /* some topic has got the name of a deleted one */
 };
 void queue_configure_run(struct shard *shard, struct shard_op *op);
 

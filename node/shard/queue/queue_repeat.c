@@ -4,7 +4,7 @@
  * must not cause a second retry. But the report of a record that fails again in a replay has the same bytes, and needs
  * a retry of its own. While an earlier report still waits, its retry serves both. Otherwise only the group's
  * coordinator can tell them apart, and a report counts as new unless that shows a crash: a second retry is better than
- * none.
+ * none. A report is new too if the earlier one may be about a deleted topic of the same name.
  *
  * The reports of one failure are items with consecutive keys, because the state machine drops a key that it has. */
 #include <stdlib.h>
@@ -65,16 +65,16 @@ static bool follows_crash(const struct consumer_resume *r, int64_t offset, int64
     return r->offset >= 0 || again_ms - before_ms < FIRST_COMMIT_MS;
 }
 
-/* The newest earlier report is from @before_ms, and none of them waits any more. */
-static int classify_late_report(struct queue_desk *d, const struct letter_place *place, int64_t before_ms,
-                                const struct queue_item *item)
+/* The newest earlier report is from @before_ms. */
+static int classify_with_hub(struct queue_desk *d, const struct letter_place *place, int64_t before_ms, bool waits,
+                             const struct queue_item *item)
 {
     const struct queue_resume *known = &d->resume;
 
     if (MUTANT(REPLAY_TAKEN_FOR_REPEAT)) {
         return REPORT_REPEATED;
     }
-    if (known->found.rewound_ms > before_ms) { /* so one answer is enough for a whole replay */
+    if (!waits && known->found.rewound_ms > before_ms) { /* so one answer is enough for a whole replay */
         return REPORT_NEW;
     }
     if (item->offset >= known->end || known->partition != (uint32_t)place->partition ||
@@ -82,10 +82,8 @@ static int classify_late_report(struct queue_desk *d, const struct letter_place 
         ask_coordinator(d, place);
         return QUEUE_LATER;
     }
-    if (known->no_such_topic) { /* nobody can have read it again */
-        return REPORT_REPEATED;
-    }
-    return follows_crash(&known->found, place->offset, before_ms, item->last_ms) ? REPORT_REPEATED : REPORT_NEW;
+    bool repeats = waits || follows_crash(&known->found, place->offset, before_ms, item->last_ms);
+    return repeats && before_ms >= known->since_ms ? REPORT_REPEATED : REPORT_NEW;
 }
 
 static bool has_key(const struct queue_change *change, uint64_t key)
@@ -122,10 +120,10 @@ int queue_classify_report(struct queue_desk *d, const struct letter *letter, con
     if (item->key != 0 && has_key(admitted, item->key)) {
         return QUEUE_LATER; /* it depends on a report of this step */
     }
-    int report = REPORT_REPEATED;
-    if (!waits) {
-        bool can_tell = item->key != 0 && letter->failed_at.topic[0] != '\0';
-        report = can_tell ? classify_late_report(d, &letter->failed_at, before_ms, item) : REPORT_NEW;
+    int report = waits ? REPORT_REPEATED : REPORT_NEW;
+    if (item->key != 0 && letter->failed_at.topic[0] != '\0' &&
+        (!waits || shard_queues(d->office->shard)->has_reused_names)) {
+        report = classify_with_hub(d, &letter->failed_at, before_ms, waits, item);
     }
     if (report == REPORT_REPEATED && q->counts[QUEUE_REMEMBERED] >= 2 * QUEUE_REMEMBERED_MAX) {
         item->key = 0; /* only the end of a move forgets old reports */
