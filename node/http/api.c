@@ -359,6 +359,17 @@ struct api_answer api_refusal(int error, const char *text)
     return answer_of(status_of(error), error_json(error, text), -1);
 }
 
+static struct api_answer refusal_of(struct api_call *c)
+{
+    int error = c->error != 0 ? c->error : ERR_NOMEM;
+    json_t *json = error_json(error, c->text);
+
+    (void)json_object_update_missing(json, c->details);
+    json_decref(c->details);
+    c->details = NULL;
+    return answer_of(status_of(error), json, -1);
+}
+
 static void write_line(FILE *out, json_t *json)
 {
     json_dumpf(json, out, JSON_FLAGS);
@@ -427,7 +438,7 @@ struct api_answer api_answer(struct api_call *c)
             json = c->route->answer != NULL ? c->route->answer(c) : message_json(c->parts[0].answer);
         }
         a = json != NULL ? answer_of(MHD_HTTP_OK, json, c->total)
-                         : api_refusal(c->error != 0 ? c->error : ERR_NOMEM, c->text);
+                         : refusal_of(c);
     }
     drop_parts(c);
     return a;

@@ -44,6 +44,7 @@ struct api_call {
     int64_t total;
     int error;
     char text[ERRMSG_SIZE];
+    json_t *details; /* further keys for the answer with the error, set by the route's answer(); may be NULL */
     unsigned stalls; /* steps of a search in a row */
     struct service *service;
     const struct service_context *ctx;

@@ -141,6 +141,9 @@ static Cairn__Native__GroupLagResponse *page_of_lag(struct api_call *c, uint32_t
     Cairn__Native__GroupLagResponse *lag = c->parts[part].answer;
 
     if (!is_whole(c, part + 1) || lag->n_groups != 1) {
+        bool has_leftovers = c->error == ERR_GROUP_NOT_FOUND && c->parts[part].error == 0 && lag->n_groups == 1 &&
+                             lag->groups[0]->account != NULL;
+        c->details = has_leftovers ? message_json(lag->groups[0]) : NULL;
         return NULL;
     }
     merge_sort_lag(lag->groups[0]);

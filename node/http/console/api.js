@@ -29,6 +29,7 @@ export async function send(method, path, body, signal) {
   if (response.ok) return response
   const answer = await response.json().catch(() => ({}))
   const error = failure(answer.text ?? answer.message ?? 'the node is unavailable', answer.error ?? response.status)
+  error.answer = answer
   if (response.status === 401 && authorization === session.authorization) session.refused = error
   throw error
 }

@@ -172,6 +172,7 @@ function totals({data, total}, id) {
 
 export function group(at) {
   const answer = use(`groups/:${at.id}?${paging()}`), past = useHistory('group=' + at.id), all = totals(answer, at.id)
+  const left = answer.error?.answer // by a deleted group
   const isPartial = all.lag == null && all.partial_lag > 0, isShare = answer.data?.protocol_type === 'share'
   const [lag, age] = isPartial ? [all.partial_lag, all.partial_lag_seconds] : [all.lag, all.lag_seconds]
   const sentence = g => `${isShare ? 'Share group. ' : g.group_protocol === 'streams' ? 'Streams group. ' : ''}${g.state}, ${many(g.members.length, 'member')}. Lag: ${
@@ -179,5 +180,5 @@ export function group(at) {
   return html`${head(at.name, answer, sentence, [period(), !isShare && button('Reset offsets…', needs('read', 'group', at.name, () => reset(at))), button('Delete…', needs('delete', 'group', at.name, () => deleteGroup(at)))])}
     <div class="panel tiles apart">${figure('Lag', past, 'lag', count, {value: count(lag), number: lag, isPartial})}
       ${figure('Time lag', past, 'lag_seconds', seconds, {value: seconds(age), number: age, isPartial})}</div>
-    ${loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
+    ${left?.account ? groupStatus(at, {...left, offsets: []}) : loaded(answer, g => [groupStatus(at, g), html`<div>${queues(at, g)}</div>`, details(g, answer.total)])}${same('cairn group describe ' + word(at.name))}`
 }

@@ -65,7 +65,8 @@ export function groupStatus(at, g) {
   if (!g.status) return ''
   const settings = [g.objective_seconds > 0 && ` Lag objective: ${seconds(g.objective_seconds)}.`, g.muted && ' Warnings are muted.']
   const letters = g.account?.lost_dead_letters ?? 0, dropped = g.account?.dropped_records ?? 0
-  const losses = [g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
+  const uncounted = !g.account?.complete && g.alarms.some(code => ['group_lost_records', 'group_dead_letters_lost'].includes(code))
+  const losses = [uncounted && 'Records may have been lost that are not counted.', g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
     letters > 0 && `Deleted while open: ${many(letters, 'dead letter')}.`,
     dropped > 0 && `Dropped without a dead letter: ${many(dropped, 'record')}.`].filter(Boolean).join(' ')
   return html`<p>Status: ${statusOf(g)}.${settings.filter(Boolean).join('')}</p>
