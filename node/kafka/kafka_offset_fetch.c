@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/kafka/kafka_group.h"
+#include "node/service/consumer/lag_status.h"
 #include "proto/kafka/messages/offset_fetch.h"
 
 #define TOPIC_ID_VERSION_MIN 10
@@ -29,6 +30,7 @@ struct asked_group {
 struct fetch_state {
     struct service_groups *calls;
     struct asked_group *groups;
+    bool losses;
 };
 
 static void free_state(struct kafka_request *r)
@@ -88,6 +90,26 @@ static bool fill_all(struct kafka_request *r, const struct coordinator_fetch *fe
         fill_partition(&parts[i], &partitions[i]);
     }
     return true;
+}
+
+/* For a mirror. */
+static bool fill_losses(struct kafka_request *r, const struct blob *losses, struct kafka_offset_fetch_response_group *out)
+{
+    const struct metadata_fsm *m = service_metadata(r->service);
+    const struct consumer_loss *from;
+
+    out->losses = kafka_alloc(r, losses->size / sizeof *from, sizeof *out->losses);
+    for (size_t i = 0; out->losses != NULL && (from = consumer_loss_at(losses, i)) != NULL; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic(m, &from->topic);
+        const struct consumer_loss loss = lag_export_loss(m, *from);
+        bool is_whole = consumer_loss_is_of_topic(from);
+
+        if (t != NULL ? service_sees_topic(r->service, &r->ctx, t->name) : is_whole) {
+            out->losses[out->losses_count++] = (struct kafka_offset_fetch_response_loss){
+                kafka_string(is_whole ? "" : t->name), loss.topic, (int32_t)loss.partition, loss.records, loss.counted_to};
+        }
+    }
+    return out->losses != NULL;
 }
 
 static bool is_refused(const struct kafka_offset_fetch_response_group_topic *topic)
@@ -194,7 +216,12 @@ static void fetched(struct service_groups *g)
 
     kafka_offset_fetch_response_init(&response);
     for (uint32_t i = 0; ok && i < g->n; i++) {
-        ok = fill_group(r, &state->groups[i], &g->calls[i].op.u.fetch, &groups[i]);
+        const struct coordinator_fetch *fetch = &g->calls[i].op.u.fetch;
+
+        ok = fill_group(r, &state->groups[i], fetch, &groups[i]);
+        if (ok && state->losses && fetch->request.error == 0 && fetch->activity.losses != NULL) {
+            ok = fill_losses(r, fetch->activity.losses, &groups[i]);
+        }
     }
     if (ok && r->version >= 8) {
         response.groups = groups;
@@ -271,6 +298,7 @@ int kafka_offset_fetch(struct kafka_request *r)
     if (state->groups == NULL || state->calls == NULL) {
         return ERR_NOMEM;
     }
+    state->losses = m.losses;
     r->state = state;
     r->cleanup = free_state;
     for (int32_t i = 0; i < n; i++) {

@@ -59,12 +59,27 @@ static int compare(const void *key, const void *item)
 
 /* For a topic GROUP.failed that the request names, the start offset is that of the group's pending retries. Mirrors
  * copy it. */
-static Cairn__Native__QueueStatus **find_queue(const struct metadata_partition *p, bool all,
+static Cairn__Native__QueueStatus **find_queue(const struct metadata_partition *p, bool all, bool letters,
                                                Cairn__Native__QueueStatus **queues, size_t n)
 {
-    Cairn__Native__QueueStatus **q = bsearch(&(struct queue_key){p, QUEUE_SHARE}, queues, n, sizeof *queues, compare);
+    const struct queue_key key = {p, letters ? QUEUE_DEAD : QUEUE_SHARE};
+    Cairn__Native__QueueStatus **q = bsearch(&key, queues, n, sizeof *queues, compare);
 
     return q != NULL || all ? q : bsearch(&(struct queue_key){p, QUEUE_FAILED}, queues, n, sizeof *queues, compare);
+}
+
+/* For a mirror. Before GROUP_ACCOUNT_VERSION, a queue does not know what was acknowledged. False: out of memory. */
+static bool add_counts(struct kafka_request *r, const Cairn__Native__QueueStatus *q,
+                       struct kafka_describe_share_group_offsets_response_partition *out)
+{
+    const uint64_t counts[] = {q->lost, q->acknowledged_lost, q->dropped, q->acknowledged_dropped};
+
+    out->counts = kafka_alloc(r, 1, sizeof counts);
+    if (out->counts != NULL && metadata_fsm_version(service_metadata(r->service)) >= GROUP_ACCOUNT_VERSION) {
+        memcpy(out->counts, counts, sizeof counts);
+        out->counts_count = sizeof counts / sizeof *counts;
+    }
+    return out->counts != NULL;
 }
 
 /* With @all: the partitions in which the group has begun. */
@@ -74,6 +89,8 @@ static bool describe_topic(struct kafka_request *r, const struct kafka_describe_
 {
     int error;
     const struct metadata_topic *t = find_topic(r, in->topic_name, &out->topic_id, &error);
+    const struct describing *s = r->state;
+    const struct kafka_describe_share_group_offsets_request_group *group = &s->m.groups[s->response.groups_count - 1];
     int32_t count = all && t != NULL ? (int32_t)t->n_partitions : in->partitions_count;
 
     error = error == ERR_UNKNOWN_TOPIC ? 0 : error; /* it has no offsets, like any topic that the group does not read */
@@ -82,7 +99,7 @@ static bool describe_topic(struct kafka_request *r, const struct kafka_describe_
     for (int32_t i = 0; out->partitions != NULL && i < count; i++) {
         int32_t number = all ? i : in->partitions[i];
         const struct metadata_partition *p = metadata_topic_partition(t, number);
-        Cairn__Native__QueueStatus **q = p == NULL ? NULL : find_queue(p, all, queues, n);
+        Cairn__Native__QueueStatus **q = p == NULL ? NULL : find_queue(p, all, group->dead_letters, queues, n);
         out->partitions[out->partitions_count] = (struct kafka_describe_share_group_offsets_response_partition){
             .partition_index = number,
             .start_offset = q != NULL ? (*q)->start_offset : -1,
@@ -92,6 +109,9 @@ static bool describe_topic(struct kafka_request *r, const struct kafka_describe_
             .error_message = message_of(error),
             .letters_end = -1,
         };
+        if (q != NULL && group->counts && !add_counts(r, *q, &out->partitions[out->partitions_count])) {
+            return false;
+        }
         out->partitions_count += q != NULL || !all;
     }
     return out->partitions != NULL;
@@ -158,6 +178,15 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     for (int32_t i = 0; ok && error == 0 && i < in->topics_count; i++) {
         ok = describe_topic(r, &in->topics[i], false, queues, n, &out->topics[out->topics_count++]);
     }
+    out->letter_topics = kafka_alloc(r, n, sizeof *out->letter_topics);
+    ok = ok && out->letter_topics != NULL;
+    for (size_t i = 0; ok && in->dead_letters && in->counts && i < n; i++) {
+        if (queues[i]->kind == QUEUE_DEAD && strcmp(queues[i]->topic, last) != 0) {
+            last = queues[i]->topic;
+            out->letter_topics[out->letter_topics_count++] = kafka_format(r, "%s", last);
+        }
+    }
+    last = "";
     if (in->topics_count < 0) {
         r->session->listed = (struct kafka_offset_summary){0};
     }

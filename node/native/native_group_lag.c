@@ -60,7 +60,7 @@ static Cairn__Native__GroupAccount *fill_account(const struct group_account *a, 
     to->dead_letter_age_ms = a->letter_age_ms;
     to->dead_letter_loss_in_ms = a->letter_loss_in_ms;
     to->retry_topic_read = a->retry_topic_read;
-    to->complete = a->complete;
+    to->complete = a->complete && a->uncounted == 0;
     return to;
 }
 

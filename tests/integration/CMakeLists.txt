@@ -86,7 +86,7 @@ scenarios(full no_descriptors incomplete_chain missing_token_keys)
 scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit full_with_node_down)
 scenarios(full full_follower_rebalanced)
 scenarios(slow move_between_disks full_disk_advice)
-scenarios(slow group_account)
+scenarios(slow group_account group_account_moves)
 scenarios(slow group_remedies)
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined

@@ -1,6 +1,8 @@
 """The account of a group, its findings and their remedies, and which alert fires if a feature stops for an hour."""
 
+import copy
 import json
+import os
 import re
 
 import alert_rules
@@ -57,9 +59,11 @@ class Group(Scene):
             sample = re.search(rf'cairn_group_account_records{{group="{self.name}",state="{state}"}} (\d+)', page)
             equal(int(sample[1]) if sample else 0, wanted[key])
         equal(self.findings("warning"), set(alarms))
-        if self.lag().get("account") and "error" not in self.lag():
+        if self.lag().get("account"):
+            exists = "error" not in self.lag()
             web = Http(self.node).ask("", method="GET", target=f"/api/v1/groups/{self.name}")
-            for document in self.cairn("group describe @ --json"), web.all("body")[0]:
+            equal(web.all("status"), [200 if exists else 404])
+            for document in web.all("body") + ([self.cairn("group describe @ --json")] if exists else []):
                 equal({key: json.loads(document)["account"][key] for key in wanted}, wanted)
 
     def findings(self, severity):
@@ -343,4 +347,59 @@ def group_account(env):
         wait_until("the schedule is on time", lambda: 'code="schedule_late"' not in scrape(node), LIMIT_S)
 
 
-TESTS = {"group_account": group_account}
+# ---- standbys and restores
+
+
+def everything_at_once(g):
+    """It has lost 2 unread records, 1 letter and 1 retry. A letter is open in a previous topic, and a retry waits."""
+    g.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    g.process(100, 2, failure_final="1")
+    g.write(["k"], "@.retry")
+    g.await_account("group_retries_unread", dead_letter=2, retrying=1)
+    g.cairn("topic delete @.retry --purge -y")
+    g.set("errors.deadletterqueue.topic.name=dlq.shared")
+    g.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    g.write(["k"] * 2)
+    g.write(["k"], "@.failed", failed_at=f"{g.name}/0/7")
+    g.cairn("topic delete-records dlq.@ --before-offset 1 -y")
+    g.cairn("topic delete-records @ --all -y")
+
+
+def group_account_moves(env):
+    """A restored cluster and a promoted standby have the accounts and the warnings of the original."""
+    with Locked(env.build_dir) as primary, Locked(env.build_dir) as standby, Locked(env.build_dir) as restored:
+        cases = [everything_at_once, share_group_drops]
+        for cluster in primary, standby, restored:
+            cluster.begin()
+        groups = [Group(env, primary, case.__name__) for case in cases]
+        for case, g in zip(cases, groups, strict=True):
+            case(g)
+        groups[1].native.ask("consumer_heartbeat", group=groups[1].name, member="m", epoch=-1, share=1)
+
+        def expect_accounts(cluster):
+            consumer, share = map(copy.copy, groups)
+            for g in consumer, share:
+                g.cluster, g.node = cluster, cluster.nodes[1]
+            consumer.await_account("group_lost_records", "group_dead_letters_lost", lost=4, dead_letter=1, retrying=1)
+            share.await_account("group_dropped_records", dropped=2)
+            return consumer
+
+        expect_accounts(primary)
+        url = f"file://{primary.dir}/bucket"
+        os.mkdir(f"{primary.dir}/bucket")
+        primary.cairn(f"config set bucket.url={url} backup.interval.ms=200 backup.pause.max.ms=5000")
+        wait_until(
+            "there is a restore point", lambda: restored.cairn(f"restore --from {url} --dry-run --json", None), LIMIT_S
+        )
+        restored.cairn(f"restore --from {url}")
+        restored.cairn("restore finish")
+        expect_accounts(restored)
+        standby.cairn(f"mirror create east --from {primary.kafka_bootstrap()}")
+        line = f"mirror switchover west --source {standby.bootstrap()} --from {standby.kafka_bootstrap()}"
+        wait_until("the clusters have switched", lambda: "Switched over" in primary.cairn(line, None), 3 * LIMIT_S, 1)
+        consumer = expect_accounts(standby)
+        consumer.cairn("group lag @ --acknowledge", says="loss of 4 records")
+        consumer.await_account(dead_letter=1, retrying=1)
+
+
+TESTS = {"group_account": group_account, "group_account_moves": group_account_moves}

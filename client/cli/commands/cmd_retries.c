@@ -5,6 +5,7 @@
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/topics/undelete_warning.h"
 
+#define EVALUATION_MS 3000
 #define GROUP_MAX_BYTES 249
 #define NAME_SIZE 320
 
@@ -106,6 +107,11 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
     rv = rv != 0 || wish == NULL ? rv : set_configs(cli, group, on, a, 0, &error);
     rv = rv != 0 ? rv : await_rules(cli, group, wish, &m, &error);
     rv = rv != 0 || !on ? rv : make_topic(cli, m->dead_topic, "", 1, &error);
+    if (rv == 0 && wish != NULL && !on) { /* the evaluation stores that the group's topics may be purged now */
+        struct cairn_group_lag *lag = NULL;
+        (void)cairn_admin_group_lag(cli->client, group, EVALUATION_MS, &lag, &error);
+        cairn_group_lag_free(lag);
+    }
     if (rv == 0 && cli->json) {
         json_print(message_json(m));
     } else if (rv == 0) {

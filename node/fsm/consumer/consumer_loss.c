@@ -35,6 +35,11 @@ struct consumer_loss consumer_loss_find(const struct blob *losses, const struct 
     return found != NULL ? *found : key;
 }
 
+const struct consumer_loss *consumer_loss_at(const struct blob *losses, size_t i)
+{
+    return i < count_of(losses) ? &items_of(losses)[i] : NULL;
+}
+
 bool consumer_loss_is_stored(const struct blob *losses, const struct consumer_loss *key)
 {
     return losses != NULL && bsearch(key, items_of(losses), count_of(losses), sizeof *key, compare) != NULL;
@@ -46,6 +51,9 @@ bool consumer_loss_step(struct consumer_loss *loss, enum consumer_loss_step step
 
     if (step == LOSS_ACKNOWLEDGE) {
         loss->records = 0;
+    } else if (step == LOSS_SET) {
+        loss->records = begin;
+        loss->counted_to = end;
     } else if (step == LOSS_RESTART) {
         loss->counted_to = end;
     } else if (end > MAX(begin, loss->counted_to)) {
@@ -99,8 +107,9 @@ static void apply_steps(const struct saved_group *g, const Cairn__Command__Parti
     for (size_t i = 0; i < p->n_steps; i++) {
         const Cairn__Command__LossStep *s = p->steps[i];
         bool holds = s->step != LOSS_COUNT_IF_COMMITTED || (committed != NULL && committed->offset == s->begin);
+        bool is_local = s->step == LOSS_SET && committed != NULL && committed->import_round == 0;
 
-        if (holds && s->step <= LOSS_ACKNOWLEDGE && s->begin >= 0 && s->end >= 0) {
+        if (holds && !is_local && s->step <= LOSS_SET && s->begin >= 0 && s->end >= 0) {
             (void)consumer_loss_step(loss, (enum consumer_loss_step)s->step, s->begin, s->end);
         }
     }
@@ -165,7 +174,7 @@ int groups_forget_losses(struct consumer_groups *f, const Cairn__Command__Consum
             return ERR_NOMEM;
         }
         for (size_t i = 0; i < count_of(g->losses); i++) {
-            if (!uuid_equal(&items[i].topic, &key.topic)) {
+            if (!uuid_equal(&items[i].topic, &key.topic) || consumer_loss_is_of_topic(&items[i])) {
                 items[n++] = items[i];
             }
         }

@@ -14,6 +14,20 @@ struct consumer_loss {
     int64_t counted_to; /* offsets before this one are never counted again */
 };
 
+/* Since GROUP_ACCOUNT_VERSION, a group also has an entry for each topic with its retries or dead letters, under this
+ * partition number. It outlasts the topic. @records are the group's unfinished and lost records in the whole topic,
+ * and @counted_to has these flags. */
+#define LOSS_WHOLE_TOPIC INT32_MAX
+enum {
+    LOSS_IN_USE = 1, /* the records are lost if the topic is deleted */
+    LOSS_EXACT = 2,  /* no further records can have arrived */
+    LOSS_PURGED = 4,
+};
+static inline bool consumer_loss_is_of_topic(const struct consumer_loss *loss)
+{
+    return loss->partition == LOSS_WHOLE_TOPIC || loss->partition == -1 - LOSS_WHOLE_TOPIC;
+}
+
 /* What a command does with the offsets [begin, end) of a partition. These are wire values. */
 enum consumer_loss_step {
     LOSS_COUNT = 0,
@@ -23,8 +37,12 @@ enum consumer_loss_step {
     LOSS_SKIP = 2,        /* they hold no readable record, so their deletion loses nothing */
     LOSS_RESTART = 3,     /* a share group's counter in the partition was reset to @end */
     LOSS_ACKNOWLEDGE = 4, /* an operator clears the count */
+    /* @records becomes @begin, and @counted_to @end, unless a client has committed an offset in the partition.
+     * Since GROUP_ACCOUNT_VERSION. */
+    LOSS_SET = 5,
 };
 
+const struct consumer_loss *consumer_loss_at(const struct blob *losses, size_t i); /* NULL: there are no more */
 /* Zeroed if @losses has nothing for the partition. */
 struct consumer_loss consumer_loss_find(const struct blob *losses, const struct uuid *topic, int32_t partition);
 bool consumer_loss_is_stored(const struct blob *losses, const struct consumer_loss *key);

@@ -18,7 +18,6 @@ static void fill_saved(const struct consumer_groups *fsm, const struct saved_gro
     }
     a->commits_alone = f->n_parts > 0 && (!f->by_members || a->commit_stamp > saved->empty_since_ms);
     a->active_ms = MAX(a->commit_stamp, saved->empty_since_ms) + to_wall_ms;
-    a->losses = blob_acquire(saved->losses);
 }
 
 int coordinator_fill_activity(const struct consumer_groups *fsm, const struct saved_group *saved,

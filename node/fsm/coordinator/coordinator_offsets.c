@@ -362,6 +362,7 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
             f->parts[i].error = ERR_UNSTABLE_OFFSET;
         }
     }
+    f->activity.losses = f->all && saved != NULL ? blob_acquire(saved->losses) : NULL;
     coordinator_answer(c, NULL, &f->request,
                        f->all && f->unchecked ? coordinator_fill_activity(c->fsm, saved, g, f) : 0);
 }

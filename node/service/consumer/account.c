@@ -7,17 +7,27 @@
 
 /* ---- the sums ---------------------------------------------------------------------------------------------------- */
 
-int64_t account_records_of(const struct service_lag_part *p)
+int64_t account_lag_of(const struct service_lag_part *p)
 {
     int64_t from = MAX(p->offset, p->log_start);
 
     if (p->error != 0) {
-        return p->queue.deleted ? 0 : p->queue.lag; /* as far as a follower knows */
+        return p->queue.lag; /* as far as a follower knows */
     }
     if (p->unread.known && from >= p->unread.readable_end) {
         return MIN(p->lag, MAX(p->end_offset - MAX(from, p->unread.stable_end), 0));
     }
     return p->lag;
+}
+
+int64_t account_records_of(const struct service_lag_part *p)
+{
+    return p->queue.deleted ? 0 : account_lag_of(p);
+}
+
+bool account_is_measured(const struct service_lag_part *p)
+{
+    return p->queue.lost >= 0 && (p->error == 0 || (p->queue.deleted && p->queue.exists));
 }
 
 bool account_waits_for_transaction(const struct service_lag_part *p)
@@ -66,7 +76,10 @@ static void add_retries(struct group_account *a, const struct service_lag_group 
     }
     a->retrying += records;
     a->retry_topic_read |= is_read && g->running && (g->has_members || p->offset >= 0);
+    a->has_retry_commit |= is_read && p->offset >= 0;
     if (p->readable && (!is_read || !g->running || p->offset < 0)) {
+        a->retries_expire |=
+            p->unread.known && p->unread.expires_in_ms >= 0 && p->unread.expires_in_ms < p->lag_ms / LAG_RISK_SHARE;
         add_wait(&a->unread_retries, p, records, p->lag_ms);
     }
 }
@@ -86,6 +99,9 @@ static void add_letters(struct group_account *a, const struct service_lag_part *
     bool expires_first = loss_in_ms >= 0 && (a->letter_loss_in_ms < 0 || loss_in_ms < a->letter_loss_in_ms);
 
     a->lost_letters += p->verdict.lost;
+    if (p->queue.deleted && p->lost_ahead > 0) {
+        a->deleted_letters = p->topic;
+    }
     if (records == 0) {
         return;
     }
@@ -107,11 +123,13 @@ static void add_part(struct group_account *a, const struct service_lag_group *gr
 {
     int64_t records = account_records_of(p);
 
-    a->complete &= p->queue.deleted || (p->error == 0 && p->queue.lost >= 0);
-    a->has_queues |= p->queue.exists || p->role != LAG_ROLE_INPUT;
+    a->complete &= account_is_measured(p);
+    a->has_queues |=
+        p->partition != LOSS_WHOLE_TOPIC ? p->queue.exists || p->role != LAG_ROLE_INPUT : p->verdict.lost > 0;
     a->lost += p->verdict.lost;
     a->unlisted_lost += p >= group->parts + group->n_parts ? p->verdict.lost : 0;
-    a->dropped += p->queue.dropped - p->queue.acknowledged_dropped;
+    a->uncounted |= (unsigned)p->uncounted << (p->role == LAG_ROLE_DEAD ? LAG_ALARM_LETTERS_LOST : LAG_ALARM_LOST);
+    a->dropped += p->standby ? 0 : p->queue.dropped - p->queue.acknowledged_dropped;
     a->failures += p->queue.dropped;
     if (p->role != LAG_ROLE_FAILED && p->queue.overdue_ms > 0) {
         add_wait(&a->unmoved, p, p->queue.leaving, p->queue.overdue_ms);
@@ -149,7 +167,7 @@ struct group_account account_of(const struct service_lag_group *group, const str
 
 bool account_is_empty(const struct group_account *a)
 {
-    return a->unread + a->retrying + a->dead_letters + a->dropped + a->lost == 0;
+    return a->unread + a->retrying + a->dead_letters + a->dropped + a->lost == 0 && a->uncounted == 0;
 }
 
 /* ---- the warnings ------------------------------------------------------------------------------------------------ */
@@ -204,6 +222,13 @@ static void evaluate_wait(struct group_account *a, int64_t waited_ms, const stru
     }
 }
 
+/* A batch job may leave retries for its next run, like any unread records, as long as retention keeps them. */
+static bool waits_for_next_run(const struct group_account *a, const struct lag_group_history *g,
+                               const struct lag_group_sample *gs)
+{
+    return !g->running && a->has_retry_commit && !a->retries_expire && gs->objective_ms == 0 && !lag_was_service(g);
+}
+
 void account_evaluate(struct group_account *a, const struct account_trend *t, const struct lag_group_history *g,
                       const struct lag_group_sample *gs)
 {
@@ -216,6 +241,10 @@ void account_evaluate(struct group_account *a, const struct account_trend *t, co
     if (g->running) { /* a batch job may leave failures for its next run */
         evaluate_wait(a, a->failing_ms, g, gs, LAG_FAILING, LAG_ALARM_FAILING);
     }
+    if (waits_for_next_run(a, g, gs)) {
+        a->alarms &= ~(1u << LAG_ALARM_RETRIES_UNREAD);
+    }
+    a->alarms |= a->uncounted;
     a->alarms |= (unsigned)(a->dropped > 0) << LAG_ALARM_DROPPED;
     a->alarms |= (unsigned)expiring << LAG_ALARM_LETTERS_EXPIRING;
     a->alarms |= (unsigned)(a->lost_letters > 0) << LAG_ALARM_LETTERS_LOST;

@@ -35,12 +35,16 @@ struct group_account {
     int64_t letters_on_standby; /* part of @dead_letters; the mirror's source reports them */
     struct uuid letter_topic;   /* of the letter that retention deletes first, or else of the oldest */
     bool retry_topic_read;
-    bool complete;
+    bool complete;                      /* all leaders have answered, and no topic is hidden */
     bool has_queues;                    /* it is a share group, or has topics for retries or dead letters */
     struct account_wait unread_retries; /* in GROUP.retry */
     struct account_wait unmoved;        /* the nodes should have moved them to another topic */
     struct account_wait unread_topic;   /* in a topic that the members can no longer read */
     int64_t unlisted_lost;              /* the part of @lost that is in no partition of the group's lag */
+    struct uuid deleted_letters;        /* a topic with lost dead letters that can still be undeleted */
+    unsigned uncounted;                 /* the alarms about losses whose number is not known */
+    bool has_retry_commit;              /* the group has read GROUP.retry before, and may still do so */
+    bool retries_expire;                /* retention will soon delete unread retries */
     /* for struct account_trend */
     int64_t position; /* the sum of the offsets up to which the group has read its topics */
     int64_t start;    /* the sum of their log starts */

@@ -40,12 +40,15 @@ int service_check_switchover(const struct service *s, struct coordinator_op *op)
 void service_init_lags(struct service *s);
 void service_lag_release(struct service_lag *l); /* one of its @pending has ended */
 void lag_measure(struct service_lag *l);
+int64_t lag_commit_in(const struct coordinator_fetch *f, const struct uuid *topic, int32_t partition); /* -1: none */
 /* Appends a zeroed part to l->parts, and its question for the leader to l->ends. NULL: out of memory. */
 struct service_lag_part *lag_add_part(struct service_lag *l, const struct uuid *topic, int32_t partition,
                                       int64_t offset);
 
 /* account.c: the partition's lag, unless that consists only of transaction markers and the like. */
-int64_t account_records_of(const struct service_lag_part *p);
+int64_t account_records_of(const struct service_lag_part *p); /* 0 in a deleted topic */
+int64_t account_lag_of(const struct service_lag_part *p);     /* also there, if it was measured */
+bool account_is_measured(const struct service_lag_part *p);
 bool account_waits_for_transaction(const struct service_lag_part *p); /* in GROUP.failed; p->due_ms is its age */
 
 /* lag_queues.c */
@@ -55,10 +58,20 @@ void lag_ask_queues(struct service_groups *fetch); /* lag_measure() follows */
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
                         uint32_t first) MUST_USE;
 void lag_skip_unknown_retries(const struct service *s, struct service_lag_group *group); /* once it is measured */
-void lag_note_held_records(struct group_status *g, const struct service_lag_group *group);
 /* For @acknowledge, @retire and the monitor. It may add to l->pending. */
 void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 void lag_free_queue_writes(struct service_lag *l);
+
+/* lag_topics.c. Errors: ERR_NOMEM. */
+struct queue_rules;
+bool lag_keeps_failures(const struct queue_rules *rules);
+bool lag_topic_is_in_use(const struct service *s, const struct coordinator_fetch *f, const struct metadata_topic *t);
+bool lag_acknowledges_topics(const struct service_lag *l, const struct service_lag_group *group); /* and can store it */
+/* After the other parts of the group, which begin at @first: those with the partition number LOSS_WHOLE_TOPIC. */
+int lag_add_whole_topics(struct service_lag *l, const struct coordinator_fetch *f, uint32_t first) MUST_USE;
+/* Sets the loss of such a part @p, after those of the others. Returns what the entry @stored should be now. */
+struct consumer_loss lag_observe_topic(const struct service_lag *l, struct service_lag_group *group,
+                                       struct service_lag_part *p, struct consumer_loss stored);
 
 /* lag_loss.c. It sets the parts' verdict.lost, and may add to l->pending. */
 void lag_count_losses(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);

@@ -62,14 +62,10 @@ static struct consumer_loss loss_of(const struct blob *losses, const struct serv
     return consumer_loss_find(losses, &p->topic, p->role == LAG_ROLE_DEAD ? -1 - p->partition : p->partition);
 }
 
-/* Lowers the count, so that it ends at @end. Repeating these steps changes nothing. */
-static void take_back(struct loss_change *c, int64_t end)
+/* While a topic follows a mirror, the source reports the losses of its groups. */
+static int64_t shown_loss(const struct service_lag_part *p, int64_t stored)
 {
-    int64_t kept = c->loss.records - (c->loss.counted_to - end);
-
-    (void)add_step(c, LOSS_ACKNOWLEDGE, 0, 0);
-    (void)add_step(c, LOSS_RESTART, 0, end - kept);
-    (void)add_step(c, LOSS_COUNT, end - kept, end);
+    return p->standby && (p->imported || p->queue.exists || p->role != LAG_ROLE_INPUT) ? 0 : stored + p->lost_ahead;
 }
 
 /* Returns how many lost records stay out of @c: those of a deleted topic come back if it is undeleted. */
@@ -78,18 +74,14 @@ static int64_t observe_queue(const struct service_lag_part *p, bool acknowledge,
     const struct lag_queue *q = &p->queue;
     struct consumer_loss unstored = c->loss;
 
-    if (q->lost < 0 || (p->standby && p->role == LAG_ROLE_DEAD)) {
+    if (q->lost < 0 || p->standby) {
         return 0;
     }
-    c->urgent = uuid_is_nil(&p->topic); /* it is purged, and only this sample knows what it had */
-    if (q->deleted && !acknowledge && !c->urgent) {
+    if (q->deleted && !acknowledge) {
         (void)consumer_loss_step(&unstored, LOSS_COUNT, q->acknowledged_lost, q->lost + q->lag);
         return unstored.records - c->loss.records;
     }
     int64_t lost = q->lost + (q->deleted ? q->lag : 0);
-    if (uuid_is_nil(&p->topic) && lost < c->loss.counted_to) { /* GROUP.retry was undeleted */
-        take_back(c, lost);
-    }
     (void)add_step(c, lost < c->loss.counted_to ? LOSS_RESTART : LOSS_COUNT, q->acknowledged_lost, lost);
     return 0;
 }
@@ -144,6 +136,13 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
     if (p->role == LAG_ROLE_DUE) {
         return;
     }
+    if (p->partition == LOSS_WHOLE_TOPIC) {
+        struct consumer_loss entry = lag_observe_topic(l, group, p, c->loss);
+
+        c->urgent = metadata_fsm_version(service_metadata(l->service)) >= GROUP_ACCOUNT_VERSION &&
+                    add_step(c, LOSS_SET, entry.records, entry.counted_to);
+        return;
+    }
     if (p->queue.exists) {
         if (t == NULL || t->rules.deletes || !MUTANT(COMPACTION_LOSS_NOT_COUNTED)) {
             p->lost_ahead = observe_queue(p, l->acknowledge, c);
@@ -156,11 +155,15 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
     } else if (p->error == 0 && p->role == LAG_ROLE_RETRY) {
         observe_uncommitted_retries(p, losses, c);
     }
+    if (p->queue.deleted && !p->queue.exists) { /* the entry of the whole topic stores the acknowledgement */
+        int64_t *sum = lag_acknowledges_topics(l, group) ? &group->acknowledged : &p->lost_ahead;
+        *sum += account_lag_of(p);
+    }
     if (l->acknowledge) {
         group->acknowledged += c->loss.records;
         (void)add_step(c, LOSS_ACKNOWLEDGE, 0, 0);
     }
-    p->verdict.lost = c->loss.records + p->lost_ahead;
+    p->verdict.lost = shown_loss(p, c->loss.records);
 }
 
 /* NULL: out of memory. */
@@ -213,7 +216,9 @@ static void stored(struct shard_op *op)
     }
     for (struct service_lag_part *p = group->parts; w->op.error == 0 && p != NULL && p < group->parts + group->n_all;
          p++) {
-        p->verdict.lost = loss_of(w->op.losses, p).records + p->lost_ahead;
+        if (p->partition != LOSS_WHOLE_TOPIC) {
+            p->verdict.lost = shown_loss(p, loss_of(w->op.losses, p).records);
+        }
     }
     service_lag_release(w->lag);
 }

@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
-#include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue.h"
 #include "proto/base/mutant.h"
@@ -27,11 +26,6 @@ bool lag_may_have_queues(const struct service *s, const char *group)
 {
     return service_queue_book(s) != NULL &&
            (service_queue_rules(s, group)->group[0] != '\0' || topic_of(s, group, QUEUE_FAILED_SUFFIX) != NULL);
-}
-
-static bool keeps_failures(const struct queue_rules *rules)
-{
-    return rules->retries || rules->dead.name[0] != '\0';
 }
 
 /* ---- asking the leaders ------------------------------------------------------------------------------------------ */
@@ -65,14 +59,14 @@ static bool belongs_to_account(const struct service_lag_group *group, const stru
 {
     switch (q->kind) {
     case QUEUE_SHARE:
-        return f->share && !deleted;
+        return f->share && (!deleted || (lag_keeps_failures(rules) && strcmp(q->topic, rules->retry.name) == 0));
     case QUEUE_FAILED:
-        return !deleted || keeps_failures(rules);
+        return !deleted || lag_keeps_failures(rules);
     case QUEUE_DEAD:
-        return (!deleted || keeps_failures(rules)) &&
+        return (!deleted || lag_keeps_failures(rules)) &&
                !(strcmp(q->topic, rules->dead.name) != 0 && MUTANT(PREVIOUS_LETTERS_HIDDEN));
     default:
-        return group->missing && !deleted && keeps_failures(rules);
+        return group->missing && lag_keeps_failures(rules);
     }
 }
 
@@ -97,7 +91,10 @@ static void take_queue(struct service_lag *l, struct service_lag_group *group, s
     part->queue.deleted = p->topic->deleted_ms != 0;
     part->queue.retry_unusable = rules->retry.n == 0;
     group->n_queues++;
-    if (q->kind == QUEUE_SHARE) { /* in place of its commit */
+    if (q->kind == QUEUE_SHARE && part->queue.deleted) { /* only its position in GROUP.retry is left */
+        part->queue.kind = QUEUE_RETIRED;
+        part->queue.acknowledged_dropped = part->queue.dropped;
+    } else if (q->kind == QUEUE_SHARE) { /* in place of its commit */
         f->parts[f->n_parts++] =
             (struct coordinator_part){.topic = part->topic, .partition = part->partition, .offset = part->offset};
     }
@@ -213,7 +210,7 @@ static int add_retries(struct service_lag *l, struct service_lag_group *group, c
 {
     const struct queue_rules *rules = service_queue_rules(l->service, group->group);
     const struct metadata_topic *t = topic_of(l->service, group->group, QUEUE_RETRY_SUFFIX);
-    bool is_used = keeps_failures(rules);
+    bool is_used = lag_keeps_failures(rules);
     int rv = add_queues(l, group, QUEUE_RETIRED, false);
 
     if (rv == 0 && t != NULL && (is_used || rules->retry.n > 0)) {
@@ -276,80 +273,31 @@ void lag_skip_unknown_retries(const struct service *s, struct service_lag_group 
     }
 }
 
-void lag_note_held_records(struct group_status *g, const struct service_lag_group *group)
+/* They are lost unless the topic is undeleted. Its partitions still run, and the group still has its offsets there. */
+static int add_deleted_retries(struct service_lag *l, struct service_lag_group *group,
+                               const struct coordinator_fetch *f, uint32_t first)
 {
-    memset(g->held, 0, sizeof g->held);
-    for (uint32_t i = 0; i < group->n_all; i++) {
-        const struct service_lag_part *p = &group->parts[i];
-        int64_t records = account_records_of(p) + p->verdict.lost;
-        struct held_records *h = g->held;
+    const struct queue_rules *rules = service_queue_rules(l->service, group->group);
+    int rv = 0;
 
-        if (p->role == LAG_ROLE_INPUT || p->role == LAG_ROLE_DUE || p->standby || uuid_is_nil(&p->topic)) {
-            continue;
-        }
-        while (h < g->held + LAG_HELD_TOPICS && h->records > 0 && !uuid_equal(&h->topic, &p->topic)) {
-            h++;
-        }
-        if (h < g->held + LAG_HELD_TOPICS) {
-            *h = (struct held_records){p->topic, p->role, h->records + records};
-        }
-    }
-}
-
-/* How much of the @stored loss an undelete of GROUP.retry has brought back. Once that count has changed, nobody knows
- * which part of it an operator has acknowledged. */
-static int64_t count_undeleted(const struct service *s, struct group_status *g, const struct consumer_loss *stored)
-{
-    const struct metadata_topic *t = topic_of(s, g->name, QUEUE_RETRY_SUFFIX);
-    struct deleted_retries *d = &g->deleted_retries;
-
-    if (t == NULL || !uuid_equal(&t->id, &d->topic)) {
+    if (group->queues_hidden || !lag_keeps_failures(rules)) {
         return 0;
     }
-    if (stored->counted_to != d->counted_to) {
-        d->records = 0;
-    }
-    return MIN(d->records, stored->records);
-}
+    list_for_each (pos, metadata_fsm_restorable_topics(service_metadata(l->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        uint32_t begin = l->ends.n;
 
-/* A topic that is gone takes its queues and the group's offsets with it. So what the last sample found there is counted
- * in a part with a nil topic id, for dead letters and for the rest. Errors: ERR_NOMEM. */
-static int add_vanished(struct service_lag *l, const struct service_lag_group *group, const struct coordinator_fetch *f,
-                        enum lag_role role)
-{
-    static const struct uuid nil;
-    const struct metadata_fsm *m = service_metadata(l->service);
-    struct consumer_loss stored = consumer_loss_find(f->activity.losses, &nil, role == LAG_ROLE_DEAD ? -1 : 0);
-    bool counts = !group->queues_hidden && keeps_failures(service_queue_rules(l->service, group->group));
-    struct deleted_retries deleted = {0};
-    struct group_status *g;
-    int64_t vanished = 0;
-
-    HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
-    for (size_t i = 0; counts && g != NULL && i < LAG_HELD_TOPICS; i++) {
-        const struct held_records *h = &g->held[i];
-        bool is_kept = metadata_fsm_topic(m, &h->topic) != NULL ||
-                       (h->role != LAG_ROLE_RETRY && metadata_fsm_restorable_topic(m, &h->topic) != NULL);
-        vanished += !is_kept && (h->role == LAG_ROLE_DEAD) == (role == LAG_ROLE_DEAD) ? h->records : 0;
-        if (!is_kept && h->role == LAG_ROLE_RETRY && h->records > 0) {
-            deleted = (struct deleted_retries){h->topic, h->records, 0};
+        if (rv == 0 && strcmp(t->name, rules->retry.name) == 0 && lag_topic_is_in_use(l->service, f, t)) {
+            rv = add_topic(l, group, first, t, LAG_ROLE_RETRY, true);
+        }
+        for (uint32_t i = begin; i < l->ends.n; i++) {
+            l->parts[i].queue.deleted = true;
+            l->parts[i].offset = lag_commit_in(f, &t->id, l->parts[i].partition);
+            l->ends.ends[i].offset = MAX(l->parts[i].offset, 0);
+            l->ends.ends[i].group = t->partitions[l->parts[i].partition].group;
         }
     }
-    if (counts && g != NULL && role != LAG_ROLE_DEAD) {
-        vanished -= count_undeleted(l->service, g, &stored);
-        deleted.counted_to = stored.counted_to + vanished;
-        g->deleted_retries = deleted.records > 0 ? deleted : g->deleted_retries;
-    }
-    if (stored.records == 0 && vanished == 0) {
-        return 0;
-    }
-    struct service_lag_part *part = lag_add_part(l, &nil, 0, 0);
-    if (part == NULL) {
-        return ERR_NOMEM;
-    }
-    part->role = role;
-    part->queue = (struct lag_queue){.exists = true, .deleted = true, .lost = stored.counted_to + vanished};
-    return 0;
+    return rv;
 }
 
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
@@ -382,11 +330,14 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
     if (rv == 0) {
         rv = add_letters(l, group);
     }
-    for (enum queue_kind kind = QUEUE_FAILED; rv == 0 && kind <= QUEUE_DEAD; kind++) {
+    for (enum queue_kind kind = QUEUE_FAILED; rv == 0 && kind <= QUEUE_RETIRED; kind++) {
         rv = add_queues(l, group, kind, true);
     }
-    for (enum lag_role role = LAG_ROLE_FAILED; rv == 0 && role <= LAG_ROLE_DEAD; role++) {
-        rv = add_vanished(l, group, f, role);
+    if (rv == 0) {
+        rv = add_deleted_retries(l, group, f, first);
+    }
+    if (rv == 0) {
+        rv = lag_add_whole_topics(l, f, first);
     }
     if (rv == 0) {
         rv = add_due_offsets(l, first);

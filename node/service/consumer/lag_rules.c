@@ -112,6 +112,11 @@ int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_s
     return gs->objective_ms > 0 ? gs->objective_ms : MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
 }
 
+bool lag_was_service(const struct lag_group_history *g)
+{
+    return g->members_seen_ms - g->members_since_ms >= LAG_SERVICE_MS;
+}
+
 /* ---- a partition ------------------------------------------------------------------------------------------------- */
 
 int64_t lag_waited_ms(const struct lag_history *h, int64_t now_ms)
@@ -310,7 +315,6 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
                     h->failed_runs.count < LOOP_RUNS && !h->stall_inherited;
     int64_t alarm_ms = lag_alarm_ms(g, gs);
     int64_t stall_ms = cautious ? MAX(alarm_ms, LAG_CAUTIOUS_FACTOR * gs->tolerance_ms) : alarm_ms;
-    bool was_service = g->members_seen_ms - g->members_since_ms >= LAG_SERVICE_MS;
     unsigned alarms = 0;
 
     if (gs->objective_ms > 0) {
@@ -323,7 +327,7 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
         gs->objective_ms == 0 && v->behind_ms >= stall_ms) {
         alarms |= 1u << LAG_ALARM_FALLING_BEHIND;
     }
-    if (v->status == LAG_STOPPED && was_service && MIN(v->behind_ms, gs->inactive_ms) >= alarm_ms) {
+    if (v->status == LAG_STOPPED && lag_was_service(g) && MIN(v->behind_ms, gs->inactive_ms) >= alarm_ms) {
         alarms |= 1u << LAG_ALARM_STOPPED;
     }
     if (gs->objective_ms > 0 && v->behind_ms > gs->objective_ms) {

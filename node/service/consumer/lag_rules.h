@@ -167,6 +167,7 @@ void lag_note_commit(struct lag_group_history *g, int64_t now_ms);
 /* Call it once for a sample, before the partitions. @waited_ms is the highest lag_waited_ms() of these. */
 void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample *gs, int64_t waited_ms);
 int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_sample *gs); /* before a warning */
+bool lag_was_service(const struct lag_group_history *g);                                    /* and no batch job */
 int64_t lag_waited_ms(const struct lag_history *h, int64_t now_ms);
 /* Before the first lag_judge() of a partition whose @offset the previous coordinator has reported as stalled. */
 void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms, uint32_t failed_runs, int64_t now_ms);

@@ -436,7 +436,6 @@ static void evaluate_account(struct group_status *g, struct service_lag_group *g
     if (sees_all) {
         g->account = group->account;
         g->has_account = true;
-        lag_note_held_records(g, group);
         note_causes(g, group);
     }
 }

@@ -6,13 +6,13 @@
 #ifndef CAIRN_SERVICE_LAG_STATUS_H
 #define CAIRN_SERVICE_LAG_STATUS_H
 
+#include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/consumer/service_group.h"
 
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
 #define LAG_MONITOR_MS 10000
-#define LAG_HELD_TOPICS 6 /* GROUP.failed, GROUP.retry, and the present and previous dead-letter topics */
 
 struct partition_status {
     struct uuid topic;
@@ -35,17 +35,6 @@ struct group_status {
     bool waits_for_transaction; /* an open one holds back GROUP.failed */
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trend trend;
-    struct held_records { /* the group's failed records in one topic; they are lost if that is gone at the next sample
-                           */
-        struct uuid topic;
-        enum lag_role role;
-        int64_t records; /* 0: this place is free */
-    } held[LAG_HELD_TOPICS];
-    struct deleted_retries { /* counted as lost, but an undelete of GROUP.retry can bring them back */
-        struct uuid topic;
-        int64_t records;
-        int64_t counted_to; /* of the stored loss that includes them */
-    } deleted_retries;
     bool share;
     struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */
     struct lag_group_history history;
@@ -79,6 +68,9 @@ unsigned service_group_alarms(const struct service *s, const struct group_status
 
 /* The offset that the group had committed when the partition was last measured. -1: not known. */
 int64_t lag_status_last_offset(const struct service *s, const char *group, const struct uuid *topic, int32_t partition);
+
+/* What a standby or a restored cluster stores for @loss of the cluster with the metadata @m. */
+struct consumer_loss lag_export_loss(const struct metadata_fsm *m, struct consumer_loss loss);
 
 /* Gets the monitor's samples. */
 struct lag_observer {

@@ -3,10 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
 #include "node/shard/coordinator/coordinator_import.h"
+#include "node/shard/coordinator/coordinator_loss.h"
 #include "proto/native/mirror_peer.pb-c.h"
 
 /* Of one request. It shares a link with heartbeats. */
@@ -50,6 +52,41 @@ static void delete_offsets(struct task *t, const Cairn__Command__ImportOffsets *
     }
 }
 
+static void free_loss_write(void *data)
+{
+    struct coordinator_loss *op = data;
+
+    entry_release(op->entry);
+    blob_release(op->losses);
+    free(op);
+}
+
+static void losses_stored(struct task *t, void *data)
+{
+    peer_respond_error(t, container_of(data, struct coordinator_loss, op)->error);
+}
+
+static void store_losses(struct task *t, uint64_t group, Cairn__Command__ConsumerGroupLoss *losses)
+{
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+    struct coordinator_loss *op = task_own(t, calloc(1, sizeof *op), free_loss_write);
+
+    if (op == NULL) {
+        return;
+    }
+    command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_LOSS;
+    command.loss = losses;
+    *op = (struct coordinator_loss){.op.run = coordinator_loss_run,
+                                    .group = group,
+                                    .name = losses->group,
+                                    .entry = consumer_groups_entry(&command)};
+    if (op->entry == NULL) {
+        peer_respond_error(t, ERR_NOMEM);
+    } else {
+        task_on_shard(t, group, &op->op, losses_stored);
+    }
+}
+
 void consumer_handle_import(struct task *t, void *data)
 {
     const Cairn__Cluster__ImportAsk *request = data;
@@ -57,6 +94,10 @@ void consumer_handle_import(struct task *t, void *data)
 
     if (group == 0) {
         peer_respond_error(t, request->offsets == NULL ? ERR_MALFORMED : ERR_NOT_COORDINATOR);
+        return;
+    }
+    if (request->losses != NULL) {
+        store_losses(t, group, request->losses);
         return;
     }
     if (request->delete_group) {
@@ -86,15 +127,37 @@ void consumer_handle_import(struct task *t, void *data)
 
 static void slice_stored(struct task *t, struct peer_response *response);
 
+struct loss_message {
+    Cairn__Command__PartitionLoss partition;
+    Cairn__Command__LossStep step;
+    Cairn__Command__LossStep *steps;
+};
+
+static Cairn__Command__PartitionLoss *pack_loss(const struct consumer_loss *from, struct loss_message *to)
+{
+    *to = (struct loss_message){CAIRN__COMMAND__PARTITION_LOSS__INIT, CAIRN__COMMAND__LOSS_STEP__INIT, &to->step};
+    to->partition.topic_id = (ProtobufCBinaryData){sizeof from->topic.bytes, (uint8_t *)(uintptr_t)from->topic.bytes};
+    to->partition.partition = (int32_t)from->partition;
+    to->partition.steps = &to->steps;
+    to->partition.n_steps = 1;
+    to->step.step = LOSS_SET;
+    to->step.begin = from->records;
+    to->step.end = from->counted_to;
+    return &to->partition;
+}
+
 static void send_slice(struct task *t)
 {
     Cairn__Cluster__ImportAsk request = CAIRN__CLUSTER__IMPORT_ASK__INIT;
     Cairn__Command__ImportOffsets command = CAIRN__COMMAND__IMPORT_OFFSETS__INIT;
+    Cairn__Command__ConsumerGroupLoss losses = CAIRN__COMMAND__CONSUMER_GROUP_LOSS__INIT;
     struct offset_import *import = t->state;
     uint32_t node = service_coordinator_of(t->service, import->group);
     struct {
         Cairn__Command__CommittedOffset items[SLICE_OFFSETS_MAX];
         Cairn__Command__CommittedOffset *pointers[SLICE_OFFSETS_MAX];
+        struct loss_message losses[SLICE_OFFSETS_MAX];
+        Cairn__Command__PartitionLoss *loss_pointers[SLICE_OFFSETS_MAX];
     } *slice = node != 0 ? malloc(sizeof *slice) : NULL;
     size_t metadata_bytes = 0;
 
@@ -115,7 +178,14 @@ static void send_slice(struct task *t)
         metadata_bytes += from->metadata_size;
         slice->pointers[command.n_offsets++] = to;
     }
-    command.group = (char *)(uintptr_t)import->group;
+    while (command.n_offsets == 0 && import->sent < import->n + import->n_losses &&
+           losses.n_partitions < SLICE_OFFSETS_MAX) {
+        size_t at = losses.n_partitions++;
+        slice->loss_pointers[at] = pack_loss(&import->losses[import->sent++ - import->n], &slice->losses[at]);
+        request.losses = &losses;
+    }
+    losses.partitions = slice->loss_pointers;
+    losses.group = command.group = (char *)(uintptr_t)import->group;
     command.round = import->round;
     command.offsets = slice->pointers;
     request.offsets = &command;
@@ -131,7 +201,7 @@ static void slice_stored(struct task *t, struct peer_response *response)
     struct offset_import *import = t->state;
 
     import->error = response->error;
-    if (import->error == 0 && import->sent < import->n) {
+    if (import->error == 0 && import->sent < import->n + import->n_losses) {
         send_slice(t);
     } else {
         task_finish(t);
@@ -142,7 +212,7 @@ static void offset_import_check(const struct task *t)
 {
     const struct offset_import *import = t->state;
 
-    assert(import->error == 0 && import->sent <= import->n);
+    assert(import->error == 0 && import->sent <= import->n + import->n_losses);
 }
 
 void import_offsets(struct task *t, const struct offset_import *import, task_cb *done)
@@ -155,6 +225,9 @@ void import_offsets(struct task *t, const struct offset_import *import, task_cb 
         return;
     }
     *(struct offset_import *)child->state = *import;
+    if (import->share || metadata_fsm_version(service_metadata(t->service)) < GROUP_ACCOUNT_VERSION) {
+        ((struct offset_import *)child->state)->n_losses = 0;
+    }
     if (import->n == 0 && !import->share && import->action != IMPORT_DELETE_GROUP) {
         task_finish(child);
         return;

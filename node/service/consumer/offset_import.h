@@ -5,6 +5,7 @@
 #ifndef CAIRN_SERVICE_CONSUMER_OFFSET_IMPORT_H
 #define CAIRN_SERVICE_CONSUMER_OFFSET_IMPORT_H
 
+#include "node/fsm/consumer/consumer_loss.h"
 #include "node/service/task/task.h"
 
 struct imported_offset {
@@ -13,7 +14,9 @@ struct imported_offset {
     uint32_t metadata_size;
     const void *metadata;
     int64_t offset;
+    const int64_t *counts; /* of a queue, as in describe_share_group_offsets.txt; NULL: not known */
 };
+#define IMPORTED_COUNTS 4
 
 /* The last two need MIRROR_REMOVALS_VERSION, and leave a group alone that has members. */
 enum import_action { IMPORT_STORE, IMPORT_DELETE_OFFSETS, IMPORT_DELETE_GROUP };
@@ -24,6 +27,8 @@ struct offset_import {
     uint64_t round; /* above 0; offsets of a higher round are not replaced */
     const struct imported_offset *offsets;
     size_t n;
+    const struct consumer_loss *losses; /* stored after the offsets, from GROUP_ACCOUNT_VERSION on */
+    size_t n_losses;
     bool share; /* only create a share group of this name, whose offsets are in its partitions */
     void *data;
     /* The result: an error of struct coordinator_import. After a retriable one, some offsets may be stored: import them

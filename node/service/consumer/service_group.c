@@ -175,12 +175,17 @@ static void hide_source_epochs(const struct service *s, struct coordinator_part 
 }
 
 /* From the answer with all offsets of a group, remove those of topics that are deleted or that the client may not see.
- */
+ * The lag needs those in a GROUP.retry that can be undeleted. */
 static void drop_hidden_topics(const struct service_groups *g, struct coordinator_fetch *f)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < f->n_parts; i++) {
         const struct metadata_topic *t = metadata_readable_topic(service_metadata(g->service), &f->parts[i].topic);
+        const struct metadata_topic *deleted =
+            metadata_fsm_restorable_topic(service_metadata(g->service), &f->parts[i].topic);
+        if (f->unchecked && deleted != NULL && queue_is_retry_topic(f->group, deleted->name)) {
+            t = deleted;
+        }
         if (t == NULL || !service_sees_topic(g->service, g->ctx, t->name)) {
             blob_release(f->parts[i].metadata_out);
             container_of(f, struct service_group_call, op.u.fetch)->topics_hidden |= t != NULL;

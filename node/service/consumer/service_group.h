@@ -158,6 +158,7 @@ struct service_lag_part {
     bool standby;  /* the topic follows a mirror */
     bool imported; /* no client has committed @offset here */
     bool readable;
+    bool uncounted;  /* the topic was purged, and more than verdict.lost records may have been in it */
     int64_t idle_ms; /* the age of the batch at @offset, even if it is only a marker */
     int64_t due_ms;  /* the age of the first readable record that does not just wait for its next attempt */
     uint32_t twin;   /* with LAG_ROLE_DUE: so many parts before this one is the partition's own */
@@ -165,7 +166,7 @@ struct service_lag_part {
     int64_t lost_ahead; /* the part of verdict.lost that is not stored with the group */
     struct lag_queue {  /* see QueueStatus in queue.proto */
         bool exists;    /* the partition keeps the group's progress, and the coordinator does not */
-        bool deleted;   /* with its topic, which can still be undeleted */
+        bool deleted;   /* its topic, which may still be undeleted. Also without @exists */
         bool retry_unusable; /* so redriven letters cannot leave */
         uint32_t kind;
         uint64_t raft_group;

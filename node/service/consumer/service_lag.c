@@ -7,7 +7,6 @@
 #include <uthash.h>
 
 #include "node/fsm/consumer/consumer_loss.h"
-#include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/consumer_internal.h"
@@ -295,14 +294,14 @@ struct service_lag_part *lag_add_part(struct service_lag *l, const struct uuid *
     return part;
 }
 
-static bool has_commit(const struct coordinator_fetch *f, const struct partition_status *p)
+int64_t lag_commit_in(const struct coordinator_fetch *f, const struct uuid *topic, int32_t partition)
 {
     for (uint32_t i = 0; i < f->n_parts; i++) {
-        if (f->parts[i].partition == p->partition && uuid_equal(&f->parts[i].topic, &p->topic)) {
-            return true;
+        if (f->parts[i].partition == partition && uuid_equal(&f->parts[i].topic, topic)) {
+            return f->parts[i].offset;
         }
     }
-    return false;
+    return -1;
 }
 
 /* Between the restarts of a member that crashes before its first commit, only the group's status knows what it reads. */
@@ -318,7 +317,7 @@ static void take_crash_loops(struct service_lag *l, struct service_lag_group *gr
         }
         const struct metadata_topic *t = metadata_fsm_topic(service_metadata(l->service), &p->topic);
         HASH_FIND(hh, topics->table, &p->topic, sizeof p->topic, r);
-        if (r != NULL || metadata_topic_partition(t, p->partition) == NULL || has_commit(f, p)) {
+        if (r != NULL || metadata_topic_partition(t, p->partition) == NULL || lag_commit_in(f, &p->topic, p->partition) >= 0) {
             continue;
         }
         if (service_sees_topic(l->service, l->ctx, t->name)) {
@@ -373,8 +372,8 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
     }
     n = l->ends.n;
     for (uint32_t i = 0; i < f->n_parts; i++) {
-        /* The offsets of __consumer_offsets say little about a backlog, and only Kafka's clients know that topic. */
-        if (!offsets_topic_has_id(service_metadata(l->service), &f->parts[i].topic)) {
+        /* This leaves out deleted topics, and __consumer_offsets, whose offsets say little about a backlog. */
+        if (f->share || metadata_fsm_topic(service_metadata(l->service), &f->parts[i].topic) != NULL) {
             HASH_FIND(hh, topics.table, &f->parts[i].topic, sizeof r->id, r);
             l->parts[l->ends.n].subscribed = r != NULL || (topics.table == NULL && !topics.named);
             take_part(l, l->ends.n++, f, &f->parts[i]);

@@ -135,6 +135,13 @@ static void describe(const struct service *s, const struct group_status *g, enum
     char behind[WORDS_SIZE];
     char other[WORDS_SIZE];
 
+    if ((g->account.uncounted >> alarm & 1) != 0) {
+        (void)snprintf(out, size,
+                       "may have lost %s, because their topic was purged while in use (%lld at the last count)",
+                       alarm == LAG_ALARM_LOST ? "retries" : "open dead letters",
+                       (long long)(alarm == LAG_ALARM_LOST ? lost : g->account.lost_letters));
+        return;
+    }
     (void)duration(v->behind_ms, behind);
     switch (alarm) {
     case LAG_ALARM_LOST:
@@ -167,6 +174,10 @@ static void describe(const struct service *s, const struct group_status *g, enum
 /* With GROUP in place of the group's name. */
 static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
 {
+    if ((g->account.uncounted >> alarm & 1) != 0) {
+        return g->missing ? "look for the records in the application's logs; then: cairn group retries GROUP off"
+                          : "look for the records in the application's logs; then: cairn group lag GROUP --acknowledge";
+    }
     switch (alarm) {
     case LAG_ALARM_AT_RISK:
     case LAG_ALARM_STOPPED:
@@ -354,7 +365,7 @@ static void check_notes(struct check *c)
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
-        bool has_losses = g->history.abandoned && g->verdict.lost > g->account.lost_letters;
+        bool has_losses = g->history.abandoned && (g->verdict.alarms >> LAG_ALARM_LOST & 1) != 0;
         bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
                            (g->verdict.alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0;
 

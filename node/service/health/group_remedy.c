@@ -66,17 +66,6 @@ static void add_undelete(struct remedy *r, const char *name, bool may_replace)
         present != NULL ? " --replace" : "");
 }
 
-static void add_letter_undeletes(struct remedy *r, const struct group_status *g)
-{
-    for (const struct held_records *h = g->held; h < g->held + LAG_HELD_TOPICS; h++) {
-        const struct metadata_topic *t = metadata_fsm_restorable_topic(r->metadata, &h->topic);
-
-        if (t != NULL && h->role == LAG_ROLE_DEAD && h->records > 0) {
-            add_undelete(r, t->name, true);
-        }
-    }
-}
-
 static const char *or_else(struct remedy *r, const char *general)
 {
     if (r->size > 0) {
@@ -159,8 +148,9 @@ const char *group_remedy(const struct service *s, const struct group_status *g, 
         add(&r, "%s%s", r.size > 0 ? "then see what is still lost: " : "", general);
         return fits(&r) ? out : general;
     }
-    if (alarm == LAG_ALARM_LETTERS_LOST) {
-        add_letter_undeletes(&r, g);
+    const struct metadata_topic *letters = metadata_fsm_restorable_topic(r.metadata, &g->account.deleted_letters);
+    if (alarm == LAG_ALARM_LETTERS_LOST && letters != NULL) {
+        add_undelete(&r, letters->name, true);
     } else if (rules != NULL && alarm == LAG_ALARM_RETRIES_STOPPED) {
         add_undelete(&r, rules->retry.name, false);
         add_undelete(&r, rules->dead.name, false);

@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <xxhash.h>
 
+#include "node/service/admin/mirror_ownership.h"
 #include "node/service/mirror/mirror_sync.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/describe_share_group_offsets.h"
@@ -40,7 +41,15 @@ struct source_offset {
     struct kafka_string metadata;
     int16_t error_code;
     bool drained;
+    const int64_t *counts;
 };
+
+const int64_t *job_keep_counts(struct mirror_round *round, const int64_t *counts, int32_t n)
+{
+    int64_t *copy = n >= IMPORTED_COUNTS ? round_alloc(round, IMPORTED_COUNTS, sizeof *copy) : NULL;
+
+    return copy != NULL ? memcpy(copy, counts, IMPORTED_COUNTS * sizeof *copy) : NULL;
+}
 
 static void fail_group(struct mirror_round *round, const struct job_group *g, int16_t error_code)
 {
@@ -80,7 +89,8 @@ static void take_offset(struct mirror_round *round, struct job_group *g, struct 
     assert(g->n_offsets < room);
     g->drained[g->n_offsets] = from.drained;
     to = &g->offsets[g->n_offsets++];
-    *to = (struct imported_offset){.topic = t->id, .partition = from.partition, .offset = from.offset};
+    *to = (struct imported_offset){
+        .topic = t->id, .partition = from.partition, .offset = from.offset, .counts = from.counts};
     if (from.metadata.length > 0) {
         to->metadata = round_text(round, from.metadata);
         to->metadata_size = to->metadata == NULL ? 0 : (uint32_t)from.metadata.length;
@@ -100,6 +110,10 @@ void job_keep_group(struct mirror_round *round, struct job_group *g)
         uint64_t words[] = {XXH3_64bits(&o->topic, sizeof o->topic), (uint64_t)o->partition, (uint64_t)o->offset,
                             XXH3_64bits(o->metadata, o->metadata_size)};
         g->digest += XXH3_64bits_withSeed(words, sizeof words, seed);
+        g->digest += o->counts != NULL ? XXH3_64bits_withSeed(o->counts, IMPORTED_COUNTS * sizeof *o->counts, seed) : 0;
+    }
+    for (uint32_t i = 0; i < g->n_losses; i++) {
+        g->digest += XXH3_64bits_withSeed(&g->losses[i], sizeof g->losses[i], seed);
     }
     g->next = round->groups->first;
     round->groups->first = g;
@@ -127,9 +141,32 @@ void job_keep_group(struct mirror_round *round, struct job_group *g)
         job_keep_group(round, g);                                                                                      \
     } while (0)
 #define COMMITTED                                                                                                      \
-    ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code, false})
+    ((struct source_offset){t->name, p->partition_index, p->committed_offset, p->metadata, p->error_code, false, NULL})
 #define STARTED                                                                                                        \
-    ((struct source_offset){t->topic_name, p->partition_index, p->start_offset, {NULL, 0}, p->error_code, p->lag == 0})
+    ((struct source_offset){t->topic_name,                                                                             \
+                            p->partition_index,                                                                        \
+                            p->start_offset,                                                                           \
+                            {NULL, 0},                                                                                 \
+                            p->error_code,                                                                             \
+                            p->lag == 0,                                                                               \
+                            job_keep_counts(reader->round, p->counts, p->counts_count)})
+
+/* The entry of a whole topic keeps the source's id, because that topic may be gone. */
+static void take_losses(struct mirror_round *round, struct job_group *g,
+                        const struct kafka_offset_fetch_response_group *m)
+{
+    g->losses = m->losses_count > 0 ? round_alloc(round, (size_t)m->losses_count, sizeof *g->losses) : NULL;
+    g->n_losses = 0;
+    for (int32_t i = 0; g->losses != NULL && i < m->losses_count; i++) {
+        const struct kafka_offset_fetch_response_loss *from = &m->losses[i];
+        const struct job_topic *t = round_find_topic(round, from->name);
+
+        if (from->name.length == 0 || (t != NULL && t->source == JOB_SOURCE_SAME)) {
+            g->losses[g->n_losses++] = (struct consumer_loss){t != NULL ? t->id : from->topic_id, from->partition,
+                                                              from->records, from->counted_to};
+        }
+    }
+}
 
 static void take_committed(struct reader *reader, struct job_group *g)
 {
@@ -142,6 +179,7 @@ static void take_committed(struct reader *reader, struct job_group *g)
     }
     for (int32_t at = 0; at < m->groups_count; at++) {
         if (kafka_string_equal(m->groups[at].group_id, g->name)) {
+            take_losses(round, g, &m->groups[at]);
             TAKE_GROUP(round, g, &m->groups[at], COMMITTED);
             return;
         }
@@ -182,6 +220,7 @@ static void prepare_fetch(struct mirror_request *request)
         reader->fetched[i].group_id = groups[i].name;
         reader->fetched[i].topics_count = -1;
     }
+    reader->fetch.losses = mirror_source_is_cairn(round_mirror(reader->round)->spec);
     reader->fetch.groups = reader->fetched;
     reader->fetch.groups_count = (int32_t)reader->count;
 }
@@ -203,6 +242,7 @@ static void request_offsets(struct reader *reader)
         reader->count = 1;
         reader->described.group_id = reader->groups[reader->at].name;
         reader->described.topics_count = -1;
+        reader->described.counts = mirror_source_is_cairn(round_mirror(reader->round)->spec);
         reader->describe.groups = &reader->described;
         reader->describe.groups_count = 1;
         *request = (struct mirror_request){.api = KAFKA_API_DESCRIBE_SHARE_GROUP_OFFSETS, .body = &reader->describe};

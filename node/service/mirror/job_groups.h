@@ -18,7 +18,9 @@ struct job_group {
     struct imported_offset *offsets;
     bool *drained; /* for each of @offsets: a share group had finished all of the partition's records */
     uint32_t n_offsets;
-    uint64_t digest; /* of its name and offsets */
+    struct consumer_loss *losses; /* of a consumer group */
+    uint32_t n_losses;
+    uint64_t digest; /* of its name, offsets and losses */
     bool to_store;   /* job_store_groups() takes it, and clears this on success */
     bool refused;    /* ... or sets this */
     uint32_t n_here; /* how many offsets it has in this cluster (job_compare_local_state()) */
@@ -40,6 +42,8 @@ task_hook job_read_groups, job_store_groups;
 /* Reads a group that the source has not listed from its coordinator. @name must last as long as the round. */
 void job_read_group(struct mirror_round *round, const char *name, bool share);
 void job_keep_group(struct mirror_round *round, struct job_group *g); /* adds it, unless it has no offsets */
+/* A copy of the @n @counts of a response, for struct imported_offset. NULL: it has none. */
+const int64_t *job_keep_counts(struct mirror_round *round, const int64_t *counts, int32_t n);
 /* job_retries.c. After job_read_groups(): adds an entry for each group whose GROUP.failed is a topic of the round. */
 task_hook job_read_retries;
 task_hook job_compare_retries; /* after that and job_read_ends(): whether retries would be lost or repeated */

@@ -19,8 +19,11 @@
 
 #define NOT_COPIED "retries_not_copied"
 
+enum reading { READ_RETRIES, READ_LETTERS, READ_PREVIOUS_LETTERS };
+
 struct retries_reader {
     struct source_request r;
+    enum reading what;
     const struct job_topic *topic;
     struct job_group group;
     struct kafka_describe_share_group_offsets_request body;
@@ -70,7 +73,8 @@ static void take_letters(struct mirror_round *round, struct retries_reader *read
                                      .partition = p->partition_index,
                                      .offset = p->letters_end,
                                      .metadata = size > 0 ? memcpy(open, p->open_letters, size) : open,
-                                     .metadata_size = (uint32_t)size};
+                                     .metadata_size = (uint32_t)size,
+                                     .counts = job_keep_counts(round, p->counts, p->counts_count)};
     }
 }
 
@@ -94,11 +98,29 @@ static int16_t take_starts(struct mirror_round *round, struct retries_reader *re
         if (g->letters) {
             take_letters(round, reader, p);
         } else if (p->start_offset >= 0) {
-            g->offsets[g->n_offsets++] = (struct imported_offset){
-                .topic = reader->topic->id, .partition = p->partition_index, .offset = p->start_offset};
+            g->offsets[g->n_offsets++] =
+                (struct imported_offset){.topic = reader->topic->id,
+                                         .partition = p->partition_index,
+                                         .offset = p->start_offset,
+                                         .counts = job_keep_counts(round, p->counts, p->counts_count)};
         }
     }
     return 0;
+}
+
+static void request_starts(struct mirror_round *round, const struct job_topic *topic, const char *group,
+                           enum reading what);
+
+/* The response about the group's present dead-letter topic names its previous ones. */
+static void request_previous_letters(struct mirror_round *round, const struct retries_reader *reader,
+                                     const struct kafka_describe_share_group_offsets_response_group *m)
+{
+    for (int32_t i = 0; reader->what == READ_LETTERS && i < m->letter_topics_count; i++) {
+        const struct job_topic *t = round_find_topic(round, m->letter_topics[i]);
+        if (t != NULL && t != reader->topic && t->source == JOB_SOURCE_SAME) {
+            request_starts(round, t, reader->group.name.data, READ_PREVIOUS_LETTERS);
+        }
+    }
 }
 
 static void starts_received(struct task *task, struct mirror_request *request)
@@ -115,10 +137,13 @@ static void starts_received(struct task *task, struct mirror_request *request)
                    request->error != 0 ? request->text : kafka_error_name(code));
     } else {
         job_keep_group(round, &reader->group);
+        request_previous_letters(
+            round, reader, ((const struct kafka_describe_share_group_offsets_response *)request->response)->groups);
     }
 }
 
-static void request_starts(struct mirror_round *round, const struct job_topic *topic, const char *group, bool letters)
+static void request_starts(struct mirror_round *round, const struct job_topic *topic, const char *group,
+                           enum reading what)
 {
     struct retries_reader *reader = round_alloc(round, 1, sizeof *reader);
     int32_t *partitions = round_alloc(round, topic->n_partitions, sizeof *partitions);
@@ -131,11 +156,12 @@ static void request_starts(struct mirror_round *round, const struct job_topic *t
     for (uint32_t i = 0; i < topic->n_partitions; i++) {
         partitions[i] = (int32_t)i;
     }
+    reader->what = what;
     reader->topic = topic;
     reader->group = (struct job_group){.name = kafka_string(group),
                                        .share = true,
                                        .retries = true,
-                                       .letters = letters,
+                                       .letters = what != READ_RETRIES,
                                        .members_known = true,
                                        .offsets = offsets,
                                        .drained = drained};
@@ -145,7 +171,8 @@ static void request_starts(struct mirror_round *round, const struct job_topic *t
     reader->body_group.group_id = reader->group.name;
     reader->body_group.topics = &reader->body_topic;
     reader->body_group.topics_count = 1;
-    reader->body_group.dead_letters = letters;
+    reader->body_group.dead_letters = reader->group.letters;
+    reader->body_group.counts = mirror_source_is_cairn(round_mirror(round)->spec);
     reader->body.groups = &reader->body_group;
     reader->body.groups_count = 1;
     reader->r.request =
@@ -181,7 +208,7 @@ void job_read_retries(struct task *task)
     for (uint32_t i = 0; i < round->n_topics; i++) {
         const char *group = group_of(round, &round->topics[i]);
         if (group != NULL) {
-            request_starts(round, &round->topics[i], group, false);
+            request_starts(round, &round->topics[i], group, READ_RETRIES);
         }
     }
 }
@@ -208,7 +235,7 @@ void job_read_letters(struct task *task)
         const char *group = t != NULL && t->source == JOB_SOURCE_SAME ? round_text(round, kafka_string(name)) : NULL;
         const bool *selected = group != NULL ? round_select_groups(round, &group, 1) : NULL;
         if (selected != NULL && *selected) {
-            request_starts(round, t, group, true);
+            request_starts(round, t, group, READ_LETTERS);
         }
     }
 }

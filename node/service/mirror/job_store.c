@@ -41,9 +41,10 @@ static void start_share_group(struct mirror_round *round, struct job_group *g)
     const struct metadata_fsm *m = service_metadata(round->service);
     struct queue_place *places = round_alloc(round, g->n_offsets, sizeof *places);
     Cairn__Native__LetterStates *states = round_alloc(round, g->letters ? g->n_offsets : 0, sizeof *states);
+    Cairn__Native__QueueStatus *counts = round_alloc(round, g->n_offsets, sizeof *counts);
     struct share_start *start = round_alloc(round, 1, sizeof *start);
 
-    if (places == NULL || states == NULL || start == NULL) {
+    if (places == NULL || states == NULL || counts == NULL || start == NULL) {
         return;
     }
     for (uint32_t i = 0; i < g->n_offsets; i++) {
@@ -51,6 +52,14 @@ static void start_share_group(struct mirror_round *round, struct job_group *g)
             metadata_topic_partition(metadata_fsm_topic(m, &g->offsets[i].topic), g->offsets[i].partition);
         places[i] = p == NULL ? (struct queue_place){.error = ERR_UNKNOWN_TOPIC}
                               : (struct queue_place){.raft_group = p->group, .offset = g->offsets[i].offset};
+        if (g->offsets[i].counts != NULL) {
+            cairn__native__queue_status__init(&counts[i]);
+            counts[i].lost = (uint64_t)g->offsets[i].counts[0];
+            counts[i].acknowledged_lost = (uint64_t)g->offsets[i].counts[1];
+            counts[i].dropped = (uint64_t)g->offsets[i].counts[2];
+            counts[i].acknowledged_dropped = (uint64_t)g->offsets[i].counts[3];
+            places[i].counts = &counts[i];
+        }
         if (g->letters) {
             cairn__native__letter_states__init(&states[i]);
             states[i].end = g->offsets[i].offset;
@@ -81,6 +90,8 @@ static void store(struct mirror_round *round, struct job_group *g)
                                    .round = round->job->round_id,
                                    .offsets = g->offsets,
                                    .n = g->share ? 0 : g->n_offsets,
+                                   .losses = g->losses,
+                                   .n_losses = g->n_losses,
                                    .share = g->share,
                                    .data = g};
 

@@ -105,6 +105,7 @@ struct queue_place {
     Cairn__Native__LetterStates *letter_states; /* to import, or as read (valid until @done returns); may be NULL */
     enum queue_kind kind;                       /* these two: for QUEUE_ACKNOWLEDGE */
     uint64_t dropped;
+    Cairn__Native__QueueStatus *counts; /* for QUEUE_IMPORT; may be NULL */
 };
 void service_change_queues(struct service *s, const char *group, enum queue_verb verb, struct queue_place *places,
                            size_t n, void (*done)(void *data, int error), void *data);

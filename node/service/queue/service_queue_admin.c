@@ -231,6 +231,7 @@ static void send_changes(struct task *t)
         request.letter_states = place->letter_states;
         request.kind = place->kind;
         request.dropped = place->dropped;
+        request.counts = place->counts;
         place->error = ERR_UNKNOWN_OUTCOME;
         c->under_way++;
         queue_call_leader(t, &request, c->deadline_ms, change_done, place);

@@ -9,6 +9,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/consumer/consumer_groups.h"
+#include "node/service/consumer/lag_status.h"
 #include "node/service/consumer/offset_import.h"
 #include "node/service/restore/restore_internal.h"
 
@@ -19,6 +20,7 @@ struct prepare {
     struct restore_cursor cursor; /* before the command that is under way, ... */
     struct restore_cursor next;   /* ... and after it */
     struct imported_offset *offsets;
+    struct consumer_loss *losses;
     struct restore_placement placement;
 };
 
@@ -96,8 +98,27 @@ static size_t collect_offsets(const struct restore_step *step, const struct save
          o = consumer_groups_offset_next(g, o)) {
         const struct metadata_topic *t = metadata_fsm_topic(step->saved->metadata, &o->topic);
         if (t != NULL && restore_selects(step->saved, step->job->spec, t)) {
-            out[n++] = (struct imported_offset){restore_topic_id(step->job->spec, &t->id), o->partition,
-                                                o->metadata->size, o->metadata->data, clamp_offset(step->job, t, o)};
+            out[n++] =
+                (struct imported_offset){restore_topic_id(step->job->spec, &t->id), o->partition, o->metadata->size,
+                                         o->metadata->data, .offset = clamp_offset(step->job, t, o)};
+        }
+    }
+    return n;
+}
+
+/* A copy of a topic under a new name is none of the group's, and has no losses. */
+static size_t collect_losses(const struct restore_step *step, const struct saved_group *g, struct consumer_loss *out)
+{
+    const Cairn__Native__RestoreSpec *spec = step->job->spec;
+    const struct consumer_loss *loss;
+    size_t n = 0;
+
+    for (size_t i = 0; spec->new_name[0] == '\0' && (loss = consumer_loss_at(g->losses, i)) != NULL; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic(step->saved->metadata, &loss->topic);
+        if (t != NULL ? restore_selects(step->saved, spec, t)
+                      : restore_is_whole(spec) && consumer_loss_is_of_topic(loss)) {
+            out[n] = lag_export_loss(step->saved->metadata, *loss);
+            out[n++].topic = restore_topic_id(spec, &loss->topic);
         }
     }
     return n;
@@ -124,7 +145,9 @@ static int next_offsets(struct restore_step *step)
     }
     free(p->offsets);
     p->offsets = calloc((size_t)g->n_offsets + 1, sizeof *p->offsets);
-    if (p->offsets == NULL) {
+    free(p->losses);
+    p->losses = malloc(g->losses != NULL ? g->losses->size : 1);
+    if (p->offsets == NULL || p->losses == NULL) {
         return ERR_NOMEM;
     }
     struct offset_import import = {
@@ -132,6 +155,8 @@ static int next_offsets(struct restore_step *step)
         .round = is_beside_original(step) ? CONSUMER_ROUND_UNLISTED : 1,
         .offsets = p->offsets,
         .n = collect_offsets(step, g, p->offsets),
+        .losses = p->losses,
+        .n_losses = collect_losses(step, g, p->losses),
         .share = restore_is_whole(step->job->spec) && consumer_is_share(g->managed, g->protocol_type),
     };
     if (import.n == 0 && !import.share) {
@@ -228,6 +253,7 @@ static void prepare_stop(struct task *t)
     struct prepare *p = t->state;
 
     restore_saved_close(&p->saved);
+    free(p->losses);
     free(p->offsets);
 }
 

@@ -241,6 +241,12 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
         open.keeps_counts = true;
         c.command.lost = old->desk->busy[JOB_ADMIT] ? 0 : queue_lost_unadmitted(o->partition, old);
     }
+    if (op->verb == QUEUE_IMPORT && op->ask->counts != NULL && queue_stores_account(o->shard)) {
+        c.command.lost = op->ask->counts->lost;
+        c.command.acknowledged_lost = op->ask->counts->acknowledged_lost;
+        c.command.dropped = op->ask->counts->dropped;
+        c.command.acknowledged_dropped = op->ask->counts->acknowledged_dropped;
+    }
     c.command.remove = op->verb == QUEUE_REMOVE;
     c.command.open = c.command.remove ? NULL : &open;
     c.command.next = start < begin ? begin : start > end ? end : start;
@@ -293,7 +299,11 @@ static bool needs_import(const struct queue_office *o, const struct queue *q, co
     if (q != NULL && f->mode == FOLLOW_COPYING && q->epoch <= f->queue_serial) {
         return true; /* it is from before the topic was reversed, and the group has gone on at the source */
     }
-    return q == NULL || ((q->imported || MUTANT(IMPORT_REPLACES_COMMIT)) && q->next != ask->offset);
+    const Cairn__Native__QueueStatus *c = f->mode == FOLLOW_COPYING && queue_stores_account(o->shard) ? ask->counts : NULL;
+    bool counts_differ = q != NULL && c != NULL &&
+                         (c->lost != q->lost || c->acknowledged_lost != q->acknowledged_lost ||
+                          c->dropped != q->dropped || c->acknowledged_dropped != q->acknowledged_dropped);
+    return q == NULL || ((q->imported || MUTANT(IMPORT_REPLACES_COMMIT)) && (q->next != ask->offset || counts_differ));
 }
 
 /* A mirror also imports the states of a group's dead letters, and where its pending retries begin. */

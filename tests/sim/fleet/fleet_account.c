@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/shard/queue/queue_op.h"
 #include "proto/base/crc32c.h"
 #include "proto/native/operate.pb-c.h"
@@ -176,16 +177,17 @@ static void append(struct record_builder *b, char key, const struct record_heade
     assert(rv == 0);
 }
 
-/* Only a chore that has failed is superseded: one that the group has not reached would count as finished. */
+/* Only a chore that has failed is superseded, and only once: one that the group has not reached would count as
+ * finished. */
 static void produce(struct account_ledger *l)
 {
     struct record_builder b;
     uint8_t memory[256];
 
     record_builder_init(&b, memory, sizeof memory);
-    if (l == &s.share && s.released >= 0) {
+    if (l == &s.share && s.released >= s.superseded_end) {
         append(&b, s.released_key, NULL, 0);
-        s.superseded_end = MAX(s.superseded_end, s.released + 1);
+        s.superseded_end = s.released + 1;
         s.released = -1;
     }
     for (uint64_t n = draw(1, BATCH); n > 0 && (l == &s.consumer || s.last_key < CHORE_KEYS); n--) {
@@ -496,6 +498,45 @@ static void start(struct fleet *c)
     await_fit(&s.consumer, false);
 }
 
+static void fail_coordinator(struct account_ledger *l)
+{
+    Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+
+    m.groups = &(char *){TEXT(s.share.group)};
+    m.n_groups = 1;
+    s.caller->fault_percent = 100;
+    (void)caller_try(s.caller, &(struct caller_request){.group = coordinator_of(l), .message = &m});
+    s.caller->fault_percent = 0;
+    fleet_end_faults(s.fleet);
+    sim_world_run_for(s.fleet->world, CALM_NS);
+}
+
+/* The records in the topic are lost, although no evaluation has seen the last ones, and the coordinator changes. */
+static void delete_topic(struct account_ledger *l)
+{
+    Cairn__Native__DeleteTopicRequest m = CAIRN__NATIVE__DELETE_TOPIC_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsRequest next = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    enum topic t = (enum topic)draw(RETRY, OTHER_DEAD);
+
+    await_fit(l, false);
+    consume(l);
+    sim_world_run_for(s.fleet->world, SIM_S); /* no record is in transit any more */
+    m.topic_id = id_of(t);
+    m.purge = draw(0, 2) == 0;
+    (void)oracle_part(s.fleet->oracle, &s.topics[t].id, 0, s.topics[t].group);
+    oracle_topic_doomed(s.fleet->oracle, &s.topics[t].id);
+    (void)ask(METADATA_GROUP, &m, ERR_UNKNOWN_TOPIC);
+    l->purge_alarm = t >= DEAD ? "group_dead_letters_lost" : "group_lost_records";
+    fail_coordinator(l);
+    await_fit(l, false);
+    next.name = TEXT(names[t]);
+    next.action = (uint32_t)draw(DELETED_TOPICS_UNDELETE, DELETED_TOPICS_PURGE);
+    (void)ask(METADATA_GROUP, &next, ERR_UNKNOWN_TOPIC);
+    create_topic(t);
+    fail_coordinator(l);
+    await_fit(l, false);
+}
+
 static void strike(struct fleet *c)
 {
     static const struct {
@@ -536,6 +577,9 @@ static void strike(struct fleet *c)
     }
     s.caller->fault_percent = 0;
     fleet_end_faults(c);
+    if (metadata_fsm_version(await_metadata()) >= GROUP_ACCOUNT_VERSION) {
+        delete_topic(&s.consumer);
+    }
 }
 
 /* Nobody works any more, so whatever is left stays unfinished for too long. */

@@ -10,13 +10,20 @@ void ledger_change(struct account_ledger *l, int64_t least, int64_t most)
     l->most += most;
 }
 
-static void check_warning(struct oracle *o, const Cairn__Native__GroupLag *lag, const char *code, int64_t records)
+static bool has_alarm(const Cairn__Native__GroupLag *lag, const char *code)
 {
     bool warns = false;
 
     for (size_t i = 0; i < lag->n_alarms; i++) {
         warns |= strcmp(lag->alarms[i], code) == 0;
     }
+    return warns;
+}
+
+static void check_warning(struct oracle *o, const Cairn__Native__GroupLag *lag, const char *code, int64_t records)
+{
+    bool warns = has_alarm(lag, code);
+
     if (warns != (records > 0)) {
         oracle_violation(o, "account: group %s has %" PRId64 " such records, and %s warning %s", lag->group, records,
                          warns ? "the" : "no", code);
@@ -37,6 +44,9 @@ bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native
                    a->retrying_records, a->dead_letters, a->dropped_records, a->lost_records);
     if (a->complete && is_current && sum < l->least) {
         oracle_violation(o, "account: %s", why);
+    }
+    if (!a->complete && l->purge_alarm != NULL) {
+        return has_alarm(lag, l->purge_alarm) && sum <= l->most;
     }
     if ((lag->account != NULL && !a->complete) || sum < l->least || sum > l->most) {
         return false;

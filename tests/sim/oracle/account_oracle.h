@@ -11,6 +11,7 @@ struct account_ledger {
     const char *group;
     int64_t least;
     int64_t most;
+    const char *purge_alarm; /* a topic was purged: if the account cannot count its records, it must raise this */
     Cairn__Native__GroupAccount last; /* that fitted */
 };
 

@@ -75,7 +75,7 @@ static void only_new_letters_count_in_the_first_sample(void **state)
 /* A partition that ends at offset 10. */
 #define PART(ROLE, from, readable_to, stable_to)                                                                       \
     .role = LAG_ROLE_##ROLE, .offset = (from), .end_offset = 10, .lag = 10 - (from), .lag_ms = OLD_MS,                 \
-    .unread = {.known = true, .readable_end = (readable_to), .stable_end = (stable_to)}
+    .unread = {.known = true, .readable_end = (readable_to), .stable_end = (stable_to), .expires_in_ms = OLD_MS}
 #define READ .subscribed = true, .readable = true
 #define UNREAD (1u << LAG_ALARM_RETRIES_UNREAD)
 #define STOPPED (1u << LAG_ALARM_RETRIES_STOPPED)
@@ -90,7 +90,18 @@ static void old_records_warn_if_they_are_stuck(void **state)
         unsigned alarms;
     } rows[] = {
         {"the members read their retries", {PART(RETRY, 8, 10, 10), READ}, true, 2, 0},
-        {"the members are gone", {PART(RETRY, 8, 10, 10), READ}, false, 2, UNREAD},
+        {"a batch job has left them", {PART(RETRY, 8, 10, 10), READ}, false, 2, 0},
+        {"it has never committed there", {PART(RETRY, -1, 10, 10), READ}, false, 11, UNREAD},
+        {"retention is about to delete them",
+         {.role = LAG_ROLE_RETRY,
+          .end_offset = 2,
+          .lag = 2,
+          .lag_ms = OLD_MS,
+          .unread = {.known = true, .readable_end = 2},
+          READ},
+         false,
+         2,
+         UNREAD},
         {"they have left no retries", {PART(RETRY, 10, 10, 10), .subscribed = true}, false, 0, 0},
         {"reports wait for their delay",
          {PART(FAILED, 8, 10, 10), .due_ms = OLD_MS, .queue.unfinished = 2},

@@ -658,6 +658,43 @@ static void dead_letters_are_a_note_then_a_warning_then_lost(void **state)
     assert_false(warns_after(0, "group_dead_letters_lost", ""));
 }
 
+static void expect_account(int64_t retrying, int64_t lost, bool complete)
+{
+    restart_all();
+    door_run(&d, 2000);
+    const Cairn__Native__GroupAccount *a = ask_lag("g", false)->account;
+    assert_int_equal(a->retrying_records, retrying);
+    assert_int_equal(a->lost_records, lost);
+    assert_int_equal(a->complete, complete);
+}
+
+static void deleted_topics_count_without_any_node_remembering_them(void **state)
+{
+    Cairn__Native__DeletedTopicsRequest m = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    struct uuid failed = enable_retries("24");
+
+    topic = metadata_fsm_topic_named(service_metadata(node_service(d.nodes[0].node)), "g.retry")->id;
+    m.name = TEXT("g.retry");
+    commit("g", 2);
+    write_records(&topic, 0, 5);
+    for (m.action = DELETED_TOPICS_UNDELETE; m.action <= DELETED_TOPICS_PURGE; m.action++) {
+        expect_account(3, 0, true);
+        assert_int_equal(door_delete_topic(&d, "g.retry"), 0);
+        expect_account(0, 3, true);
+        release(ASK(1, DELETED_TOPICS, &m, deleted_topics));
+    }
+    expect_account(0, 3, true);
+    assert_int_equal(ask_lag("g", true)->acknowledged_records, 3);
+    write_records(&failed, 0, 1);
+    assert_int_equal(door_purge_topic(&d, "g.failed"), 0);
+    (void)create_for_retries("g.failed");
+    restart_all();
+    assert_true(warns_after(0, "group_lost_records", "may have lost retries"));
+    assert_false(ask_lag("g", false)->account->complete);
+    (void)ask_lag("g", true);
+    expect_account(0, 0, true);
+}
+
 static void open_before_finalizing(void)
 {
     door_defaults(&d);
@@ -861,6 +898,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
                                         open_monitored, close_all),
         cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
         cmocka_unit_test_teardown(retries_that_a_deleted_group_may_have_read_are_only_a_note, close_all),
         cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
                                         close_all),
