@@ -17,6 +17,7 @@
 #include "proto/base/histogram.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/kafka/messages/init_producer_id.h"
+#include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/produce.h"
 #include "proto/record/record_builder.h"
@@ -29,6 +30,7 @@
 #define IN_FLIGHT_MAX 1024
 #define METADATA_VERSION 4
 #define PRODUCER_ID_VERSION 1
+#define LIST_OFFSETS_VERSION 1
 #define PRODUCE_VERSION 7
 #define FETCH_VERSION 11
 #define ATTEMPTS 600                    /* while the broker is not ready, 100 ms apart */
@@ -278,14 +280,33 @@ static void read_responses(struct producer *p, uint64_t now_ns)
     p->in_size = left;
 }
 
-static struct kafka_fetch_request_partition fetch_position(int32_t partition, int64_t offset, int32_t max_bytes)
+static int64_t end_offset(int fd, int32_t partition)
+{
+    struct kafka_list_offsets_request_partition latest = {.partition_index = partition, .timestamp = -1};
+    struct kafka_list_offsets_request_topic topic = {
+        .name = kafka_string(load.topic), .partitions = &latest, .partitions_count = 1};
+    struct kafka_list_offsets_request request = {.replica_id = -1, .topics = &topic, .topics_count = 1};
+    struct kafka_list_offsets_response response;
+    uint8_t frame[FRAME_MAX_BYTES];
+    size_t size =
+        encode(frame, KAFKA_API_LIST_OFFSETS, LIST_OFFSETS_VERSION, &kafka_message_list_offsets_request, &request);
+    struct cursor c = call(fd, frame, size);
+
+    require(kafka_list_offsets_response_decode(&c, LIST_OFFSETS_VERSION, &load.arena, &response) == 0 &&
+                response.topics_count == 1 && response.topics->partitions_count == 1 &&
+                response.topics->partitions->error_code == 0,
+            "ListOffsets failed");
+    return response.topics->partitions->offset;
+}
+
+static struct kafka_fetch_request_partition fetch_position(int32_t partition, int64_t offset)
 {
     struct kafka_fetch_request_partition position;
 
     kafka_fetch_request_partition_init(&position);
     position.partition = partition;
     position.fetch_offset = offset;
-    position.partition_max_bytes = max_bytes;
+    position.partition_max_bytes = 1 << 20;
     return position;
 }
 
@@ -325,7 +346,7 @@ static void continue_fetching(struct consumer *c)
             const struct kafka_fetch_response_partition *p = &response.responses[t].partitions[i];
             require(p->error_code == 0 && n_changed < PARTITIONS_MAX, "Fetch failed for a partition");
             load.consumed_bytes += p->records.length > 0 ? (uint64_t)p->records.length : 0;
-            changed[n_changed++] = fetch_position(p->partition_index, p->high_watermark, 1 << 20);
+            changed[n_changed++] = fetch_position(p->partition_index, p->high_watermark);
         }
     }
     send_fetch(c, changed, n_changed);
@@ -381,10 +402,10 @@ static void open_consumers(const struct leader *leader, unsigned count, int poll
         struct consumer *c = &load.consumers[load.n_consumers];
         int32_t n = 0;
 
-        for (unsigned i = first; i < leader->n_partitions; i += count) {
-            all[n++] = fetch_position(leader->partitions[i], 0, 1); /* only to learn the high watermark */
-        }
         c->fd = connect_to(leader->port);
+        for (unsigned i = first; i < leader->n_partitions; i += count) {
+            all[n++] = fetch_position(leader->partitions[i], end_offset(c->fd, leader->partitions[i]));
+        }
         send_fetch(c, all, n);
         watch(poller, c->fd, load.n_producers + load.n_consumers++);
     }

@@ -4,10 +4,11 @@
 The servers take turns, and the figures are medians of the rounds. CPU times are those of all nodes together, divided by
 the Produce requests. With several shards, shard 0 gets no records, so that the main thread (the hub) does only the work
 that no other thread can do. All connections move to the I/O threads, as they do when the hub is busy. A small machine
-cannot show the rate of a larger one, so the last column estimates a node's limit from its busiest thread.
+cannot show the rate of a larger one, so the last column estimates a node's limit from its busiest thread. Before the
+first round, each cluster gets load until its caches are full and retention is deleting, as in production.
 
     tests/bench/small_requests.py --old OTHER/cairnd --shards 1 --shards 4     two programs, with the ratios
-    tests/bench/small_requests.py --old OTHER/cairnd --rounds 1 --seconds 1    a first look, in 20 s
+    tests/bench/small_requests.py --old OTHER/cairnd --rounds 1 --seconds 1    a first look, in a minute
     tests/bench/small_requests.py --load 100x1 --load 100x1+4      also with four tailing consumers at each node
     tests/bench/small_requests.py --nodes 1 --kafka --floor        beside a warm Kafka (needs Maven, a JDK and root)
     tests/bench/small_requests.py --load 100x5 --load 100x1000     the peak rate, and the rate under overload
@@ -27,6 +28,7 @@ import tempfile
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 
+import steady_state
 import versus
 from cairntest import Cairn
 from cluster import Cluster, free_ports, wait_until
@@ -35,7 +37,6 @@ from small_load import ALL_THREADS, HUB, Load, Server, measure
 
 BUILD = pathlib.Path(__file__).resolve().parents[2] / "build" / "release"
 PARTITIONS = 24  # for each node
-CONFIG = {"log.max.bytes": "16G", "log.file.bytes": "64M", "log.reserve.bytes": "256M"}
 COMPARED = ("requests/s", HUB, ALL_THREADS)
 
 
@@ -46,10 +47,12 @@ def start_floor(stack, build):
     return Server("floor (one node)", {port: process.pid}, "-")
 
 
-def led_on_hub(cluster, partitions):
+def led_on_hub(build, cluster, partitions):
     """The partitions whose leader is on shard 0. A record in each shows in which log it is."""
     for partition in range(partitions):
-        Cairn(cluster).run(f"produce -t small -p {partition}", stdin=f"<partition {partition}>\n")
+        Cairn(cluster, build / "client/cairn").run(
+            f"produce -t small -p {partition}", stdin=f"<partition {partition}>\n"
+        )
     found = []
     for node in cluster.running():
         log = b"".join(path.read_bytes() for path in pathlib.Path(node.data_dir).glob("shard-0/wal-*.log"))
@@ -58,12 +61,13 @@ def led_on_hub(cluster, partitions):
     return sorted(found)
 
 
-def start_cairn(stack, name, cairnd, nodes, shards, config):
-    cluster = stack.enter_context(Cluster(str(cairnd.resolve()), nodes, shards, {**CONFIG, **config}))
+def start_cairn(stack, build, name, cairnd, nodes, shards, config):
+    cluster = stack.enter_context(Cluster(str(cairnd.resolve()), nodes, shards, {**steady_state.CONFIG, **config}))
     cluster.start()
     cluster.wait_formed()
-    cluster.create_topic("small", PARTITIONS * nodes, nodes)
-    on_hub = led_on_hub(cluster, PARTITIONS * nodes) if shards > 1 else []
+    steady_state.create_topic(build, cluster, "small", PARTITIONS * nodes)
+    on_hub = led_on_hub(build, cluster, PARTITIONS * nodes) if shards > 1 else []
+    steady_state.fill(build, cluster, "small", on_hub)
     return Server(name, {node.kafka_port: node.process.pid for node in cluster.running()}, "small", on_hub)
 
 
@@ -145,11 +149,13 @@ def main():
         for shards in args.shards or [1]:
             new, old = f"Cairn (shards={shards})", f"old (shards={shards})"
             servers.append(
-                start_cairn(stack, new, args.cairnd or build / "node/cairnd", args.nodes, shards, new_config)
+                start_cairn(stack, build, new, args.cairnd or build / "node/cairnd", args.nodes, shards, new_config)
             )
             if args.old:
-                servers.append(start_cairn(stack, old, args.old, args.nodes, shards, config))
+                servers.append(start_cairn(stack, build, old, args.old, args.nodes, shards, config))
                 pairs.append((new, old))
+            if args.floor:
+                pairs.append((new, servers[0].name))
         if args.kafka:
             kafka = start_kafka(stack, build, args.nodes)
             servers.append(kafka)
