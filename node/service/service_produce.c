@@ -1,5 +1,6 @@
 /* Produce: each part goes to its partition's shard. The request is answered when all parts are back, or at the time
  * limit. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,10 @@ union produce_block {
     size_t size;
     max_align_t alignment;
 };
+
+static_assert(sizeof(union produce_block) + sizeof(struct service_produce) + sizeof(struct service_produce_part) <=
+                  BLOCK_SIZE_MAX_BYTES,
+              "a request for one partition needs no malloc()");
 
 struct service_produce *service_produce_new(uint32_t parts)
 {
@@ -290,6 +295,7 @@ void service_produce(struct service *s, const struct service_context *ctx, struc
         part->request = p;
         part->op.op.run = partition_produce_run;
         part->op.op.done = part_done;
+        part->op.op.owner = p->data; /* prefetched for the reply */
         part->op.inspection.client = client;
         part->op.waits = part_waits;
         part->op.transaction = p->transaction;

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STEP_BYTES 16U /* between two size classes */
+#include "proto/base/prefetch.h"
+
+#define STEP_BYTES 16U          /* between two size classes */
+#define PREFETCH_MAX_BYTES 256U /* of the block that is given out next */
 #define CLASSES (BLOCK_SIZE_MAX_BYTES / STEP_BYTES + 1)
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -53,6 +56,7 @@ void *block_new(size_t size)
     }
     kept->first = block->next;
     kept->bytes -= class_bytes;
+    prefetch_object(kept->first, class_bytes < PREFETCH_MAX_BYTES ? class_bytes : PREFETCH_MAX_BYTES);
     return block;
 }
 

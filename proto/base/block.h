@@ -10,8 +10,8 @@
 
 #include "proto/base/err.h"
 
-#define BLOCK_SIZE_MAX_BYTES 2048U        /* larger blocks are not kept */
-#define BLOCK_KEPT_MAX_BYTES (512U << 10) /* for each size class and thread */
+#define BLOCK_SIZE_MAX_BYTES 4096U      /* larger blocks are not kept */
+#define BLOCK_KEPT_MAX_BYTES (1U << 20) /* for each size class and thread */
 
 void *block_new(size_t size) MUST_USE; /* NULL: out of memory */
 void *block_new_zeroed(size_t size) MUST_USE;

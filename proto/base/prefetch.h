@@ -17,4 +17,11 @@ static inline void prefetch(const void *memory, size_t size)
     __asm__ volatile(""); /* else gcc takes the callers for functions without effect, and drops them */
 }
 
+/* The same for memory that may begin anywhere in a line. */
+static inline void prefetch_object(const void *memory, size_t size)
+{
+    prefetch(memory, size);
+    prefetch((const void *)((uintptr_t)memory + size - 1), 1);
+}
+
 #endif
