@@ -148,6 +148,7 @@ static void apply_now(struct wal *wal, struct wal_write *write)
     }
     assert(write->entries[0]->index >= g->index.first && write->entries[0]->index <= g->index.last + 1);
     wal_group_drop_above(wal, g, write->entries[0]->index - 1);
+    g->n_unsynced += write->n_entries;
     for (uint32_t i = 0; i < write->n_entries; i++) {
         struct entry *entry = write->entries[i];
         struct wal_item item = {

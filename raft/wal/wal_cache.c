@@ -3,7 +3,10 @@
 #include <stdlib.h>
 
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 #include "raft/wal/wal_internal.h"
+
+#define PREFETCH_VICTIMS ((size_t)12) /* how far eviction looks ahead in its queue */
 
 /* ---- live and dead entries --------------------------------------------------------------------------------------- */
 
@@ -172,23 +175,31 @@ void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *en
     wal->stats.cache_bytes += cache_cost(entry);
 }
 
-/* True if the entry is only in memory, or in a flush that is not durable yet. */
-static bool item_pending(const struct wal *wal, const struct wal_item *item)
+/* The oldest entries have long left the CPU's cache, and so have their places in the rings. */
+static void prefetch_victims(const struct wal_fifo *fifo)
 {
-    return item->file != WAL_AT_PAGE &&
-           (item->file >= WAL_AT_QUEUE || item->position >= wal->slots[item->file]->synced_end);
+    if (fifo->count > 2 * PREFETCH_VICTIMS) {
+        const struct wal_fifo_item *near = fifo_at(fifo, PREFETCH_VICTIMS);
+        const struct wal_fifo_item *far = fifo_at(fifo, 2 * PREFETCH_VICTIMS);
+        const struct wal_recent *recent = &far->group->recent;
+        prefetch_object(wal_cached(near->group, near->index), sizeof(struct entry));
+        if (recent->ring != NULL) {
+            prefetch(&recent->ring[far->index & (recent->capacity - 1)], 1);
+        }
+    }
 }
 
 /* The oldest item whose entry is still cached, if that entry is durable; else NULL. Replaced and trimmed entries have
- * left the cache already. */
-static const struct wal_fifo_item *evictable(struct wal *wal, struct wal_fifo *fifo)
+ * left the cache already. It must not look into the index, which would unpack a whole chunk for each entry. */
+static const struct wal_fifo_item *evictable(struct wal_fifo *fifo)
 {
     while (fifo->count > 0) {
         const struct wal_fifo_item *oldest = fifo_at(fifo, 0);
         const struct wal_group *g = oldest->group;
         if (oldest->index >= g->recent.first && oldest->index <= g->index.last) {
-            return item_pending(wal, wal_index_at(&g->index, oldest->index)) ? NULL : oldest;
+            return oldest->index + g->n_unsynced > g->index.last ? NULL : oldest;
         }
+        prefetch_victims(fifo);
         fifo_pop(fifo);
     }
     return NULL;
@@ -197,8 +208,8 @@ static const struct wal_fifo_item *evictable(struct wal *wal, struct wal_fifo *f
 /* The entry that should leave a cache of @max_bytes next. NULL: none can. */
 static const struct wal_fifo_item *next_victim(struct wal *wal, uint64_t max_bytes)
 {
-    const struct wal_fifo_item *followed = evictable(wal, &wal->followed);
-    const struct wal_fifo_item *served = evictable(wal, &wal->served);
+    const struct wal_fifo_item *followed = evictable(&wal->followed);
+    const struct wal_fifo_item *served = evictable(&wal->served);
 
     if (followed == NULL || served == NULL) {
         return followed != NULL ? followed : served;

@@ -190,6 +190,7 @@ const struct wal_item *wal_chunks_at(struct wal *wal, const struct wal_chunk *ch
     if (paging->unpacked_from != chunk->packed) {
         (void)unpack(chunk->packed, paging->unpacked, chunk_items(wal));
         paging->unpacked_from = chunk->packed;
+        paging->unpacks++;
     }
     return &paging->unpacked[at];
 }

@@ -83,6 +83,10 @@ static void switch_complete(struct wal *wal)
 /* The group is stored outside this stack frame, because in a simulation the program may end inside @done. */
 static void write_complete(struct wal *wal, struct wal_write *write)
 {
+    if (write->n_entries > 0 && wal_write_impl(write)->op != WAL_OP_COPY) {
+        assert(write->group->n_unsynced >= write->n_entries);
+        write->group->n_unsynced -= write->n_entries;
+    }
     wal->completing_group = write->group;
     write->done(write);
     if (wal->completing_group != NULL) {

@@ -84,6 +84,7 @@ struct wal_paging {
     unsigned page_shift;
     const uint8_t *unpacked_from; /* the packed chunk that was looked at last */
     struct wal_item unpacked[WAL_CHUNK_ITEMS];
+    uint64_t unpacks;         /* how often @unpacked was filled */
     struct wal_item estimate; /* the item of a page on disk that was looked at last */
     struct list files;
     struct list loaded; /* pages that may leave the memory, the least recently loaded first */

@@ -68,6 +68,7 @@ struct wal_group {
     struct wal_index index;
     struct wal_recent recent;
     uint32_t refs;           /* held by the table, the stream, queued writes, and the cache's fifo */
+    uint64_t n_unsynced;     /* entries in its incomplete appends: at most so many of the newest are not durable */
     uint64_t flush_id;       /* the last flush that lists the group ... */
     uint32_t flush_slot;     /* ... and where */
     uint64_t range_file;     /* sequence of the last file that has a range of it ... */

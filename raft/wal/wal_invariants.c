@@ -68,6 +68,7 @@ static void check_group(const struct wal *wal, const struct wal_group *g, struct
     assert((g->now.flags & WAL_STATE_TOMBSTONE) == 0 || g->index.first > g->index.last);
     /* When nothing is queued, the next checkpoint says exactly what callers see. */
     if (list_empty(&wal->queue)) {
+        assert(g->n_unsynced == 0 || wal->flush.running); /* or its entries never leave the cache */
         assert(!list_empty(&g->link) && g->logged.incarnation == g->now.incarnation);
         assert(g->logged.term == g->now.term && g->logged.vote == g->now.vote && g->logged.flags == g->now.flags);
         assert(g->logged.first == g->index.first && g->logged.last == g->index.last);

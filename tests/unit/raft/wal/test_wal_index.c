@@ -271,6 +271,38 @@ static void recovery_reads_a_large_file_through_a_window(void **state)
     fx_free(&fx);
 }
 
+static void eviction_unpacks_nothing_and_keeps_what_is_not_durable(void **state)
+{
+    const uint64_t last = (uint64_t)3 * WAL_CHUNK_ITEMS;
+    struct fx fx;
+
+    fx_init(&fx, 1);
+    fx.params.file_size_bytes = 128U << 10;
+    fx.params.cache_max_bytes = 4U << 20;
+    fx_open(&fx);
+    for (uint64_t group = 1; group <= GROUPS; group++) {
+        fx_create(&fx, group, 10 + group, true);
+    }
+    for (uint64_t i = 0; i < last / 8 * GROUPS; i++) {
+        fx_append(&fx, 1 + i % GROUPS, 1 + i / GROUPS * 8, 8, 1, 300);
+    }
+    fx_settle(&fx);
+    struct fx_write *replacing = fx_append_start(&fx, GROUPS, last, 2, 2, 300);
+    uint64_t unpacks = fx.wal->paging.unpacks;
+
+    assert_non_null(page_of(&fx, 1, 1)->chunks[0].packed);
+    assert_int_equal(wal_cached_first(wal_group_find(fx.wal, 1)), 1);
+    wal_cache_shrink(fx.wal, 0);
+    assert_int_equal(fx.wal->paging.unpacks, unpacks);
+    assert_int_equal(wal_cached_first(wal_group_find(fx.wal, 1)), last + 1);
+    assert_int_equal(wal_cached_first(wal_group_find(fx.wal, GROUPS)), last);
+    assert_true(fx_wait(&fx, replacing));
+    wal_cache_shrink(fx.wal, 0);
+    assert_int_equal(fx_stats(&fx).cache_bytes, 0);
+    fx_write_free(replacing);
+    fx_free(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +313,7 @@ int main(void)
         cmocka_unit_test(old_scattered_files_are_sorted_once),
         cmocka_unit_test(fsck_tells_a_damaged_side_file_from_an_unfinished_one),
         cmocka_unit_test(power_may_fail_at_any_step_of_the_cleaner),
+        cmocka_unit_test(eviction_unpacks_nothing_and_keeps_what_is_not_durable),
         cmocka_unit_test(recovery_reads_a_large_file_through_a_window),
     };
 
