@@ -2,10 +2,15 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "raft/wal/wal_encode.h"
 
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
+
+#define PREFETCH_ENTRIES 8U        /* how far planning looks ahead in a write */
+#define PREFETCH_PAYLOAD_BYTES 512U /* of the entry that is encoded next */
 
 static const uint8_t zeros[WAL_BLOCK_SIZE];
 
@@ -131,11 +136,18 @@ static int plan_write(struct wal *wal, struct wal_plan *plan, struct wal_write *
         return ERR_NOMEM;
     }
     plan->heads++;
+    prefetch_object(write->link.next, sizeof *write);
+    for (uint32_t i = impl->cursor; i < write->n_entries && i < impl->cursor + PREFETCH_ENTRIES; i++) {
+        prefetch_object(write->entries[i], sizeof(struct entry));
+    }
     for (plan->cursor = impl->cursor; plan->cursor < write->n_entries; plan->cursor++) {
         uint32_t length = write->entries[plan->cursor]->length;
         uint64_t size = wal_entry_size(length);
         bool direct = length >= WAL_FLUSH_DIRECT_MIN;
 
+        if (plan->cursor + PREFETCH_ENTRIES < write->n_entries) {
+            prefetch_object(write->entries[plan->cursor + PREFETCH_ENTRIES], sizeof(struct entry));
+        }
         if (plan->records > 0 && (plan->bytes + size > limit || plan->directs + direct > WAL_FLUSH_DIRECTS_MAX)) {
             return ERR_BUSY;
         }
@@ -372,6 +384,10 @@ static void encode_entries(struct encoder *e, struct wal_write *write, uint32_t 
     struct wal_write_impl *impl = wal_write_impl(write);
 
     for (; impl->cursor < end; impl->cursor++) {
+        if (impl->cursor + 1 < end) {
+            const struct entry *next = write->entries[impl->cursor + 1];
+            prefetch_object(next->data, MIN(next->length, PREFETCH_PAYLOAD_BYTES));
+        }
         if (impl->op == WAL_OP_COPY) {
             encode_copy(e, container_of(write, struct wal_copy, write), impl->cursor);
         } else {

@@ -2,6 +2,7 @@
  * file is written, or while a start reads the file, and then written to a small file of its own. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -87,14 +88,64 @@ static int row_compare(const void *a, const void *b)
     return x->position < y->position ? -1 : 1;
 }
 
+struct owner_rows {
+    uint64_t first; /* indexes */
+    uint64_t last;
+    size_t at; /* where its rows begin in the result */
+    bool has_rows;
+};
+
+/* Does the work of sort_rows() without comparing: usually a group's indexes in a file have few gaps, so each index says
+ * where its row belongs. False: there are too many gaps, or there is no memory. */
+static bool place_rows(struct wal_toc *toc)
+{
+    struct owner_rows *owners = calloc(toc->n_owners, sizeof *owners);
+    size_t n = 0;
+
+    if (owners == NULL) {
+        return false;
+    }
+    for (const struct wal_row *row = toc->rows; row < toc->rows + toc->n; row++) {
+        struct owner_rows *owner = &owners[row->owner];
+        owner->first = owner->has_rows ? MIN(owner->first, row->index) : row->index;
+        owner->last = MAX(owner->last, row->index);
+        owner->has_rows = true;
+    }
+    for (size_t i = 0; i < toc->n_owners; i++) {
+        owners[i].at = n;
+        n += MIN(owners[i].last - owners[i].first, 2 * toc->n) + 1;
+    }
+    struct wal_row *placed = n > 0 && n <= 2 * toc->n ? calloc(n, sizeof *placed) : NULL;
+    if (placed == NULL) {
+        free(owners);
+        return false;
+    }
+    for (const struct wal_row *row = toc->rows; row < toc->rows + toc->n; row++) {
+        struct wal_row *place = &placed[owners[row->owner].at + (row->index - owners[row->owner].first)];
+        if (place->position == 0 || (row->position > place->position && !MUTANT(TOC_HAS_REPLACED))) {
+            *place = *row;
+        }
+    }
+    toc->n = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (placed[i].position != 0) { /* no record is at the start of a file */
+            toc->rows[toc->n++] = placed[i];
+        }
+    }
+    free(placed);
+    free(owners);
+    return true;
+}
+
 /* Sort the entries by group and index. Of several with the same index, the last one counts. */
 static void sort_rows(struct wal_toc *toc)
 {
     size_t n = 0;
 
-    if (toc->n > 0) {
-        qsort(toc->rows, toc->n, sizeof(toc->rows[0]), row_compare);
+    if (toc->n == 0 || place_rows(toc)) {
+        return;
     }
+    qsort(toc->rows, toc->n, sizeof(toc->rows[0]), row_compare);
     for (size_t i = 0; i < toc->n; i++) {
         const struct wal_row *before = n == 0 ? NULL : &toc->rows[n - 1];
         bool replaces = before != NULL && before->owner == toc->rows[i].owner && before->index == toc->rows[i].index;
