@@ -104,7 +104,10 @@ static bool thread_may_begin(struct conn *conn, bool anywhere)
 {
     struct kafka_session *session = &conn->u.kafka.session;
 
-    if (!anywhere || !service_thread_admits(session->service, &session->ctx, &session->who)) {
+    if (anywhere && !conn->is_admitted) { /* the thread then holds the routing lock for the rest of the visit */
+        conn->is_admitted = service_thread_admits(session->service, &session->ctx, &session->who);
+    }
+    if (!anywhere || !conn->is_admitted) {
         conn->moving = true;
     }
     return !conn->moving;

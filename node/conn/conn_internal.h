@@ -125,6 +125,7 @@ struct conn {
     struct stream stream; /* a delegate has none */
     struct stream *io;    /* @stream, or for a delegate the stream on its thread */
     struct conn_delegate *delegate; /* not NULL: an I/O thread serves this connection */
+    bool is_admitted;     /* by its I/O thread, for the requests of the current visit */
     bool moving;          /* it begins no request, and changes threads when none is under way */
     uint32_t streak;      /* requests in a row that an I/O thread could have handled */
     uint32_t brief_stays; /* on its I/O thread, in a row */

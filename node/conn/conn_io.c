@@ -264,6 +264,24 @@ const struct stream_ops conn_ops = {
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
+/* Copy @a behind the newest answer that waits, if both are plain bytes and there is room. So the small answers of a turn
+ * take one buffer and one iovec. */
+static bool append_to_last(struct conn *conn, const struct service_answer *a)
+{
+    if (list_empty(&conn->out) || a->n_iov != 1 || a->fetch != NULL) {
+        return false;
+    }
+    struct service_answer *last = list_entry(conn->out.prev, struct service_answer, link);
+    if (last->n_iov != 1 || last->fetch != NULL || a->bytes > last->head->capacity - last->bytes) {
+        return false;
+    }
+    assert(last->iov[0].iov_base == last->head->data && last->iov[0].iov_len == last->bytes);
+    memcpy(last->head->data + last->bytes, a->iov[0].iov_base, a->bytes);
+    last->bytes += a->bytes;
+    last->iov[0].iov_len = last->bytes;
+    return true;
+}
+
 void conn_send(struct conn *conn, struct service_answer *r)
 {
     if (r == NULL) {
@@ -271,7 +289,11 @@ void conn_send(struct conn *conn, struct service_answer *r)
     } else {
         *conn->out_bytes += r->bytes;
         conn_place_answered(conn);
-        list_push_back(&conn->out, &r->link);
+        if (append_to_last(conn, r)) {
+            service_answer_release(r);
+        } else {
+            list_push_back(&conn->out, &r->link);
+        }
     }
     if (conn->who->failed) {
         conn_expel_soon(conn->conns);

@@ -5,6 +5,25 @@
  * client with one request does not wait behind many that send without a pause, and neither do these wait for ever. */
 #include "node/conn/conn_internal.h"
 
+/* An I/O thread has only short requests, so it handles those of one read together, without reading the clock between
+ * them. They reach their shards in one message. */
+#define THREAD_VISIT_MAX 64
+#define THREAD_SERVE_MAX 512
+
+static uint32_t serve_max(const struct conns *c)
+{
+    return c->on_thread ? THREAD_SERVE_MAX : CONN_SERVE_MAX;
+}
+
+/* Whether a visit that has handled @n requests is over. */
+static bool visit_ends(const struct conns *c, uint32_t n, uint64_t end_ns)
+{
+    if (c->on_thread) {
+        return n == THREAD_VISIT_MAX;
+    }
+    return n == CONN_SERVE_VISIT_MAX || (n > 0 && env_now_ns(c->env) >= end_ns);
+}
+
 void conn_serve_later(struct conn *conn)
 {
     struct conns *c = conn->conns;
@@ -30,7 +49,7 @@ void conn_serve_never(struct conn *conn)
     }
 }
 
-/* Pass complete frames to the session: at most a visit's share, and none after @end_ns or beyond the client's backlog.
+/* Pass complete frames to the session: at most a visit's share, and none beyond the client's backlog.
  * Returns how many. */
 static uint32_t visit(struct conn *conn, uint64_t end_ns)
 {
@@ -38,8 +57,8 @@ static uint32_t visit(struct conn *conn, uint64_t end_ns)
     uint32_t n = 0;
     int rv = 0;
 
-    while (!conn->closed && rv == 0 && n < CONN_SERVE_VISIT_MAX && !conn_backlogged(conn) &&
-           (n == 0 || env_now_ns(conn->conns->env) < end_ns)) {
+    conn->is_admitted = false;
+    while (!conn->closed && rv == 0 && !conn_backlogged(conn) && !visit_ends(conn->conns, n, end_ns)) {
         rv = conn->conns->on_thread ? conn_delegate_next(conn, reason) : conn->door->next(conn, reason);
         n++;
     }
@@ -67,7 +86,7 @@ void conn_received(struct conn *conn)
     struct conns *c = conn->conns;
 
     conn->pending = true;
-    if (list_empty(&c->waiting) && c->served < CONN_SERVE_MAX) {
+    if (list_empty(&c->waiting) && c->served < serve_max(c)) {
         c->served += visit(conn, env_now_ns(c->env) + CONN_SERVE_MAX_NS);
     }
     if (!conn->closed && conn->pending && !*conn->held && !conn_backlogged(conn)) {
@@ -90,7 +109,7 @@ void conn_serve(struct env_hook *hook)
     uint32_t n = 0;
 
     c->served = 0;
-    while (!list_empty(&c->waiting) && n < CONN_SERVE_MAX && (n == 0 || env_now_ns(c->env) < end_ns)) {
+    while (!list_empty(&c->waiting) && n < serve_max(c) && (n == 0 || env_now_ns(c->env) < end_ns)) {
         struct conn_host *host = list_entry(list_pop_front(&c->waiting), struct conn_host, waiting);
         struct conn *conn = next_conn(host);
         n += visit(conn, end_ns);

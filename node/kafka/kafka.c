@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/kafka/kafka_internal.h"
 #include "node/service/health/service_check.h"
@@ -19,6 +20,7 @@
 #include "proto/kafka/messages/share_fetch.h"
 
 #define DEBT_CHECK_MS 500
+#define SHARED_RESPONSE_BYTES 4096U    /* at most, of a buffer with room for the next responses */
 #define SEND_AWAY_AGE_MS 5000          /* a younger connection stays, so that a client does not reconnect all the time */
 #define SEND_AWAY_RECORDS_AGE_MS 30000 /* the same for one that carries records, which this node may still lead */
 
@@ -592,6 +594,17 @@ static int weave(struct service_answer *a, size_t head_bytes, const struct kafka
     return 0;
 }
 
+/* The oldest of several pipelined Produce requests gets room for the responses of all, which the connection appends. */
+static size_t size_with_room(const struct kafka_request *r, size_t size)
+{
+    const struct kafka_session *session = r->session;
+
+    if (r->handler->effect != KAFKA_APPENDS || session->under_way.next != &r->link || buf_pool_is_short(session->pool)) {
+        return size;
+    }
+    return MAX(size, MIN(size * session->produces, SHARED_RESPONSE_BYTES));
+}
+
 /* Errors: ERR_NOMEM. ERR_BUFFER_FULL: it exceeds KAFKA_ANSWER_MAX_BYTES. ERR_VERSION and similar: the response cannot be
  * expressed in this version. That is a bug of this program, and the connection is closed. */
 static int encode(const struct kafka_request *r, int16_t version, const void *response, struct service_fetch *fetch,
@@ -617,7 +630,7 @@ static int encode(const struct kafka_request *r, int16_t version, const void *re
         goto err;
     }
     a->iov = a->iov_inline;
-    a->head = buf_new(r->session->pool, size);
+    a->head = buf_new(r->session->pool, size_with_room(r, size));
     if (a->head == NULL) {
         goto err;
     }

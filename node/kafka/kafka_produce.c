@@ -9,6 +9,7 @@
 #include "node/kafka/kafka_txn.h"
 #include "node/service/health/service_check.h"
 #include "node/service/txn/service_txn.h"
+#include "proto/base/prefetch.h"
 #include "proto/kafka/messages/produce.h"
 #include "proto/record/record_batch.h"
 
@@ -19,6 +20,7 @@
 #define ACKS_ALL -1
 
 struct state {
+    struct kafka_request *request;
     struct kafka_produce_request m;
     struct kafka_produce_response response;
     struct kafka_produce_response_partition **parts; /* the response field for each part's result */
@@ -157,9 +159,10 @@ static void answer(struct kafka_request *r)
 
 static void produced(struct service_produce *p)
 {
-    struct kafka_request *r = p->data;
-    struct state *s = r->state;
+    struct state *s = p->data;
+    struct kafka_request *r = s->request;
 
+    prefetch_object(r, sizeof *r);
     for (uint32_t i = 0; i < p->n; i++) {
         if (!fill_part(r, s, &p->parts[i], s->parts[i])) {
             kafka_drop(r);
@@ -294,6 +297,7 @@ int kafka_produce(struct kafka_request *r)
         return ERR_NOMEM;
     }
     r->state = s;
+    s->request = r;
     kafka_produce_response_init(&s->response);
     rv = kafka_produce_request_decode(&r->message, r->version, &r->arena, &s->m);
     if (rv != 0) {
@@ -323,6 +327,9 @@ int kafka_produce(struct kafka_request *r)
         }
         return 0;
     }
+    /* The decoded arrays are not needed again. So the next request of this read uses the same memory. */
+    arena_close(&r->arena);
+    s->m.topic_data = NULL;
     p->n = s->n_parts; /* the other partitions already have their answer */
     r->session->must_stay |= s->m.acks == 0;
     /* The client's timeout counts only with acks -1 (all). With acks 0 and 1, many clients send 0. */
@@ -334,7 +341,7 @@ int kafka_produce(struct kafka_request *r)
         p->adds = r->version >= ADDS_VERSION_MIN && service_has_transactions_2(r->service);
         kafka_txn_note(r, p->transaction);
     }
-    p->data = r;
+    p->data = s;
     p->done = produced;
     p->held_back = &r->session->held_back;
     service_produce(r->service, &r->ctx, p);

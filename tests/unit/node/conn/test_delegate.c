@@ -77,6 +77,22 @@ static void another_request_or_a_large_frame_returns_the_connection_in_order(voi
     }
 }
 
+/* More than a visit takes, and more responses than one buffer has room for. The partitions commit in any order. */
+static void the_requests_of_one_read_get_their_own_responses_in_order(void **state)
+{
+    open_cluster(1, 2);
+    open_delegated(k);
+    struct io_threads *io = node_conns(node_of(k))->params.io;
+    sim_loop_stall(io_threads_env(io, stream_thread(kafka_socket_conn(k)->io)), 100 * SIM_MS);
+    for (int32_t i = 0; i < 300; i++) {
+        kafka_socket_send_record(k, "t", i % 2, 10);
+    }
+    for (int64_t i = 0; i < 300; i++) {
+        assert_produced_at(i / 2);
+    }
+    assert_true(kafka_socket_is_delegated(k));
+}
+
 /* Stalls one of the node's threads for a moment, and lets the connection move again at once. */
 static void disturb(struct sim_rng *rng)
 {
@@ -507,6 +523,7 @@ int main(void)
     static unsigned shards[] = {1, 2};
     const struct CMUnitTest tests[] = {
         TEST(another_request_or_a_large_frame_returns_the_connection_in_order),
+        TEST(the_requests_of_one_read_get_their_own_responses_in_order),
         cmocka_unit_test_prestate_setup_teardown(batches_without_idempotence_keep_their_order_through_many_moves, NULL,
                                                  teardown, &shards[0]),
         cmocka_unit_test_prestate_setup_teardown(batches_without_idempotence_keep_their_order_through_many_moves, NULL,
