@@ -7,7 +7,8 @@
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
 
-#define PREFETCH_BYTES 1024 /* most of a produce operation, which another core has just written */
+#define PREFETCH_BYTES 2048 /* a produce operation, which another core has just written */
+#define PREFETCH_OWNER_BYTES 384
 
 struct shard_caller {
     struct env *env;
@@ -47,8 +48,8 @@ static void queue_send(struct op_queue *queue, struct env *to, void (*run)(struc
 /* Call it before @op runs or ends, which may free it or send it again. */
 static struct shard_op *next_of(const struct shard_op *op)
 {
-    if (op->next != NULL) {
-        prefetch(op->next, PREFETCH_BYTES);
+    if (op->next != NULL && op->next->next != NULL) {
+        prefetch(op->next->next, PREFETCH_BYTES);
     }
     return op->next;
 }
@@ -95,6 +96,9 @@ static void run_replies(struct env_message *message)
     shard_caller_lock(op->caller);
     while (op != NULL) {
         struct shard_op *next = next_of(op);
+        if (next != NULL && next->owner != NULL) {
+            prefetch(next->owner, PREFETCH_OWNER_BYTES);
+        }
         op->done(op);
         op = next;
     }

@@ -8,6 +8,7 @@
 #include "proto/base/block.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 
 #define SLOTS_MIN 8
 #define EXPIRY_STEPS_MIN 24 /* so many jumps of the clock would be needed to make a producer expire */
@@ -117,7 +118,12 @@ void producers_free(struct producers *t)
 
 struct producer *producers_find(const struct producers *t, int64_t id)
 {
-    return t->count == 0 ? NULL : t->slots[find_slot(t, id)].producer;
+    struct producer *p = t->count == 0 ? NULL : t->slots[find_slot(t, id)].producer;
+
+    if (p != NULL) {
+        prefetch_object(p, sizeof *p);
+    }
+    return p;
 }
 
 static void unlink_time(struct producers *t, struct producer *p)

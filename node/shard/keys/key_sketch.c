@@ -98,7 +98,7 @@ static int keys_proposed(struct partition *p, const struct partition_produce *pr
         p->features[FEATURE_KEYS] = calloc(1, sizeof(struct key_sketch)); /* without memory, no keys are reported */
     }
     for (uint32_t i = 0; i < seen->n_keys && p->features[FEATURE_KEYS] != NULL; i++) {
-        key_sketch_add(p->features[FEATURE_KEYS], now_of(p), &seen->keys[i],
+        key_sketch_add(p->features[FEATURE_KEYS], (int64_t)(produce->proposed_ns / 1000000), &seen->keys[i],
                        (float)produce->size / (float)seen->n_keys);
     }
     return 0;

@@ -9,6 +9,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 #include "raft/group/snapshot/cut.h"
 #include "raft/wal/wal.h"
 
@@ -169,11 +170,28 @@ static void count_batch(struct partition *p, const struct entry *entry, bool own
     replay_applied(p->replica.shard, own ? entry->length : 0, (uint64_t)now_ms);
 }
 
+/* The operation behind @own is answered next, and has left the CPU's cache while its batch was replicated. If that is
+ * no produce, the request for its memory does no harm. */
+static void prefetch_next_produce(const struct group_proposal *own)
+{
+    uintptr_t next = (uintptr_t)own->link.next - offsetof(struct partition_produce, proposal.link);
+    size_t results = offsetof(struct partition_produce, base_offset);
+    size_t stage = offsetof(struct partition_produce, stage);
+
+    prefetch_object((const void *)next, offsetof(struct partition_produce, rules));
+    prefetch((const void *)(next + offsetof(struct partition_produce, error)), 1);
+    prefetch_object((const void *)(next + results), offsetof(struct partition_produce, inspection.text) - results);
+    prefetch_object((const void *)(next + stage), sizeof(struct partition_produce) - stage);
+}
+
 static int on_apply(struct replica *r, const struct entry *entry, struct group_proposal *own)
 {
     struct partition *p = partition_of(r);
-    int rv = partition_fsm_apply(p->fsm, entry);
 
+    if (own != NULL) {
+        prefetch_next_produce(own);
+    }
+    int rv = partition_fsm_apply(p->fsm, entry);
     if (rv == 0) {
         rv = batch_index_apply(&p->index, p->fsm, entry);
     }

@@ -659,7 +659,7 @@ void partition_produce_run(struct shard *shard, struct shard_op *op)
         finish(produce, rv);
         return;
     }
-    partition_count_served(p, 0, 1);
+    traffic_count(&p->traffic.out, (int64_t)(shard_turn_ns(shard) / 1000000), 0, 1);
     inspect(p, produce);
 }
 
