@@ -101,6 +101,8 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, files_recycled, "log_files_recycled_total", "Files of the shard log that were used again."),
     GAUGE(wal_stats, bytes_live, "log_live_bytes", "Bytes in the shard log that are still needed."),
     COUNTER(wal_stats, bytes_carried, "log_carried_bytes_total", "Bytes written again to free older files."),
+    COUNTER(wal_stats, bytes_coalesced, "log_coalesced_bytes_total",
+            "Bytes of small batches that were written again together, for faster replays."),
     COUNTER(wal_stats, files_sorted, "log_files_sorted_total", "Old files whose records were sorted by partition."),
     COUNTER(wal_stats, disk_reads, "log_reads_total", "Reads of entries from the files of the shard log."),
     COUNTER(wal_stats, disk_read_bytes, "log_read_bytes_total", "Bytes that were read from these files."),

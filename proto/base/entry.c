@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/block.h"
 #include "proto/base/crc32c.h"
@@ -63,8 +64,11 @@ void entry_release(struct entry *entry)
     if (before != 1) {
         return;
     }
-    buf_release(entry->buf);
-    block_free(entry, sizeof(*entry));
+    struct buf *buf = entry->buf;
+    if (!entry->is_in_buf) {
+        block_free(entry, sizeof(*entry));
+    }
+    buf_release(buf);
 }
 
 void entry_encode_header(const struct entry *entry, uint8_t out[ENTRY_HEADER_SIZE])
@@ -127,35 +131,47 @@ int entry_decode_header(const uint8_t in[ENTRY_HEADER_SIZE], struct entry *out)
     return 0;
 }
 
-int entry_decode(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data, struct entry **out)
+/* Fills everything but @buf and @is_in_buf. */
+static int decode(const uint8_t header[ENTRY_HEADER_SIZE], const struct buf *buf, const uint8_t *data, struct entry *entry)
 {
-    struct entry *entry = block_new_zeroed(sizeof(*entry));
-    int rv;
+    int rv = entry_decode_header(header, entry);
 
-    if (entry == NULL) {
-        return ERR_NOMEM;
-    }
-    rv = entry_decode_header(header, entry);
     if (rv != 0) {
-        goto err_after_alloc;
+        return rv;
     }
     /* The length came from the network. If it is larger than the received data, that is an error, not a bug of ours. */
     if (!payload_in_buf(buf, data, entry->length)) {
-        rv = ERR_MALFORMED;
-        goto err_after_alloc;
+        return ERR_MALFORMED;
     }
     entry->data = entry->length > 0 ? data : NULL;
-    if (!entry_intact(entry)) {
-        rv = ERR_CORRUPT;
-        goto err_after_alloc;
-    }
     atomic_init(&entry->refs, 1);
+    return entry_intact(entry) ? 0 : ERR_CORRUPT;
+}
+
+int entry_decode(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data, struct entry **out)
+{
+    struct entry *entry = block_new_zeroed(sizeof(*entry));
+    int rv = entry == NULL ? ERR_NOMEM : decode(header, buf, data, entry);
+
+    if (rv != 0) {
+        block_free(entry, sizeof(*entry));
+        return rv;
+    }
     entry->buf = entry->length > 0 ? buf_acquire(buf) : NULL;
     *out = entry;
     return 0;
+}
 
-err_after_alloc:
-    block_free(entry, sizeof(*entry));
+int entry_decode_in_buf(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data,
+                        struct entry *place)
+{
+    int rv = decode(header, buf, data, place);
+
+    assert(payload_in_buf(buf, (const uint8_t *)place, sizeof(*place)));
+    if (rv == 0) {
+        place->is_in_buf = true;
+        place->buf = buf_acquire(buf);
+    }
     return rv;
 }
 
@@ -171,4 +187,22 @@ struct entry *entry_copy(const struct entry *entry)
 
     entry_encode_header(entry, header);
     return entry_decode(header, entry->buf, entry->data, &copy) == 0 ? copy : NULL;
+}
+
+struct entry *entry_clone(const struct entry *entry, struct buf_pool *pool)
+{
+    struct buf *buf = buf_new(pool, entry->length);
+    uint8_t header[ENTRY_HEADER_SIZE];
+    struct entry *clone = NULL;
+
+    if (buf == NULL) {
+        return NULL;
+    }
+    if (entry->length > 0) {
+        memcpy(buf->data, entry->data, entry->length);
+    }
+    entry_encode_header(entry, header);
+    int rv = entry_decode(header, buf, buf->data, &clone);
+    buf_release(buf);
+    return rv == 0 ? clone : NULL;
 }

@@ -34,6 +34,7 @@ enum entry_kind {
 struct entry {
     _Atomic uint32_t refs;
     uint8_t kind;        /* enum entry_kind */
+    bool is_in_buf;      /* this struct lies in @buf too, and is freed with it */
     uint32_t length;     /* payload bytes */
     uint32_t crc;        /* crc32c of the payload, set once by the leader */
     uint64_t group;      /* group id */
@@ -50,6 +51,8 @@ struct entry {
 struct entry *entry_new(uint8_t kind, struct buf *buf, const uint8_t *data, uint32_t length) MUST_USE;
 /* A new entry with the same header, which shares the payload. NULL: out of memory. */
 struct entry *entry_copy(const struct entry *entry) MUST_USE;
+/* The same with a copy of the payload, in a buffer of its own. */
+struct entry *entry_clone(const struct entry *entry, struct buf_pool *pool) MUST_USE;
 struct entry *entry_acquire(struct entry *entry);
 void entry_release(struct entry *entry); /* NULL is allowed */
 
@@ -62,6 +65,9 @@ int entry_decode_header(const uint8_t in[ENTRY_HEADER_SIZE], struct entry *out) 
 /* An entry from a header and the payload that follows it at @data inside @buf; checks the payload's crc.
  * Errors: those of entry_decode_header, ERR_CORRUPT, ERR_NOMEM. */
 int entry_decode(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data, struct entry **out) MUST_USE;
+/* The same without an allocation, for many entries of one buffer: @place is unused memory in @buf. */
+int entry_decode_in_buf(const uint8_t header[ENTRY_HEADER_SIZE], struct buf *buf, const uint8_t *data,
+                        struct entry *place) MUST_USE;
 
 /* True if the payload still has the checksum that the leader computed. */
 bool entry_intact(const struct entry *entry);

@@ -36,6 +36,8 @@
     X(RECYCLE_BEFORE_DROP, "a file is recycled before its DROP record is durable")                                     \
     X(REPLAY_KEEPS_REPLACED, "at recovery an entry that replaced another one leaves the entries after it in the log")  \
     X(CARRIED_BEFORE_SYNC, "the cleaner's copy of an entry counts before it is synced")                                \
+    X(COALESCE_BESIDE_CLEANER, "small batches are coalesced while the cleaner copies them too")                        \
+    X(COALESCE_FILLS_LOG, "small batches are coalesced although the log is nearly full")                               \
     X(RECYCLE_UNDER_READER, "a file is overwritten although a read of it is under way")                                \
     X(PREFETCH_KEEPS_REPLACED, "entries that were read ahead are served after the log has replaced them")              \
     X(REPLACED_COMES_BACK, "at recovery an old file brings back entries that were cut off")                            \

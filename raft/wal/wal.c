@@ -27,6 +27,7 @@ struct wal_group *wal_group_new(struct wal *wal, uint64_t group, uint64_t replic
     g->refs = 1;
     g->recent.first = UINT64_MAX;
     list_init(&g->link);
+    list_init(&g->waiting.link);
     g->index.wal = wal;
     wal_index_reset(&g->index, 1);
     HASH_ADD(hh, wal->groups, group, sizeof(g->group), g);
@@ -50,6 +51,7 @@ void wal_group_unref(struct wal_group *g)
         return;
     }
     assert(list_empty(&g->link));
+    assert(list_empty(&g->waiting.link));
     wal_index_reset(&g->index, 1);
     free(g->recent.ring);
     free(g);
@@ -401,6 +403,7 @@ void wal_hook_run(struct env_hook *hook)
         wal_prepare_next(wal);
     }
     if (!wal->stalled) {
+        wal_coalesce_start(wal);
         wal_flush_start(wal, true);
     }
     wal_read_answer_unfounded(wal);
@@ -412,6 +415,7 @@ void wal_hook_run(struct env_hook *hook)
     } else if (wal->carry.steps == 0) {
         wal_save_start(wal);
     }
+    wal_coalesce_turn_end(wal);
     wal_paging_turn(wal);
     wal_release_ready(wal);
     wal_budget_publish(wal, false);
@@ -450,6 +454,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     wal->inline_max_bytes = params->inline_max_bytes == 0 ? WAL_INLINE_MAX_BYTES : params->inline_max_bytes;
     wal->disk_free = UINT64_MAX;
     wal_paging_init(wal);
+    wal_coalesce_init(wal);
     list_init(&wal->streamed);
     list_init(&wal->queue);
     list_init(&wal->unfounded);

@@ -1,6 +1,7 @@
 /* Counts the live entries of each file, and keeps the cache of recent entries. */
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
@@ -39,18 +40,14 @@ void wal_item_alive(struct wal *wal, const struct wal_item *item)
     wal->stats.bytes_live += size;
 }
 
-static uint64_t cache_cost(const struct entry *entry)
-{
-    return entry->length + WAL_CACHE_ENTRY_OVERHEAD;
-}
-
 static void recent_release(struct wal *wal, struct wal_group *g, uint64_t i)
 {
     struct entry *entry = wal_recent_at(&g->recent, g->index.last, i);
 
     if (entry != NULL) {
-        assert(wal->stats.cache_bytes >= cache_cost(entry));
-        wal->stats.cache_bytes -= cache_cost(entry);
+        assert(wal->stats.cache_bytes >= wal_cache_cost(entry));
+        wal->stats.cache_bytes -= wal_cache_cost(entry);
+        wal_coalesce_remove(wal, g, entry);
         entry_release(entry);
     }
 }
@@ -82,6 +79,7 @@ void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
         wal_prefetch_forget(wal, g);
     }
     entries_die(wal, g, last + 1, UINT64_MAX);
+    g->recent.evicted_end = MIN(g->recent.evicted_end, last + 1);
     wal_index_truncate(&g->index, last);
 }
 
@@ -171,8 +169,9 @@ void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *en
         g->read_until_ms = 0;
     }
     fifo_push(wal, g->follows && g->read_until_ms == 0 ? &wal->followed : &wal->served,
-              (struct wal_fifo_item){g, entry->index, cache_cost(entry)});
-    wal->stats.cache_bytes += cache_cost(entry);
+              (struct wal_fifo_item){g, entry->index, wal_cache_cost(entry)});
+    wal->stats.cache_bytes += wal_cache_cost(entry);
+    wal_coalesce_add(wal, g, entry);
 }
 
 /* The oldest entries have long left the CPU's cache, and so have their places in the rings. */
@@ -196,7 +195,7 @@ static const struct wal_fifo_item *evictable(struct wal_fifo *fifo)
     while (fifo->count > 0) {
         const struct wal_fifo_item *oldest = fifo_at(fifo, 0);
         const struct wal_group *g = oldest->group;
-        if (oldest->index >= g->recent.first && oldest->index <= g->index.last) {
+        if (oldest->index >= MAX(g->recent.first, g->recent.evicted_end) && oldest->index <= g->index.last) {
             return oldest->index + g->n_unsynced > g->index.last ? NULL : oldest;
         }
         prefetch_victims(fifo);
@@ -219,17 +218,45 @@ static const struct wal_fifo_item *next_victim(struct wal *wal, uint64_t max_byt
     return wal->followed.cost > max_bytes / 100 * percent ? followed : served;
 }
 
+void wal_cache_release_evicted(struct wal *wal, struct wal_group *g)
+{
+    while (g->recent.first < g->recent.evicted_end && g->recent.first != g->waiting.first) {
+        recent_release(wal, g, g->recent.first);
+        g->recent.first++;
+    }
+}
+
+/* An entry that stays longer than its neighbours must not keep the buffer in which they arrived together. Without
+ * memory it does, until wal_cache_shrink() ends its wait. */
+static void detach(struct wal *wal, struct wal_group *g, uint64_t index)
+{
+    struct entry **place = &g->recent.ring[index & (g->recent.capacity - 1)];
+    struct entry *entry = *place;
+
+    if (entry->buf == NULL || entry->buf->capacity <= 2 * wal_cache_cost(entry)) {
+        return;
+    }
+    struct entry *own = entry_clone(entry, wal->params.pool);
+    if (own != NULL) {
+        *place = own;
+        entry_release(entry);
+    }
+}
+
 /* A group's cached entries have no holes. So a victim takes the earlier ones with it, which may be in the other queue. */
 static void evict(struct wal *wal, uint64_t max_bytes)
 {
     const struct wal_fifo_item *victim;
 
+    wal_coalesce_limit(wal, max_bytes);
     while ((victim = next_victim(wal, max_bytes)) != NULL && wal->stats.cache_bytes > max_bytes) {
         struct wal_group *g = victim->group;
-        while (g->recent.first <= victim->index) {
-            recent_release(wal, g, g->recent.first);
-            g->recent.first++;
+        uint64_t begin = MAX(g->recent.evicted_end, g->waiting.first);
+        for (uint64_t i = begin; g->waiting.first != 0 && i <= victim->index; i++) {
+            detach(wal, g, i);
         }
+        g->recent.evicted_end = victim->index + 1;
+        wal_cache_release_evicted(wal, g);
     }
 }
 

@@ -204,7 +204,7 @@ static void carry_read(struct wal_read_job *job)
                   err_name(job->status));
     }
     if (skip == job->n || g == NULL || wal->closing ||
-        wal_copy_start(g, job->entries + skip, job->items + skip, job->n - skip, step_ends, wal) != 0) {
+        wal_copy_start(g, job->entries + skip, job->items + skip, job->n - skip, WAL_COPY_CARRIES, step_ends, wal) != 0) {
         step_ends(wal);
     }
 }

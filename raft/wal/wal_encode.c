@@ -240,7 +240,6 @@ static void encode_entry(struct encoder *e, uint8_t kind, struct wal_group *g, c
     struct wal_disk_group *listed = &e->flush->groups[g->flush_slot];
     size_t padding = (size_t)(wal_round_up(entry->length, WAL_RECORD_ALIGN) - entry->length);
 
-    wal_toc_add(e->file, g, g->logged.incarnation, entry, e->position, kind == WAL_COPY);
     advance(e, wal_put_entry_header(e->at, e->file->seed, kind, g, entry));
     if (entry->length >= WAL_FLUSH_DIRECT_MIN) {
         segment_end(e);
@@ -270,6 +269,7 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
     uint64_t position = e->position;
 
     assert(entry->index >= g->logged.first && entry->index <= g->logged.last + 1);
+    wal_toc_add(e->file, g, g->logged.incarnation, entry, position, false);
     encode_entry(e, WAL_APPEND, g, entry);
     g->logged.last = entry->index;
     /* An entry that was replaced while it waited is still written, but it is dead. Until an entry is durable, readers
@@ -289,6 +289,8 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
 static void encode_copy(struct encoder *e, struct wal_copy *copy, uint32_t i)
 {
     struct wal_move *move = &copy->moves[i];
+    struct wal_group *g = copy->write.group;
+    bool carries = copy->reason == WAL_COPY_CARRIES;
 
     if (!wal_copy_counts(copy, i)) {
         return;
@@ -296,9 +298,14 @@ static void encode_copy(struct encoder *e, struct wal_copy *copy, uint32_t i)
     move->to = move->from;
     move->to.file = e->file->slot;
     move->to.position = (uint32_t)e->position;
-    encode_entry(e, WAL_COPY, copy->write.group, copy->write.entries[i]);
+    wal_toc_add(e->file, g, g->logged.incarnation, copy->write.entries[i], e->position, carries);
+    encode_entry(e, WAL_COPY, g, copy->write.entries[i]);
     wal_item_alive(e->wal, &move->to); /* both places count as live until wal_copy_settle() */
-    e->wal->stats.bytes_carried += wal_entry_size(move->to.length);
+    if (carries) {
+        e->wal->stats.bytes_carried += wal_entry_size(move->to.length);
+    } else {
+        e->wal->stats.bytes_coalesced += wal_entry_size(move->to.length);
+    }
     if (MUTANT(CARRIED_BEFORE_SYNC)) {
         wal_copy_settle(copy, i);
     }

@@ -44,7 +44,7 @@ static void copy_record(void *data, const struct wal_disk_record *record, const 
     at = tail->buf->data + (body - tail->from);
     tail->status = entry_decode(at, tail->buf, at + ENTRY_HEADER_SIZE, &entry);
     if (tail->status == 0) {
-        tail->status = wal_copy_start(g, &entry, &from, 1, NULL, NULL);
+        tail->status = wal_copy_start(g, &entry, &from, 1, WAL_COPY_CARRIES, NULL, NULL);
         entry_release(entry);
     }
 }

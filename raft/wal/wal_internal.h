@@ -8,6 +8,7 @@
 
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_budget.h"
+#include "raft/wal/wal_coalesce.h"
 #include "raft/wal/wal_format.h"
 #include "raft/wal/wal_fresh.h"
 #include "raft/wal/wal_index.h"
@@ -22,6 +23,7 @@ struct wal_recent {
     struct entry **ring;
     size_t capacity;
     uint64_t first; /* above the index's last: it has no entries */
+    uint64_t evicted_end; /* the entries before it have left the eviction queues, and stay only while they wait */
 };
 
 /* The state of a group at some point of the log. */
@@ -67,6 +69,7 @@ struct wal_group {
     struct wal_state logged; /* after the records that are encoded so far */
     struct wal_index index;
     struct wal_recent recent;
+    struct wal_waiting waiting;
     uint32_t refs;           /* held by the table, the stream, queued writes, and the cache's fifo */
     uint64_t n_unsynced;     /* entries in its incomplete appends: at most so many of the newest are not durable */
     uint64_t flush_id;       /* the last flush that lists the group ... */
@@ -206,8 +209,14 @@ struct wal_move {
     struct wal_item to; /* WAL_AT_NONE: not written (yet) */
 };
 
+enum wal_copy_reason {
+    WAL_COPY_CARRIES,  /* the old file is to be dropped, or was not durable */
+    WAL_COPY_COALESCES /* wal_coalesce.h */
+};
+
 struct wal_copy {
     struct wal_write write;
+    enum wal_copy_reason reason;
     struct wal *wal;
     void (*done)(void *data);
     void *data;
@@ -356,6 +365,7 @@ struct wal {
         uint64_t file_max;
         struct wal_walk walk;
     } carry;
+    struct wal_coalescing coalescing;
     struct wal_purging purge;
     uint32_t n_copies;       /* queued or being written */
     uint64_t appended_bytes; /* since the last tick */
@@ -403,6 +413,10 @@ void wal_maybe_closed(struct wal *wal);
 void wal_free(struct wal *wal);
 
 /* wal_cache.c */
+static inline uint64_t wal_cache_cost(const struct entry *entry)
+{
+    return entry->length + WAL_CACHE_ENTRY_OVERHEAD;
+}
 void wal_item_dead(struct wal *wal, const struct wal_item *item);
 void wal_item_alive(struct wal *wal, const struct wal_item *item);
 void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last);  /* drop the entries above @last */
@@ -411,6 +425,7 @@ void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next);   
 void wal_cache_push(struct wal *wal, struct wal_group *g, const struct entry *entry); /* @entry is already in g->recent */
 void wal_cache_forget(struct wal *wal, struct wal_group *g);
 void wal_cache_evict(struct wal *wal);
+void wal_cache_release_evicted(struct wal *wal, struct wal_group *g); /* those that no longer wait */
 void wal_cache_free(struct wal *wal); /* the eviction queues */
 
 /* wal_direct.c */
@@ -481,7 +496,7 @@ struct wal_file *wal_purge_next(struct wal *wal); /* the file that the cleaner s
 /* Queue copies of @entries, which are of one page and were read at the places @from. @done may be NULL.
  * Errors: ERR_NOMEM. */
 int wal_copy_start(struct wal_group *g, struct entry *const *entries, const struct wal_item *from, uint32_t n,
-                   void (*done)(void *data), void *data) MUST_USE;
+                   enum wal_copy_reason reason, void (*done)(void *data), void *data) MUST_USE;
 bool wal_copy_counts(const struct wal_copy *copy, uint32_t i); /* the entry was not replaced or trimmed since */
 void wal_copy_settle(struct wal_copy *copy, uint32_t i);       /* it is durable: use the new place */
 void wal_copy_free(struct wal_copy *copy);
@@ -506,7 +521,7 @@ bool wal_witness_saw_more(struct wal *wal, const struct uuid *uuid, uint64_t fil
 /* wal_toc.c */
 /* An entry of @g stands at @position of @file. */
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position, bool is_copy);
+                 uint64_t position, bool is_carried);
 void wal_toc_cut(struct wal_toc *toc, uint64_t position); /* the file ends there */
 void wal_toc_close(struct wal_toc *toc);
 void wal_toc_save(struct wal *wal, struct wal_file *file); /* on a worker, if there is something to write */
@@ -530,6 +545,7 @@ struct wal_read_job {
     struct wal_item *items;
     struct wal_file **files; /* of each item; pinned */
     struct entry **entries;  /* results; set to NULL the entries that you take */
+    struct entry *structs;   /* room for them in their buffer; NULL: each is allocated */
     bool consumer;           /* as in wal_read */
     bool direct;             /* long runs may bypass the page cache; afterwards: they did */
     bool from_disk;          /* the page cache is not expected to have them */

@@ -8,9 +8,25 @@
 struct recount {
     uint64_t *live_bytes; /* by slot */
     uint64_t cache_bytes;
+    uint64_t waiting_bytes;
     int64_t other_refs; /* to the groups in the table, beyond those whose holders were found */
     bool has_pages_on_disk;
 };
+
+/* Coalescing leaves an entry to the cleaner while that empties its file. Of two copies under way, the index would take
+ * the first and a replay the second, whose file may be dropped by then. */
+static void check_coalescing(const struct wal *wal, const struct list *writes)
+{
+    list_for_each (node, writes) {
+        struct wal_write *write = list_entry(node, struct wal_write, link);
+        for (uint32_t i = 0; wal_write_impl(write)->op == WAL_OP_COPY && i < write->n_entries; i++) {
+            const struct wal_copy *copy = container_of(write, struct wal_copy, write);
+            if (copy->reason == WAL_COPY_COALESCES && wal_copy_counts(copy, i)) {
+                assert(!wal->slots[copy->moves[i].from.file]->carrying);
+            }
+        }
+    }
+}
 
 void wal_writer_check(struct wal *wal)
 {
@@ -30,6 +46,8 @@ void wal_writer_check(struct wal *wal)
         n_eager += !wal_op_lazy(impl->op);
     }
     assert(n_eager == wal->n_eager);
+    check_coalescing(wal, &wal->queue);
+    check_coalescing(wal, &flush->done);
     /* A queue that waits for the next round of its disk is flushed then, even if nothing else happens. */
     assert(!wal->pace.is_delayed || wal->stalled || timer_active(&wal->pace.timer));
     /* Something is certain to write the records that nobody waits for, and the closing flush. */
@@ -62,6 +80,21 @@ static void check_entry(const struct wal *wal, const struct wal_group *g, uint64
     }
 }
 
+/* The cache keeps what waits to be coalesced, and nothing else that has left its eviction queues. */
+static void check_waiting(const struct wal_group *g, struct recount *sum)
+{
+    uint64_t bytes = 0;
+
+    assert((g->waiting.first == 0) == list_empty(&g->waiting.link));
+    assert(g->recent.first >= g->recent.evicted_end || g->recent.first == g->waiting.first);
+    for (uint64_t index = g->waiting.first; index != 0 && index <= g->index.last; index++) {
+        assert(wal_cached(g, index) != NULL);
+        bytes += wal_cache_cost(wal_cached(g, index));
+    }
+    assert(bytes == g->waiting.bytes);
+    sum->waiting_bytes += bytes;
+}
+
 static void check_group(const struct wal *wal, const struct wal_group *g, struct recount *sum)
 {
     assert(g->index.first > 0 && g->index.first <= g->index.last + 1 && g->recent.first >= g->index.first);
@@ -76,6 +109,7 @@ static void check_group(const struct wal *wal, const struct wal_group *g, struct
     for (uint64_t index = g->index.first; index <= g->index.last; index++) {
         check_entry(wal, g, index, sum);
     }
+    check_waiting(g, sum);
     sum->other_refs += (int64_t)g->refs - 1 - !list_empty(&g->link);
 }
 
@@ -140,6 +174,7 @@ void wal_check(struct wal *wal)
     count_fifo(wal, &wal->followed, &sum);
     count_fifo(wal, &wal->served, &sum);
     check_files(wal, &sum);
+    assert(sum.waiting_bytes == wal->coalescing.bytes);
     assert(sum.cache_bytes == wal->stats.cache_bytes);
     assert(sum.other_refs >= 0 && sum.other_refs <= wal->jobs); /* a job that reads a page holds one */
     free(sum.live_bytes);

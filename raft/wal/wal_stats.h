@@ -22,7 +22,8 @@ struct wal_stats {
     uint64_t files;
     uint64_t files_recycled;
     uint64_t bytes_live;
-    uint64_t bytes_carried;    /* COPY records written */
+    uint64_t bytes_carried;    /* COPY records written to free a file, ... */
+    uint64_t bytes_coalesced;  /* ... and to give small batches long runs */
     uint64_t bytes_total;      /* all files */
     uint64_t files_damaged;    /* found since the start */
     uint64_t scrub_bytes;      /* read */

@@ -34,7 +34,7 @@ static bool find_owner(struct wal_file *file, struct wal_group *g, uint64_t inca
 }
 
 void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnation, const struct entry *entry,
-                 uint64_t position, bool is_copy)
+                 uint64_t position, bool is_carried)
 {
     struct wal_toc *toc = &file->toc;
 
@@ -47,8 +47,8 @@ void wal_toc_add(struct wal_file *file, struct wal_group *g, uint64_t incarnatio
         return;
     }
     toc->runs += toc->n == 0 || toc->rows[toc->n - 1].owner != g->toc_owner;
-    toc->copied_bytes += is_copy ? wal_entry_size(entry->length) : 0;
-    /* What the cleaner wrote is as sorted as it gets. */
+    toc->copied_bytes += is_carried ? wal_entry_size(entry->length) : 0;
+    /* What the cleaner wrote is as sorted as it gets. Coalesced entries still have their dead originals between them. */
     file->scattered = toc->runs > file->size / WAL_SCATTERED_BYTES && toc->copied_bytes < position / 2;
     toc->rows[toc->n++] = (struct wal_row){.index = entry->index,
                                            .term = entry->term,

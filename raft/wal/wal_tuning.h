@@ -7,7 +7,8 @@
 
 struct wal_tuning {
     bool direct;               /* flushes bypass the page cache, and so do reads of a lone consumer */
-    uint64_t sort_after_ms;    /* scattered files of this age are sorted when the log is quiet; 0: never */
+    uint64_t sort_after_ms;    /* scattered files of this age are sorted when the log is quiet; 0: never, and small
+                                * batches are not coalesced either */
     uint64_t scrub_ms;         /* the scrub reads everything once in this time; 0: never */
     uint64_t first_read_bytes; /* so much of a single replay may enter the page cache, if the disk is slow */
     bool small_pages;          /* for tests: even the index of a tiny log goes to disk, and its runs count as long */

@@ -32,6 +32,7 @@ void fleet_disk_stalls(struct fleet_node *n, bool on)
 
 static void configure(struct fleet_node *n, struct node_params *p)
 {
+    static const uint64_t sort_after_ms[] = {2000, 0, 21600000, 21600000, 21600000};
     const struct fleet *c = n->cluster;
     struct cluster_params *cluster = &p->control.cluster;
     uint64_t seed = c->params->seed;
@@ -56,7 +57,7 @@ static void configure(struct fleet_node *n, struct node_params *p)
     cluster->log_file_bytes = c->config.log_file_bytes;
     cluster->log_reserve_bytes = c->config.log_reserve_bytes != 0 ? c->config.log_reserve_bytes : 16U << 20;
     cluster->log_tuning = (struct wal_tuning){.direct = seed % 7 > 1,
-                                              .sort_after_ms = seed % 5 == 0 ? 2000 : 0,
+                                              .sort_after_ms = sort_after_ms[seed % 5],
                                               .scrub_ms = fleet_scrubs(c) ? 10000 : 0,
                                               .first_read_bytes = (seed % 4) << 16,
                                               .small_pages = seed % 3 != 0};

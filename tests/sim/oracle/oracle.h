@@ -158,6 +158,7 @@
     X(index_reads)                                                                                                     \
     X(starts_by_index)                                                                                                 \
     X(files_sorted)                                                                                                    \
+    X(coalesced_bytes)                                                                                                 \
     X(carried_bytes)                                                                                                   \
     X(disk_reads)       /* reads of the shard log that memory could not answer */                                      \
     X(duplicates)       /* batches that a leader already had */                                                        \

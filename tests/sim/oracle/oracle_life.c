@@ -210,6 +210,7 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
         o->counts.scrubs += wal.scrub_passes;
         o->counts.entries_repaired += host.entries_repaired;
         o->counts.files_recycled += wal.files_recycled;
+        o->counts.coalesced_bytes += wal.bytes_coalesced;
         o->counts.carried_bytes += wal.bytes_carried;
         o->counts.disk_reads += wal.cache_misses;
         o->counts.duplicates += shard->stats.duplicates;

@@ -494,6 +494,7 @@ static void trim_all(struct fx *fx, void *arg)
 
 static void one_seed(uint64_t seed)
 {
+    static const uint64_t sort_after_ms[] = {1, 0, 0, 1, 60000, 60000, 60000}; /* unless 0, batches are coalesced */
     struct run *run = calloc(1, sizeof(*run));
 
     run->seed = seed;
@@ -501,10 +502,10 @@ static void one_seed(uint64_t seed)
     run->fx.params.file_size_bytes = 64u << 10;
     run->fx.params.size_max_bytes = 3u << 20;
     run->fx.params.reserve_bytes = 512u << 10;
-    run->fx.params.cache_max_bytes = seed % 3 == 0 ? 0 : 20000;
+    run->fx.params.cache_max_bytes = seed % 3 == 0 ? 0 : 20000 << (seed % 4);
     run->fx.params.inline_max_bytes = seed % 2;
-    run->fx.params.tuning =
-        (struct wal_tuning){.direct = seed % 3 != 0, .sort_after_ms = seed % 7 == 0, .small_pages = seed % 5 != 0};
+    run->fx.params.tuning = (struct wal_tuning){
+        .direct = seed % 3 != 0, .sort_after_ms = sort_after_ms[seed % 7], .small_pages = seed % 5 != 0};
     run->fx.consumer = run->fx.read_ahead = seed % 2 == 0;
     run->entry_term = 1;
     for (unsigned i = 0; i < GROUPS; i++) {
