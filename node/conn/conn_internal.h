@@ -115,7 +115,6 @@ struct conns {
     uint8_t discarded[16U << 10]; /* see conn.close_at_ms */
 };
 
-#define CONN_BATCH_IOV 256 /* iovecs per write */
 /* bytes per write; a write that ends shows that the client still takes its answers */
 #define CONN_WRITE_MAX_BYTES (1u << 20)
 #define CONN_WRITE_SHORT_MAX_BYTES (128u << 10) /* the same when memory is short */
@@ -165,7 +164,6 @@ struct conn {
     struct list out;     /* struct service_answer, not passed to the socket yet */
     struct list writing; /* answers of the write that is under way */
     struct env_write write;
-    struct iovec iov[CONN_BATCH_IOV];
     bool write_busy;
     bool reading;
     bool pending; /* received frames may be complete; until they are handled, the connection is read no further */

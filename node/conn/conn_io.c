@@ -333,6 +333,7 @@ static void written(struct env_write *write, int status)
 void conn_flush(struct conn *conn)
 {
     size_t left = buf_pool_is_short(conn->conns->params.pool) ? CONN_WRITE_SHORT_MAX_BYTES : CONN_WRITE_MAX_BYTES;
+    struct iovec iov[ENV_IOV_MAX];
     uint32_t n = 0;
     struct list *pos;
 
@@ -340,14 +341,14 @@ void conn_flush(struct conn *conn)
         return;
     }
     conn->write_bytes = 0;
-    while (n < CONN_BATCH_IOV && left > 0 && (pos = list_pop_front(&conn->out)) != NULL) {
+    while (n < ENV_IOV_MAX && left > 0 && (pos = list_pop_front(&conn->out)) != NULL) {
         struct service_answer *r = list_entry(pos, struct service_answer, link);
         uint32_t i = r == conn->partial ? conn->partial_iov : 0;
         size_t offset = r == conn->partial ? conn->partial_offset : 0;
-        while (i < r->n_iov && n < CONN_BATCH_IOV && left > 0) {
+        while (i < r->n_iov && n < ENV_IOV_MAX && left > 0) {
             size_t rest = r->iov[i].iov_len - offset;
             size_t size = rest < left ? rest : left;
-            conn->iov[n++] = (struct iovec){(uint8_t *)r->iov[i].iov_base + offset, size};
+            iov[n++] = (struct iovec){(uint8_t *)r->iov[i].iov_base + offset, size};
             left -= size;
             conn->write_bytes += size;
             offset = size < rest ? offset + size : 0;
@@ -359,7 +360,7 @@ void conn_flush(struct conn *conn)
         conn->partial_offset = offset;
     }
     conn->write_busy = true;
-    stream_write(conn->io, &conn->write, conn->iov, n);
+    stream_write(conn->io, &conn->write, iov, n);
 }
 
 /* ---- turns and time ---------------------------------------------------------------------------------------------------- */

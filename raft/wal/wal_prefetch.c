@@ -97,6 +97,14 @@ static bool has_room(struct wal *wal, uint64_t bytes)
            total <= wal->params.cache_max_bytes && total <= buf_pool_room(wal->params.pool) / 4;
 }
 
+/* With small batches, each read needs another page of the index. Errors: ERR_NOMEM. */
+static int load_page(struct wal_group *g, uint64_t index)
+{
+    const struct wal_item *item = wal_index_at(&g->index, index);
+
+    return item != NULL && item->file == WAL_AT_PAGE ? wal_page_load(g, index, NULL, NULL) : 0;
+}
+
 void wal_prefetch_start(struct wal *wal, struct wal_group *g, uint64_t first, const struct wal_read *read)
 {
     struct wal_read_job *job;
@@ -106,7 +114,8 @@ void wal_prefetch_start(struct wal *wal, struct wal_group *g, uint64_t first, co
         return;
     }
     uint32_t n = wal_read_extent(g, first, read->n_max, read->bytes_max, &bytes);
-    if (n == 0 || !has_room(wal, bytes)) {
+    int rv = load_page(g, first + n);
+    if (rv != 0 || n == 0 || !has_room(wal, bytes)) {
         return;
     }
     struct wal_prefetch *p = malloc(sizeof *p);

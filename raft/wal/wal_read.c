@@ -1,10 +1,14 @@
 /* Reads entries from the files on a worker thread. Neighbouring entries form a run, which is read in one piece. All
- * entries of a job point into one buffer. */
+ * entries of a job point into one buffer, which also holds the structs of small ones. */
 #include <assert.h>
+#include <stdalign.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/prefetch.h"
 #include "raft/wal/wal_internal.h"
+
+#define PREFETCH_ENTRIES 16 /* how far a read of cached entries looks ahead */
 
 static_assert(BUF_DIRECT_ALIGN % ENV_DIRECT_ALIGN == 0, "buffers fit direct I/O");
 
@@ -53,7 +57,12 @@ static int take_entry(struct wal_read_job *job, uint32_t i, struct buf *buf, con
         record.length != ENTRY_HEADER_SIZE + item->length) {
         return ERR_CORRUPT;
     }
-    rv = entry_decode(at + sizeof(record), buf, at + WAL_ENTRY_OVERHEAD, &entry);
+    if (job->structs != NULL) {
+        entry = &job->structs[i];
+        rv = entry_decode_in_buf(at + sizeof(record), buf, at + WAL_ENTRY_OVERHEAD, entry);
+    } else {
+        rv = entry_decode(at + sizeof(record), buf, at + WAL_ENTRY_OVERHEAD, &entry);
+    }
     if (rv != 0) {
         return rv == ERR_NOMEM ? rv : ERR_CORRUPT;
     }
@@ -97,6 +106,20 @@ static struct layout layout_of(const struct wal_read_job *job)
     return layout;
 }
 
+/* A buffer for @bytes of the files. Allocating and freeing many small entries one by one would cost as much as checking
+ * them, so their structs follow these bytes. Those of large ones do not, since they could double the buffer's size. */
+static struct buf *buffer_new(struct wal_read_job *job, const struct layout *layout, size_t bytes, bool is_direct)
+{
+    struct buf_pool *pool = job->job.wal->params.pool;
+    bool has_structs = layout->entry_bytes / job->n < WAL_COALESCE_ENTRY_BYTES;
+    size_t size = bytes + (has_structs ? job->n * sizeof(struct entry) : 0);
+    struct buf *buf = is_direct ? buf_new_direct(pool, size) : buf_new(pool, size);
+
+    assert(bytes % alignof(struct entry) == 0);
+    job->structs = buf != NULL && has_structs ? (struct entry *)(void *)(buf->data + bytes) : NULL;
+    return buf;
+}
+
 /* Read a run to @at. With @scratch it is read there, and only its entries are copied to @at. Moves @at on. */
 static int read_short_run(struct wal_read_job *job, const struct run *run, struct buf *buf, uint8_t **at,
                           const struct buf *scratch)
@@ -130,7 +153,7 @@ static int read_short_runs(struct wal_read_job *job, const struct layout *layout
 {
     struct buf_pool *pool = job->job.wal->params.pool;
     bool sparse = layout->run_bytes / 2 > layout->entry_bytes;
-    struct buf *buf = buf_new(pool, sparse ? layout->entry_bytes : layout->run_bytes);
+    struct buf *buf = buffer_new(job, layout, sparse ? layout->entry_bytes : layout->run_bytes, false);
     struct buf *scratch = sparse ? buf_new(pool, layout->longest) : NULL;
     uint8_t *at = buf == NULL ? NULL : buf->data;
     int rv = buf == NULL || (sparse && scratch == NULL) ? ERR_NOMEM : 0;
@@ -194,7 +217,7 @@ static int read_file_runs(struct wal_read_job *job, uint32_t *next, struct buf *
 /* The disk gets many requests at once, and reads nothing but these. */
 static int read_long_runs(struct wal_read_job *job, const struct layout *layout)
 {
-    struct buf *buf = buf_new_direct(job->job.wal->params.pool, layout->block_bytes);
+    struct buf *buf = buffer_new(job, layout, layout->block_bytes, true);
     int rv = 0;
 
     if (buf == NULL) {
@@ -372,6 +395,7 @@ static bool read_cached(struct wal_group *g, struct wal_read *read)
     uint32_t n = 0;
 
     while (n < read->n_max && read->first + n <= g->index.last) {
+        prefetch(wal_cached(g, read->first + n + PREFETCH_ENTRIES), sizeof(struct entry));
         bytes += wal_cached(g, read->first + n)->length;
         if (n > 0 && bytes > read->bytes_max) {
             break;
@@ -432,7 +456,7 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     struct wal_read_job *job;
     uint64_t bytes;
 
-    assert(read->n_max > 0 && read->n_max <= WAL_READ_ENTRIES_MAX);
+    assert(read->n_max > 0 && read->n_max <= (read->consumer ? WAL_CONSUMER_ENTRIES_MAX : WAL_READ_ENTRIES_MAX));
     read->entries = NULL;
     read->n = 0;
     if (g == NULL || wal_index_at(&g->index, read->first) == NULL) {

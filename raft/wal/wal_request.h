@@ -29,6 +29,7 @@ struct wal_write {
 };
 
 #define WAL_READ_ENTRIES_MAX 512
+#define WAL_CONSUMER_ENTRIES_MAX 4096 /* so that small batches fill a response of the usual size */
 
 /* Read consecutive entries of a group from @first on: at least one, at most n_max, and at most bytes_max payload bytes
  * (the first entry always comes, however large). Cached entries come from memory. Others are read by a worker, which
@@ -36,7 +37,7 @@ struct wal_write {
 struct wal_read {
     uint64_t group;
     uint64_t first;
-    uint32_t n_max; /* <= WAL_READ_ENTRIES_MAX */
+    uint32_t n_max; /* <= WAL_READ_ENTRIES_MAX; for a @consumer <= WAL_CONSUMER_ENTRIES_MAX */
     uint32_t bytes_max;
     bool consumer;   /* the entries are probably needed only once, unless the group has several consumers */
     bool read_ahead; /* a read of the same size will probably continue where this one ends */

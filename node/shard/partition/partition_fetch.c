@@ -7,7 +7,10 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
+#include "proto/base/prefetch.h"
 #include "raft/wal/wal.h"
+
+#define PREFETCH_ENTRIES 8 /* the headers of batches are far apart, and seldom in the CPU's cache */
 
 static void fetch_try(struct partition *p, struct partition_fetch *fetch);
 static void fetch_read(struct partition *p, struct partition_fetch *fetch);
@@ -305,6 +308,9 @@ static int fetch_keep(struct partition_fetch *fetch, int64_t end)
     for (uint32_t i = 0; i < read->n; i++) {
         struct entry *entry = read->entries[i];
         struct record_batch_header batch;
+        if (i + PREFETCH_ENTRIES < read->n) {
+            prefetch(read->entries[i + PREFETCH_ENTRIES]->data, RECORD_BATCH_HEADER_SIZE + PREFETCH_LINE_BYTES);
+        }
         full = full || (n > 0 && bytes + entry->length > fetch->room_bytes);
         if (entry->kind == ENTRY_BATCH && !full && record_batch_peek(entry->data, entry->length, &batch) == 0 &&
             record_batch_offset_next(&batch) > position &&

@@ -1,12 +1,14 @@
 #include "node/shard/partition/partition_seek.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
 
 #define PROBE_ENTRIES 8
 #define PROBE_BYTES 4096
+#define ENTRY_ROOM_BYTES 256 /* so the headers of tiny batches take less memory than the read was given */
 
 /* The shard log's memory has the newest entries. Find the batch that holds @offset among those of [first, last]. False:
  * it is older. */
@@ -82,8 +84,10 @@ static bool probes(const struct partition_seek *seek)
 
 void partition_seek_aim(const struct partition_seek *seek, uint32_t bytes, struct wal_read *read)
 {
+    uint32_t n_max = read->consumer ? MIN(bytes / ENTRY_ROOM_BYTES, WAL_CONSUMER_ENTRIES_MAX) : 0;
+
     read->first = probes(seek) ? seek->begin + (seek->end - seek->begin) / 2 : seek->begin;
-    read->n_max = probes(seek) ? PROBE_ENTRIES : WAL_READ_ENTRIES_MAX;
+    read->n_max = probes(seek) ? PROBE_ENTRIES : MAX(n_max, WAL_READ_ENTRIES_MAX);
     read->bytes_max = probes(seek) ? PROBE_BYTES : bytes > seek->bytes ? bytes : (uint32_t)seek->bytes;
 }
 

@@ -388,7 +388,7 @@ static void a_fetch_reads_past_many_entries_without_records(void **state)
     assert_int_equal(door_produce(c, &topic, 0, 100), 0);
     uint32_t id = door_send_fetch(c, &topic, &(struct door_fetch){.offset = 70});
     assert_int_equal(door_wait_fetch(c, id, 1000, NULL, NULL), 0);
-    for (int i = 0; i < 3 * WAL_READ_ENTRIES_MAX; i++) {
+    for (int i = 0; i < 2 * WAL_CONSUMER_ENTRIES_MAX; i++) {
         assert_int_equal(door_list_offset(c, &topic, 0, -1, &end), 0);
     }
     assert_int_equal(door_produce(c, &topic, 0, 100), 0);
