@@ -57,10 +57,12 @@ SYNCED_SECONDS = 10  # Kafka with fsync leaves nothing in the page cache, so it 
 SUSTAINED_MIN = 0.5  # the part of the three replicas that must reach the disk within a sustained run
 BALLAST_MB = 1000  # more than the caches of Cairn's three nodes hold
 HISTORY_REST_S = 11  # a broker may treat records that were read just now as those of several consumers
+HISTORIES = ("history", "singles", "mixed", "busy")  # topics that are filled once; all but the first have one record in each batch
+KAFKA_FILLERS = 16  # one producer of such batches takes Kafka minutes; its files are the same with more
 FREED_LIMIT_S = 15
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
-# one. The topic "history" is filled once; the others are created for each measurement. @disk is what the disk must do.
+# one. Topics other than HISTORIES are created for each measurement. @disk is what the disk must do.
 Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions",
                               defaults=(5, "fresh", False, None, 6))
 RATE = {"mb_per_second": "MB/s", "cpu": "CPU, s/GB"}
@@ -69,6 +71,7 @@ READS = {**RATE, "read": "bytes read from disk per byte"}
 SMALL = {"requests/s": "requests/s", small_load.ALL_THREADS: "CPU, µs per request"}
 REPLAYS = {**RATE, "read": "bytes read from disk per byte stored"}
 IOPS = {"iops": "disk writes/s per node"}
+CODECS = ("lz4", "snappy", "zstd", "gzip")
 WORKS = {
     "produce-1m": Work("Produce, 1 MB batches", ("produce", 1024, 1000000), WRITES, 30, disk="writes"),
     "produce-16k": Work("Produce, 16 KiB batches", ("produce", 1024, 16384), WRITES, 10),
@@ -83,6 +86,12 @@ WORKS = {
                     {"per_second": "requests/s", "p50": "p50, µs", "cpu_percent": "CPU, % of a core"}, 3),
     "replay": Work("Five groups replay a topic together", ("replay", 5, 5), REPLAYS, 60, "history", disk="reads"),
     "replay-turns": Work("Five groups replay a topic in turn", ("replay", 5, 1), REPLAYS, 60, "history", disk="reads"),
+    "singles": Work("Replay one-record batches", ("consume",), READS, 30, "singles", disk="reads"),
+    "singles-again": Work("Replay one-record batches again", ("consume",), READS, 30, "singles"),
+    "mixed": Work("Replay one-record batches written beside a busy topic", ("consume",), READS, 30, "mixed", disk="reads"),
+    "busy": Work("Replay that busy topic, with 10 KiB batches", ("consume",), READS, 30, "busy", disk="reads"),
+    "produce-singles": Work("Produce one-record batches", ("produce", 1024, 1200), WRITES),
+    **{"events-" + codec: Work("Produce JSON events, " + codec, ("events", codec), RATE) for codec in CODECS},
     "keyed": Work("50 producers, keyed records", ("keyed", 50), WRITES),
     "produce-tls": Work("Produce with TLS, 128 KiB batches", ("produce", 1024, 131072), WRITES, tls=True),
     "retention": Work("Produce with retention at its limit", ("produce", 1024, 131072), WRITES, topic="limited"),
@@ -259,7 +268,7 @@ class Match:
         self.kafka_warmth = None
         self.cloud = None  # as in storage()
         self.topics = 0
-        self.last_read = {}  # the time, for each directory that has the topic "history"
+        self.last_read = {}  # the time, for each directory and each of its HISTORIES
         self.args = self.works = self.results = None  # of the current run
 
     def ask(self, side, verb, *words):
@@ -308,9 +317,9 @@ class Match:
             time.sleep(0.2)
 
     def perform_on_its_topic(self, side, work, seconds):
-        if work.topic == "history":
-            found = self.perform(side._replace(topic="history"), work, seconds)
-            self.last_read[side.directory] = time.monotonic()
+        if work.topic in HISTORIES:
+            found = self.perform(side._replace(topic=work.topic), work, seconds)
+            self.last_read[side.directory, work.topic] = time.monotonic()
             return found
         with self.fresh_topic(side, work.partitions, RETENTION if work.topic == "limited" else ()) as fresh:
             if work.topic == "limited":
@@ -349,23 +358,39 @@ class Match:
             started.append(self.kafka[0])
         return sides + [side for name, side in zip(SYSTEMS[1:], self.kafka or ()) if name in systems], started
 
-    def fill_history(self, side):
-        note("%s gets its old records" % side.name)
-        self.ask(side._replace(topic="history"), "fill", self.args.history, self.args.history_batch)
-        if side.name != "Kafka":  # dropping the page cache does not empty Cairn's own cache
-            with self.fresh_topic(side, 6) as ballast:
-                self.ask(ballast, "fill", BALLAST_MB, 1000000)
-        self.last_read[side.directory] = -HISTORY_REST_S
+    def fill_history(self, side, topic):
+        """Returns the topics that it has filled."""
+        note("%s gets the old records of '%s'" % (side.name, topic))
+        producers = KAFKA_FILLERS if side.name == "Kafka" else 1
+        if topic == "history":
+            self.ask(side._replace(topic=topic), "fill", self.args.history, self.args.history_batch)
+            return [topic]
+        topics, megabytes = (["singles"], self.args.singles) if topic == "singles" else (["mixed", "busy"], self.args.mixed)
+        for created in topics:
+            self.ask(side._replace(topic=created), "create", 6)
+        self.ask(side._replace(topic=topics[0]), "singles", megabytes, producers, *topics[1:])
+        return topics
+
+    def fill_histories(self, sides):
+        aged_at = 0
+        for side in (side for side in sides if not side.configs):
+            filled = []
+            for work in self.works.values():
+                if work.topic in HISTORIES and (side.directory, work.topic) not in self.last_read:
+                    filled += self.fill_history(side, work.topic)
+                    self.last_read.update({(side.directory, topic): -HISTORY_REST_S for topic in filled})
+            if filled and side.name != "Kafka":  # dropping the page cache does not empty Cairn's own cache
+                aged_at = time.monotonic() + (0 if filled == ["history"] else self.args.age)
+                with self.fresh_topic(side, 6) as ballast:
+                    self.ask(ballast, "fill", BALLAST_MB, 1000000)
+        time.sleep(max(0, aged_at - time.monotonic()))
 
     def prepare(self, sides, started):
         for side in started:
             self.ask(side._replace(topic="history"), "create", 6)
             for pid in side.pids:
                 self.record(side, "memory", MEMORY, {"mb": resident_mb(pid)})
-        for side in sides:
-            if not side.configs and side.directory not in self.last_read and any(
-                    work.topic == "history" for work in self.works.values()):
-                self.fill_history(side)
+        self.fill_histories(sides)
         for side in (side for side in sides if self.args.warm_up and not side.configs):
             note("%s warms up" % side.name)
             if side.name == "Kafka" and self.kafka_warmth is None:  # its two sides have the same brokers
@@ -379,10 +404,10 @@ class Match:
         for name, work in self.works.items():
             for side in reversed(sides) if number % 2 else sides:
                 seconds = self.args.seconds or work.seconds
-                if side.configs and (number >= SYNCED_ROUNDS or work.topic == "history"):  # fsync changes no read
+                if side.configs and (number >= SYNCED_ROUNDS or work.topic in HISTORIES):  # fsync changes no read
                     continue
                 if work.disk == "reads":
-                    time.sleep(max(0, self.last_read[side.directory] + HISTORY_REST_S - time.monotonic()))
+                    time.sleep(max(0, self.last_read[side.directory, work.topic] + HISTORY_REST_S - time.monotonic()))
                 found = self.perform_on_its_topic(side, work, min(seconds, SYNCED_SECONDS) if side.configs else seconds)
                 self.record(side, name, work, found)
 
@@ -441,6 +466,9 @@ def parse_arguments(words):
     parser.add_argument("--warm-up-limit", type=int, default=360, metavar="SECONDS", help="of all of Kafka's passes")
     parser.add_argument("--history", type=int, default=1500, metavar="MB", help="what the consumers read")
     parser.add_argument("--history-batch", type=int, default=131072, metavar="BYTES", help="the size of its batches")
+    parser.add_argument("--singles", type=int, default=300, metavar="MB", help="of the one-record batches that are replayed")
+    parser.add_argument("--mixed", type=int, default=100, metavar="MB", help="of those that are written beside a busy topic")
+    parser.add_argument("--age", type=int, default=120, metavar="SECONDS", help="of both kinds, before they are read")
     parser.add_argument("--partitions", type=int, default=0, help="at the end, also a topic with this many")
     parser.add_argument("--results", default=os.path.join(build, "versus.json"), metavar="FILE")
     parser.add_argument("--update", action="store_true", help="keep the results in that file that this run does not replace")

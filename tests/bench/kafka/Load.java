@@ -28,6 +28,8 @@ import org.apache.kafka.common.serialization.*;
  * offsets SERVERS TOPIC                              like steady, but the admin client asks for end offsets
  * consume SERVERS TOPIC SECONDS                      from the beginning
  * fill    SERVERS TOPIC MEGABYTES BATCH_BYTES        records of 1 KiB
+ * singles SERVERS TOPIC MEGABYTES PRODUCERS [BUSY]   one record of 1 KiB in each batch; beside each, 10 KiB to topic BUSY
+ * events  SERVERS TOPIC SECONDS CODEC                payment events in JSON; the rate counts uncompressed bytes
  * keyed   SERVERS TOPIC SECONDS PRODUCERS            records of 1 KiB with random keys
  * groups  SERVERS TOPIC SECONDS GROUPS               one producer; ends when each group has read everything
  * drain   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   consume, beside a producer at a fixed rate
@@ -273,6 +275,67 @@ public class Load
             writer.flush();
         }
         return "{}";
+    }
+
+    static String singles(Properties settings, String topic, int megabytes, int producers, String busyTopic)
+        throws Exception
+    {
+        settings.put("batch.size", "1200");
+        settings.put("linger.ms", "0");
+        Callable<Void> producer = () -> {
+            try (Writer writer = new Writer(settings, topic, 1024);
+                 Writer busy = busyTopic == null ? null : new Writer(settings, busyTopic, 10240)) {
+                while (writer.sent * 1024 < megabytes * 1_000_000L / producers) {
+                    writer.send();
+                    if (busy != null) {
+                        busy.send();
+                    }
+                    if (busy != null && writer.sent % writer.partitions == 0) { // a partition's records stay apart
+                        writer.flush();
+                        busy.flush();
+                    }
+                }
+                writer.flush();
+            }
+            return null;
+        };
+        for (var result : threads.invokeAll(Collections.nCopies(producers, producer))) {
+            result.get();
+        }
+        return "{}";
+    }
+
+    /** Each event has a key and about 280 bytes. */
+    static String events(Properties settings, String topic, double seconds, String codec) throws Exception
+    {
+        String[] states = {"authorized", "captured", "refunded", "declined"}, currencies = {"EUR", "USD", "GBP"};
+        List<ProducerRecord<byte[], byte[]>> events = new ArrayList<>();
+        Random random = new Random(1);
+        while (events.size() < 20_000) {
+            String order = "order-" + random.nextInt(10_000_000);
+            String value = String.format(
+                "{'id':'%s','type':'payment.%s','order':'%s','customer':'c-%d','amount':%d,'currency':'%s','method':"
+                    + "{'type':'card','last4':'%04d','country':'DE'},'merchant':'m-%d','createdAt':%d,'livemode':true}",
+                new UUID(random.nextLong(), random.nextLong()), states[random.nextInt(4)], order,
+                random.nextInt(1_000_000), random.nextInt(50_000), currencies[random.nextInt(3)],
+                random.nextInt(10_000), random.nextInt(300), 1_790_000_000_000L + events.size() * 7L);
+            events.add(new ProducerRecord<>(topic, order.getBytes(), value.replace('\'', '"').getBytes()));
+        }
+        settings.put("compression.type", codec);
+        settings.put("batch.size", "65536");
+        settings.put("linger.ms", "10");
+        try (Writer writer = new Writer(settings, topic, 10)) {
+            writer.send().get();
+            long bytes = 0;
+            double begin = now();
+            for (int i = 0; i % 256 != 0 || now() < begin + seconds; i++) {
+                var event = events.get(i % events.size());
+                writer.producer.send(event, (where, error) -> writer.failure.compareAndSet(null, error));
+                bytes += event.key().length + event.value().length;
+            }
+            writer.flush();
+            return rate(bytes, begin);
+        }
     }
 
     static String keyed(Properties settings, String topic, double seconds, int producers) throws Exception
@@ -526,6 +589,9 @@ public class Load
                 case "offsets" -> offsets(settings, w[2], in);
                 case "consume" -> consume(settings, w[2], Double.parseDouble(w[3]));
                 case "fill" -> fill(settings, w[2], Integer.parseInt(w[3]), w[4]);
+                case "singles" ->
+                    singles(settings, w[2], Integer.parseInt(w[3]), Integer.parseInt(w[4]), w.length > 5 ? w[5] : null);
+                case "events" -> events(settings, w[2], Double.parseDouble(w[3]), w[4]);
                 case "keyed" -> keyed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "groups" -> groups(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "drain" -> drain(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
