@@ -135,7 +135,7 @@ int metadata_open(struct cluster *c, char *errmsg)
                                   .replica = c->id.metadata_replica,
                                   .ops = &metadata_ops,
                                   .data = c,
-                                  .reserve_percent = 100,
+                                  .reserve_share = WAL_SHARE_METADATA,
                                   .wakeful = true};
     struct core_config founders;
     const char *how;

@@ -35,8 +35,6 @@
 #define CONTROL_LINGER_MS 2000 /* after the hand-over. In Kafka, this takes up to a broker.heartbeat.interval.ms */
 #define CONTROL_PURGE_MS 100          /* how often the logs are measured while deleted topics are restorable */
 #define CONTROL_PURGE_BATCH 256       /* topics purged by one command */
-#define CONTROL_PURGE_LIVE_PERCENT 75 /* they are purged when so much of a log's limit is live, ... */
-#define CONTROL_PURGE_USED_PERCENT 90 /* ... or so much is used, with what the cleaner has not freed yet */
 #define CONTROL_RESTORABLE_PARTITIONS_MAX 10000
 #define CONTROL_PARTITIONS_MAX 1000000u   /* in the cluster */
 #define CONTROL_REPLICA_BYTES (8u << 10)  /* memory that an empty replica needs at least, ... */

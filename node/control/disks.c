@@ -82,7 +82,7 @@ static struct candidate describe_shard(const struct control *c, uint32_t shard)
         }
     }
     s.disk_weight += s.live_percent / REPLICA_WEIGHT_PERCENT;
-    s.nearly_full = s.live_percent >= LOG_SPACE_WARN_PERCENT || cluster_shard_full(c->cluster, shard);
+    s.nearly_full = s.live_percent >= WAL_LEVEL_WARN || cluster_shard_full(c->cluster, shard);
     return s;
 }
 

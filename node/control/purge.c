@@ -103,8 +103,8 @@ static void measure(struct shard *shard, struct shard_op *op)
     struct wal_space space;
 
     wal_space(shard_wal(shard), &space);
-    p->needs_space = space.used_bytes - space.dead_bytes >= space.limit_bytes / 100 * CONTROL_PURGE_LIVE_PERCENT ||
-                     space.used_bytes >= space.limit_bytes / 100 * CONTROL_PURGE_USED_PERCENT;
+    p->needs_space = space.used_bytes - space.dead_bytes >= space.limit_bytes / 100 * WAL_LEVEL_PURGE_LIVE ||
+                     space.used_bytes >= space.limit_bytes / 100 * WAL_LEVEL_PURGE_USED;
     shard_op_complete(op);
 }
 

@@ -12,10 +12,10 @@
 static enum log_space_state state_of(const struct wal_space *space, enum log_space_state before)
 {
     uint64_t percent = space->limit_bytes == 0 ? 100 : space->used_bytes * 100 / space->limit_bytes;
-    if (space->used_bytes > space->limit_bytes || (before == LOG_SPACE_FULL && percent >= LOG_SPACE_AGAIN_PERCENT)) {
+    if (space->used_bytes > space->limit_bytes || (before == LOG_SPACE_FULL && percent >= WAL_LEVEL_AGAIN)) {
         return LOG_SPACE_FULL;
     }
-    return percent >= (before == LOG_SPACE_ENOUGH ? LOG_SPACE_WARN_PERCENT : LOG_SPACE_CALM_PERCENT) ? LOG_SPACE_LOW
+    return percent >= (before == LOG_SPACE_ENOUGH ? WAL_LEVEL_WARN : WAL_LEVEL_CALM) ? LOG_SPACE_LOW
                                                                                                    : LOG_SPACE_ENOUGH;
 }
 
@@ -119,7 +119,7 @@ static enum group_space space_for_groups(const struct wal_space *space, enum log
     if (state != LOG_SPACE_ENOUGH) {
         return GROUP_SPACE_NEARLY_FULL;
     }
-    return live_bytes(space) >= space->limit_bytes / 100 * LOG_SPACE_SHORT_PERCENT
+    return live_bytes(space) >= space->limit_bytes / 100 * WAL_LEVEL_SHORT
                ? GROUP_SPACE_SHORT
                : GROUP_SPACE_ENOUGH;
 }
@@ -179,5 +179,5 @@ bool log_space_accepts_copies(const struct shard *shard)
         return shard->log_space == LOG_SPACE_ENOUGH;
     }
     wal_space(shard->wal, &space);
-    return space.used_bytes < space.limit_bytes / 100 * LOG_SPACE_COPY_PERCENT;
+    return space.used_bytes < space.limit_bytes / 100 * WAL_LEVEL_COPY;
 }

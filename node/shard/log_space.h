@@ -8,16 +8,10 @@
 
 #include "proto/base/err.h"
 #include "raft/wal/wal_budget.h"
+#include "raft/wal/wal_shares.h"
 
 struct shard;
 struct wal_space;
-
-/* How much is used. The value moves up and down, because whole files are freed. So states end at lower values. */
-#define LOG_SPACE_SHORT_PERCENT 65 /* of live entries: tiered partitions begin to give up what is in the bucket */
-#define LOG_SPACE_WARN_PERCENT 80  /* log a warning */
-#define LOG_SPACE_CALM_PERCENT 78  /* the warning ends; the cleaner stops at 77 */
-#define LOG_SPACE_COPY_PERCENT 90  /* mirrors stop here if the directory has tiered replicas; else at the warning */
-#define LOG_SPACE_AGAIN_PERCENT 95 /* for log lines: a log that was full has room again */
 
 enum log_space_state { LOG_SPACE_ENOUGH, LOG_SPACE_LOW, LOG_SPACE_FULL };
 

@@ -208,7 +208,7 @@ static int replica_start(struct shard *shard, struct group_params *params, enum 
         return ERR_NOMEM;
     }
     params->ops = r->kind->reads_log ? &reader_ops : &group_ops;
-    params->reserve_percent = r->kind->reserve_percent;
+    params->reserve_share = r->kind->reserve_share;
     params->data = r;
     rv = how == FOUND  ? group_found(shard->host, params, &r->group)
          : how == JOIN ? group_join(shard->host, params, &r->group)

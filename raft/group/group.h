@@ -16,6 +16,7 @@
 #include "raft/env/env.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/wal_request.h"
+#include "raft/wal/wal_shares.h"
 
 struct group;
 struct group_host;
@@ -23,8 +24,6 @@ struct wal;
 
 #define GROUP_TICK_MS 50
 #define GROUP_UNCOMMITTED_MAX_BYTES (32u << 20) /* per group, proposed but not committed; above it: ERR_BUSY */
-/* Entries that leaders accepted before their own logs were full must still reach a majority. */
-#define GROUP_RESERVE_PERCENT 50
 #define GROUP_SEND_MAX_BYTES (4u << 20)         /* entries in one message to a peer */
 
 /* The log that holds a group's snapshots is another group of the shard log: its id has this bit as well. */
@@ -237,9 +236,7 @@ struct group_params {
     const struct core_config *founders;
     bool wakeful;   /* the group never sleeps, also without work */
     bool preferred; /* the preferred replica of a new group: it stands for election at once */
-    /* How much of the log's reserve its leader's entries may use, in percent. 100: they are taken even on a full disk.
-     * 0: GROUP_RESERVE_PERCENT. */
-    uint8_t reserve_percent;
+    uint8_t reserve_share; /* enum wal_share, for its leader's entries; 0: WAL_SHARE_REPLICATED */
 };
 
 /* Start a replica. group_found() founds a new group: the CREATED record holds entry 1 and term 1. group_join() starts

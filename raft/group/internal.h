@@ -227,7 +227,7 @@ struct group {
     uint64_t lull_term; /* the last term whose election was followed by a lull */
     uint64_t lull_ms;  /* the core is not ticked before this time */
     enum group_state state;
-    uint8_t reserve_percent;
+    uint8_t reserve_share;
     int fail_err;
     struct list wheel_link;
     struct list dirty_link;

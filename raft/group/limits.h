@@ -64,9 +64,6 @@
 #define INSTALL_HOLD_MS 5000
 #define INSTALL_HOLD_BYTES (64u << 20)
 
-/* Parts of the log's reserve. A follower's batches get GROUP_RESERVE_PERCENT, and coordinators more than these. */
-#define BLOCKING_RESERVE_PERCENT 60 /* batches without which the group can commit nothing */
-#define FREEING_RESERVE_PERCENT 70  /* commands, extracts and sealed files, which need space before they free any */
 #define NO_ROOM_ASK_MS 1000         /* a follower whose log is full asks its leader so often what it may free */
 #define NO_ROOM_PAUSE_MS 10000      /* before an extract that did not fit is copied again; above INSTALL_HOLD_MS */
 /* Of a group that needs a nearly full follower. Its reserve must take them, or no deletion could be committed. */

@@ -125,17 +125,17 @@ static bool blocks_group(struct group *g, uint64_t commit)
 static bool has_room(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
 {
     const struct wal *wal = g->host->wal;
-    bool in_share = g->reserve_percent == 100 || wal_accepts_in_reserve(wal, g->reserve_percent) == 0;
+    bool in_share = g->reserve_share == WAL_SHARE_METADATA || wal_accepts_in_reserve(wal, g->reserve_share) == 0;
     struct wal_space space;
 
     if (has_batch(g, entries, n)) {
-        if (in_share && (wal_has_kept_room(wal, FREEING_RESERVE_PERCENT) || MUTANT(FULL_TAKES_COPY_ROOM))) {
+        if (in_share && (wal_has_kept_room(wal) || MUTANT(FULL_TAKES_COPY_ROOM))) {
             return true;
         }
         return blocks_group(g, commit) &&
-               (wal_accepts_in_reserve(wal, BLOCKING_RESERVE_PERCENT) == 0 || wal_has_last_room(wal));
+               (wal_accepts_in_reserve(wal, WAL_SHARE_BLOCKING) == 0 || wal_has_last_room(wal));
     }
-    if (in_share || wal_accepts_in_reserve(wal, FREEING_RESERVE_PERCENT) == 0 || wal_has_last_room(wal)) {
+    if (in_share || wal_accepts_in_reserve(wal, WAL_SHARE_COMMAND) == 0 || wal_has_last_room(wal)) {
         return true;
     }
     /* An operator may have set the limit below what the logs hold. */

@@ -68,7 +68,7 @@ static void window_wait(struct group_peer *peer)
     if (!list_empty(&peer->wait_link)) {
         return;
     }
-    if (peer->group->reserve_percent == 100) {
+    if (peer->group->reserve_share == WAL_SHARE_METADATA) {
         list_push_front(&peer->window->waiting, &peer->wait_link);
     } else {
         list_push_back(&peer->window->waiting, &peer->wait_link);
@@ -78,7 +78,7 @@ static void window_wait(struct group_peer *peer)
 struct group_window *window_of(struct group_peer *peer)
 {
     struct group_window *w = peer->window;
-    bool refuses = peer->full && peer->again && peer->group->reserve_percent < 100;
+    bool refuses = peer->full && peer->again && peer->group->reserve_share != WAL_SHARE_METADATA;
 
     if (w != NULL && (peer->reading || (w->node == peer->node && refuses == (w->main != NULL)))) {
         return w;

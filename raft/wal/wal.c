@@ -368,16 +368,21 @@ int wal_accepts(const struct wal *wal)
     return accepts(wal, wal->params.reserve_bytes, wal->kept_bytes, true);
 }
 
-int wal_accepts_in_reserve(const struct wal *wal, unsigned percent)
+static uint64_t reserve_beyond(const struct wal *wal, enum wal_share share)
 {
-    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), wal->queue_bytes, false);
+    return wal->params.reserve_bytes / 100 * (100 - share);
 }
 
-bool wal_has_kept_room(const struct wal *wal, unsigned percent)
+int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share)
+{
+    return accepts(wal, reserve_beyond(wal, share), wal->queue_bytes, false);
+}
+
+bool wal_has_kept_room(const struct wal *wal)
 {
     uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal->queue_bytes;
 
-    return accepts(wal, wal->params.reserve_bytes / 100 * (100 - percent), bytes, true) == 0;
+    return accepts(wal, reserve_beyond(wal, WAL_SHARE_EXTRACT), bytes, true) == 0;
 }
 
 void wal_stats(const struct wal *wal, struct wal_stats *stats)

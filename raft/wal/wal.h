@@ -13,6 +13,7 @@
 #include "raft/env/env.h"
 #include "raft/wal/wal_recovery.h"
 #include "raft/wal/wal_request.h"
+#include "raft/wal/wal_shares.h"
 #include "raft/wal/wal_tuning.h"
 
 struct wal;
@@ -171,10 +172,10 @@ uint64_t wal_proven_flush(const struct wal *wal);
 /* ERR_NO_SPACE if new records must be refused, because the log has reached its size limit or the disk is nearly full;
  * else 0. Hard state is always accepted. */
 int wal_accepts(const struct wal *wal) MUST_USE;
-/* The same for writes that may use @percent of the reserve. */
-int wal_accepts_in_reserve(const struct wal *wal, unsigned percent) MUST_USE;
-/* Whether the write that wal_keep_room() has announced could follow all queued ones, within @percent of the reserve. */
-bool wal_has_kept_room(const struct wal *wal, unsigned percent);
+/* The same for writes that may use a share of the reserve. */
+int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share) MUST_USE;
+/* Whether the extract that wal_keep_room() has announced could follow all queued writes. */
+bool wal_has_kept_room(const struct wal *wal);
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */
 bool wal_has_last_room(const struct wal *wal);
 

@@ -13,7 +13,7 @@ static bool nearly_full(const struct wal_space *space)
 {
     uint64_t used = MUTANT(SPACE_HELD_BY_DEAD_ENTRIES) ? space->own_bytes : space->used_bytes;
 
-    return used > space->limit_bytes / 100 * WAL_CARRY_USED_PERCENT;
+    return used > space->limit_bytes / 100 * WAL_LEVEL_CLEAN;
 }
 
 /* The largest live part of a file, in percent, for which carrying is worth the work. While there is room, waiting is

@@ -178,7 +178,7 @@ static bool has_room(const struct wal *wal, uint64_t bytes)
     struct wal_space space;
 
     wal_space(wal, &space);
-    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * WAL_COALESCE_USED_PERCENT ||
+    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * WAL_LEVEL_COALESCE ||
            MUTANT(COALESCE_FILLS_LOG);
 }
 

@@ -60,8 +60,7 @@
 #define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
 #define WAL_CARRY_LIVE_PERCENT 25u      /* a file of which less is live is emptied, when a third of the log is dead */
-#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... when the log is nearly full, */
-#define WAL_CARRY_USED_PERCENT 77u      /* ... which it is from here on */
+#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... from WAL_LEVEL_CLEAN on */
 #define WAL_COALESCE_ENTRY_BYTES (6u << 10)   /* batches are coalesced if they are smaller on average, ... */
 #define WAL_COALESCE_PIECES_MIN 4u            /* ... and lie in at least so many pieces ... */
 #define WAL_COALESCE_PIECE_BYTES (32u << 10)  /* ... that are shorter than this */
@@ -70,7 +69,6 @@
 #define WAL_COALESCE_AGE_MS 60000u            /* ... or for so long, ... */
 #define WAL_COALESCE_AGED_ENTRIES 32u         /* ... if they are so many by then, ... */
 #define WAL_COALESCE_CACHE_SHARE 4u           /* ... or until all groups hold this part of the cache */
-#define WAL_COALESCE_USED_PERCENT 78u         /* none beyond this: the cleaner begins before it, and warnings after it */
 #define WAL_COALESCE_BUSY_SHARE 8u            /* of the appended bytes, at most this part is coalesced on a slow disk ... */
 #define WAL_BUSY_TICK_BYTES (48u << 20)       /* ... whose logs flush more than this from tick to tick */
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */

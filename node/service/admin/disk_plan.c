@@ -72,7 +72,7 @@ int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_
         assert(stats->log_disk < SHARDS_MAX);
         plan->disk[i] = stats->log_disk;
         plan->load[i] = shards[i].n_replicas;
-        plan->room_bytes[stats->log_disk] += (int64_t)(stats->log_bytes_max / 100 * LOG_SPACE_WARN_PERCENT) -
+        plan->room_bytes[stats->log_disk] += (int64_t)(stats->log_bytes_max / 100 * WAL_LEVEL_WARN) -
                                              (int64_t)(stats->log_bytes - stats->log_dead_bytes);
         for (const struct replica_size *r = shards[i].replicas; r < shards[i].replicas + shards[i].n_replicas; r++) {
             plan->largest[plan->n_replicas++] = (struct disk_plan_replica){r->group, r->bytes, i};
@@ -196,7 +196,7 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
     if (best == SHARDS_MAX) {
         snprintf(m->text, sizeof m->text,
                  "with its %" PRIu64 " MiB the target would be %d%% full or more: free space there, or add a disk",
-                 m->disk.bytes >> 20, LOG_SPACE_WARN_PERCENT);
+                 m->disk.bytes >> 20, WAL_LEVEL_WARN);
         return ERR_NO_SPACE;
     }
     m->disk.shard = best;

@@ -156,7 +156,7 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     }
     if (n_full > 0) {
         f = check_add(c, CHECK_ERROR, "log_full", fix, "%s is full, and refuses records", log);
-    } else if (percent >= LOG_SPACE_WARN_PERCENT) {
+    } else if (percent >= WAL_LEVEL_WARN) {
         f = check_add(c, CHECK_WARNING, "log_filling", fix, "%s is %" PRIu64 "%% full", log, percent);
     } else if (full_in_s < FULL_SOON_S) {
         uint64_t hours = full_in_s < 3600 ? 1 : full_in_s / 3600;

@@ -10,11 +10,6 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
-/* Consuming goes on while the log is full: joins and commits are small, and use the reserve. Commits stop earlier, so
- * that there is room for joins, and for what followers must take. */
-#define COORDINATOR_COMMITS_RESERVE_PERCENT 50
-#define COORDINATOR_RESERVE_PERCENT 75
-
 struct coordinator_replica {
     struct replica replica;
     struct consumer_groups *fsm;
@@ -350,8 +345,7 @@ void coordinator_op_run(struct shard *shard, struct shard_op *shard_op)
     struct coordinator_replica *r = coordinator_replica_find(shard, op->group);
     int rv = coordinator_replica_check(r);
     if (rv == 0 && op->verb == COORDINATOR_COMMIT) {
-        /* Only commits make the log grow without a limit. */
-        rv = wal_accepts_in_reserve(shard->wal, COORDINATOR_COMMITS_RESERVE_PERCENT);
+        rv = wal_accepts_in_reserve(shard->wal, WAL_SHARE_COMMITS);
     }
     if (rv == 0 && !group_confirmed(r->replica.group) && !MUTANT(COORDINATE_BEFORE_BARRIER)) {
         op->barrier.done = confirmed;
@@ -540,7 +534,7 @@ static void on_abandon(struct replica *replica)
 const struct replica_kind coordinator_kind = {
     .id = REPLICA_COORDINATOR,
     .fsm = &consumer_groups_kind,
-    .reserve_percent = COORDINATOR_RESERVE_PERCENT,
+    .reserve_share = WAL_SHARE_COORDINATOR,
     .new = coordinator_replica_new,
     .free = coordinator_replica_free,
     .apply = on_apply,

@@ -297,7 +297,7 @@ static bool may_write(const struct group *g, uint64_t ticket)
 
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
 {
-    int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, FREEING_RESERVE_PERCENT) : ERR_BUSY;
+    int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) : ERR_BUSY;
 
     return rv != 0 || n == 0 ? rv : append(g, last_index(&g->extracts) + 1, entries, n);
 }

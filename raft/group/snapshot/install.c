@@ -16,10 +16,6 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
-/* Of the log's reserve, and more than entries may use. A follower that is full of records can delete them only by
- * installing the snapshot that has replaced them (I8). */
-#define INSTALL_RESERVE_PERCENT 80
-
 enum step { RECEIVING = 1, STORING /* the head is being written */, STORED, INSTALLING };
 
 struct group_install {
@@ -320,7 +316,7 @@ static void begin(struct group *g, const struct core_message *offer)
     struct group_install *in;
 
     if (g->ops->restore == NULL || g->snapshots.taking != NULL ||
-        (g->reserve_percent < 100 && wal_accepts_in_reserve(g->host->wal, INSTALL_RESERVE_PERCENT) != 0)) {
+        (g->reserve_share != WAL_SHARE_METADATA && wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SNAPSHOT) != 0)) {
         return;
     }
     in = calloc(1, sizeof(*in) - unused + sizeof(*offer) - unused);

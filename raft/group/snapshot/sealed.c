@@ -190,7 +190,7 @@ void sealed_delete_all(struct group_host *host, uint64_t group)
 static int may_write(const struct group *g)
 {
     return g->state != GROUP_OPEN || g->fail_err != 0 ? ERR_BUSY
-                                                      : wal_accepts_in_reserve(g->host->wal, FREEING_RESERVE_PERCENT);
+                                                      : wal_accepts_in_reserve(g->host->wal, WAL_SHARE_SEALED);
 }
 
 static int create_log(struct group *g, const struct sealed_file *f)
