@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/shard/shard.h"
 #include "proto/base/err.h"
 #include "raft/wal/wal_budget.h"
 #include "raft/wal/wal_shares.h"
@@ -33,6 +34,8 @@ struct log_directory {
     struct wal_budget budget;
     uint64_t max_bytes;
     _Atomic uint32_t tiered_replicas;
+    _Atomic uint64_t extract_bytes[SHARDS_MAX]; /* these two: partition/extract_room.h */
+    _Atomic bool is_rewriting;
 };
 
 /* Tells the hub if shard->disk.is_still or the space has changed whether this shard may lead. */

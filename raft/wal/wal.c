@@ -378,6 +378,14 @@ int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share)
     return accepts(wal, reserve_beyond(wal, share), wal->queue_bytes, false);
 }
 
+uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share)
+{
+    struct wal_space space;
+
+    space_of(wal, reserve_beyond(wal, share), wal->queue_bytes, false, &space);
+    return space.limit_bytes - MIN(space.limit_bytes, space.used_bytes - space.dead_bytes);
+}
+
 bool wal_has_kept_room(const struct wal *wal)
 {
     uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal->queue_bytes;

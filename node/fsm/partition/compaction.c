@@ -42,15 +42,14 @@ bool compaction_has_dirty(const struct batch_index *b, const struct partition_fs
     return begin < partition_fsm_marks(p)->end && begin < compaction_reach(b, p);
 }
 
-/* Of the extract, what retention has not deleted. */
-static int64_t clean_bytes(const struct batch_index *b)
+int64_t compaction_live_bytes(const struct batch_index *b)
 {
     return batch_index_log_begin(b) == 0 ? 0 : b->extract.bytes_end - b->parts[0].bytes_before;
 }
 
 bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p)
 {
-    return compaction_has_dirty(b, p) || clean_bytes(b) < b->extract.bytes / 2 ||
+    return compaction_has_dirty(b, p) || compaction_live_bytes(b) < b->extract.bytes / 2 ||
            (b->extract.passing_end > 0 && b->extract.passing_begin < partition_fsm_marks(p)->expired);
 }
 

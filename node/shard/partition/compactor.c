@@ -173,7 +173,8 @@ static void step(struct compactor *c, struct compactor_range range)
 
 static bool is_due(const struct partition *p)
 {
-    return compaction_is_due(&p->index, p->fsm) || p->plain_end > 0 || (p->salvages && p->index.extract.end > 0);
+    return compaction_is_due(&p->index, p->fsm) || p->plain_end > 0 || (p->salvages && p->index.extract.end > 0) ||
+           extract_room_is_due(p);
 }
 
 /* A follower that catches up would have to begin again, with the new extract. */
@@ -189,14 +190,40 @@ static bool should_wait(const struct partition *p)
     return p->replica.shard->log_space == LOG_SPACE_ENOUGH && group_extract_disturbs(p->replica.group, index);
 }
 
+/* A failure that repeats is logged once. */
+static void note_result(struct partition *p, int status)
+{
+    p->compaction_error = status;
+    if (status != 0) {
+        p->compaction_pause = COMPACTOR_RETRY_CHECKS;
+    }
+    if (status == ERR_BUSY) {
+        return; /* the log has changed under the pass */
+    }
+    p->replica.shard->stats.compactions_failed += status != 0;
+    if (status != 0 && status != p->logged_error) {
+        log_event(p->replica.shard->env->logger, LOG_WARN, "compaction_failed", "group=%" PRIu64 " error=%s",
+                  p->replica.id, err_name(status));
+    }
+    p->logged_error = status;
+}
+
 static void begin(struct compactor *c, struct partition *p)
 {
     const struct group_extract *extract = group_extract(p->replica.group);
     size_t first = batch_index_log_begin(&p->index);
 
     assert(c->pass == NULL && !c->busy);
-    if (!is_due(p) || (should_wait(p) && !p->salvages) || group_extract_begin(p->replica.group, &c->ticket) != 0) {
+    if (!is_due(p) || (should_wait(p) && !p->salvages)) {
         return; /* its next check tries again */
+    }
+    int rv = extract_room_claim(p);
+    if (rv == ERR_NO_SPACE) {
+        note_result(p, rv);
+    }
+    if (rv != 0 || group_extract_begin(p->replica.group, &c->ticket) != 0) {
+        extract_room_release(shard_of(c), NULL);
+        return;
     }
     bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
     uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
@@ -247,18 +274,13 @@ static void end(struct compactor *c)
 
     assert(!c->busy); /* a worker may use the pass */
     if (p != NULL) {
-        p->compaction_error = c->status;
+        note_result(p, c->status);
         p->plain_end = 0; /* a round that needs another pass asks again */
     }
     if (p != NULL && c->status != 0) {
         group_extract_cancel(p->replica.group, c->ticket);
-        p->compaction_pause = COMPACTOR_RETRY_CHECKS;
     }
-    if (p != NULL && c->status != 0 && c->status != ERR_BUSY) { /* BUSY: the log has changed under it */
-        shard_of(c)->stats.compactions_failed++;
-        log_event(shard_of(c)->env->logger, LOG_WARN, "compaction_failed", "group=%" PRIu64 " error=%s", p->replica.id,
-                  err_name(c->status));
-    }
+    extract_room_release(shard_of(c), p);
     compaction_pass_free(c->pass);
     c->pass = NULL;
     c->partition = NULL;
@@ -312,12 +334,15 @@ void compactor_measure(struct partition *p)
     if (doubtful_bytes(p) > doubtful_bytes(c->largest_in_doubt)) {
         c->largest_in_doubt = p;
     }
+    extract_room_measure(p);
 }
 
 static void keep_room(struct compactor *c)
 {
-    int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition)) - (c->pass != NULL ? c->written_bytes : 0);
+    int64_t extract_bytes = (int64_t)extract_room_kept_bytes(shard_of(c));
+    int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition));
 
+    bytes = MAX(bytes, extract_bytes) - (c->pass != NULL ? c->written_bytes : 0);
     wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
     wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
 }
@@ -387,6 +412,7 @@ void compactor_forget(struct partition *p)
     list_remove(&p->held_link);
     c->largest = c->largest == p ? NULL : c->largest;
     c->largest_in_doubt = c->largest_in_doubt == p ? NULL : c->largest_in_doubt;
+    extract_room_forget(p);
     if (c->partition == p) {
         c->partition = NULL;
     }

@@ -3,6 +3,7 @@
 #ifndef CAIRN_SHARD_COMPACTOR_H
 #define CAIRN_SHARD_COMPACTOR_H
 
+#include "node/shard/partition/extract_room.h"
 #include "raft/group/snapshot/extract.h"
 
 #define COMPACTOR_STEP_BYTES (1u << 20)
@@ -27,6 +28,7 @@ struct compactor {
     int64_t credit_bytes;
     struct partition *largest;   /* of those that are compacted; NULL: none */
     struct partition *largest_in_doubt; /* of those whose settings are not known yet */
+    struct extract_room extract_room;
     int64_t written_bytes;       /* by @pass */
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;

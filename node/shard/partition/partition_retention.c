@@ -222,7 +222,8 @@ static void check_replica(struct replica *r)
 static void check_often(struct partition *p)
 {
     p->compaction_pause -= p->compaction_pause > 0;
-    if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0 || producer_age_is_due(p)) {
+    if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0 ||
+        p->index.extract.bytes > 0 || producer_age_is_due(p)) {
         partition_retention_due(p);
     }
 }

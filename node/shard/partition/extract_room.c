@@ -1,0 +1,105 @@
+#include "node/shard/partition/extract_room.h"
+
+#include <stdatomic.h>
+
+#include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
+
+#define DELETED_PART 16 /* so a pass writes at most 15 bytes for each one that it frees */
+
+static struct extract_room *room_of(struct shard *shard)
+{
+    return &shard_partitions(shard)->compactor.extract_room;
+}
+
+/* What a pass copies that only frees deleted records. */
+static uint64_t rewrite_bytes(const struct partition *p)
+{
+    return p == NULL || p->settings.compaction.segment_bytes != 0 ? 0 : (uint64_t)compaction_live_bytes(&p->index);
+}
+
+static bool fits(const struct partition *p)
+{
+    return rewrite_bytes(p) <= wal_room_bytes(p->replica.shard->wal, WAL_SHARE_EXTRACT);
+}
+
+bool extract_room_is_due(const struct partition *p)
+{
+    int64_t bytes = p->index.extract.bytes;
+
+    return p->replica.shard->log_space != LOG_SPACE_ENOUGH &&
+           bytes - compaction_live_bytes(&p->index) > bytes / DELETED_PART;
+}
+
+/* Room is kept from the moment at which it is there. Older releases kept none, and to demand room that is gone would
+ * stop a node that still works. */
+void extract_room_measure(struct partition *p)
+{
+    struct extract_room *room = room_of(p->replica.shard);
+
+    if (!p->keeps_room && rewrite_bytes(p) > 0) {
+        p->keeps_room = fits(p) && !MUTANT(FULL_FORGETS_EXTRACT);
+    }
+    if (p->keeps_room && rewrite_bytes(p) > rewrite_bytes(room->largest)) {
+        room->largest = p;
+    }
+}
+
+/* log.max.bytes counts the room of all logs, so only the one with the largest extract keeps any. Of the disk's free
+ * space, each log counts only its own. */
+uint64_t extract_room_kept_bytes(struct shard *shard)
+{
+    struct extract_room *room = room_of(shard);
+    _Atomic uint64_t *all = shard->directory->extract_bytes;
+    struct wal_space space;
+
+    if (room->last != NULL) {
+        extract_room_measure(room->last);
+    }
+    uint64_t bytes = rewrite_bytes(room->largest);
+    if (atomic_load_explicit(&all[shard->id], memory_order_relaxed) != bytes) {
+        atomic_store_explicit(&all[shard->id], bytes, memory_order_relaxed);
+    }
+    for (uint32_t i = 0; bytes > 0 && i < shard->set->count; i++) {
+        uint64_t other = atomic_load_explicit(&all[i], memory_order_relaxed);
+        if (other > bytes || (other == bytes && i < shard->id)) {
+            wal_space(shard->wal, &space);
+            return space.by_disk ? bytes : 0;
+        }
+    }
+    return bytes;
+}
+
+int extract_room_claim(struct partition *p)
+{
+    struct extract_room *room = room_of(p->replica.shard);
+
+    if (rewrite_bytes(p) == 0 || p->plain_end > 0 || p->salvages) {
+        return 0;
+    }
+    room->has_turn = !atomic_exchange(&p->replica.shard->directory->is_rewriting, true);
+    if (!room->has_turn) {
+        return ERR_BUSY;
+    }
+    return fits(p) ? 0 : ERR_NO_SPACE;
+}
+
+void extract_room_release(struct shard *shard, struct partition *p)
+{
+    struct extract_room *room = room_of(shard);
+
+    if (room->has_turn) {
+        room->has_turn = false;
+        atomic_store(&shard->directory->is_rewriting, false);
+    }
+    room->last = p != NULL ? p : room->last;
+}
+
+void extract_room_forget(struct partition *p)
+{
+    struct extract_room *room = room_of(p->replica.shard);
+
+    room->largest = room->largest == p ? NULL : room->largest;
+    room->last = room->last == p ? NULL : room->last;
+}

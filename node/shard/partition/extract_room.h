@@ -1,0 +1,28 @@
+/* Space for the extracts that erasure leaves in topics without compaction. Retention frees nothing of such an extract
+ * until a pass has copied the rest of it, so new records must leave room for that copy (I8). The shards of a directory
+ * keep room for one copy together, and take turns. The shard's thread only. */
+#ifndef CAIRN_SHARD_EXTRACT_ROOM_H
+#define CAIRN_SHARD_EXTRACT_ROOM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct partition;
+struct shard;
+
+struct extract_room {
+    struct partition *largest; /* of those for which room is kept; NULL: none */
+    struct partition *last;    /* of the last pass. Its room appears only when its log is cut */
+    bool has_turn;             /* log_directory.is_rewriting is this shard's */
+};
+
+/* Whether the log is nearly full, and a pass would free enough of the extract. */
+bool extract_room_is_due(const struct partition *p);
+void extract_room_measure(struct partition *p);
+uint64_t extract_room_kept_bytes(struct shard *shard); /* by this shard. Each turn */
+/* Before a pass. Errors: ERR_NO_SPACE the copy cannot fit; ERR_BUSY another shard has the turn. */
+int extract_room_claim(struct partition *p);
+void extract_room_release(struct shard *shard, struct partition *p); /* after it. @p may be NULL */
+void extract_room_forget(struct partition *p);
+
+#endif
