@@ -401,6 +401,9 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
     json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
     json_object_set_new(document, "of_other_groups", others);
     sort_copies(e, r, copies, others);
+    if (r->warning[0] != '\0') {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
+    }
     if (e->cli->json) {
         json_print(json_incref(document));
         return;
@@ -499,7 +502,7 @@ const struct command command_erase_key = {
         "each key, until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "
         "topics and those with deletion.protection are refused. A partition needs as much free space as it "
-        "occupies, and can have at most 200,000 keys waiting.",
+        "occupies: the command warns if that is lacking, and refuses if it can never be there. It can have at most 200,000 keys waiting.",
     .args = key_table,
     .run = run_key,
 };

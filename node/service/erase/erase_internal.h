@@ -89,6 +89,9 @@ task_hook erase_read_boundaries, erase_follow_backup;
 /* erase_node.c */
 task_cb erase_handle_round, erase_handle_keys;
 
+/* erase_fit.c */
+task_cb erase_handle_fit;
+
 /* erase_topics.c. Errors, with @text: ERR_UNKNOWN_TOPIC, ERR_REFUSED. */
 int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text) MUST_USE;
 bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t);

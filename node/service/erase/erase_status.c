@@ -134,6 +134,8 @@ void erase_handle_request(struct task *t, void *data)
         erase_handle_round(t, data);
     } else if (request->group != 0) {
         erase_handle_keys(t, data);
+    } else if (request->n_groups_to_copy > 0) {
+        erase_handle_fit(t, data);
     } else {
         respond_with_status(t);
     }

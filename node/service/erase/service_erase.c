@@ -19,6 +19,7 @@ struct erase_call {
     struct cluster_barrier barrier;
     int error;
     char text[ERRMSG_SIZE];
+    char warning[ERRMSG_SIZE];
     struct erase_items copies;
     /* ERASE_KEYS */
     struct erase_keys keys;
@@ -65,6 +66,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
         status.holds = holds;
         status.n_holds = 1;
     }
+    status.warning = c->warning;
     status.copies = c->copies.list;
     status.n_copies = c->copies.n;
     status.copies_omitted = c->copies.omitted;
@@ -147,35 +149,18 @@ static void partition_responded(struct task *t, struct peer_response *r)
     submit_next(t);
 }
 
-/* No partition gets the keys unless the configs of all topics allow it. */
-static void submit_keys(struct task *t, void *data)
+static void submit_keys(struct task *t)
 {
-    const struct metadata_fsm *m = service_metadata(t->service);
     struct erase_call *c = t->state;
     const Cairn__Native__EraseRequest *request = c->call->request;
 
-    for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
-        c->error = erase_check_topic(m, request->topics[i], c->text);
-    }
     if (c->error != 0) {
-        end_call(t, c->error, c->text, NULL);
+        end_call(t, c->error, c->warning, NULL);
         return;
     }
-    erase_find_copies(m, request, &c->copies);
     if (request->dry_run) {
         request_status(t);
         return;
-    }
-    c->groups = task_alloc(t, metadata_fsm_partition_count(m), sizeof *c->groups);
-    c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
-    if (c->groups == NULL || c->keys.hashes == NULL) {
-        return;
-    }
-    list_for_each (pos, metadata_fsm_topics(m)) {
-        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
-        for (uint32_t i = erase_names_topic(request, topic) ? topic->n_partitions : 0; i > 0; i--) {
-            c->groups[c->n_groups++] = topic->partitions[topic->n_partitions - i].group;
-        }
     }
     env_secure_random(t->service->env, c->keys.secret, sizeof c->keys.secret);
     for (const ProtobufCBinaryData *key = request->keys; key < request->keys + request->n_keys; key++) {
@@ -188,6 +173,52 @@ static void submit_keys(struct task *t, void *data)
     task_when_idle(t, commit_change);
 }
 
+/* A node that is silent or older has no objection. */
+static void node_measured(struct task *t, struct peer_response *r)
+{
+    const ErasurePeerResponse *response = r->message;
+    struct erase_call *c = t->state;
+
+    if (c->error == 0 && response != NULL && response->text[0] != '\0') {
+        c->error = r->error;
+        (void)snprintf(c->warning, sizeof c->warning, "%s", response->text);
+    }
+}
+
+/* No partition gets the keys unless the configs of all topics, and the space of all replicas, allow it. */
+static void check_topics(struct task *t, void *data)
+{
+    ErasurePeerRequest fit = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+
+    for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
+        c->error = erase_check_topic(m, request->topics[i], c->text);
+    }
+    if (c->error != 0) {
+        end_call(t, c->error, c->text, NULL);
+        return;
+    }
+    erase_find_copies(m, request, &c->copies);
+    c->groups = task_alloc(t, metadata_fsm_partition_count(m), sizeof *c->groups);
+    c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
+    if (c->groups == NULL || c->keys.hashes == NULL) {
+        return;
+    }
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        for (uint32_t i = erase_names_topic(request, topic) ? topic->n_partitions : 0; i > 0; i--) {
+            c->groups[c->n_groups++] = topic->partitions[topic->n_partitions - i].group;
+        }
+    }
+    fit.groups_to_copy = c->groups;
+    fit.n_groups_to_copy = c->n_groups;
+    task_call(t, &(struct peer_call){.name = PEER_ERASURE, .request = &fit, .node = PEER_ALL_LIVE_NODES},
+              node_measured);
+    task_when_idle(t, submit_keys);
+}
+
 static void clients_listed(void *data, int error, Cairn__Native__NodeCensus **nodes, uint32_t n)
 {
     struct erase_call *c = data;
@@ -196,7 +227,7 @@ static void clients_listed(void *data, int error, Cairn__Native__NodeCensus **no
     if (error == 0) {
         erase_find_standbys(nodes, n, &c->copies);
     }
-    task_op_complete(&c->op, submit_keys, NULL);
+    task_op_complete(&c->op, check_topics, NULL);
 }
 
 static void list_clients(struct task *t, void *data)

@@ -87,6 +87,18 @@ struct erase_submit {
 };
 void erase_submit_run(struct shard *shard, struct shard_op *op);
 
+/* Finds a replica of @groups whose copy does not fit, and prefers one that never will. Submit it to each shard. */
+struct erase_fit {
+    struct shard_op op;
+    const uint64_t *groups; /* borrowed */
+    size_t n_groups;
+    uint64_t group; /* 0: all fit */
+    uint64_t bytes;
+    uint64_t room_bytes;
+    bool never_fits; /* nothing shrinks the partition, and @room_bytes is what a log without other topics would have */
+};
+void erase_fit_run(struct shard *shard, struct shard_op *op);
+
 extern const struct replica_kind erase_kind;
 
 #endif

@@ -210,6 +210,34 @@ int64_t erase_partition_once_ms(const struct partition *p)
 
 /* ---- keys -------------------------------------------------------------------------------------------------------- */
 
+static bool never_shrinks(const struct partition *p)
+{
+    return p->settings.message_max_bytes != 0 && p->settings.compaction.segment_bytes == 0 &&
+           p->settings.retention.ms < 0 && p->settings.retention.bytes < 0;
+}
+
+void erase_fit_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_fit *fit = container_of(op, struct erase_fit, op);
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    uint64_t limit_bytes = space.limit_bytes + space.kept_bytes;
+    for (size_t i = 0; i < fit->n_groups && !fit->never_fits; i++) {
+        const struct partition *p = partition_find(shard, fit->groups[i]);
+        if (p == NULL || has_room_to_copy(p, partition_fsm_high_watermark(p->fsm))) {
+            continue;
+        }
+        uint64_t own_bytes = (uint64_t)batch_index_bytes(&p->index);
+        fit->group = fit->groups[i];
+        fit->bytes = (uint64_t)compactor_copy_bytes(p, partition_fsm_high_watermark(p->fsm));
+        fit->never_fits = never_shrinks(p) && own_bytes + fit->bytes > limit_bytes;
+        fit->room_bytes =
+            limit_bytes - MIN(limit_bytes, fit->never_fits ? own_bytes : space.used_bytes - space.dead_bytes);
+    }
+    shard_op_complete(op);
+}
+
 static int refuse(struct erase_submit *submit, int error, const char *text)
 {
     submit->text = text;
