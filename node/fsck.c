@@ -41,6 +41,7 @@ struct fsck {
     enum verdict verdict;
     json_t *shards;
     json_t *findings;
+    json_t *unfinished; /* names of files */
     const char *shard_dir;
     json_t *replicas; /* of that shard */
     struct {
@@ -91,6 +92,11 @@ static bool check_small_files(struct fsck *f)
 static void on_damage(void *data, const struct wal_damage *d)
 {
     struct fsck *f = data;
+
+    if (d->unfinished) {
+        json_array_append_new(f->unfinished, json_string(relative(f, d->path)));
+        return;
+    }
     json_t *groups = json_array();
     const char *effect =
         d->derived
@@ -336,6 +342,11 @@ static void print_text(const struct fsck *f, const json_t *report)
             printf("  The last write is incomplete, as after a crash. It was never acknowledged.\n");
         }
     }
+    json_array_foreach (f->unfinished, i, item) {
+        printf("\n%s: this table of contents is empty or has zeros, as older releases leave it after a power cut or on "
+               "a full disk\n  Nothing is lost: the log says the same.\n",
+               json_string_value(item));
+    }
     json_array_foreach (f->findings, i, item) {
         printf("\n%s: %s", text(item, "file"), text(item, "text"));
         if (number(item, "position") > 0) {
@@ -360,11 +371,13 @@ static int check(struct fsck *f, bool as_json)
 
     f->shards = json_array();
     f->findings = json_array();
+    f->unfinished = json_array();
     if (check_small_files(f)) {
         for (uint32_t shard = 0; shard < f->id.n_wals; shard++) {
             if (lock_log(f, shard) != 0) {
                 json_decref(f->shards);
                 json_decref(f->findings);
+                json_decref(f->unfinished);
                 return NOT_CHECKED;
             }
             check_shard(f, shard);
@@ -375,10 +388,10 @@ static int check(struct fsck *f, bool as_json)
             }
         }
     }
-    report = json_pack("{s:s, s:I, s:s, s:s, s:I, s:o, s:o}", "verdict", verdicts[f->verdict], "node",
+    report = json_pack("{s:s, s:I, s:s, s:s, s:I, s:o, s:o, s:o}", "verdict", verdicts[f->verdict], "node",
                        (json_int_t)f->id.node, "cluster", uuid_format(&f->id.cluster_id, cluster), "disk",
                        uuid_format(&f->id.disk_id, disk), "starts", (json_int_t)f->id.boot, "shards", f->shards,
-                       "findings", f->findings);
+                       "findings", f->findings, "unfinished", f->unfinished);
     if (as_json) {
         json_dumpf(report, stdout, JSON_INDENT(2));
         printf("\n");

@@ -62,6 +62,7 @@ struct wal_damage {
     const char *what;  /* for people */
     uint64_t position; /* of the flush */
     bool derived;      /* the file only repeats what the log says */
+    bool unfinished;   /* ... and it need not be damage: an older program may not have finished it */
     uint64_t groups[WAL_DAMAGE_GROUPS_MAX]; /* the first of those that have records in the flush */
     uint32_t n_groups;
 };

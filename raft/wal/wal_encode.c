@@ -526,6 +526,7 @@ static void encode_file_header(const struct wal *wal, const struct wal_file *fil
     h->generation = file->generation;
     h->prev_sequence = prev.sequence;
     h->prev_crc = prev.crc;
+    h->renames_tocs = 1;
     wal_file_seal_header(h);
 }
 

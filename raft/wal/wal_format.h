@@ -41,7 +41,7 @@ struct wal_disk_file {
     uint64_t generation; /* random, new for each use of the file */
     uint64_t prev_sequence; /* the last valid flush of the previous file; replay of that file stops there */
     uint32_t prev_crc;
-    uint32_t reserved;
+    uint32_t renames_tocs; /* 1: its writer leaves no unfinished table of contents. Older programs ignore it */
     uint64_t reserved2[7];
     uint32_t reserved3;
     uint32_t crc; /* of everything before it */
@@ -154,6 +154,7 @@ static_assert(sizeof(struct wal_disk_live) == 24, "on disk");
  * It says which entries are in the file and where, so that a start need not read the file. If it is missing, damaged or
  * does not fit the file, the file itself is read. So older programs can ignore it. */
 
+#define WAL_TOC_TEMPORARY "toc.tmp" /* until it is durable */
 #define WAL_TOC_MAGIC 0x31304f4354574e43ull /* "CNWTCO01" */
 
 struct wal_disk_toc {

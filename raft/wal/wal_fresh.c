@@ -369,6 +369,8 @@ static bool delete_sides(struct recover *r)
             changed = env_path_unlink(r->wal->env, path) == 0 || changed;
         }
     }
+    snprintf(path, sizeof(path), "%s/" WAL_TOC_TEMPORARY, r->wal->dir);
+    changed = env_path_unlink(r->wal->env, path) == 0 || changed;
     snprintf(path, sizeof(path), "%s/" WAL_INDEX_NAME ".tmp", r->wal->dir);
     return env_path_unlink(r->wal->env, path) == 0 || changed;
 }

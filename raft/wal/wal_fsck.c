@@ -13,6 +13,8 @@ struct fsck {
     void (*found)(void *data, const struct wal_damage *damage);
     void *data;
     uint64_t bytes_read;
+    uint64_t newest;   /* the sequence of the newest file so far, ... */
+    bool renames_tocs; /* ... and what its header says of the program that ran last */
 };
 
 static void check_log_file(struct fsck *f, const struct wal_file *file)
@@ -34,6 +36,12 @@ static void check_log_file(struct fsck *f, const struct wal_file *file)
             f->found(f->data, &damage);
         }
     }
+    struct wal_disk_file header;
+    if (file->sequence > f->newest && v.status == 0 &&
+        wal_file_check_header(wal_image_at(&v.image, 0, WAL_BLOCK_SIZE), &header) == 0) {
+        f->newest = file->sequence;
+        f->renames_tocs = header.renames_tocs != 0;
+    }
     f->bytes_read += v.bytes_read;
     wal_image_close(&v.image);
 }
@@ -46,15 +54,15 @@ static bool halves_differ(struct wal_image *image)
     return memcmp(bytes, bytes + image->size / 2, (size_t)(image->size / 2)) != 0;
 }
 
-/* A table of contents is written in place. If the disk was full, the node ended or the power failed meanwhile, it is
- * empty, or some of its sectors are still zeros. */
-static bool is_unfinished(struct wal_image *image, uint64_t size)
+/* Up to release 0.5.0, a table of contents was written in place. After a power cut, some of its sectors may be zeros
+ * until the next start. A full disk left it empty, and then the saved index may have kept every start from noticing. */
+static bool is_unfinished(const struct fsck *f, struct wal_image *image, uint64_t size)
 {
     static const uint8_t zeros[SECTOR_BYTES];
     const uint8_t *bytes = wal_image_at(image, 0, image->size);
     bool has_gap = size == 0;
 
-    for (uint64_t at = 0; at < size && !has_gap; at += SECTOR_BYTES) {
+    for (uint64_t at = 0; at < size && !has_gap && !f->renames_tocs; at += SECTOR_BYTES) {
         has_gap = memcmp(bytes + at, zeros, (size_t)MIN(size - at, SECTOR_BYTES)) == 0;
     }
     return has_gap && image->unreadable == UINT64_MAX;
@@ -101,9 +109,10 @@ static void check_side_file(void *data, const char *name)
     snprintf(path, sizeof(path), "%s/%s", f->wal->dir, name);
     if (wal_image_open(&image, f->wal->env, path, &f->bytes_read) != 0 ||
         env_file_size(f->wal->env, image.file, &size) != 0 ||
-        (is_toc     ? wal_toc_check(&image, &toc) != 0 && !is_unfinished(&image, size)
-         : is_index ? wal_saved_check(&image, &index) != 0
-                    : halves_differ(&image))) {
+        (!is_toc && (is_index ? wal_saved_check(&image, &index) != 0 : halves_differ(&image)))) {
+        f->found(f->data, &damage);
+    } else if (is_toc && wal_toc_check(&image, &toc) != 0) {
+        damage.unfinished = is_unfinished(f, &image, size);
         f->found(f->data, &damage);
     }
     wal_image_close(&image);

@@ -277,10 +277,18 @@ static bool replay_toc(struct recover *r, struct found *f, const struct wal_disk
     uint64_t size;
 
     wal_path(r->wal, "toc", f->sequence, path);
-    if (live->damages > 0 || wal_image_open(&r->toc, r->wal->env, path, &r->recovery->bytes_read) != 0 ||
-        wal_toc_check(&r->toc, &toc) != 0 || toc.header.end_sequence != live->end_sequence ||
-        toc.header.end_crc != live->end_crc || wal_recover_size(r, "wal", f->sequence, &size) != 0 ||
-        size != toc.header.size || count_file(r, f, size, toc.header.salt) != 0) {
+    if (live->damages > 0 || wal_image_open(&r->toc, r->wal->env, path, &r->recovery->bytes_read) != 0) {
+        return false;
+    }
+    if (wal_toc_check(&r->toc, &toc) != 0) {
+        if (!r->wal->params.read_only) { /* an older program may have left it unfinished: see wal_fsck.c */
+            (void)env_path_unlink(r->wal->env, path);
+        }
+        return false;
+    }
+    if (toc.header.end_sequence != live->end_sequence || toc.header.end_crc != live->end_crc ||
+        wal_recover_size(r, "wal", f->sequence, &size) != 0 || size != toc.header.size ||
+        count_file(r, f, size, toc.header.salt) != 0) {
         return false;
     }
     r->replay.file = f->file;

@@ -1,5 +1,6 @@
 /* The table of contents of a closed file: which entries are in it, and where (wal_format.h). It is collected while the
  * file is written, or while a start reads the file, and then written to a small file of its own. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -215,7 +216,9 @@ static uint8_t *encode(const struct toc_job *job, size_t *size)
 static void save_run(struct env_work *work)
 {
     struct toc_job *job = container_of(container_of(work, struct wal_job, work), struct toc_job, job);
-    char path[ENV_PATH_MAX];
+    const struct wal *wal = job->job.wal;
+    char from[ENV_PATH_MAX];
+    char to[ENV_PATH_MAX];
     struct iovec iov;
 
     sort_rows(&job->toc);
@@ -224,9 +227,16 @@ static void save_run(struct env_work *work)
         job->status = ERR_NOMEM;
         return;
     }
-    wal_path(job->job.wal, "toc", job->file->sequence, path);
-    job->status = wal_write_whole(job->job.wal, path, iov.iov_base, iov.iov_len, 0);
+    (void)snprintf(from, sizeof(from), "%s/" WAL_TOC_TEMPORARY, wal->dir);
+    wal_path(wal, "toc", job->file->sequence, to);
+    job->status = wal_write_whole(wal, from, iov.iov_base, iov.iov_len, 0);
     free(iov.iov_base);
+    if (job->status == 0) {
+        job->status = env_path_rename(wal->env, from, to);
+    }
+    if (job->status == 0) {
+        job->status = env_dir_sync(wal->env, wal->dir);
+    }
 }
 
 static void save_complete(struct wal_job *base)

@@ -160,7 +160,8 @@ static void old_scattered_files_are_sorted_once(void **state)
 static void assert_owned(void *data, const char *name)
 {
     const struct wal *wal = data;
-    bool owned = strcmp(name, WAL_INDEX_NAME) == 0 || strcmp(name, "witness") == 0 || strncmp(name, "pages-", 6) == 0;
+    bool owned = strcmp(name, WAL_INDEX_NAME) == 0 || strcmp(name, "witness") == 0 || strncmp(name, "pages-", 6) == 0 ||
+                 (wal->toc_running && strcmp(name, WAL_TOC_TEMPORARY) == 0);
     char path[ENV_PATH_MAX];
 
     for (uint32_t i = 0; i < wal->n_slots + wal->n_ready + wal->preparing; i++) { /* a ready one may be taken just now */
@@ -178,10 +179,12 @@ static void assert_owned(void *data, const char *name)
 }
 
 static unsigned side_files_damaged;
+static unsigned side_files_unfinished;
 
 static void count_damage(void *data, const struct wal_damage *damage)
 {
-    *(unsigned *)data += damage->derived;
+    *(unsigned *)data += damage->derived && !damage->unfinished;
+    side_files_unfinished += damage->unfinished;
 }
 
 static void run_fsck(struct env *env, void *data)
@@ -201,21 +204,36 @@ static void run_fsck(struct env *env, void *data)
 /* The node must be down. */
 static unsigned count_damaged_side_files(struct fx *fx)
 {
-    side_files_damaged = 0;
+    side_files_damaged = side_files_unfinished = 0;
     sim_node_start(fx->node, &(struct sim_program){.start = run_fsck, .data = fx});
     sim_world_run_for(fx->world, SIM_S);
     fx_crash(fx, SIM_END_KILL);
     return side_files_damaged;
 }
 
+static void overwrite(struct fx *fx, const char *path, const void *bytes, size_t size)
+{
+    uint8_t old[512];
+
+    size = sim_node_file_peek(fx->node, path, 0, old, size);
+    for (size_t bit = 0; bit < 8 * size; bit++) {
+        if (((old[bit / 8] ^ ((const uint8_t *)bytes)[bit / 8]) >> bit % 8 & 1) != 0) {
+            assert_true(sim_node_flip_bit(fx->node, path, bit / 8, bit % 8));
+        }
+    }
+}
+
 static void fsck_tells_a_damaged_side_file_from_an_unfinished_one(void **state)
 {
     char path[ENV_PATH_MAX];
-    uint8_t sector[512];
+    char newest[ENV_PATH_MAX];
+    static const uint8_t zeros[512];
+    struct wal_disk_file header;
     struct fx fx;
 
     fill(&fx, 4);
     wal_path(fx.wal, "pages", page_of(&fx, 2, 100)->place.file->sequence, path);
+    wal_path(fx.wal, "wal", fx.wal->current->sequence, newest);
     fx_crash(&fx, SIM_END_POWER);
     assert_int_equal(count_damaged_side_files(&fx), 0);
     fx_flip(&fx, path, 5);
@@ -223,13 +241,14 @@ static void fsck_tells_a_damaged_side_file_from_an_unfinished_one(void **state)
     assert_true(fx_toc(&fx, 0, path));
     fx_flip(&fx, path, 5);
     assert_int_equal(count_damaged_side_files(&fx), 2);
-    size_t size = sim_node_file_peek(fx.node, path, 0, sector, sizeof sector);
-    for (size_t bit = 0; bit < 8 * size; bit++) { /* as if the sector had never been written */
-        if ((sector[bit / 8] >> bit % 8 & 1) != 0) {
-            assert_true(sim_node_flip_bit(fx.node, path, bit / 8, bit % 8));
-        }
-    }
+    overwrite(&fx, path, zeros, sizeof zeros);
+    assert_int_equal(count_damaged_side_files(&fx), 2);
+    assert_int_equal(sim_node_file_peek(fx.node, newest, 0, &header, sizeof header), sizeof header);
+    header.renames_tocs = 0; /* an older program has run last */
+    wal_file_seal_header(&header);
+    overwrite(&fx, newest, &header, sizeof header);
     assert_int_equal(count_damaged_side_files(&fx), 1);
+    assert_int_equal(side_files_unfinished, 1);
     fx_free(&fx);
 }
 
@@ -249,6 +268,7 @@ static void power_may_fail_at_any_step_of_the_cleaner(void **state)
         sim_world_run_for(fx.world, 3 * SIM_S);
         fx_crash(&fx, SIM_END_POWER);
         assert_int_equal(count_damaged_side_files(&fx), 0);
+        assert_int_equal(side_files_unfinished, 0);
     }
     fx_open(&fx);
     assert_all(&fx, 1);
