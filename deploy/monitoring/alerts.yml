@@ -285,6 +285,14 @@ groups:
           summary: "Deleted data is about to miss erase.deadline.ms, or has missed it"
           description: "To see what holds it up: cairn erase describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureLate"
+      - alert: CairnErasureBlocked
+        expr: max by (job, namespace) (cairn_check_finding{code="erasure_blocked"})
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A partition or a log cannot erase its deleted data"
+          description: "To see which one, and why: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureBlocked"
       - alert: CairnTierUploadsBehind
         expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_upload_.*"})
         for: 10m
@@ -310,7 +318,7 @@ groups:
           description: "To see which one, and what to do: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLimitNear"
       - alert: CairnOtherFinding
-        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|erasure_blocked|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

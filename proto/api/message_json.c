@@ -60,6 +60,7 @@ static const struct shape shapes[] = {
     {OF(erase_response), "copies", NULL, HIDDEN},
     {OF(erase_response), "copies_omitted", NULL, HIDDEN},
     {OF(erase_response), "warning", NULL, HIDDEN},
+    {OF(erasure_item), "topic", NULL, HIDDEN},
     {OF(deleted_topic), "topic_id", "id", PLAIN},
     {OF(deleted_topics_response), "deleted_other", NULL, HIDDEN},
     {OF(deleted_topics_response), "name_tracked", NULL, HIDDEN},

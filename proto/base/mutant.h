@@ -432,6 +432,7 @@
     X(ERASE_SKIPS_ABORTED, "the aborted records of an erased key stay")                                                \
     X(ERASE_IGNORES_END, "records are erased that were written after the request")                                     \
     X(ERASE_FORGETS_KEYS_EARLY, "a partition forgets its erased keys before all replicas are clean")                   \
+    X(ERASE_FORGETS_HELD_KEYS, "a partition forgets its erased keys after a round that has left it out")               \
     X(ERASE_UPLOADS_KEYS, "a partition uploads records whose keys are being erased")                                   \
     X(ERASE_KEEPS_ONCE_SNAPSHOT, "the hashes of once.by stay in the snapshot at which a log begins")                   \
     X(ERASE_COUNTS_AS_LOST, "a queue counts erased records as lost")                                                   \

@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import hashlib
 import json
+import os
 import re
 import subprocess
 import sys
@@ -341,7 +342,62 @@ def commands():
         deadline(cairn)
 
 
+def fill(cairn, topic, mib):
+    """Incompressible records, which have the keys c-0 to c-7."""
+    for _ in range(mib):
+        lines = (json.dumps({"key": f"c-{i}", "value_base64": b64encode(os.urandom(1 << 17)).decode()}) for i in range(8))
+        cairn.until(f"produce {topic} --input json", stdin="\n".join(lines))
+
+
+def deleting_frees_an_extract(cairn):
+    """It is smaller than the log's free space, but larger than the reserve."""
+    node = cairn.cluster.nodes[1]
+    for topic in ("ledger", "clicks"):
+        cairn.run(f"topic create {topic} -p 1 -c retention.ms=-1")
+    fill(cairn, "ledger", 24)
+    cairn.run("erase key ledger c-7")
+    erase_now(cairn)
+    erase_now(cairn)
+    load = cairn.start("bench produce --topic clicks --size 64k --records 1000", stdout=subprocess.DEVNULL)
+    wait_until("the log is full", node.is_full, LIMIT_S, 0.2)
+    load.kill()
+    cairn.run("topic delete-records ledger --before-offset 64")
+    fill(cairn, "clicks", 6)
+
+
+def too_large_to_copy(cairn):
+    cairn.run("topic create large -p 1 -c retention.ms=-1")
+    cairn.run("topic create small -p 1")
+    fill(cairn, "large", 34)
+    for topic in ("large", "small"):
+        write(cairn, topic, "gone", marker(topic))
+    for option in ("--dry-run", "--yes"):
+        cairn.run(f"erase key small,large gone {option}", 1, "large/0: erasing keys needs 35 MiB")
+    cairn.run("topic alter large -c retention.ms=365d")
+    began_ms = cairn.json("erase status")["now_ms"]
+    cairn.run("erase key small,large gone", says="warning: large/0")
+    cairn.until("cluster check", None, "cannot proceed in large/0 on node 1: the log has no room")
+    wait_until("the other topics", lambda: cairn.json("erase status")["other_disks_ms"] >= began_ms, LIMIT_S, 0.2)
+    expect(cairn.cluster.dir, ["large", "small"], ["large"])
+    cairn.cluster.power_cut()
+    cairn.cluster.restart_all()
+    cairn.until("erase status", says="Held by   large. For all other topics")
+    check(cairn.json("erase status")["disks_ms"] < began_ms, "the status claims too much")
+    wait_logged(cairn.cluster.nodes[1], "except=large")
+    cairn.run("topic delete-records large --before-offset 200")
+    wait_until("a round follows", lambda: cairn.json("erase status")["disks_ms"] >= began_ms, LIMIT_S, 0.2)
+    expect(cairn.cluster.dir, ["large"], [])
+    check("erasure_blocked" not in cairn.run("cluster check", None), "the finding stays")
+
+
+def space():
+    config = CONFIG | {"log.max.bytes": "64M", "log.reserve.bytes": "4M", "log.file.bytes": "1M"}
+    for scenario in (deleting_frees_an_extract, too_large_to_copy):
+        with Cluster.started(BUILD, nodes=1, config=config) as cluster:
+            scenario(Cairn(cluster))
+
+
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        {"codecs": codecs, "loss": loss, "restarts": restarts, "commands": commands}[name]()
+        {"codecs": codecs, "loss": loss, "restarts": restarts, "commands": commands, "space": space}[name]()
         say("ok " + name)

@@ -81,6 +81,17 @@ static void print_status(const struct cli *cli, const Status *s)
         print_place("Bucket", s->bucket_ms);
     }
     print_place("once.by", s->once_ms);
+    for (size_t i = 0; i < s->n_held_topics; i++) {
+        printf("%s%s", i == 0 ? "Held by   " : ", ", escaped(s->held_topics[i]));
+    }
+    if (s->n_held_topics > 0) {
+        printf(". For all other topics:\n");
+        print_place("  Disks", s->other_disks_ms);
+        if (s->has_bucket) {
+            print_place("  Bucket", s->other_bucket_ms);
+        }
+        print_place("  once.by", s->other_once_ms);
+    }
     if (s->round > s->disks_round || (s->has_bucket && s->round > s->bucket_round)) {
         printf("Round     %" PRIu64 ", under way since %s\n", s->round, human_utc(s->round_began_ms, text));
     }

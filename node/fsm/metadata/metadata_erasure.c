@@ -17,6 +17,31 @@ const struct metadata_erasure *metadata_fsm_erasure(const struct metadata_fsm *m
     return &m->erasure;
 }
 
+/* n_held: it is not held. */
+static uint32_t find_held(const struct metadata_erasure *e, uint64_t topic)
+{
+    uint32_t i = 0;
+
+    while (i < e->n_held && e->held_topics[i] != topic) {
+        i++;
+    }
+    return i;
+}
+
+bool metadata_erasure_holds(const struct metadata_erasure *e, uint64_t topic)
+{
+    uint32_t i = find_held(e, topic);
+
+    return i < e->n_held && e->held_rounds[i] == e->clean_round;
+}
+
+bool metadata_erasure_covers(const struct metadata_erasure *e, uint64_t topic, const ErasureRound *round)
+{
+    uint32_t i = find_held(e, topic);
+
+    return !round->partial || i == e->n_held || e->held_rounds[i] < round->id;
+}
+
 int64_t metadata_erasure_time_ms(const struct metadata_fsm *m, int64_t now_ms)
 {
     list_for_each (pos, &m->restorable) {
@@ -141,6 +166,55 @@ static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasu
     e->newest = e->rounds[e->n_rounds - 1] = round;
 }
 
+static bool can_hold(const struct metadata_erasure *e, const Cairn__Native__ChangeErasure *c)
+{
+    size_t n = e->n_held;
+
+    for (size_t i = 0; i < c->n_excepted_topics; i++) {
+        n += find_held(e, c->excepted_topics[i]) == e->n_held;
+    }
+    return n <= ERASURE_HELD_MAX;
+}
+
+static void hold_topics(struct metadata_erasure *e, const Cairn__Native__ChangeErasure *c, ErasureRound *round)
+{
+    round->partial = c->n_excepted_topics > 0;
+    if (round->partial && e->n_held == 0) {
+        e->whole_disks = e->disks;
+        e->whole_bucket = e->bucket;
+    }
+    for (size_t k = 0; k < c->n_excepted_topics; k++) {
+        uint32_t i = find_held(e, c->excepted_topics[k]);
+        e->held_topics[i] = c->excepted_topics[k];
+        e->held_rounds[i] = round->id;
+        e->n_held = MAX(e->n_held, i + 1);
+    }
+}
+
+static void release_topics(struct metadata_erasure *e)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < e->n_held; i++) {
+        if (e->held_rounds[i] >= MIN(e->disks.id, e->bucket.id)) {
+            e->held_topics[n] = e->held_topics[i];
+            e->held_rounds[n++] = e->held_rounds[i];
+        }
+    }
+    e->n_held = n;
+}
+
+/* Whether @round, the next one on the disks, may have erased keys: new ones, or those of a topic that was left out. */
+static bool erases_keys(const struct metadata_erasure *e, const ErasureRound *round)
+{
+    bool catches_up = false;
+
+    for (uint32_t i = 0; i < e->n_held; i++) {
+        catches_up = catches_up || (e->disks.id <= e->held_rounds[i] && e->held_rounds[i] < round->id);
+    }
+    return e->keys_index < round->id && e->keys_index > (catches_up ? e->whole_disks.id : e->disks.id);
+}
+
 static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, ErasureRound *round)
 {
     struct metadata_erasure *e = &m->erasure;
@@ -149,19 +223,21 @@ static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeEra
         round->first_point = metadata_backup_newest(&m->backup).number + 1;
         round->once_ms = MIN(round->time_ms, c->once_ms);
         e->clean_round = round->id;
+        hold_topics(e, c, round);
     } else if (round->first_point == 0) {
         return;
     } else if (c->step == STEP(RENEWED) && round->renewed_point == 0) {
         round->renewed_point = c->point;
         round->renewed_ms = c->time_ms;
     } else if (c->step == STEP(DISKS) && round->id > e->disks.id) {
-        if (e->disks.id < e->keys_index && e->keys_index < round->id &&
-            cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+        if (erases_keys(e, round) && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
             e->wanted_ms = MAX(e->wanted_ms, c->time_ms); /* only another round removes the hashes of the keys */
         }
         e->disks = *round;
+        e->whole_disks = round->partial ? e->whole_disks : *round;
     } else if (c->step == STEP(BUCKET) && round->id > e->bucket.id) {
         e->bucket = *round;
+        e->whole_bucket = round->partial ? e->whole_bucket : *round;
         e->location = c->location;
     }
 }
@@ -175,6 +251,8 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
 
     if ((unsigned)c->step > STEP(BUCKET) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
         metadata_refuse(reply, ERR_INVALID, "the step of the erasure is malformed");
+    } else if (!can_hold(e, c)) {
+        metadata_refuse(reply, ERR_TOO_BIG, "too many topics hold up the erasure");
     } else if (c->step == STEP(BEGIN) || c->step == STEP(NOW)) {
         begin_round(m, c, index);
     } else if (c->step == STEP(KEYS)) {
@@ -189,6 +267,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
             }
         }
         e->n_rounds = n;
+        release_topics(e);
     }
     return 0;
 }
@@ -214,6 +293,11 @@ Cairn__Native__ErasureState *metadata_erasure_encode(const struct metadata_erasu
     message->wanted_ms = e->wanted_ms;
     message->keys_index = e->keys_index;
     message->clean_round = e->clean_round;
+    message->held_topics = out->copy.held_topics;
+    message->held_rounds = out->copy.held_rounds;
+    message->n_held_topics = message->n_held_rounds = e->n_held;
+    message->whole_disks = e->n_held > 0 && e->whole_disks.id != 0 ? &out->copy.whole_disks : NULL;
+    message->whole_bucket = e->n_held > 0 && e->whole_bucket.id != 0 ? &out->copy.whole_bucket : NULL;
     return e->newest.id != 0 || e->keys_index != 0 ? message : NULL;
 }
 
@@ -227,7 +311,8 @@ static ErasureRound restore_round(const ErasureRound *from)
 
 int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__ErasureState *from)
 {
-    if (from == NULL || from->n_rounds > ERASURE_ROUNDS_MAX) {
+    if (from == NULL || from->n_rounds > ERASURE_ROUNDS_MAX || from->n_held_topics > ERASURE_HELD_MAX ||
+        from->n_held_rounds != from->n_held_topics) {
         return from == NULL ? 0 : ERR_MALFORMED;
     }
     for (e->n_rounds = 0; e->n_rounds < from->n_rounds; e->n_rounds++) {
@@ -241,6 +326,12 @@ int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__Er
     e->wanted_ms = from->wanted_ms;
     e->keys_index = from->keys_index;
     e->clean_round = from->clean_round;
+    for (e->n_held = 0; e->n_held < from->n_held_topics; e->n_held++) {
+        e->held_topics[e->n_held] = from->held_topics[e->n_held];
+        e->held_rounds[e->n_held] = from->held_rounds[e->n_held];
+    }
+    e->whole_disks = restore_round(from->whole_disks);
+    e->whole_bucket = restore_round(from->whole_bucket);
     return 0;
 }
 

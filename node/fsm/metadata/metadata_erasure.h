@@ -8,6 +8,8 @@
 #include "proto/native/erase.pb-c.h"
 
 #define ERASURE_ROUNDS_MAX 32 /* unfinished ones. A further round takes the place of the newest, which it covers */
+#define ERASURE_EXCEPTED_MAX 32 /* topics that one round can leave out */
+#define ERASURE_HELD_MAX 128
 
 struct metadata_fsm;
 struct metadata_setting;
@@ -24,9 +26,18 @@ struct metadata_erasure {
     int64_t wanted_ms;
     uint64_t keys_index;
     uint64_t clean_round;
+    uint64_t held_topics[ERASURE_HELD_MAX];
+    uint64_t held_rounds[ERASURE_HELD_MAX];
+    uint32_t n_held;
+    ErasureRound whole_disks;
+    ErasureRound whole_bucket;
 };
 
 const struct metadata_erasure *metadata_fsm_erasure(const struct metadata_fsm *m);
+/* Whether the last round that became clean has left out @topic, which is the group of its first partition. */
+bool metadata_erasure_holds(const struct metadata_erasure *e, uint64_t topic);
+/* Whether @round, which is @e's disks or bucket, is complete for @topic too. */
+bool metadata_erasure_covers(const struct metadata_erasure *e, uint64_t topic, const ErasureRound *round);
 /* The time of a round that begins at @now_ms. It does not cover a deleted topic that can still be undeleted. */
 int64_t metadata_erasure_time_ms(const struct metadata_fsm *m, int64_t now_ms);
 /* The oldest or the @newest round that waits for new full copies in the bucket. NULL: none does. */

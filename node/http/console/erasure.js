@@ -11,6 +11,8 @@ function details(e) {
   return html`<div class="panel pad apart">${facts([
     ['Deadline', e.deadline_ms ? seconds(e.deadline_ms / 1000) : 'None'],
     ['Disks', before(e.disks_ms)], e.has_bucket && ['Bucket', before(e.bucket_ms)], ['Hashes of once.by', before(e.once_ms)],
+    ...e.held_topics?.length > 0 ? [['Held by', e.held_topics.join(', ')], ['Disks, other topics', before(e.other_disks_ms)],
+      e.has_bucket && ['Bucket, other topics', before(e.other_bucket_ms)], ['Hashes, other topics', before(e.other_once_ms)]] : [],
     isUnderWay && ['Round under way since', time(e.round_began_ms)], e.left_bytes > 0 && ['Left to copy', bytes(e.left_bytes)],
     e.due_ms > 0 && ['Due', [time(e.due_ms), ' ', e.late ? dot('warning', 'missed or at risk') : dot('ok', 'on time')]],
     e.keys_pending && ['Keys', 'Some are waiting to be erased']])}</div>

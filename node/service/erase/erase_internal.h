@@ -40,10 +40,18 @@ struct erase_boundary {
     bool is_ahead; /* the log start was inside a segment */
 };
 
+/* What one pass of the job has learned. */
+struct erase_report {
+    struct erase_items holds;
+    struct erase_items blocked;
+    uint64_t since_ms[ERASURE_EXCEPTED_MAX]; /* of each of these, without a break */
+    uint64_t polled_ms;
+};
+
 /* The instance of the job. */
 struct erase_leader {
     uint64_t seen_round;
-    struct erase_items *holds; /* of the last pass; NULL: none has ended */
+    struct erase_report *report; /* of the last pass; NULL: none has ended */
     struct erase_boundary *boundaries;
     size_t n_boundaries;
     uint64_t boundaries_round; /* they were read after this round began; 0: they are incomplete */
@@ -51,7 +59,10 @@ struct erase_leader {
 
 /* One pass through the job's steps. */
 struct erase_pass {
-    struct erase_items *holds;
+    struct erase_report *report;
+    struct erase_items *holds; /* the report's */
+    uint64_t excepted[ERASURE_EXCEPTED_MAX]; /* the round may end without these topics */
+    size_t n_excepted;
     struct erase_tally {
         uint64_t clean_round; /* the lowest that a node has reported */
         uint64_t done_round;
@@ -75,6 +86,8 @@ static inline int64_t erase_deadline_ms(const struct service *s)
 /* erase_status.c */
 void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, const char *name, const char *format,
                      ...) __attribute__((format(printf, 5, 6)));
+const char *erase_topic_name(const struct service *s, uint64_t group);
+void erase_name_held(const struct service *s, Cairn__Native__EraseResponse *status, char *names[ERASURE_HELD_MAX]);
 /* TOPIC/PARTITION. Returns @out. */
 const char *erase_group_name(const struct service *s, uint64_t group, char out[METADATA_NAME_MAX + 16]);
 
@@ -88,6 +101,19 @@ task_hook erase_read_boundaries, erase_follow_backup;
 
 /* erase_node.c */
 task_cb erase_handle_round, erase_handle_keys;
+
+/* erase_blocked.c. @is_overdue: open transactions, uploads and missing leaders have had their time. */
+struct erase_hold;
+struct erase_poll;
+void erase_note_blocked_log(struct erase_items *blocked, const struct erase_hold *hold);
+void erase_find_blocked(const struct service *s, const struct erase_poll *poll, bool is_overdue,
+                        struct erase_items *blocked);
+void erase_take_blocked(struct task *t, uint32_t node, const ErasurePeerResponse *response);
+/* Those that have stayed blocked for a while. @report may be NULL. */
+size_t erase_list_blocked(const struct erase_report *report, const Cairn__Native__ErasureItem **items);
+void erase_choose_excepted(struct task *t);
+/* Whether a topic that the last round has left out is clean now. */
+bool erase_has_recovered(const struct metadata_erasure *e, const struct erase_items *blocked);
 
 /* erase_fit.c */
 task_cb erase_handle_fit;

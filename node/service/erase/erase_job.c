@@ -35,16 +35,24 @@ static void step_recorded(struct task *t, int error, const struct metadata_reply
 /* It comes before the command, so a crash can repeat the record, but not lose it. */
 static void audit_completion(struct service *s, const char *place, uint64_t id)
 {
-    static const struct service_call call = {.name = "erasure_complete", .flags = SERVICE_AUDITED};
-    const struct service_context own = {
-        .who = &service_identity_node, .call = &call, .listener = "", .client = "", .address = ""};
+    static const struct service_call complete = {.name = "erasure_complete", .flags = SERVICE_AUDITED};
+    static const struct service_call partial = {.name = "erasure_partial", .flags = SERVICE_AUDITED};
+    struct service_context own = {.who = &service_identity_node, .listener = "", .client = "", .address = ""};
     const struct metadata_erasure *e = erase_state(s);
-    char detail[SERVICE_AUDIT_DETAIL_SIZE];
+    char detail[SERVICE_AUDIT_DETAIL_SIZE + (ERASURE_HELD_MAX * (METADATA_NAME_MAX + 1))];
 
     for (const ErasureRound *round = e->rounds; round < e->rounds + e->n_rounds; round++) {
         if (round->id == id) {
-            (void)snprintf(detail, sizeof detail, "round=%" PRIu64 " place=%s deleted_before_ms=%" PRId64, id, place,
-                           round->time_ms);
+            int n = snprintf(detail, sizeof detail, "round=%" PRIu64 " place=%s deleted_before_ms=%" PRId64, id, place,
+                             round->time_ms);
+            const char *separator = " except=";
+            for (const uint64_t *topic = e->held_topics; topic < e->held_topics + e->n_held; topic++) {
+                if (!metadata_erasure_covers(e, *topic, round)) {
+                    n += snprintf(detail + n, sizeof detail - (size_t)n, "%s%s", separator, erase_topic_name(s, *topic));
+                    separator = ",";
+                }
+            }
+            own.call = round->partial ? &partial : &complete;
             service_audit(s, &own, detail, NULL, true);
         }
     }
@@ -54,6 +62,7 @@ void erase_record(struct task *t, Cairn__Native__ErasureStep step, uint64_t roun
 {
     Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
     Cairn__Backup__Location location = backup_location(t->service);
+    struct erase_pass *pass = t->state;
 
     if (step == ERASURE_STEP(DISKS)) {
         audit_completion(t->service, "disks", round);
@@ -63,7 +72,9 @@ void erase_record(struct task *t, Cairn__Native__ErasureStep step, uint64_t roun
     change.step = step;
     change.round = round;
     change.point = point;
-    change.once_ms = ((const struct erase_pass *)t->state)->second.once_ms;
+    change.once_ms = pass->second.once_ms;
+    change.excepted_topics = pass->excepted;
+    change.n_excepted_topics = step == ERASURE_STEP(CLEAN) ? pass->n_excepted : 0;
     change.location = backup_location_checksum(&location);
     erase_propose(t, &change, "", step_recorded);
 }
@@ -129,6 +140,7 @@ static void node_responded(struct task *t, struct peer_response *r)
         const Cairn__Native__ErasureItem *hold = response->holds[i];
         erase_items_add(pass->holds, hold->kind, r->node, hold->name, "%s", hold->text);
     }
+    erase_take_blocked(t, r->node, response);
     pass->holds->omitted += response->holds_omitted;
     pass->holds->left_bytes += response->left_bytes;
 }
@@ -139,6 +151,8 @@ static void poll_nodes(struct task *t, struct erase_tally *poll)
     ErasurePeerRequest request = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
 
     request.round = erase_state(t->service)->newest.id;
+    request.excepted_topics = ((struct erase_pass *)t->state)->excepted;
+    request.n_excepted_topics = ((struct erase_pass *)t->state)->n_excepted;
     *poll = (struct erase_tally){.clean_round = request.round, .done_round = request.round, .once_ms = INT64_MAX};
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
@@ -152,7 +166,8 @@ static void poll_first(struct task *t)
     const struct metadata_erasure *e = erase_state(t->service);
 
     ((struct erase_leader *)job_state(t))->seen_round = e->newest.id;
-    if (e->disks.id != e->newest.id) {
+    if (e->disks.id != e->newest.id || e->disks.partial) {
+        erase_choose_excepted(t);
         poll_nodes(t, &((struct erase_pass *)t->state)->first);
     }
 }
@@ -180,6 +195,10 @@ static void record_polls(struct task *t)
     if (done_round > e->disks.id) {
         erase_record(t, ERASURE_STEP(DISKS), done_round, 0);
     }
+    if (e->disks.id == e->newest.id && pass->first.done_round == e->newest.id &&
+        erase_has_recovered(e, &pass->report->blocked)) {
+        erase_record(t, e->newest.hurried ? ERASURE_STEP(NOW) : ERASURE_STEP(BEGIN), 0, 0);
+    }
     if (pass->second.clean_round > e->clean_round && pass->second.clean_round == pass->first.clean_round &&
         pass->second.epochs == pass->first.epochs) {
         erase_record(t, ERASURE_STEP(CLEAN), pass->second.clean_round, 0);
@@ -194,9 +213,10 @@ static void publish_holds(struct task *t)
     struct erase_pass *pass = t->state;
     int64_t age_ms = service_wall_ms(t->service) - erase_state(t->service)->newest.began_ms;
 
-    free(l->holds);
-    l->holds = pass->holds;
-    pass->holds = NULL;
+    free(l->report);
+    l->report = pass->report;
+    l->report->polled_ms = env_now_ms(t->service->env);
+    pass->report = NULL;
     job_schedule(job_of(t), (uint32_t)MAX(PAUSE_MIN_MS, MIN(age_ms / 20, PAUSE_MAX_MS)));
 }
 
@@ -204,7 +224,8 @@ static uint64_t has_work(struct service *s, uint64_t key)
 {
     const struct metadata_erasure *e = erase_state(s);
 
-    return erase_deadline_ms(s) != 0 || e->n_rounds > 0 || e->wanted_ms != 0 || e->keys_index > e->newest.id;
+    return erase_deadline_ms(s) != 0 || e->n_rounds > 0 || e->n_held > 0 || e->wanted_ms != 0 ||
+           e->keys_index > e->newest.id;
 }
 
 static void notice_new_round(struct job *job)
@@ -220,7 +241,7 @@ static void leader_free(struct task *t)
 {
     struct erase_leader *l = t->state;
 
-    free(l->holds);
+    free(l->report);
     free(l->boundaries);
 }
 
@@ -228,12 +249,13 @@ static void pass_begin(struct task *t)
 {
     struct erase_pass *pass = t->state;
 
-    pass->holds = calloc(1, sizeof *pass->holds);
-    if (pass->holds == NULL) {
+    pass->report = calloc(1, sizeof *pass->report);
+    if (pass->report == NULL) {
         job_fail(t, "%s", err_text(ERR_NOMEM));
         job_end_round(t);
         return;
     }
+    pass->holds = &pass->report->holds;
     begin_round(t);
 }
 
@@ -241,7 +263,7 @@ static void pass_free(struct task *t)
 {
     struct erase_pass *pass = t->state;
 
-    free(pass->holds);
+    free(pass->report);
     segment_inventory_free(&pass->inventory);
 }
 

@@ -12,10 +12,13 @@
 #define RETENTION_PART 15 /* until then, retention may make a copy of a partition's records unnecessary */
 #define REPLACE_PART 4    /* by then, the files are replaced */
 
+#define OVERDUE_MS 1800000 /* after the time for retention; twice the default of the longest transaction */
+
 struct node_poll {
     struct erase_poll shard;
     ErasurePeerResponse response;
     struct erase_items holds;
+    struct erase_items blocked;
 };
 
 static void shard_polled(struct task *t, void *data)
@@ -35,31 +38,52 @@ static void shard_polled(struct task *t, void *data)
         erase_items_add(&poll->holds, hold->group != 0 ? "replica" : "log", 0,
                         hold->group != 0 ? erase_group_name(t->service, hold->group, name) : "", "%s",
                         erase_reason_text(hold->reason));
+        erase_note_blocked_log(&poll->blocked, hold);
     }
     poll->holds.omitted += shard->n_held - n_listed;
+}
+
+/* Negative: it has passed. */
+static int64_t time_left_ms(const struct service *s, int64_t part)
+{
+    const ErasureRound *newest = &erase_state(s)->newest;
+    int64_t allowed_ms = newest->hurried ? 0 : erase_deadline_ms(s) / part;
+
+    return allowed_ms - llabs(service_wall_ms(s) - newest->began_ms);
 }
 
 static void shards_polled(struct task *t, void *data)
 {
     struct node_poll *poll = data;
+    bool is_overdue = time_left_ms(t->service, RETENTION_PART) < -OVERDUE_MS;
 
+    erase_find_blocked(t->service, &poll->shard, is_overdue, &poll->blocked);
+    poll->response.blocked = poll->blocked.list;
+    poll->response.n_blocked = poll->blocked.n;
     poll->response.holds = poll->holds.list;
     poll->response.n_holds = poll->holds.n;
     poll->response.holds_omitted = poll->holds.omitted;
     peer_respond(t, &poll->response);
 }
 
-static uint64_t time_left_ms(const struct service *s, int64_t part)
+static int by_group(const void *left, const void *right)
 {
-    const ErasureRound *newest = &erase_state(s)->newest;
-    int64_t allowed_ms = newest->hurried ? 0 : erase_deadline_ms(s) / part;
+    const struct erase_group *a = left;
+    const struct erase_group *b = right;
 
-    return (uint64_t)MAX(0, allowed_ms - llabs(service_wall_ms(s) - newest->began_ms));
+    return (a->group > b->group) - (a->group < b->group);
 }
 
-static int by_number(const void *a, const void *b)
+static struct erase_group group_of(const struct metadata_partition *p, const struct metadata_erasure *e,
+                                   const ErasurePeerRequest *request)
 {
-    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+    uint64_t topic = p->topic->partitions[0].group;
+    struct erase_group g = {.group = p->group, .topic = topic, .is_held = metadata_erasure_holds(e, topic)};
+
+    for (size_t i = 0; i < request->n_excepted_topics; i++) {
+        g.is_excepted = g.is_excepted || request->excepted_topics[i] == topic;
+    }
+    return g;
 }
 
 void erase_handle_round(struct task *t, void *data)
@@ -74,23 +98,23 @@ void erase_handle_round(struct task *t, void *data)
         return;
     }
     struct node_poll *poll = task_alloc(t, 1, sizeof *poll);
-    uint64_t *groups = task_alloc(t, room, sizeof *groups);
+    struct erase_group *groups = task_alloc(t, room, sizeof *groups);
     if (poll == NULL || groups == NULL) {
         return;
     }
     metadata_for_each_stored_partition (p, m) {
         if (metadata_replica_on(p, service_self(t->service)) != NULL) {
-            groups[poll->shard.n_groups++] = p->group;
+            groups[poll->shard.n_groups++] = group_of(p, e, data);
         }
     }
-    qsort(groups, poll->shard.n_groups, sizeof *groups, by_number);
+    qsort(groups, poll->shard.n_groups, sizeof *groups, by_group);
     poll->shard.groups = groups;
     poll->shard.op.run = erase_poll_run;
     poll->shard.rounds = (struct erase_rounds){.newest = e->newest.id,
                                                .group_end = e->newest.group_end,
-                                               .copy_in_ms = time_left_ms(t->service, RETENTION_PART),
+                                               .copy_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, RETENTION_PART)),
                                                .clean = e->clean_round,
-                                               .replace_in_ms = time_left_ms(t->service, REPLACE_PART)};
+                                               .replace_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, REPLACE_PART))};
     cairn__native__erasure_peer_response__init(&poll->response);
     poll->response.clean_round = poll->response.done_round = e->newest.id;
     poll->response.once_ms = INT64_MAX;

@@ -32,6 +32,13 @@ void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, 
     list->list[list->n++] = &item->message;
 }
 
+const char *erase_topic_name(const struct service *s, uint64_t group)
+{
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), group);
+
+    return p != NULL ? p->topic->name : "(purged)";
+}
+
 const char *erase_group_name(const struct service *s, uint64_t group, char out[METADATA_NAME_MAX + 16])
 {
     const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), group);
@@ -59,27 +66,33 @@ Cairn__Native__EraseResponse service_erase_status(const struct service *s)
 {
     Cairn__Native__EraseResponse r = CAIRN__NATIVE__ERASE_RESPONSE__INIT;
     const struct metadata_erasure *e = erase_state(s);
+    const ErasureRound *disks = e->n_held > 0 ? &e->whole_disks : &e->disks;
+    const ErasureRound *bucket = e->n_held > 0 ? &e->whole_bucket : &e->bucket;
     Cairn__Backup__Location location = backup_location(s);
 
     r.now_ms = service_wall_ms(s);
     r.deadline_ms = erase_deadline_ms(s);
     r.has_bucket = location.url[0] != '\0';
-    r.disks_round = e->disks.id;
-    r.disks_ms = e->disks.time_ms;
-    r.once_ms = e->disks.once_ms;
+    r.disks_round = disks->id;
+    r.disks_ms = disks->time_ms;
+    r.once_ms = disks->once_ms;
+    r.other_disks_ms = e->disks.time_ms;
+    r.other_once_ms = e->disks.once_ms;
     if (r.has_bucket) {
         bool is_same = e->location == backup_location_checksum(&location);
-        r.bucket_round = is_same ? e->bucket.id : 0;
-        r.bucket_ms = is_same ? e->bucket.time_ms : 0;
-        r.once_ms = is_same ? MIN(r.once_ms, e->bucket.once_ms) : 0;
+        r.bucket_round = is_same ? bucket->id : 0;
+        r.bucket_ms = is_same ? bucket->time_ms : 0;
+        r.once_ms = is_same ? MIN(r.once_ms, bucket->once_ms) : 0;
+        r.other_bucket_ms = is_same ? e->bucket.time_ms : 0;
+        r.other_once_ms = is_same ? MIN(r.other_once_ms, e->bucket.once_ms) : 0;
         r.bucket_wait_ms = metadata_erasure_bucket_wait_ms(service_metadata(s), NULL, 0);
     }
     r.round = e->newest.id;
     r.round_began_ms = e->newest.began_ms;
-    r.keys_pending = e->keys_index > e->disks.id;
+    r.keys_pending = e->keys_index > disks->id;
     if (e->deadline_since_ms != 0) {
-        int64_t disks_due_ms = MAX(e->disks.time_ms, e->deadline_since_ms) + r.deadline_ms;
-        int64_t bucket_due_ms = MAX(e->bucket.time_ms, e->deadline_since_ms) + r.deadline_ms;
+        int64_t disks_due_ms = MAX(disks->time_ms, e->deadline_since_ms) + r.deadline_ms;
+        int64_t bucket_due_ms = MAX(bucket->time_ms, e->deadline_since_ms) + r.deadline_ms;
         int64_t margin_ms = r.deadline_ms / MARGIN_PART;
         r.next_round_ms = e->newest.began_ms + r.deadline_ms / 2;
         r.due_ms = r.has_bucket ? MIN(disks_due_ms, bucket_due_ms) : disks_due_ms;
@@ -92,31 +105,49 @@ Cairn__Native__EraseResponse service_erase_status(const struct service *s)
     return r;
 }
 
-static const struct erase_items *holds_of_job(const struct service *s)
+static const struct erase_report *report_of_job(const struct service *s)
 {
     const struct job *job = job_find(s, &erasure_job, 0);
 
-    return job != NULL ? ((const struct erase_leader *)job->instance->state)->holds : NULL;
+    return job != NULL ? ((const struct erase_leader *)job->instance->state)->report : NULL;
 }
 
 const Cairn__Native__ErasureItem *service_erase_first_hold(const struct service *s)
 {
-    const struct erase_items *holds = holds_of_job(s);
+    const struct erase_report *report = report_of_job(s);
 
-    return holds != NULL && holds->n > 0 ? holds->list[0] : NULL;
+    return report != NULL && report->holds.n > 0 ? report->holds.list[0] : NULL;
+}
+
+size_t service_erase_blocked(const struct service *s, const Cairn__Native__ErasureItem **items)
+{
+    return erase_list_blocked(report_of_job(s), items);
+}
+
+void erase_name_held(const struct service *s, Cairn__Native__EraseResponse *status, char *names[ERASURE_HELD_MAX])
+{
+    const struct metadata_erasure *e = erase_state(s);
+
+    status->held_topics = names;
+    for (uint32_t i = 0; i < e->n_held; i++) {
+        names[status->n_held_topics++] = (char *)(uintptr_t)erase_topic_name(s, e->held_topics[i]);
+    }
 }
 
 static void respond_with_status(struct task *t)
 {
     ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
     Cairn__Native__EraseResponse status = service_erase_status(t->service);
-    const struct erase_items *holds = holds_of_job(t->service);
+    const struct erase_report *report = report_of_job(t->service);
+    char *names[ERASURE_HELD_MAX];
 
     if (!cluster_leads_metadata(service_cluster(t->service))) {
         peer_respond_error(t, ERR_NOT_LEADER);
         return;
     }
-    if (holds != NULL) {
+    erase_name_held(t->service, &status, names);
+    if (report != NULL) {
+        const struct erase_items *holds = &report->holds;
         status.holds = (Cairn__Native__ErasureItem **)(uintptr_t)holds->list;
         status.n_holds = holds->n;
         status.holds_omitted = holds->omitted;

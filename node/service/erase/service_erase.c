@@ -55,6 +55,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
     Cairn__Native__EraseResponse status = is_current ? *response->status : service_erase_status(t->service);
     Cairn__Native__ErasureItem no_leader = CAIRN__NATIVE__ERASURE_ITEM__INIT;
     Cairn__Native__ErasureItem *holds[] = {&no_leader};
+    char *names[ERASURE_HELD_MAX];
 
     if (!is_current && c->call->request->action == ERASE_ACTION(NOW)) { /* this node may not know the round yet */
         end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase describe\"", NULL);
@@ -65,6 +66,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
         no_leader.text = (char *)(uintptr_t)"the metadata leader does not respond: run \"cairn cluster check\"";
         status.holds = holds;
         status.n_holds = 1;
+        erase_name_held(t->service, &status, names);
     }
     status.warning = c->warning;
     status.copies = c->copies.list;

@@ -15,9 +15,11 @@ struct service_erase {
 };
 void service_erase(struct service *s, const struct service_context *ctx, struct service_erase *call);
 
-/* The status by this node's metadata, without the holds. */
+/* The status by this node's metadata, without the holds and the held topics. */
 Cairn__Native__EraseResponse service_erase_status(const struct service *s);
 /* What the rounds wait for. NULL: nothing is known, or this node does not lead the metadata. */
 const Cairn__Native__ErasureItem *service_erase_first_hold(const struct service *s);
+/* One replica of each topic that cannot proceed, as the metadata leader knows them: at most ERASURE_EXCEPTED_MAX. */
+size_t service_erase_blocked(const struct service *s, const Cairn__Native__ErasureItem **items);
 
 #endif

@@ -1,9 +1,10 @@
-/* An erasure that is about to miss its deadline, and topics that seem to expect a deadline which the cluster lacks. */
+/* An erasure that is blocked or late, and topics that seem to expect a deadline which the cluster lacks. */
 #include "node/service/health/check_erasure.h"
 
 #include <stdio.h>
 
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/erase/service_erase.h"
 #include "node/service/service_internal.h"
 
@@ -54,6 +55,19 @@ void check_erasure_deadline(struct check *c)
     }
     check_add(c, CHECK_WARNING, "erasure_late", "cairn erase describe", "The erasure of deleted data %s its deadline%s",
               status.now_ms > status.due_ms ? "has missed" : "is about to miss", cause);
+}
+
+void check_erasure_blocked(struct check *c)
+{
+    const Cairn__Native__ErasureItem *items[ERASURE_EXCEPTED_MAX];
+    size_t n = service_erase_blocked(c->service, items);
+
+    if (n > 0) {
+        check_add(c, CHECK_WARNING, "erasure_blocked", "cairn erase describe",
+                  "The erasure of deleted data cannot proceed in %s on node %u%s: %s",
+                  items[0]->name[0] != '\0' ? items[0]->name : "the log", items[0]->node,
+                  n > 1 ? " and elsewhere" : "", items[0]->text);
+    }
 }
 
 void check_erasure_expected(struct check *c)

@@ -5,6 +5,7 @@
 #include "node/service/health/service_check.h"
 
 void check_erasure_deadline(struct check *c);
+void check_erasure_blocked(struct check *c);
 void check_erasure_expected(struct check *c);
 
 #endif

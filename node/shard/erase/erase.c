@@ -35,6 +35,8 @@ struct polling {
     struct shard *shard;
     struct erase_shard *state;
     struct erase_poll *poll;
+    bool has_excepted;
+    uint32_t n_excepted; /* of poll->n_held */
 };
 
 const char *erase_reason_text(enum erase_reason reason)
@@ -82,6 +84,21 @@ static void hold(struct erase_poll *poll, uint64_t group, enum erase_reason reas
     poll->n_held++;
 }
 
+static int compare_groups(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = ((const struct erase_group *)right)->group;
+
+    return (a > b) - (a < b);
+}
+
+/* NULL: this node should have no replica of it. */
+static struct erase_group *find_group(const struct erase_poll *poll, uint64_t group)
+{
+    return poll->n_groups == 0 ? NULL
+                               : bsearch(&group, poll->groups, poll->n_groups, sizeof *poll->groups, compare_groups);
+}
+
 /* ---- the leaders' commands --------------------------------------------------------------------------------------- */
 
 static void proposed(struct group_proposal *proposal, int status)
@@ -105,7 +122,19 @@ static struct entry *coordinator_command(struct replica *r, const struct erase_r
     return entry;
 }
 
-static void propose_commands(struct shard *shard, struct erase_shard *state, const struct erase_rounds *rounds)
+static struct entry *partition_command(struct replica *r, const struct erase_poll *poll)
+{
+    const struct erase_group *wanted = find_group(poll, r->id);
+    struct erase_rounds rounds = poll->rounds;
+
+    if (wanted == NULL) {
+        return NULL; /* nothing says whether its topic is held */
+    }
+    rounds.clean = wanted->is_held && !MUTANT(ERASE_FORGETS_HELD_KEYS) ? 0 : rounds.clean;
+    return erase_partition_command(container_of(r, struct partition, replica), &rounds);
+}
+
+static void propose_commands(struct shard *shard, struct erase_shard *state, const struct erase_poll *poll)
 {
     struct group_proposal *proposal = state->proposals;
 
@@ -118,9 +147,8 @@ static void propose_commands(struct shard *shard, struct erase_shard *state, con
         if (!r->ready) {
             continue;
         }
-        struct entry *entry = r->kind == &partition_kind
-                                  ? erase_partition_command(container_of(r, struct partition, replica), rounds)
-                                  : coordinator_command(r, rounds);
+        struct entry *entry =
+            r->kind == &partition_kind ? partition_command(r, poll) : coordinator_command(r, &poll->rounds);
         *proposal = (struct group_proposal){.entry = entry, .done = proposed};
         if (entry != NULL && group_propose(r->group, proposal) != 0) {
             entry_release(entry);
@@ -148,20 +176,7 @@ static enum erase_reason cut_at_snapshot(const struct polling *polling, struct g
     return group_cut_awaits_export(g) ? ERASE_BACKUP : ERASE_CUTTING;
 }
 
-static int compare_groups(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left;
-    uint64_t b = *(const uint64_t *)right;
-
-    return (a > b) - (a < b);
-}
-
-static bool is_wanted(const struct erase_poll *poll, uint64_t group)
-{
-    return poll->n_groups > 0 && bsearch(&group, poll->groups, poll->n_groups, sizeof group, compare_groups) != NULL;
-}
-
-static enum erase_reason step(const struct polling *polling, uint64_t group)
+static enum erase_reason step(const struct polling *polling, uint64_t group, const struct erase_group *wanted)
 {
     struct erase_poll *poll = polling->poll;
     struct group *g = group_host_find(polling->shard->host, group);
@@ -171,7 +186,7 @@ static enum erase_reason step(const struct polling *polling, uint64_t group)
     if (is_partition && group >= poll->rounds.group_end) {
         return ERASE_NOT_HELD;
     }
-    if (is_partition && !is_wanted(poll, group)) {
+    if (is_partition && wanted == NULL) {
         return MUTANT(ERASE_SKIPS_STOPPED) ? ERASE_NOT_HELD : ERASE_UNWANTED;
     }
     if (g == NULL || (r != NULL && r->failed)) {
@@ -179,7 +194,7 @@ static enum erase_reason step(const struct polling *polling, uint64_t group)
     }
     if (is_partition) {
         struct partition *p = container_of(r, struct partition, replica);
-        int64_t once_ms = erase_partition_once_ms(p);
+        int64_t once_ms = wanted->is_excepted ? INT64_MAX : erase_partition_once_ms(p);
         poll->once_ms = MIN(poll->once_ms, once_ms);
         return erase_partition_step(p, &poll->rounds);
     }
@@ -193,24 +208,40 @@ static enum erase_reason step(const struct polling *polling, uint64_t group)
 /* It goes by the shard log, which also has the replicas that do not run. Their other logs are deleted with them. */
 static void step_log(void *data, struct wal_group *log)
 {
-    const struct polling *polling = data;
+    struct polling *polling = data;
+    struct erase_poll *poll = polling->poll;
     struct wal_group_info info;
 
     wal_group_info(log, &info);
-    if (!info.tombstone && info.group == group_of_log(info.group)) {
-        hold(polling->poll, info.group, step(polling, info.group));
+    struct erase_group *wanted = find_group(poll, info.group);
+    bool is_covered = poll->rounds.newest > poll->rounds.clean || (wanted != NULL && wanted->is_held);
+    if (info.tombstone || info.group != group_of_log(info.group) || !is_covered) {
+        return;
+    }
+    enum erase_reason reason = step(polling, info.group, wanted);
+    hold(poll, info.group, reason);
+    if (wanted != NULL && !metadata_is_coordinator(info.group)) {
+        wanted->reason = reason;
+        polling->has_excepted = polling->has_excepted || wanted->is_excepted;
+        polling->n_excepted += wanted->is_excepted && reason != ERASE_NOT_HELD;
     }
 }
 
 static void cut_logs(struct shard *shard, struct erase_shard *state, struct erase_poll *poll)
 {
-    struct polling polling = {shard, state, poll};
+    struct polling polling = {.shard = shard, .state = state, .poll = poll};
 
     wal_group_each(shard->wal, step_log, &polling);
-    if (poll->n_held == 0 && !wal_is_settled(shard->wal)) {
+    if (poll->rounds.newest == poll->rounds.clean) {
+        return;
+    }
+    if (poll->n_held == polling.n_excepted && !wal_is_settled(shard->wal)) {
         hold(poll, 0, ERASE_CUTTING);
     }
-    if (poll->n_held == 0) {
+    if (poll->n_held == polling.n_excepted) {
+        poll->clean = poll->rounds.newest;
+    }
+    if (poll->n_held == 0 && !polling.has_excepted) {
         state->clean_round = poll->rounds.newest;
         state->clean_epoch = poll->epoch;
         state->once_ms = poll->once_ms;
@@ -271,10 +302,8 @@ void erase_poll_run(struct shard *shard, struct shard_op *op)
         return;
     }
     poll->epoch = state->epoch_base + shard->replica_changes + group_host_copied(shard->host);
-    propose_commands(shard, state, &poll->rounds);
-    if (poll->rounds.newest > poll->rounds.clean) {
-        cut_logs(shard, state, poll);
-    }
+    propose_commands(shard, state, poll);
+    cut_logs(shard, state, poll);
     replace_files(shard, poll);
     shard_op_complete(op);
 }

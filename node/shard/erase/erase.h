@@ -50,14 +50,22 @@ struct erase_rounds {
     uint64_t replace_in_ms; /* the time that is left for that; 0 in a hurry */
 };
 
+struct erase_group {
+    uint64_t group;
+    uint64_t topic;           /* the group of its first partition */
+    bool is_excepted;         /* the round may end without it */
+    bool is_held;             /* rounds.clean has done so. It keeps its keys, and goes on */
+    enum erase_reason reason; /* the result of the shard that has it */
+};
+
 /* Tells a shard of the rounds, and returns its progress. Each step takes a few polls. Submit it to each
  * shard, and only when this node's metadata has applied the beginning of rounds.newest. */
 struct erase_poll {
     struct shard_op op;
     struct erase_rounds rounds;
     /* The partitions of which the metadata has a replica on this node, also those of restorable topics, in ascending
-     * order. Borrowed. Needed only while rounds.clean < rounds.newest. */
-    const uint64_t *groups;
+     * order. Borrowed. */
+    struct erase_group *groups;
     size_t n_groups;
     /* results */
     uint64_t clean; /* rounds.newest if no live entry of this shard has anything that it covers; else rounds.clean */

@@ -67,6 +67,8 @@ struct fleet_erase {
     bool has_outage;       /* a node is down for longer than a round takes, and no tombstone waits for it */
     uint64_t wanted_after; /* a round must begin after this entry of the metadata; 0: none */
     uint64_t searched[2];  /* the last rounds, for the disks and for the bucket */
+    uint64_t whole[2];     /* ... that have left out no topic */
+    bool blocks_ledger;    /* the passes of its first replica fail */
     uint64_t keys[TOPICS][KEYS];
     char hold[ERRMSG_SIZE]; /* the last one that the status has named */
     unsigned purges;
@@ -495,14 +497,29 @@ static void search_if_complete(struct fleet_erase *e, const struct metadata_fsm 
 
     for (unsigned i = 0; erasure->disks.id > e->searched[0] && i < c->n; i++) {
         if (metadata_fsm_node(m, i + 1) != NULL) {
-            oracle_erasure_search(c->oracle, &erasure->disks, c->nodes[i].machine);
+            oracle_erasure_search(c->oracle, erasure, c->nodes[i].machine);
         }
     }
     if (erasure->bucket.id > e->searched[1] && c->backup != NULL) {
-        oracle_erasure_search(c->oracle, &erasure->bucket, NULL);
+        oracle_erasure_search(c->oracle, erasure, NULL);
     }
     e->searched[0] = erasure->disks.id;
     e->searched[1] = erasure->bucket.id;
+    e->whole[0] = erasure->disks.partial ? e->whole[0] : erasure->disks.id;
+    e->whole[1] = erasure->bucket.partial ? e->whole[1] : erasure->bucket.id;
+}
+
+static void block_ledger(const struct fleet_erase *e, const struct target *t)
+{
+    struct partition *p = NULL;
+
+    for (unsigned i = 0; p == NULL && i < e->fleet->n; i++) {
+        p = fleet_partition_on(e->fleet, i, t->group);
+    }
+    if (p != NULL) {
+        p->compaction_error = ERR_IO;
+        p->compaction_pause = 4 * COMPACTOR_RETRY_CHECKS;
+    }
 }
 
 static void tick(void *data)
@@ -521,6 +538,9 @@ static void tick(void *data)
     bool is_found = find_target(e, m, topic, &t);
     oracle_erasure_follow(e->fleet->oracle, m);
     search_if_complete(e, m);
+    if (e->blocks_ledger && is_found && topic == LEDGER) {
+        block_ledger(e, &t);
+    }
     if (!lanes[0].busy && writes && metadata_fsm_topic_named(m, topics[topic].name) == NULL) {
         lanes[0].answered = NULL;
         lanes[0].busy = client_create_topic(e->net, topics[topic].name, 1, topics[topic].settings, topics[topic].n,
@@ -572,7 +592,7 @@ bool fleet_erase_keeps_local(const struct fleet *c, const char *topic)
 
 bool fleet_erase_is_held(const struct fleet *c)
 {
-    return c->erase != NULL && c->erase->searched[0] < c->erase->wanted_after;
+    return c->erase != NULL && c->erase->whole[0] < c->erase->wanted_after;
 }
 
 static void start(struct fleet *c)
@@ -613,7 +633,7 @@ static bool can_complete(const struct fleet *c)
 static void delete_and_await_round(struct fleet *c, struct fleet_erase *e)
 {
     /* Retention can stop in the middle of a segment, which then holds up the bucket. */
-    const uint64_t *searched = &e->searched[c->params->backup && !c->params->tier];
+    const uint64_t *searched = &(e->blocks_ledger ? e->searched : e->whole)[c->params->backup && !c->params->tier];
 
     e->phase = DELETING;
     sim_world_run_for(c->world, SIM_S / 2);
@@ -657,6 +677,7 @@ static void verify(struct fleet *c)
         c->backup->fault_ns = 0;
     }
     e->phase = WRITING;
+    e->blocks_ledger = c->params->seed % 3 == 2 && !c->params->mixed && !c->params->tier;
     sim_world_run_for(c->world, WORK_NS);
     if (e->has_outage && c->swarm == NULL) {
         struct fleet_node *away = &c->nodes[c->params->seed / 3 % c->n];
@@ -665,6 +686,7 @@ static void verify(struct fleet *c)
         fleet_node_start(away);
     }
     delete_and_await_round(c, e);
+    e->blocks_ledger = false;
     delete_and_await_round(c, e);
     sim_world_run_for(c->world, c->params->tier ? WORK_NS : SIM_S / 2); /* for the last reads */
     sim_node_kill(e->machine, SIM_END_KILL);

@@ -22,6 +22,7 @@
 struct deleted {
     uint64_t marker;
     const char *what;
+    uint64_t group;  /* the only partition of its topic; 0: none */
     uint64_t index;  /* the metadata's commit index at the deletion: later rounds cover it */
     int64_t once_ms; /* of the deletion, if it is a hash of once.by; else 0 */
     UT_hash_handle hh;
@@ -53,6 +54,7 @@ struct oracle_erasure {
     struct watched *watched[WATCHED_MAX];
     unsigned n;
     struct deleted *deleted;
+    uint64_t group; /* whose deletions are being noted */
     bool prefixes[UINT16_MAX + 1]; /* the first two bytes of the deleted markers */
 };
 
@@ -135,6 +137,7 @@ static void note_deleted(struct oracle *o, uint64_t marker, const char *what, in
         HASH_ADD(hh, o->erasure->deleted, marker, sizeof d->marker, d);
     }
     d->what = what;
+    d->group = o->erasure->group;
     d->index = oracle_committed(o, METADATA_GROUP);
     d->once_ms = once_ms;
     o->erasure->prefixes[(uint16_t)marker] = true;
@@ -248,6 +251,7 @@ void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m)
     for (unsigned i = 0; i < o->erasure->n; i++) {
         struct watched *w = o->erasure->watched[i];
         bool exists = metadata_fsm_partition_of_group(m, w->group) != NULL;
+        o->erasure->group = w->group;
         catch_up(o, w);
         w->is_purged = w->is_purged || (w->exists && !exists);
         w->exists = w->exists || exists;
@@ -255,6 +259,7 @@ void oracle_erasure_follow(struct oracle *o, const struct metadata_fsm *m)
             delete_record(o, &w->records[at], "a record of a purged topic", 0);
         }
     }
+    o->erasure->group = 0;
 }
 
 bool oracle_is_erased(struct oracle *o, uint64_t group, int64_t offset)
@@ -298,6 +303,7 @@ void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const
 
 struct search {
     struct oracle *oracle;
+    const struct metadata_erasure *erasure;
     const ErasureRound *round;
     struct sim_node *node;
     const char *path;
@@ -311,7 +317,8 @@ static void search_bytes(const struct search *s, const char *name, const uint8_t
         unsigned prefix = bytes[i] | (unsigned)bytes[i + 1] << 8;
         const struct deleted *d =
             prefix != 0 && prefixes[prefix] ? find_deleted(s->oracle, marker_at(bytes + i)) : NULL;
-        if (d != NULL && d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms)) {
+        if (d != NULL && d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms) &&
+            metadata_erasure_covers(s->erasure, d->group, s->round)) {
             oracle_violation(s->oracle, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
                              s->round->id, s->node == NULL ? "bucket" : sim_node_host(s->node), name, d->what, i);
         }
@@ -336,9 +343,9 @@ static void search_name(void *data, const char *name)
     free(bytes);
 }
 
-void oracle_erasure_search(struct oracle *o, const ErasureRound *round, struct sim_node *node)
+void oracle_erasure_search(struct oracle *o, const struct metadata_erasure *e, struct sim_node *node)
 {
-    struct search s = {o, round, node, ""};
+    struct search s = {o, e, node != NULL ? &e->disks : &e->bucket, node, ""};
 
     o->counts.erasure_judged++;
     o->counts.erasure_searches += o->erasure->deleted != NULL;

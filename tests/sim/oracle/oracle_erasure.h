@@ -24,7 +24,7 @@ struct partition;
 void oracle_erasure_check_replica(struct oracle *o, const struct partition *p);
 /* A reader of uncommitted records has got these batches for @offset. */
 void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const uint8_t *bytes, size_t size);
-/* @round is complete on the disk of @node, or with NULL in the bucket. */
-void oracle_erasure_search(struct oracle *o, const ErasureRound *round, struct sim_node *node);
+/* @e has a new complete round for the disk of @node, or with NULL for the bucket. */
+void oracle_erasure_search(struct oracle *o, const struct metadata_erasure *e, struct sim_node *node);
 
 #endif

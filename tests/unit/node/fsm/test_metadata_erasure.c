@@ -13,7 +13,7 @@
 #define STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
 
 /* The time is 1000 times the index, which it returns. */
-static uint64_t apply(struct metadata_fsm *m, Cairn__Native__ErasureStep step, uint64_t round)
+static uint64_t apply_except(struct metadata_fsm *m, Cairn__Native__ErasureStep step, uint64_t round, uint64_t topic)
 {
     Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
     Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
@@ -24,6 +24,8 @@ static uint64_t apply(struct metadata_fsm *m, Cairn__Native__ErasureStep step, u
     change.round = round;
     change.time_ms = (int64_t)index * 1000;
     change.once_ms = INT64_MAX;
+    change.excepted_topics = &topic;
+    change.n_excepted_topics = topic != 0;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ERASURE;
     command.change_erasure = &change;
     struct entry *entry = metadata_command_entry(&command);
@@ -33,6 +35,41 @@ static uint64_t apply(struct metadata_fsm *m, Cairn__Native__ErasureStep step, u
     entry_release(entry);
     metadata_fsm_free(check_snapshot(&metadata_fsm_kind, m));
     return index;
+}
+
+static uint64_t apply(struct metadata_fsm *m, Cairn__Native__ErasureStep step, uint64_t round)
+{
+    return apply_except(m, step, round, 0);
+}
+
+static uint64_t complete_on_disks(struct metadata_fsm *m, uint64_t excepted_topic)
+{
+    uint64_t round = apply(m, STEP(NOW), 0);
+
+    apply_except(m, STEP(CLEAN), round, excepted_topic);
+    apply(m, STEP(DISKS), round);
+    return round;
+}
+
+static void a_topic_is_held_until_a_later_round_covers_it(void **state)
+{
+    struct metadata_fsm *m = metadata_fsm_new();
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    uint64_t whole = complete_on_disks(m, 0);
+
+    apply(m, STEP(KEYS), 0);
+    apply(m, STEP(BUCKET), complete_on_disks(m, 70));
+    assert_true(metadata_erasure_holds(e, 70) && !metadata_erasure_covers(e, 70, &e->disks));
+    assert_true(metadata_erasure_covers(e, 80, &e->disks));
+    complete_on_disks(m, 80);
+    assert_true(!metadata_erasure_holds(e, 70) && metadata_erasure_covers(e, 70, &e->disks));
+    assert_false(metadata_erasure_covers(e, 70, &e->bucket));
+    assert_int_equal(e->whole_disks.id, whole);
+    assert_int_equal(e->whole_bucket.id, whole);
+    assert_int_not_equal(e->wanted_ms, 0); /* for the hashes of that topic's keys */
+    apply(m, STEP(BUCKET), complete_on_disks(m, 0));
+    assert_int_equal(e->n_held, 0);
+    metadata_fsm_free(m);
 }
 
 static void a_step_completes_only_clean_rounds_up_to_its_own(void **state)
@@ -101,6 +138,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_step_completes_only_clean_rounds_up_to_its_own),
         cmocka_unit_test(without_a_deadline_one_more_round_removes_the_hashes),
+        cmocka_unit_test(a_topic_is_held_until_a_later_round_covers_it),
         cmocka_unit_test(a_request_waits_for_a_hurried_round),
     };
 
