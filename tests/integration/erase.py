@@ -5,7 +5,6 @@ import contextlib
 import ctypes
 import hashlib
 import json
-import os
 import re
 import subprocess
 import sys
@@ -343,10 +342,8 @@ def commands():
 
 
 def fill(cairn, topic, mib):
-    """Incompressible records, which have the keys c-0 to c-7."""
-    for _ in range(mib):
-        lines = (json.dumps({"key": f"c-{i}", "value_base64": b64encode(os.urandom(1 << 17)).decode()}) for i in range(8))
-        cairn.until(f"produce {topic} --input json", stdin="\n".join(lines))
+    """Eight records for each MiB."""
+    cairn.run(f"produce {topic} -K =", stdin="".join(f"c-{i}={'x' * (1 << 17)}\n" for i in range(8 * mib)))
 
 
 def deleting_frees_an_extract(cairn):
@@ -354,25 +351,25 @@ def deleting_frees_an_extract(cairn):
     node = cairn.cluster.nodes[1]
     for topic in ("ledger", "clicks"):
         cairn.run(f"topic create {topic} -p 1 -c retention.ms=-1")
-    fill(cairn, "ledger", 24)
+    fill(cairn, "ledger", 48)
     cairn.run("erase key ledger c-7")
     erase_now(cairn)
     erase_now(cairn)
-    load = cairn.start("bench produce --topic clicks --size 64k --records 1000", stdout=subprocess.DEVNULL)
+    load = cairn.start("bench produce --topic clicks --size 64k --records 2000", stdout=subprocess.DEVNULL)
     wait_until("the log is full", node.is_full, LIMIT_S, 0.2)
     load.kill()
-    cairn.run("topic delete-records ledger --before-offset 64")
-    fill(cairn, "clicks", 6)
+    cairn.run("topic delete-records ledger --before-offset 128")
+    fill(cairn, "clicks", 8)
 
 
 def too_large_to_copy(cairn):
     cairn.run("topic create large -p 1 -c retention.ms=-1")
     cairn.run("topic create small -p 1")
-    fill(cairn, "large", 34)
+    fill(cairn, "large", 60)
     for topic in ("large", "small"):
         write(cairn, topic, "gone", marker(topic))
     for option in ("--dry-run", "--yes"):
-        cairn.run(f"erase key small,large gone {option}", 1, "large/0: erasing keys needs 35 MiB")
+        cairn.run(f"erase key small,large gone {option}", 1, "large/0: erasing keys needs 61 MiB")
     cairn.run("topic alter large -c retention.ms=365d")
     began_ms = cairn.json("erase status")["now_ms"]
     cairn.run("erase key small,large gone", says="warning: large/0")
@@ -384,14 +381,14 @@ def too_large_to_copy(cairn):
     cairn.until("erase status", says="Held by   large. For all other topics")
     check(cairn.json("erase status")["disks_ms"] < began_ms, "the status claims too much")
     wait_logged(cairn.cluster.nodes[1], "except=large")
-    cairn.run("topic delete-records large --before-offset 200")
+    cairn.run("topic delete-records large --before-offset 400")
     wait_until("a round follows", lambda: cairn.json("erase status")["disks_ms"] >= began_ms, LIMIT_S, 0.2)
     expect(cairn.cluster.dir, ["large"], [])
     check("erasure_blocked" not in cairn.run("cluster check", None), "the finding stays")
 
 
 def space():
-    config = CONFIG | {"log.max.bytes": "64M", "log.reserve.bytes": "4M", "log.file.bytes": "1M"}
+    config = CONFIG | {"log.max.bytes": "128M", "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
     for scenario in (deleting_frees_an_extract, too_large_to_copy):
         with Cluster.started(BUILD, nodes=1, config=config) as cluster:
             scenario(Cairn(cluster))

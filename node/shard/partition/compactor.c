@@ -370,7 +370,8 @@ bool compactor_admits(struct partition *p, uint32_t size)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
-    if ((c->partition != p && list_empty(&p->compaction_link)) || p->settings.compaction.segment_bytes == 0) {
+    if ((c->partition != p && list_empty(&p->compaction_link)) ||
+        (p->settings.compaction.segment_bytes == 0 && !extract_room_is_due(p))) {
         return true;
     }
     if (p->overdue_bytes < COMPACTOR_FREE_BYTES && p->overdue_bytes <= p->settings.compaction.segment_bytes) {

@@ -1,12 +1,14 @@
 #include "node/shard/partition/extract_room.h"
 
 #include <stdatomic.h>
+#include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
 #define DELETED_PART 16 /* so a pass writes at most 15 bytes for each one that it frees */
+#define FREEING_MS 10000 /* for the cleaner to free what a pass has replaced */
 
 static struct extract_room *room_of(struct shard *shard)
 {
@@ -61,12 +63,19 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     if (atomic_load_explicit(&all[shard->id], memory_order_relaxed) != bytes) {
         atomic_store_explicit(&all[shard->id], bytes, memory_order_relaxed);
     }
-    for (uint32_t i = 0; bytes > 0 && i < shard->set->count; i++) {
+    if (bytes == 0) {
+        return 0;
+    }
+    wal_space(shard->wal, &space);
+    for (uint32_t i = 0; !space.by_disk && i < shard->set->count; i++) {
         uint64_t other = atomic_load_explicit(&all[i], memory_order_relaxed);
         if (other > bytes || (other == bytes && i < shard->id)) {
-            wal_space(shard->wal, &space);
-            return space.by_disk ? bytes : 0;
+            return 0;
         }
+    }
+    /* What a pass has just replaced is the room for the next one. Producers must not be refused until it is freed. */
+    if (env_now_ms(shard->env) < room->freeing_until_ms && space.dead_bytes > room->dead_bytes) {
+        return bytes - MIN(bytes, space.dead_bytes - room->dead_bytes);
     }
     return bytes;
 }
@@ -93,7 +102,13 @@ void extract_room_release(struct shard *shard, struct partition *p)
         room->has_turn = false;
         atomic_store(&shard->directory->is_rewriting, false);
     }
-    room->last = p != NULL ? p : room->last;
+    if (p != NULL && p->settings.compaction.segment_bytes == 0) {
+        struct wal_space space;
+        wal_space(shard->wal, &space);
+        room->dead_bytes = space.dead_bytes;
+        room->freeing_until_ms = env_now_ms(shard->env) + FREEING_MS;
+        room->last = p;
+    }
 }
 
 void extract_room_forget(struct partition *p)

@@ -13,6 +13,8 @@ struct shard;
 struct extract_room {
     struct partition *largest; /* of those for which room is kept; NULL: none */
     struct partition *last;    /* of the last pass. Its room appears only when its log is cut */
+    uint64_t dead_bytes;       /* of the directory, at the end of that pass */
+    uint64_t freeing_until_ms;
     bool has_turn;             /* log_directory.is_rewriting is this shard's */
 };
 
