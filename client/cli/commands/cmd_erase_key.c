@@ -502,7 +502,8 @@ const struct command command_erase_key = {
         "each key, until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "
         "topics and those with deletion.protection are refused. A partition needs as much free space as it "
-        "occupies: the command warns if that is lacking, and refuses if it can never be there. It can have at most 200,000 keys waiting.",
+        "occupies: the command warns if that is lacking, and refuses if it can never be there. It can have at most "
+        "200,000 keys waiting.",
     .args = key_table,
     .run = run_key,
 };
