@@ -87,6 +87,9 @@ int extract_room_claim(struct partition *p)
     if (rewrite_bytes(p) == 0 || p->plain_end > 0 || p->salvages) {
         return 0;
     }
+    if (group_extract_writes(p->replica.group) > 0) {
+        return ERR_BUSY; /* the result of its last pass does not show yet */
+    }
     room->has_turn = !atomic_exchange(&p->replica.shard->directory->is_rewriting, true);
     if (!room->has_turn) {
         return ERR_BUSY;

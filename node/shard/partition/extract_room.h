@@ -22,7 +22,7 @@ struct extract_room {
 bool extract_room_is_due(const struct partition *p);
 void extract_room_measure(struct partition *p);
 uint64_t extract_room_kept_bytes(struct shard *shard); /* by this shard. Each turn */
-/* Before a pass. Errors: ERR_NO_SPACE the copy cannot fit; ERR_BUSY another shard has the turn. */
+/* Before a pass. Errors: ERR_NO_SPACE the copy cannot fit; ERR_BUSY it must wait. */
 int extract_room_claim(struct partition *p);
 void extract_room_release(struct shard *shard, struct partition *p); /* after it. @p may be NULL */
 void extract_room_forget(struct partition *p);
