@@ -415,7 +415,6 @@
     X(FULL_KEEPS_RECORDS, "a full follower keeps records that its leader has deleted")                                 \
     X(FULL_KEEPS_DIRTY_LOG, "a full follower does not copy its leader's newer extract")                                \
     X(FULL_KEEPS_FILES, "a full follower keeps sealed files that its leader has deleted")                              \
-    X(FULL_FORGETS_EXTRACT, "producers may take the room for a copy of the extract of a plain topic")                  \
     X(FULL_TAKES_COPY_ROOM, "a follower's batches use the room that is kept for compaction")                           \
     X(FULL_FREES_TOO_MUCH, "a full follower frees records that its leader still has")                                  \
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \

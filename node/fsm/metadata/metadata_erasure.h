@@ -7,7 +7,7 @@
 
 #include "proto/native/erase.pb-c.h"
 
-#define ERASURE_ROUNDS_MAX 32 /* unfinished ones. A further round takes the place of the newest, which it covers */
+#define ERASURE_ROUNDS_MAX 32   /* unfinished ones. A further round takes the place of the newest, which it covers */
 #define ERASURE_EXCEPTED_MAX 32 /* topics that one round can leave out */
 #define ERASURE_HELD_MAX 128
 

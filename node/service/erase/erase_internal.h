@@ -60,7 +60,7 @@ struct erase_leader {
 /* One pass through the job's steps. */
 struct erase_pass {
     struct erase_report *report;
-    struct erase_items *holds; /* the report's */
+    struct erase_items *holds;               /* the report's */
     uint64_t excepted[ERASURE_EXCEPTED_MAX]; /* the round may end without these topics */
     size_t n_excepted;
     struct erase_tally {

@@ -48,7 +48,8 @@ static void audit_completion(struct service *s, const char *place, uint64_t id)
             const char *separator = " except=";
             for (const uint64_t *topic = e->held_topics; topic < e->held_topics + e->n_held; topic++) {
                 if (!metadata_erasure_covers(e, *topic, round)) {
-                    n += snprintf(detail + n, sizeof detail - (size_t)n, "%s%s", separator, erase_topic_name(s, *topic));
+                    n +=
+                        snprintf(detail + n, sizeof detail - (size_t)n, "%s%s", separator, erase_topic_name(s, *topic));
                     separator = ",";
                 }
             }

@@ -65,8 +65,8 @@ void check_erasure_blocked(struct check *c)
     if (n > 0) {
         check_add(c, CHECK_WARNING, "erasure_blocked", "cairn erase describe",
                   "The erasure of deleted data cannot proceed in %s on node %u%s: %s",
-                  items[0]->name[0] != '\0' ? items[0]->name : "the log", items[0]->node,
-                  n > 1 ? " and elsewhere" : "", items[0]->text);
+                  items[0]->name[0] != '\0' ? items[0]->name : "the log", items[0]->node, n > 1 ? " and elsewhere" : "",
+                  items[0]->text);
     }
 }
 

@@ -4,10 +4,9 @@
 #include <sys/param.h>
 
 #include "node/shard/partition/partition_internal.h"
-#include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
-#define DELETED_PART 16 /* so a pass writes at most 15 bytes for each one that it frees */
+#define DELETED_PART 16  /* so a pass writes at most 15 bytes for each one that it frees */
 #define FREEING_MS 10000 /* for the cleaner to free what a pass has replaced */
 
 static struct extract_room *room_of(struct shard *shard)
@@ -41,7 +40,7 @@ void extract_room_measure(struct partition *p)
     struct extract_room *room = room_of(p->replica.shard);
 
     if (!p->keeps_room && rewrite_bytes(p) > 0) {
-        p->keeps_room = fits(p) && !MUTANT(FULL_FORGETS_EXTRACT);
+        p->keeps_room = fits(p);
     }
     if (p->keeps_room && rewrite_bytes(p) > rewrite_bytes(room->largest)) {
         room->largest = p;

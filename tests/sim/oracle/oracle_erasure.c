@@ -54,7 +54,7 @@ struct oracle_erasure {
     struct watched *watched[WATCHED_MAX];
     unsigned n;
     struct deleted *deleted;
-    uint64_t group; /* whose deletions are being noted */
+    uint64_t group;                /* whose deletions are being noted */
     bool prefixes[UINT16_MAX + 1]; /* the first two bytes of the deleted markers */
 };
 
