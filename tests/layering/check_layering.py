@@ -65,7 +65,7 @@ SYSTEM = [
     (r"uv\.h|uv/.*", ("proto/net", "raft/env", "client/src"), "libuv is used in proto/net, raft/env and client/src only"),
     (r"pthread\.h|threads\.h|semaphore\.h",
      ("raft/env", "node/shard", "node/log_file.c", "node/log_file.h", "client/src", "client/examples",
-      "proto/base/buf.c", "proto/net/resolver.c"),
+      "proto/base/buf.c", "proto/base/intern.c", "proto/net/resolver.c"),
      "threads and locks belong to raft/env, node/shard and client/src"),
 ]
 

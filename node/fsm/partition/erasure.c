@@ -6,6 +6,7 @@
 
 #include "node/fsm/partition/partition_state.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/intern.h"
 #include "proto/base/mutant.h"
 
 #define COMMAND_VERSION 7
@@ -43,7 +44,7 @@ bool erasure_covers(const struct partition_erasure *e, int64_t offset, const voi
     return false;
 }
 
-/* Adds @request with a copy of @hashes, which need not be aligned. */
+/* All partitions of the request's topics get the same @hashes, so a node keeps them once. They need not be aligned. */
 static int add_request(struct partition_erasure *e, struct erase_request request, const void *hashes)
 {
     struct erase_request *requests = realloc(e->requests, (e->n_requests + 1) * sizeof *requests);
@@ -52,11 +53,10 @@ static int add_request(struct partition_erasure *e, struct erase_request request
         return ERR_NOMEM;
     }
     e->requests = requests;
-    request.keys.hashes = malloc(request.keys.n * sizeof *request.keys.hashes);
+    request.keys.hashes = intern_new(hashes, request.keys.n * sizeof *request.keys.hashes);
     if (request.keys.hashes == NULL) {
         return ERR_NOMEM;
     }
-    memcpy(request.keys.hashes, hashes, request.keys.n * sizeof *request.keys.hashes);
     e->requests[e->n_requests++] = request;
     e->n_keys += request.keys.n;
     return 0;
@@ -66,7 +66,7 @@ static void forget_requests(struct partition_erasure *e, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         e->n_keys -= e->requests[i].keys.n;
-        free(e->requests[i].keys.hashes);
+        intern_release(e->requests[i].keys.hashes);
     }
     e->n_requests -= n;
     if (n > 0) {
@@ -76,16 +76,14 @@ static void forget_requests(struct partition_erasure *e, uint32_t n)
 
 int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from)
 {
-    int rv = 0;
-
     *to = *from;
-    to->requests = NULL;
-    to->n_requests = 0;
-    to->n_keys = 0;
-    for (uint32_t i = 0; i < from->n_requests && rv == 0; i++) {
-        rv = add_request(to, from->requests[i], from->requests[i].keys.hashes);
+    to->requests = malloc((from->n_requests + 1) * sizeof *to->requests);
+    to->n_requests = to->requests != NULL ? from->n_requests : 0;
+    for (uint32_t i = 0; i < to->n_requests; i++) {
+        to->requests[i] = from->requests[i];
+        intern_acquire(to->requests[i].keys.hashes);
     }
-    return rv;
+    return to->requests != NULL ? 0 : ERR_NOMEM;
 }
 
 void erasure_close(struct partition_erasure *e)

@@ -375,6 +375,21 @@ static void an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted(void 
     assert_string_equal(after_plain_pass(log), "a3b4c5");
 }
 
+static void partitions_share_the_hashes_of_a_request(void **state)
+{
+    struct log *log = *state;
+    struct partition_fsm *other = partition_fsm_new();
+
+    erase(log, 'x');
+    const struct erase_keys *keys = &partition_fsm_erasure(log->fsm)->requests[0].keys;
+    struct entry *entry = erasure_keys_entry(keys);
+    assert_int_equal(partition_fsm_apply(other, entry), 0);
+    assert_ptr_equal(partition_fsm_erasure(other)->requests[0].keys.hashes, keys->hashes);
+    entry_release(entry);
+    partition_fsm_free(other);
+    assert_true(erase_keys_match(keys, "x", 1));
+}
+
 static void a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag(void **state)
 {
     struct log *log = *state;
@@ -429,6 +444,7 @@ int main(void)
         TEST(snapshots_go_when_once_by_no_longer_needs_their_hashes),
         TEST(an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted),
         TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
+        TEST(partitions_share_the_hashes_of_a_request),
         TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
     };
 
