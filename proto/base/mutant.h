@@ -435,6 +435,11 @@
     X(ERASE_UPLOADS_KEYS, "a partition uploads records whose keys are being erased")                                   \
     X(ERASE_KEEPS_ONCE_SNAPSHOT, "the hashes of once.by stay in the snapshot at which a log begins")                   \
     X(ERASE_COUNTS_AS_LOST, "a queue counts erased records as lost")                                                   \
+    X(ERASE_MOVES_TIMERS, "a scheduled record is delivered although its key is being erased")                          \
+    X(ERASE_MOVES_RETRIES, "a retry or a dead letter is moved although its key is being erased")                       \
+    X(ERASE_BEFORE_COUNT, "a pass erases records before they are counted")                                             \
+    X(ERASE_UNREADABLE_EARLY, "records count as unreadable before a pass has erased them")                             \
+    X(ERASURE_KEYS_REPLACE_ROUND, "each request after new keys replaces the round that is under way")                  \
     X(ERASE_KEEPS_NO_ROOM, "producers may take the room that a plain pass needs")                                      \
     X(PLAIN_PASS_COMPACTS, "a plain pass drops aborted records and null values")                                       \
     X(PLAIN_EXTRACT_NOT_LEARNT, "compaction assumes that an extract has each key once")                                \

@@ -316,6 +316,10 @@ class Tour:
         self.s.run("config set erase.deadline.ms=30d")
         self.b.visit("erasure")
         self.b.shows("30 days", "on time", "Waiting for")
+        self.s.run("erase key orders nobody")
+        self.s.run("erase now --until unreadable")
+        self.b.visit("erasure")
+        self.b.shows("No record was erased")
         self.judge("erasure")
         self.s.run("config set erase.deadline.ms=0")
 

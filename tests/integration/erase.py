@@ -329,10 +329,39 @@ def repeated_requests(cairn):
     check(status["disks_round"] > held and status["disks_ms"] >= requested_ms, status)
 
 
+def results(cairn):
+    """Counts, the two ways to wait, and the limits, while a tombstone of another topic holds up the round."""
+    for topic in ("carts -p 3", "empty", "offsets -c cleanup.policy=compact"):
+        cairn.run("topic create " + topic)
+    cairn.run("produce offsets --input json", stdin='{"key": "task", "value": null}')
+    cairn.run("produce carts -K =", stdin="a=1\nb=2\na=3\nc=4\n")
+    cairn.run("erase now")
+    cairn.until("erase status", says="tombstones are younger")
+    held = cairn.json("erase status")["round"]
+    found, absent = (cairn.json(f"erase key carts,empty {keys}")["request"] for keys in ("a b", "A"))
+    status = cairn.json(f"erase now --request {found} --until unreadable --fail-if-none --timeout 120s")
+    rows = [(r["topic"], r["keys"], r["records"], r["disks_ms"]) for r in status["requests"]]
+    equal((rows, status["round"]), ([("carts", 2, 3, 0), ("empty", 2, 0, 0)], held))
+    equal(cairn.run("consume carts").split(), ["4"])
+    cairn.run(f"erase status --request {absent} --until unreadable --fail-if-none", 1, "has erased no record")
+    cairn.run(f"erase status --request {found} --until disks --timeout 2s", 1, "no longer readable")
+    cairn.run("erase status --request 1", 1, "is not known")
+    for line in (f"{found} topic=carts keys=2 records=3", f"{absent} topic=carts keys=1 records=0 (no record was"):
+        wait_until("the audit event", lambda line=line: line in cairn.cluster.nodes[1].log(), LIMIT_S)
+    many = "".join(f'{{"id":{i}}}\n' for i in range(170000))
+    cairn.run("erase key carts --key-format json --keys-file -", stdin=many)
+    cairn.run("cluster check", None, "170003 keys waiting to be erased")
+    cairn.run("erase key empty,carts --keys-file -", 1, "nothing was accepted", stdin=many)
+    equal(cairn.json("erase status")["requests"][-1]["topic"], "carts")
+    cairn.run("topic alter offsets -c delete.retention.ms=0")
+    cairn.run(f"erase status --request {found} --until disks --timeout 120s", says="gone from the disks")
+
+
 def commands():
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         manual(Cairn(cluster))
         repeated_requests(Cairn(cluster))
+        results(Cairn(cluster))
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
         bucket.mkdir()

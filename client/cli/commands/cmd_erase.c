@@ -12,17 +12,39 @@
 #include "proto/native/erase.pb-c.h"
 
 #define POLL_MS 200
-#define REPORT_POLLS 25               /* between two messages on what the command waits for */
+#define REPORT_POLLS 25 /* between two messages on what the command waits for */
+#define REQUESTS_SHOWN 20
 #define BUCKET_AWAITED_MAX_MS 3600000 /* --wait leaves out a bucket that keeps its objects for longer */
 
 typedef Cairn__Native__EraseResponse Status;
 
-static int ask(struct cli *cli, Cairn__Native__EraseAction action, Status **status)
+struct status_args {
+    bool wait;
+    uint64_t request;
+    const char *until;
+    bool fail_if_none;
+};
+
+#define WAIT_ROWS 2 /* only "erase now" has these */
+static const struct arg status_table[] = {
+    {"wait", 'w', ARG_FLAG, offsetof(struct status_args, wait), NULL, "wait until the round is complete"},
+    ARG_DEFAULT_NO_WAIT(offsetof(struct status_args, wait)),
+    {"request", 0, ARG_U64, offsetof(struct status_args, request), "NUMBER",
+     "only this request of \"cairn erase key\", instead of all that were accepted so far"},
+    {"until", 0, ARG_TEXT, offsetof(struct status_args, until), "unreadable|disks",
+     "wait until the records of the requests can no longer be read, or are gone from the disks"},
+    {"fail-if-none", 0, ARG_FLAG, offsetof(struct status_args, fail_if_none), NULL,
+     "with --request: exit with status 1 unless it has erased a record"},
+    {0},
+};
+
+static int ask(struct cli *cli, Cairn__Native__EraseAction action, const struct status_args *args, Status **status)
 {
     Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
     struct cairn_error error;
 
     request.action = action;
+    request.request = args->request;
     return admin_ask(cli->client, &request, cli_left_ms(cli), "erase", (void *)status, &error) == 0 ? EXIT_OK
                                                                                                     : cli_fail(&error);
 }
@@ -66,6 +88,49 @@ static bool awaits_round(const Status *s)
     return s->next_round_ms != 0 && s->next_round_ms <= s->now_ms;
 }
 
+static const char *state_of(const Status *s, const Cairn__Native__ErasureResult *r)
+{
+    if (r->incomplete) {
+        return "not all keys were accepted: repeat the command";
+    }
+    if (r->unreadable_ms == 0) {
+        return "still readable";
+    }
+    if (r->records == 0) {
+        return "no record was erased";
+    }
+    if (r->disks_ms == 0) {
+        return "no longer readable";
+    }
+    return s->has_bucket && r->bucket_ms != 0 ? "gone from the disks and the bucket" : "gone from the disks";
+}
+
+static void print_requests(const struct cli *cli, const Status *s)
+{
+    static const char *const titles[] = {"REQUEST", "ACCEPTED", "TOPIC", "KEYS", "RECORDS", "STATE", NULL};
+    struct table *table = table_new(titles, "lllrrl");
+    size_t first = s->n_requests > REQUESTS_SHOWN ? s->n_requests - REQUESTS_SHOWN : 0;
+    char cells[4][HUMAN_SIZE];
+
+    while (first > 0 && s->requests[first - 1]->request == s->requests[first]->request) {
+        first--;
+    }
+    for (size_t i = first; i < s->n_requests; i++) {
+        const Cairn__Native__ErasureResult *r = s->requests[i];
+        (void)snprintf(cells[0], HUMAN_SIZE, "%" PRIu64, r->request);
+        (void)snprintf(cells[1], HUMAN_SIZE, "%" PRIu32, r->keys);
+        (void)snprintf(cells[2], HUMAN_SIZE, "%" PRIu64, r->records);
+        table_add(table, cells[0], human_utc(r->accepted_ms, cells[3]), r->topic, cells[1],
+                  r->unreadable_ms != 0 ? cells[2] : "-", state_of(s, r));
+    }
+    printf("\n");
+    table_print(table, cli);
+    table_free(table);
+    if (first + s->requests_omitted > 0) {
+        printf("and %zu older ones: see --json and --request\n", first + s->requests_omitted);
+    }
+}
+
 static void print_status(const struct cli *cli, const Status *s)
 {
     char text[HUMAN_SIZE];
@@ -106,7 +171,9 @@ static void print_status(const struct cli *cli, const Status *s)
                human_utc(s->next_round_ms, text));
     }
     if (s->keys_pending) {
-        printf("Keys      some are waiting to be erased\n");
+        printf("Keys      %s\n", s->unreadable_index >= s->keys_index && s->n_requests > 0
+                                     ? "their records are no longer readable, but some are not gone from the disks yet"
+                                     : "some are waiting to be erased");
     }
     for (size_t i = 0; i < s->n_holds; i++) {
         if (count_alike(s, i, s->holds[i]) == 0) {
@@ -117,34 +184,10 @@ static void print_status(const struct cli *cli, const Status *s)
     if (s->holds_omitted > 0) {
         printf("  and %" PRIu32 " more\n", s->holds_omitted);
     }
-}
-
-static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
-{
-    Status *status = NULL;
-    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
-
-    if (rv >= 0) {
-        return rv;
+    if (s->n_requests > 0) {
+        print_requests(cli, s);
     }
-    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, &status);
-    if (rv == EXIT_OK) {
-        print_status(cli, status);
-    }
-    message_free(status);
-    return rv;
 }
-
-const struct command command_erase_describe = {
-    .name = "erase describe",
-    .summary = "Show up to when deleted data has left the disks and the bucket, and what holds that up",
-    .examples = "  cairn erase describe\n",
-    .notes =
-        "The times advance only with the cluster config erase.deadline.ms, or after \"cairn erase now\". The hashes "
-        "of once.by stay for their window, so they have a time of their own.",
-    .args = (const struct arg[]){{0}},
-    .run = run_status,
-};
 
 /* @begun is the status just after the request. A round does not cover a topic that can still be undeleted, so its time
  * counts too. */
@@ -158,9 +201,33 @@ static bool is_complete(const Status *begun, const Status *s)
            (!awaits_bucket || (s->bucket_round >= round && s->bucket_ms >= time_ms));
 }
 
-/* Without --timeout, only each response has a time limit. */
-static int await_round(struct cli *cli, const Status *begun)
+/* Prints @s, and returns the exit status. */
+static int conclude(const struct cli *cli, const struct status_args *args, const Status *s)
 {
+    const char *problem = NULL;
+    uint64_t records = 0;
+
+    print_status(cli, s);
+    for (size_t i = 0; args->request != 0 && i < s->n_requests; i++) {
+        records += s->requests[i]->records;
+        problem = s->requests[i]->incomplete ? "is incomplete: repeat \"cairn erase key\"" : problem;
+    }
+    if (args->request != 0 && s->n_requests == 0) {
+        problem = "is not known. Older ones are in the audit log";
+    } else if (problem == NULL && args->fail_if_none && records == 0) {
+        problem = s->unreadable_index >= s->keys_index ? "has erased no record. Check its keys with --dry-run"
+                                                       : "has erased no record yet: add --until unreadable";
+    }
+    if (problem != NULL) {
+        (void)fprintf(stderr, "cairn: request %" PRIu64 " %s\n", args->request, problem);
+    }
+    return problem != NULL ? EXIT_FAILED : EXIT_OK;
+}
+
+/* Without --timeout, only each response has a time limit. */
+static int await_progress(struct cli *cli, const struct status_args *args, const Status *begun)
+{
+    uint64_t keys_index = begun->keys_index;
     char wait[HUMAN_SIZE];
     int rv = -1;
 
@@ -172,20 +239,24 @@ static int await_round(struct cli *cli, const Status *begun)
         if (poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, POLL_MS) > 0) {
             return EXIT_FAILED;
         }
-        int asked = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, &s);
+        int asked = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, args, &s);
         if (asked != EXIT_OK) {
             return asked;
         }
-        if (is_complete(begun, s)) {
-            print_status(cli, s);
-            if (s->has_bucket && s->bucket_round < begun->round + awaits_round(begun)) {
+        bool is_disks = args->until != NULL && strcmp(args->until, "disks") == 0;
+        /* It is UINT64_MAX while the metadata leader does not respond. */
+        keys_index = args->request != 0 || keys_index == UINT64_MAX ? s->keys_index : keys_index;
+        if ((!args->wait || is_complete(begun, s)) &&
+            (args->until == NULL || (is_disks ? s->disks_index : s->unreadable_index) >= keys_index)) {
+            rv = conclude(cli, args, s);
+            if (args->wait && s->has_bucket && s->bucket_round < begun->round + awaits_round(begun)) {
                 (void)fprintf(stderr, "cairn: only the disks are complete. The bucket needs about %s more\n",
                               lag_duration(s->bucket_wait_ms, wait));
             }
-            rv = EXIT_OK;
         } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
             print_status(cli, s);
-            (void)fprintf(stderr, "cairn: the round is not complete within --timeout; the cluster goes on\n");
+            (void)fprintf(stderr, "cairn: the %s is not complete within --timeout; the cluster goes on\n",
+                          args->wait ? "round" : "erasure");
             rv = EXIT_FAILED;
         } else if (polls % REPORT_POLLS == 0 && (polls / REPORT_POLLS & (polls / REPORT_POLLS - 1)) == 0 &&
                    s->n_holds > 0) { /* at doubling intervals */
@@ -196,20 +267,64 @@ static int await_round(struct cli *cli, const Status *begun)
     return rv;
 }
 
-static int run_now(struct cli *cli, const struct command *command, int argc, char **argv)
+/* As cli_begin(). */
+static int begin(struct cli *cli, const struct command *command, int argc, char **argv, struct status_args *args)
 {
-    Status *begun = NULL;
-    bool wait = false;
-    int rv = cli_begin(cli, command, argc, argv, &wait, NULL, NULL);
+    int rv = cli_begin(cli, command, argc, argv, args, NULL, NULL);
+
+    if (rv < 0 && args->until != NULL && strcmp(args->until, "unreadable") != 0 && strcmp(args->until, "disks") != 0) {
+        return cli_usage(command, "--until must be unreadable or disks");
+    }
+    return rv < 0 && args->fail_if_none && args->request == 0 ? cli_usage(command, "--fail-if-none needs --request")
+                                                              : rv;
+}
+
+static int run_status(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    struct status_args args = {0};
+    Status *status = NULL;
+    int rv = begin(cli, command, argc, argv, &args);
 
     if (rv >= 0) {
         return rv;
     }
-    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW, &begun);
-    if (rv == EXIT_OK && wait) {
-        rv = await_round(cli, begun);
-    } else if (rv == EXIT_OK && cli->json) {
-        print_status(cli, begun);
+    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_STATUS, &args, &status);
+    if (rv == EXIT_OK) {
+        rv = args.until != NULL ? await_progress(cli, &args, status) : conclude(cli, &args, status);
+    }
+    message_free(status);
+    return rv;
+}
+
+const struct command command_erase_describe = {
+    .name = "erase describe",
+    .summary = "Show up to when deleted data has left the disks and the bucket, and what holds that up",
+    .examples = "  cairn erase describe\n"
+                "  cairn erase describe --request 481516234299 --until disks --fail-if-none\n",
+    .notes =
+        "The times advance only with the cluster config erase.deadline.ms, or after \"cairn erase now\". The hashes "
+        "of once.by stay for their window, so they have a time of their own. Each request of \"cairn erase key\" is "
+        "listed with its topics and the number of erased records, which leaves out the tombstones of compacted topics "
+        "and what compaction or retention had removed before. That needs cluster version 12; until then, --until waits "
+        "for the disks.",
+    .args = status_table + WAIT_ROWS,
+    .run = run_status,
+};
+
+static int run_now(struct cli *cli, const struct command *command, int argc, char **argv)
+{
+    Status *begun = NULL;
+    struct status_args args = {0};
+    int rv = begin(cli, command, argc, argv, &args);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    rv = ask(cli, CAIRN__NATIVE__ERASE_ACTION__ERASE_NOW, &args, &begun);
+    if (rv == EXIT_OK && (args.wait || args.until != NULL)) {
+        rv = await_progress(cli, &args, begun);
+    } else if (rv == EXIT_OK && (cli->json || args.request != 0)) {
+        rv = conclude(cli, &args, begun);
     } else if (rv == EXIT_OK && awaits_round(begun) && begun->next_round_ms > begun->round_began_ms) {
         printf("Round %" PRIu64 " is under way, and another follows it. To see when that is complete: cairn erase "
                "describe\n",
@@ -225,13 +340,13 @@ const struct command command_erase_now = {
     .name = "erase now",
     .summary = "Remove the bytes of everything that was deleted so far, as fast as possible",
     .examples = "  cairn erase now\n"
-                "  cairn erase now --wait\n",
+                "  cairn erase now --wait\n"
+                "  cairn erase now --until unreadable\n",
     .notes = "Every node rewrites all the data that it keeps, which can take hours. The round still waits for open "
              "transactions, min.compaction.lag.ms, delete.retention.ms and backup.retention.ms. --wait waits for the "
              "disks, and also for the bucket if that keeps old objects for less than an hour. If an earlier "
-             "request's round is under way, the new one begins when that is complete on the disks.",
-    .args = (const struct arg[]){{"wait", 'w', ARG_FLAG, 0, NULL, "wait until the round is complete"},
-                                 ARG_DEFAULT_NO_WAIT(0),
-                                 {0}},
+             "request's round is under way, the new one begins when that is complete on the disks. The records of "
+             "erased keys become unreadable without waiting for that, or for tombstones.",
+    .args = status_table,
     .run = run_now,
 };

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
@@ -19,6 +20,7 @@
 #define KEYS_MAX 200000 /* a partition keeps no more until a round has erased them */
 #define REQUEST_KEYS_MAX 10000
 #define REQUEST_MAX_BYTES (768U << 10)
+#define NUMBER_BYTES 5 /* of a request's number */
 #define PLACES_SHOWN 20
 #define LISTEN_MS 30000 /* a node gives the partitions' leaders time for an election */
 
@@ -348,6 +350,13 @@ static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
     request.n_topics = e->args.topics.count;
     request.keys = keys;
     request.dry_run = e->args.dry_run;
+    request.key_count = (uint32_t)e->n_keys;
+    request.spelling_count = (uint32_t)e->n_forms;
+    if (getrandom(&request.request, sizeof request.request, 0) != sizeof request.request) {
+        perror("cairn: getrandom");
+        return EXIT_FAILED;
+    }
+    request.request = request.dry_run ? 0 : (request.request >> (64 - (8 * NUMBER_BYTES))) + 1;
     cli_limit(0);
     do {
         bool is_first = *response == NULL;
@@ -359,6 +368,7 @@ static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
             }
             keys[request.n_keys++] = e->forms[next].bytes;
         }
+        request.more = next < e->n_forms;
         message_free(*response);
         if (admin_ask(e->cli->client, &request, timeout_ms, "erase key", (void *)response, &error) != 0) {
             (void)fputs(is_first ? "" : "cairn: only some of the keys were accepted: repeat the command\n", stderr);
@@ -400,6 +410,7 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
     json_object_set_new(document, "copies", copies);
     json_object_set_new(document, "copies_omitted", json_integer(r->copies_omitted));
     json_object_set_new(document, "of_other_groups", others);
+    json_object_set_new(document, "request", json_integer((json_int_t)r->request));
     sort_copies(e, r, copies, others);
     if (r->warning[0] != '\0') {
         (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
@@ -414,6 +425,9 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
         printf("Accepted %d key%s. The records stay readable until %s.\n", e->n_keys, e->n_keys == 1 ? "" : "s",
                r->deadline_ms != 0 ? "the next round has erased them. To hurry: cairn erase now --wait"
                                    : "a round has erased them, which begins by itself: cairn erase describe");
+    }
+    if (r->request != 0) {
+        printf("To see how many were erased: cairn erase describe --request %" PRIu64 "\n", r->request);
     }
     for (size_t i = 0; i < json_array_size(copies); i++) {
         const json_t *copy = json_array_get(copies, i);

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 
 #define STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
 #define DEADLINE_MIN_MS 10000
@@ -136,19 +138,22 @@ int metadata_erasure_check_deadline(const struct metadata_fsm *m, const struct m
 /* ---- commands ---- */
 
 /* Replicas become clean only for the newest round, so repeated requests would never let one end. Therefore a hurried
- * round is not replaced. A request waits for it, with a time that is later than the round's beginning. New keys do not
- * wait: their records are readable until a round begins, and a node that is down could delay that for days. */
+ * round is not replaced. A request waits for it, with a time that is later than the round's beginning. The records of
+ * new keys become unreadable meanwhile, by due_index. Before that existed, new keys replaced the round. */
 static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
 {
     struct metadata_erasure *e = &m->erasure;
     ErasureRound round = CAIRN__NATIVE__ERASURE_ROUND__INIT;
-    bool has_new_keys = c->step == STEP(NOW) && e->keys_index > e->newest.id;
+    bool has_results = metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION;
+    bool has_new_keys =
+        c->step == STEP(NOW) && e->keys_index > e->newest.id && (!has_results || MUTANT(ERASURE_KEYS_REPLACE_ROUND));
     bool waits = e->newest.hurried && e->disks.id < e->newest.id && !has_new_keys;
 
     if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
         e->deadline_since_ms = c->time_ms;
     }
-    if (c->step == STEP(NOW)) {
+    e->due_index = has_results ? index : 0;
+    if (c->step != STEP(BEGIN)) {
         e->wanted_ms = waits ? MAX(c->time_ms, e->newest.began_ms + 1) : c->time_ms;
     }
     if (waits) {
@@ -242,6 +247,32 @@ static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeEra
     }
 }
 
+/* Keys that bring a topic halfway to a limit begin a round, as if an operator had. */
+static int accept_keys(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
+{
+    struct metadata_erasure *e = &m->erasure;
+    bool is_half_full = false;
+
+    e->keys_index = index;
+    for (size_t i = 0; i < c->n_results; i++) {
+        const ErasureResult *r = c->results[i];
+        int rv = erasure_results_accept(e, r, index, c->time_ms);
+        if (rv != 0) {
+            return rv;
+        }
+        if (!r->incomplete) {
+            struct erasure_load load = erasure_results_load(e, r, e->newest.id);
+            is_half_full = is_half_full || 2 * load.requests > ERASE_PENDING_REQUESTS_MAX ||
+                           2 * load.keys > ERASE_PENDING_KEYS_MAX || 2 * load.spellings > ERASE_PENDING_SPELLINGS_MAX;
+            e->due_index = cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0 ? index : e->due_index;
+        }
+    }
+    if (is_half_full) {
+        begin_round(m, c, index);
+    }
+    return 0;
+}
+
 int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
                                   uint64_t index, struct metadata_reply *reply)
 {
@@ -249,14 +280,16 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
     struct metadata_erasure *e = &m->erasure;
     uint32_t n = 0;
 
-    if ((unsigned)c->step > STEP(BUCKET) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
+    if ((unsigned)c->step > STEP(RESULTS) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
         metadata_refuse(reply, ERR_INVALID, "the step of the erasure is malformed");
     } else if (!can_hold(e, c)) {
         metadata_refuse(reply, ERR_TOO_BIG, "too many topics hold up the erasure");
     } else if (c->step == STEP(BEGIN) || c->step == STEP(NOW)) {
         begin_round(m, c, index);
     } else if (c->step == STEP(KEYS)) {
-        e->keys_index = index;
+        return accept_keys(m, c, index);
+    } else if (c->step == STEP(RESULTS)) {
+        erasure_results_advance(e, c);
     } else {
         for (uint32_t i = 0; i < e->n_rounds; i++) {
             if (e->rounds[i].id <= c->round) {
@@ -267,6 +300,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
             }
         }
         e->n_rounds = n;
+        erasure_results_advance(e, c);
         release_topics(e);
     }
     return 0;
@@ -298,6 +332,7 @@ Cairn__Native__ErasureState *metadata_erasure_encode(const struct metadata_erasu
     message->n_held_topics = message->n_held_rounds = e->n_held;
     message->whole_disks = e->n_held > 0 && e->whole_disks.id != 0 ? &out->copy.whole_disks : NULL;
     message->whole_bucket = e->n_held > 0 && e->whole_bucket.id != 0 ? &out->copy.whole_bucket : NULL;
+    message->due_index = e->due_index;
     return e->newest.id != 0 || e->keys_index != 0 ? message : NULL;
 }
 
@@ -332,6 +367,7 @@ int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__Er
     }
     e->whole_disks = restore_round(from->whole_disks);
     e->whole_bucket = restore_round(from->whole_bucket);
+    e->due_index = from->due_index;
     return 0;
 }
 
@@ -341,5 +377,6 @@ uint32_t metadata_erasure_digest(const struct metadata_erasure *e, uint32_t crc)
     const Cairn__Native__ErasureState *message = metadata_erasure_encode(e, &storage);
     uint8_t packed[2 * sizeof *e]; /* a packed field is less than twice as large */
 
+    crc = erasure_results_digest(e, crc);
     return message == NULL ? crc : crc32c(crc, packed, cairn__native__erasure_state__pack(message, packed));
 }

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "proto/native/erase.pb-c.h"
+#include "node/fsm/metadata/erasure_results.h"
 
 #define ERASURE_ROUNDS_MAX 32   /* unfinished ones. A further round takes the place of the newest, which it covers */
 #define ERASURE_EXCEPTED_MAX 32 /* topics that one round can leave out */
@@ -31,6 +31,9 @@ struct metadata_erasure {
     uint32_t n_held;
     ErasureRound whole_disks;
     ErasureRound whole_bucket;
+    uint64_t due_index;
+    ErasureResult **results; /* oldest first */
+    uint32_t n_results;
 };
 
 const struct metadata_erasure *metadata_fsm_erasure(const struct metadata_fsm *m);

@@ -56,6 +56,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
         free(del);
     }
     cluster_configs_free(&m->configs);
+    erasure_results_free(&m->erasure);
     HASH_CLEAR(by_id, m->topics_by_id);
     HASH_CLEAR(by_name, m->topics_by_name);
     HASH_CLEAR(by_likeness, m->topics_by_likeness);

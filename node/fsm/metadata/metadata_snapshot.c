@@ -220,6 +220,7 @@ enum {
     STEP_KEYS,
     STEP_ACCESS,
     STEP_SESSIONS,
+    STEP_ERASURE,
     STEP_END
 };
 
@@ -353,8 +354,16 @@ static int encode(const void *fsm, struct snapshot *s)
     case STEP_SESSIONS:
         rv = session_table_encode(&m->sessions, s, &last);
         if (last) {
-            go_to(s, STEP_END, NULL);
+            go_to(s, STEP_ERASURE, NULL);
         }
+        return rv;
+    case STEP_ERASURE:
+        if (s->i == m->erasure.n_results) {
+            go_to(s, STEP_END, NULL);
+            return 0;
+        }
+        rv = erasure_results_put(m->erasure.results[s->i], s);
+        s->i += rv == 0;
         return rv;
     default:
         return snapshot_end(s);
@@ -593,6 +602,8 @@ static int restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_SESSION) {
         rv = session_table_add(&m->sessions, item->session, 0);
         rv = rv == ERR_INVALID ? ERR_MALFORMED : rv;
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_ERASURE_RESULT) {
+        rv = erasure_results_add(&m->erasure, item->erasure_result);
     } else {
         rv = ERR_VERSION;
     }

@@ -125,7 +125,7 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         .log_next = INT64_MAX,
         .keys_max = keys_max,
         .seed = seed,
-        .result.extract = {.end = x->end, .bytes_end = x->bytes_end, .compacted = x->compacted, .erasure = erasure->id}};
+        .result.extract = {.end = x->end, .bytes_end = x->bytes_end, .compacted = x->compacted, .erasure = erasure_mark(erasure)}};
     pass->result.extract.start = erasure->round == 0 ? 0 : pass->log_start; /* older programs know only 0 */
     record_filter_init(&pass->filter);
     if (compaction_log_follows(b, p)) {
@@ -218,14 +218,9 @@ static bool keep_nothing(void *data, const struct record *record)
     return false;
 }
 
-/* Readers of a compacted topic need the tombstone, so the round waits until it expires. Only a round tells whether the
- * topic is compacted. */
 static bool is_erased(const struct compaction_pass *pass, const struct record *record)
 {
-    const struct partition_erasure *e = &pass->erasure;
-
-    return (record->value_length >= 0 || (erasure_has_active_keys(e) && !e->compacts)) &&
-           erasure_covers(e, record->offset, record->key, record->key_length);
+    return erasure_removes(&pass->erasure, record);
 }
 
 static bool keep_undeleted(void *data, const struct record *record)

@@ -6,9 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define ERASE_KEYS_MAX 10000u            /* in one request */
-#define ERASE_PENDING_KEYS_MAX 200000u   /* in a partition, until a round has erased them, ... */
-#define ERASE_PENDING_REQUESTS_MAX 1000u /* ... and their requests */
+#define ERASE_KEYS_MAX 10000u /* in one call */
+/* For a topic, until a round has erased them. Before cluster version 12, each spelling counts as a key. */
+#define ERASE_PENDING_KEYS_MAX 200000u
+#define ERASE_PENDING_SPELLINGS_MAX 2000000u
+#define ERASE_PENDING_REQUESTS_MAX 1000u
 
 struct erase_hash {
     uint64_t words[2];
@@ -18,6 +20,8 @@ struct erase_keys {
     uint64_t secret[2]; /* random, and new for each request */
     struct erase_hash *hashes;
     uint32_t n;
+    uint64_t request; /* these two: see ErasureResult in erase.proto. 0: nothing is counted, as before version 12 */
+    uint64_t since;
 };
 
 struct erase_hash erase_keys_hash(const uint64_t secret[2], const void *key, size_t size);

@@ -8,8 +8,13 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/intern.h"
 #include "proto/base/mutant.h"
+#include "proto/record/record_iter.h"
 
 #define COMMAND_VERSION 7
+#define COUNTS_COMMAND_VERSION 8
+/* The metadata limits numbered requests. A partition has room for their parts and repetitions too. */
+#define PARTS_MAX (8 * ERASE_PENDING_REQUESTS_MAX)
+#define HASHES_MAX (4 * ERASE_PENDING_SPELLINGS_MAX)
 
 const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm *p)
 {
@@ -28,16 +33,39 @@ const struct erase_request *erasure_find(const struct partition_erasure *e, cons
     return NULL;
 }
 
-bool erasure_has_room(const struct partition_erasure *e, uint32_t n_keys)
+bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys *keys)
 {
-    return e->n_requests < ERASE_PENDING_REQUESTS_MAX && e->n_keys + n_keys <= ERASE_PENDING_KEYS_MAX;
+    if (keys->request != 0) {
+        return e->n_requests < PARTS_MAX && e->n_keys + keys->n <= HASHES_MAX;
+    }
+    return e->n_requests < ERASE_PENDING_REQUESTS_MAX && e->n_keys + keys->n <= ERASE_PENDING_KEYS_MAX;
+}
+
+static bool covers(const struct erase_request *r, int64_t offset, const void *key, int32_t size)
+{
+    return (offset < r->end || MUTANT(ERASE_IGNORES_END)) && erase_keys_match(&r->keys, key, size);
 }
 
 bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size)
 {
     for (uint32_t i = 0; i < e->n_requests; i++) {
-        const struct erase_request *request = &e->requests[i];
-        if ((offset < request->end || MUTANT(ERASE_IGNORES_END)) && erase_keys_match(&request->keys, key, size)) {
+        if (covers(&e->requests[i], offset, key, size)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Readers of a compacted topic need the tombstone, so the round waits until it expires. Only a round or a count tells
+ * whether the topic is compacted. */
+bool erasure_removes(const struct partition_erasure *e, const struct record *record)
+{
+    bool is_for_all = record->value_length >= 0 || (erasure_has_active_keys(e) && !e->compacts);
+
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        const struct erase_request *r = &e->requests[i];
+        if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) && (is_for_all || r->state == ERASE_COUNTED) &&
+            covers(r, record->offset, record->key, record->key_length)) {
             return true;
         }
     }
@@ -95,15 +123,21 @@ void erasure_close(struct partition_erasure *e)
 int erasure_take_keys(struct partition_fsm *p, const Cairn__Command__PartitionEraseKeys *m, bool is_command)
 {
     struct erase_request request = {.keys.n = (uint32_t)(m->hashes.len / sizeof(struct erase_hash)),
+                                    .keys.request = m->request,
+                                    .keys.since = m->since,
+                                    .state = (enum erase_state)m->state,
+                                    .records = m->records,
                                     .end = is_command ? p->high_watermark : m->end,
                                     .round = is_command ? 0 : m->round};
 
     if (m->secret.len != sizeof request.keys.secret || m->hashes.len % sizeof(struct erase_hash) != 0 ||
-        request.keys.n == 0 || request.keys.n > ERASE_KEYS_MAX || request.end > p->high_watermark) {
+        request.keys.n == 0 || request.keys.n > ERASE_KEYS_MAX || request.end > p->high_watermark ||
+        m->state > ERASE_COUNTED_COMPACTED) {
         return ERR_MALFORMED;
     }
     memcpy(request.keys.secret, m->secret.data, sizeof request.keys.secret);
-    if (erasure_find(&p->erasure, &request.keys) != NULL || !erasure_has_room(&p->erasure, request.keys.n)) {
+    if (is_command &&
+        (erasure_find(&p->erasure, &request.keys) != NULL || !erasure_has_room(&p->erasure, &request.keys))) {
         return 0;
     }
     return add_request(&p->erasure, request, m->hashes.data);
@@ -118,19 +152,118 @@ Cairn__Command__PartitionEraseKeys erasure_keys_message(const struct erase_reque
     m.hashes = (ProtobufCBinaryData){keys->n * sizeof *keys->hashes, (uint8_t *)keys->hashes};
     m.end = request->end;
     m.round = request->round;
+    m.request = keys->request;
+    m.since = keys->since;
+    m.state = request->state;
+    m.records = request->records;
     return m;
 }
 
 struct entry *erasure_keys_entry(const struct erase_keys *keys)
 {
     Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
-    struct erase_request request = {.keys = *keys};
+    struct erase_request request = {.keys = *keys, .state = keys->request != 0 ? ERASE_UNCOUNTED : ERASE_UNNUMBERED};
     Cairn__Command__PartitionEraseKeys m = erasure_keys_message(&request);
 
-    c.version = COMMAND_VERSION;
+    c.version = keys->request != 0 ? COUNTS_COMMAND_VERSION : COMMAND_VERSION;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS;
     c.erase_keys = &m;
     return partition_command_entry(&c);
+}
+
+/* ---- counts ------------------------------------------------------------------------------------------------------ */
+
+const struct erase_request *erasure_to_count(const struct partition_erasure *e, uint64_t due_index)
+{
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        const struct erase_request *r = &e->requests[i];
+        if (r->state == ERASE_UNCOUNTED && (r->round != 0 || r->keys.since < due_index)) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+/* Parts of a request can have the same key, if one was repeated. Only the first of them counts its records. */
+void erasure_count(struct partition_erasure *e, const struct record *record)
+{
+    for (uint32_t i = 0; i < e->n_requests && (record->value_length >= 0 || !e->compacts); i++) {
+        struct erase_request *r = &e->requests[i];
+        bool is_new = r->state == ERASE_UNCOUNTED && covers(r, record->offset, record->key, record->key_length);
+        for (const struct erase_request *earlier = e->requests; is_new && earlier < r; earlier++) {
+            is_new = earlier->keys.request != r->keys.request ||
+                     !covers(earlier, record->offset, record->key, record->key_length);
+        }
+        r->records += is_new;
+    }
+}
+
+struct entry *erasure_counts_entry(const struct partition_erasure *counted)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionEraseCounts m = CAIRN__COMMAND__PARTITION_ERASE_COUNTS__INIT;
+
+    m.secrets = calloc(2 * (size_t)counted->n_requests, sizeof *m.secrets);
+    if (m.secrets == NULL) {
+        return NULL;
+    }
+    m.records = m.secrets + counted->n_requests;
+    for (uint32_t i = 0; i < counted->n_requests; i++) {
+        if (counted->requests[i].state == ERASE_UNCOUNTED) {
+            m.secrets[m.n_secrets++] = counted->requests[i].keys.secret[0];
+            m.records[m.n_records++] = counted->requests[i].records;
+        }
+    }
+    m.compacts = counted->compacts;
+    c.version = COUNTS_COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_COUNTS;
+    c.erase_counts = &m;
+    struct entry *entry = partition_command_entry(&c);
+    free(m.secrets);
+    return entry;
+}
+
+/* The first count is the right one, because passes may have run since. */
+int erasure_apply_counts(struct partition_erasure *e, const Cairn__Command__PartitionEraseCounts *c)
+{
+    if (c->n_secrets != c->n_records) {
+        return ERR_MALFORMED;
+    }
+    for (size_t k = 0; k < c->n_secrets; k++) {
+        for (uint32_t i = 0; i < e->n_requests; i++) {
+            struct erase_request *r = &e->requests[i];
+            if (r->state == ERASE_UNCOUNTED && r->keys.secret[0] == c->secrets[k]) {
+                r->state = c->compacts ? ERASE_COUNTED_COMPACTED : ERASE_COUNTED;
+                r->records = c->records[k];
+            }
+        }
+    }
+    return 0;
+}
+
+/* Requests are counted oldest first, so the newest counted one stands for all before it. */
+uint64_t erasure_mark(const struct partition_erasure *e)
+{
+    for (uint32_t i = e->n_requests; i > 0; i--) {
+        if (e->requests[i - 1].state >= ERASE_COUNTED) {
+            return e->id ^ e->requests[i - 1].keys.secret[0];
+        }
+    }
+    return e->id;
+}
+
+uint32_t erasure_n_removed(const struct partition_erasure *e, uint64_t mark)
+{
+    uint32_t n = e->n_requests;
+
+    while (n > 0 && mark != (e->id ^ e->requests[n - 1].keys.secret[0])) {
+        n--;
+    }
+    bool knows_id = n > 0 || mark == e->id;
+    while (knows_id && n < e->n_requests && e->requests[n].state == ERASE_UNNUMBERED && e->requests[n].round != 0) {
+        n++;
+    }
+    return n;
 }
 
 /* ---- rounds ------------------------------------------------------------------------------------------------------ */
@@ -234,13 +367,15 @@ int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase 
     return 0;
 }
 
-/* The rounds of another cluster mean nothing here, and the log may have been cut elsewhere. */
+/* The rounds and the numbers of another cluster mean nothing here, and the log may have been cut elsewhere. */
 void erasure_restored(struct partition_erasure *e)
 {
     *e = (struct partition_erasure){
         .id = e->id, .requests = e->requests, .n_requests = e->n_requests, .n_keys = e->n_keys};
     for (uint32_t i = 0; i < e->n_requests; i++) {
         e->requests[i].round = 0;
+        e->requests[i].state = ERASE_UNNUMBERED;
+        e->requests[i].keys.request = 0;
     }
 }
 
@@ -305,7 +440,9 @@ uint32_t erasure_digest(const struct partition_erasure *e, uint32_t crc)
     for (uint32_t i = 0; i < e->n_requests; i++) {
         const struct erase_request *r = &e->requests[i];
         uint64_t more[] = {r->keys.secret[0], r->keys.n, (uint64_t)r->end, r->round};
+        uint64_t count[] = {r->keys.request, r->keys.since, r->state, r->records};
         crc = crc32c(crc, more, sizeof more);
+        crc = r->keys.request == 0 ? crc : crc32c(crc, count, sizeof count);
     }
     return crc;
 }

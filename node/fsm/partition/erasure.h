@@ -6,6 +6,8 @@
 #include "node/fsm/partition/erase_keys.h"
 #include "node/fsm/partition/partition_fsm.h"
 
+struct record;
+
 /* What the leader knows when it learns of a round. */
 struct erase_order {
     uint64_t round;       /* it counts only if it is new, or if the topic is no longer compacted */
@@ -17,8 +19,17 @@ struct erase_order {
     bool compacts;
 };
 
+enum erase_state {
+    ERASE_UNNUMBERED, /* it has no number, and its records are erased without counting */
+    ERASE_UNCOUNTED,  /* passes keep its records, so that the leader can count them */
+    ERASE_COUNTED,
+    ERASE_COUNTED_COMPACTED /* the same in a compacted topic, whose tombstones stay and do not count */
+};
+
 struct erase_request {
     struct erase_keys keys;
+    enum erase_state state;
+    uint64_t records;
     int64_t end;    /* records from this offset on stay */
     uint64_t round; /* the first one that covers it; 0: none yet */
 };
@@ -33,7 +44,7 @@ struct partition_erasure {
     uint64_t border_index;
     int64_t border;
     /* Its extract has no record before @start, each key at most once before @compacted, and no tombstone before
-     * @expired. While requests are active, it was made by a pass that knew @id. */
+     * @expired. While requests are active, it was made by a pass that knew @id: see erasure_mark(). */
     int64_t start;
     int64_t compacted;
     int64_t expired;
@@ -56,9 +67,18 @@ static inline bool erasure_has_active_keys(const struct partition_erasure *e)
 const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm *p);
 /* NULL: no request with the secret of @keys is pending. */
 const struct erase_request *erasure_find(const struct partition_erasure *e, const struct erase_keys *keys);
-bool erasure_has_room(const struct partition_erasure *e, uint32_t n_keys); /* else the command changes nothing */
+bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys *keys); /* else the command is void */
 /* Whether the record with this offset and key is to be erased. */
 bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size);
+/* Whether a pass removes it. */
+bool erasure_removes(const struct partition_erasure *e, const struct record *record);
+/* Adds it to the records of the uncounted requests, in a copy of the state. */
+void erasure_count(struct partition_erasure *e, const struct record *record);
+/* The oldest uncounted request that is active, or that began before @due_index. NULL: there is none. */
+const struct erase_request *erasure_to_count(const struct partition_erasure *e, uint64_t due_index);
+/* What a pass that begins now notes in its extract, and how many of the requests an extract with @mark is free of. */
+uint64_t erasure_mark(const struct partition_erasure *e);
+uint32_t erasure_n_removed(const struct partition_erasure *e, uint64_t mark);
 /* Errors: ERR_NOMEM. Close @to in any case. */
 int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from) MUST_USE;
 void erasure_close(struct partition_erasure *e);
@@ -66,5 +86,6 @@ void erasure_close(struct partition_erasure *e);
 /* The commands. NULL: out of memory. */
 struct entry *erasure_round_entry(const struct erase_order *order);
 struct entry *erasure_keys_entry(const struct erase_keys *keys);
+struct entry *erasure_counts_entry(const struct partition_erasure *counted); /* after erasure_count() */
 
 #endif

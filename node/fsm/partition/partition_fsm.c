@@ -216,6 +216,8 @@ static int apply_kind(struct partition_fsm *p, const Cairn__Command__PartitionCo
         return erasure_apply(p, c->erase, entry->index);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS:
         return erasure_take_keys(p, c->erase_keys, true);
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_COUNTS:
+        return erasure_apply_counts(&p->erasure, c->erase_counts);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_PRODUCER_AGE:
         return apply_producer_age(p, c->producer_age);
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_FOLLOW:

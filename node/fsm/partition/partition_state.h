@@ -56,6 +56,7 @@ int partition_take_marks(struct partition_fsm *p, const Cairn__Command__Partitio
 
 /* erasure.c. The messages borrow from the state. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, uint64_t index) MUST_USE;
+int erasure_apply_counts(struct partition_erasure *e, const Cairn__Command__PartitionEraseCounts *c) MUST_USE;
 int erasure_take_keys(struct partition_fsm *p, const Cairn__Command__PartitionEraseKeys *m, bool is_command) MUST_USE;
 Cairn__Command__PartitionErase erasure_message(const struct partition_erasure *e);
 Cairn__Command__PartitionEraseKeys erasure_keys_message(const struct erase_request *request);

@@ -3,8 +3,21 @@ import {bytes, column, count, dot, empty, facts, head, html, loaded, same, secon
 
 const before = ms => ms > 0 ? ['Complete for deletions before ', time(ms)] : 'No round is complete'
 
+function state(e, r) {
+  if (r.incomplete) return dot('warning', 'Not all keys were accepted: repeat the command')
+  if (!r.unreadable_ms) return 'Still readable'
+  if (!r.records) return dot('warning', 'No record was erased')
+  if (!r.disks_ms) return 'No longer readable'
+  return e.has_bucket && r.bucket_ms ? 'Gone from the disks and the bucket' : 'Gone from the disks'
+}
+
+const requests = e => html`<h2>Requests</h2>${table('Requests', [['Request', '', r => String(r.request)],
+  ['Accepted', '', r => time(r.accepted_ms)], column('Topic', '', 'topic'), ['Keys', 'n', r => count(r.keys)],
+  ['Erased records', 'n', r => r.unreadable_ms ? count(r.records) : ''], ['State', 'rest', r => state(e, r)]], [...e.requests].reverse())}
+  ${e.requests_omitted > 0 && html`<p class="soft apart">And ${count(e.requests_omitted)} older ones.</p>`}`
+
 function details(e) {
-  if (!e.deadline_ms && !e.round) {
+  if (!e.deadline_ms && !e.round && !e.requests?.length) {
     return empty('No deadline', 'The bytes of deleted records can stay without a time limit.', 'cairn config alter erase.deadline.ms=30d')
   }
   const isUnderWay = e.round > e.disks_round || (e.has_bucket && e.round > e.bucket_round)
@@ -18,7 +31,8 @@ function details(e) {
     e.keys_pending && ['Keys', 'Some are waiting to be erased']])}</div>
     <div class="apart">${e.holds.length > 0 && html`<h2>Waiting for</h2>${table('Waiting for', [['Node', '', hold => hold.node || ''],
     column('Partition', '', 'name'), column('Reason', 'rest', 'text')], e.holds)}`}
-    ${e.holds_omitted > 0 && html`<p class="soft apart">And ${count(e.holds_omitted)} more.</p>`}</div>`
+    ${e.holds_omitted > 0 && html`<p class="soft apart">And ${count(e.holds_omitted)} more.</p>`}</div>
+    <div class="apart">${e.requests?.length > 0 && requests(e)}</div>`
 }
 
 export function erasure() {

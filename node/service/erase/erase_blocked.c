@@ -13,7 +13,8 @@ static bool blocks(enum erase_reason reason, bool others_work, bool is_overdue)
 {
     return reason == ERASE_STOPPED || reason == ERASE_UNREADABLE || reason == ERASE_COPY_FAILED ||
            reason == ERASE_FROZEN || (reason == ERASE_FULL && !others_work) ||
-           (is_overdue && (reason == ERASE_TRANSACTION || reason == ERASE_UPLOADS || reason == ERASE_BEHIND));
+           (is_overdue && (reason == ERASE_TRANSACTION || reason == ERASE_UPLOADS || reason == ERASE_BEHIND ||
+                           reason == ERASE_COUNTING));
 }
 
 static bool add_once(struct erase_items *list, uint64_t topic, uint32_t node, const char *name, const char *text)

@@ -6,6 +6,7 @@
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/backup/segment_inventory.h"
 #include "node/service/erase/service_erase.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
@@ -14,6 +15,7 @@
 #define ERASURE_STEP(name) CAIRN__NATIVE__ERASURE_STEP__ERASURE_##name
 #define ERASE_ACTION(name) CAIRN__NATIVE__ERASE_ACTION__ERASE_##name
 #define ERASE_ITEMS_MAX 100
+#define ERASE_LISTED_MAX 1000 /* results of requests */
 #define ERASE_TIMEOUT_MS 10000
 
 typedef Cairn__Native__ErasurePeerRequest ErasurePeerRequest;
@@ -50,7 +52,9 @@ struct erase_report {
 
 /* The instance of the job. */
 struct erase_leader {
-    uint64_t seen_round;
+    uint64_t seen_index;         /* of the newest round or due_index, ... */
+    uint64_t seen_ms;            /* ... and since when */
+    uint64_t active_end;         /* the highest that a replica has reported: see struct erase_progress */
     struct erase_report *report; /* of the last pass; NULL: none has ended */
     struct erase_boundary *boundaries;
     size_t n_boundaries;
@@ -71,6 +75,10 @@ struct erase_pass {
     } first, second;
     struct segment_inventory inventory;
     size_t next_boundary;
+    struct partition_tally *partitions; /* these four: erase_results.c */
+    size_t n_partitions;
+    struct result_tally *results;
+    size_t n_results;
 };
 
 static inline const struct metadata_erasure *erase_state(const struct service *s)
@@ -88,6 +96,9 @@ void erase_items_add(struct erase_items *list, const char *kind, uint32_t node, 
                      ...) __attribute__((format(printf, 5, 6)));
 const char *erase_topic_name(const struct service *s, uint64_t group);
 void erase_name_held(const struct service *s, Cairn__Native__EraseResponse *status, char *names[ERASURE_HELD_MAX]);
+/* Adds the results of @request, or with 0 the newest ones. @status then points into @list and the metadata. */
+void erase_list_requests(const struct service *s, uint64_t request, ErasureResult *list[ERASE_LISTED_MAX],
+                         Cairn__Native__EraseResponse *status);
 /* TOPIC/PARTITION. Returns @out. */
 const char *erase_group_name(const struct service *s, uint64_t group, char out[METADATA_NAME_MAX + 16]);
 
@@ -96,11 +107,23 @@ void erase_propose(struct task *t, Cairn__Native__ChangeErasure *change, const c
 /* The same for a step of the job. One that completes @round is audited. @point is for RENEWED. */
 void erase_record(struct task *t, Cairn__Native__ErasureStep step, uint64_t round, uint64_t point);
 
+task_reply_cb erase_step_recorded;
+/* It comes before the command, so a crash can repeat the record, but not lose it. */
+void erase_audit(struct service *s, const char *event, const char *detail);
+
+/* erase_results.c: steps of the job. Partitions forget a request with its counts when @round is clean, so that waits.
+ */
+task_hook erase_poll_replicas, erase_record_results;
+bool erase_awaits_results(struct task *t, uint64_t round);
+
+/* erase_count.c. It does nothing while the node is counting. */
+void erase_begin_counting(struct service *s, uint64_t due_index);
+
 /* erase_bucket.c: steps of the job. */
 task_hook erase_read_boundaries, erase_follow_backup;
 
 /* erase_node.c */
-task_cb erase_handle_round, erase_handle_keys;
+task_cb erase_handle_round, erase_handle_keys, erase_handle_replicas;
 
 /* erase_blocked.c. @is_overdue: open transactions, uploads and missing leaders have had their time. */
 struct erase_hold;
@@ -120,6 +143,11 @@ task_cb erase_handle_fit;
 
 /* erase_topics.c. Errors, with @text: ERR_UNKNOWN_TOPIC, ERR_REFUSED. */
 int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text) MUST_USE;
+/* Whether the topic of @result has room for its request. Errors, with @text: ERR_REFUSED. */
+int erase_check_limits(const struct metadata_fsm *m, const ErasureResult *result, char *text) MUST_USE;
+/* Whether the cluster itself moves records from one of the request's topics to @t. */
+bool erase_gets_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                       const struct metadata_topic *t);
 bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t);
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        struct erase_items *copies);

@@ -7,10 +7,9 @@
 
 #include "node/service/backup/backup_bucket.h"
 #include "node/service/erase/erase_internal.h"
-#include "node/service/service_audit.h"
 #include "proto/base/mutant.h"
 
-/* The pause between two passes is a twentieth of the round's age, within these limits. */
+/* The pause between two passes is a twentieth of the time since the last round or request, within these limits. */
 #define PAUSE_MIN_MS 200
 #define PAUSE_MAX_MS 10000
 
@@ -25,19 +24,24 @@ void erase_propose(struct task *t, Cairn__Native__ChangeErasure *change, const c
     task_propose(t, &command, ERASE_TIMEOUT_MS, cb);
 }
 
-static void step_recorded(struct task *t, int error, const struct metadata_reply *reply)
+void erase_step_recorded(struct task *t, int error, const struct metadata_reply *reply)
 {
     if (error != 0) {
         job_fail(t, "cannot commit the progress of the erasure: %s", err_text(error));
     }
 }
 
-/* It comes before the command, so a crash can repeat the record, but not lose it. */
+void erase_audit(struct service *s, const char *event, const char *detail)
+{
+    const struct service_call call = {.name = event, .flags = SERVICE_AUDITED};
+    const struct service_context own = {
+        .who = &service_identity_node, .call = &call, .listener = "", .client = "", .address = ""};
+
+    service_audit(s, &own, detail, NULL, true);
+}
+
 static void audit_completion(struct service *s, const char *place, uint64_t id)
 {
-    static const struct service_call complete = {.name = "erasure_complete", .flags = SERVICE_AUDITED};
-    static const struct service_call partial = {.name = "erasure_partial", .flags = SERVICE_AUDITED};
-    struct service_context own = {.who = &service_identity_node, .listener = "", .client = "", .address = ""};
     const struct metadata_erasure *e = erase_state(s);
     char detail[SERVICE_AUDIT_DETAIL_SIZE + (ERASURE_HELD_MAX * (METADATA_NAME_MAX + 1))];
 
@@ -53,8 +57,7 @@ static void audit_completion(struct service *s, const char *place, uint64_t id)
                     separator = ",";
                 }
             }
-            own.call = round->partial ? &partial : &complete;
-            service_audit(s, &own, detail, NULL, true);
+            erase_audit(s, round->partial ? "erasure_partial" : "erasure_complete", detail);
         }
     }
 }
@@ -77,7 +80,7 @@ void erase_record(struct task *t, Cairn__Native__ErasureStep step, uint64_t roun
     change.excepted_topics = pass->excepted;
     change.n_excepted_topics = step == ERASURE_STEP(CLEAN) ? pass->n_excepted : 0;
     change.location = backup_location_checksum(&location);
-    erase_propose(t, &change, "", step_recorded);
+    erase_propose(t, &change, "", erase_step_recorded);
 }
 
 /* ---- beginning rounds ---- */
@@ -165,8 +168,12 @@ static void poll_nodes(struct task *t, struct erase_tally *poll)
 static void poll_first(struct task *t)
 {
     const struct metadata_erasure *e = erase_state(t->service);
+    struct erase_leader *l = job_state(t);
 
-    ((struct erase_leader *)job_state(t))->seen_round = e->newest.id;
+    if (l->seen_index != MAX(e->newest.id, e->due_index)) {
+        l->seen_index = MAX(e->newest.id, e->due_index);
+        l->seen_ms = env_now_ms(t->service->env);
+    }
     if (e->disks.id != e->newest.id || e->disks.partial) {
         erase_choose_excepted(t);
         poll_nodes(t, &((struct erase_pass *)t->state)->first);
@@ -201,7 +208,7 @@ static void record_polls(struct task *t)
         erase_record(t, e->newest.hurried ? ERASURE_STEP(NOW) : ERASURE_STEP(BEGIN), 0, 0);
     }
     if (pass->second.clean_round > e->clean_round && pass->second.clean_round == pass->first.clean_round &&
-        pass->second.epochs == pass->first.epochs) {
+        pass->second.epochs == pass->first.epochs && !erase_awaits_results(t, pass->second.clean_round)) {
         erase_record(t, ERASURE_STEP(CLEAN), pass->second.clean_round, 0);
     }
 }
@@ -212,7 +219,7 @@ static void publish_holds(struct task *t)
 {
     struct erase_leader *l = job_state(t);
     struct erase_pass *pass = t->state;
-    int64_t age_ms = service_wall_ms(t->service) - erase_state(t->service)->newest.began_ms;
+    uint64_t age_ms = env_now_ms(t->service->env) - l->seen_ms;
 
     free(l->report);
     l->report = pass->report;
@@ -232,8 +239,9 @@ static uint64_t has_work(struct service *s, uint64_t key)
 static void notice_new_round(struct job *job)
 {
     const struct erase_leader *l = job->instance->state;
+    const struct metadata_erasure *e = erase_state(job->instance->service);
 
-    if (job->round == NULL && l->seen_round != erase_state(job->instance->service)->newest.id) {
+    if (job->round == NULL && l->seen_index != MAX(e->newest.id, e->due_index)) {
         job_schedule(job, 0);
     }
 }
@@ -276,7 +284,9 @@ const struct job_kind erasure_job = {
     .steps = (const struct job_step[]){{"begin a round", pass_begin},
                                        {"poll the nodes", poll_first},
                                        {"poll the nodes again", poll_second},
-                                       {"record their progress", record_polls},
+                                       {"poll the replicas of requests", erase_poll_replicas},
+                                       {"record the results of requests", erase_record_results},
+                                       {"record the nodes' progress", record_polls},
                                        {"read the segments", erase_read_boundaries},
                                        {"follow the backup", erase_follow_backup},
                                        {"publish the holds", publish_holds},

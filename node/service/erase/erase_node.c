@@ -1,5 +1,5 @@
-/* What a node does for the erasure: it passes the rounds to its shards and adds up their progress, and it commits keys
- * to the partitions that it leads. */
+/* What a node does for the erasure: it passes the rounds to its shards and adds up their progress, it commits keys
+ * to the partitions that it leads, and it reports how far its replicas have erased them. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,6 +119,7 @@ void erase_handle_round(struct task *t, void *data)
     cairn__native__erasure_peer_response__init(&poll->response);
     poll->response.clean_round = poll->response.done_round = e->newest.id;
     poll->response.once_ms = INT64_MAX;
+    erase_begin_counting(t->service, e->due_index);
     task_on_each_shard(t, &poll->shard.op, shard_polled, shards_polled);
 }
 
@@ -157,7 +158,51 @@ void erase_handle_keys(struct task *t, void *data)
     memcpy(k->keys.secret, request->secret.data, sizeof k->keys.secret);
     k->keys.hashes = memcpy(k->hashes, request->hashes.data, request->hashes.len);
     k->keys.n = (uint32_t)n;
+    k->keys.request = request->request;
+    k->keys.since = request->since;
     erase_keys_sort(&k->keys);
     k->submit = (struct erase_submit){.op.run = erase_submit_run, .group = request->group, .keys = &k->keys};
     task_on_shard(t, request->group, &k->submit.op, keys_committed);
+}
+
+static void replicas_polled(struct task *t, void *data)
+{
+    ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
+    const struct erase_progress *progress = data;
+
+    response.replicas = progress->replicas;
+    response.n_replicas = progress->n;
+    peer_respond(t, &response);
+}
+
+static void free_counts(void *object)
+{
+    const struct erase_progress *progress = object;
+
+    for (size_t i = 0; i < progress->n; i++) {
+        free(progress->replicas[i]->counts);
+    }
+}
+
+void erase_handle_replicas(struct task *t, void *data)
+{
+    const ErasurePeerRequest *request = data;
+    Cairn__Native__ErasureReplica *replicas = task_alloc(t, request->n_groups, sizeof *replicas);
+    Cairn__Native__ErasureReplica **list =
+        (Cairn__Native__ErasureReplica **)task_alloc(t, request->n_groups, sizeof *list);
+    struct erase_progress *progress = task_alloc(t, 1, sizeof *progress);
+
+    if (replicas == NULL || list == NULL || progress == NULL || task_own(t, progress, free_counts) == NULL) {
+        return;
+    }
+    *progress = (struct erase_progress){
+        .op.run = erase_progress_run, .due_index = request->due_index, .replicas = list, .n = request->n_groups};
+    for (size_t i = 0; i < progress->n; i++) {
+        list[i] = &replicas[i];
+        cairn__native__erasure_replica__init(list[i]);
+        list[i]->group = request->groups[i];
+        list[i]->reason = ERASE_BEHIND; /* if no shard has it */
+    }
+    erase_begin_counting(t->service, request->due_index);
+    task_on_each_shard(t, &progress->op, NULL, replicas_polled);
 }

@@ -134,8 +134,36 @@ void erase_name_held(const struct service *s, Cairn__Native__EraseResponse *stat
     }
 }
 
-static void respond_with_status(struct task *t)
+void erase_list_requests(const struct service *s, uint64_t request, ErasureResult *list[ERASE_LISTED_MAX],
+                         Cairn__Native__EraseResponse *status)
 {
+    const struct metadata_erasure *e = erase_state(s);
+    size_t first = ERASE_LISTED_MAX;
+
+    status->keys_index = request == 0 ? e->keys_index : 0;
+    status->unreadable_index = e->n_results > 0 ? e->keys_index : e->disks.id;
+    status->disks_index = e->disks.id;
+    for (uint32_t i = e->n_results; i > 0; i--) {
+        ErasureResult *r = e->results[i - 1];
+        if (request != 0 && r->request != request) {
+            continue;
+        }
+        status->keys_index = MAX(status->keys_index, r->index);
+        status->unreadable_index = MIN(status->unreadable_index, r->unreadable_ms == 0 ? r->index - 1 : UINT64_MAX);
+        status->disks_index = MIN(status->disks_index, r->disks_ms == 0 ? r->index - 1 : UINT64_MAX);
+        if (first > 0) {
+            list[--first] = r;
+        } else {
+            status->requests_omitted++;
+        }
+    }
+    status->requests = list + first;
+    status->n_requests = ERASE_LISTED_MAX - first;
+}
+
+static void respond_with_status(struct task *t, uint64_t request)
+{
+    ErasureResult *list[ERASE_LISTED_MAX];
     ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
     Cairn__Native__EraseResponse status = service_erase_status(t->service);
     const struct erase_report *report = report_of_job(t->service);
@@ -153,6 +181,7 @@ static void respond_with_status(struct task *t)
         status.holds_omitted = holds->omitted;
         status.left_bytes = holds->left_bytes;
     }
+    erase_list_requests(t->service, request, list, &status);
     response.status = &status;
     peer_respond(t, &response);
 }
@@ -167,7 +196,9 @@ void erase_handle_request(struct task *t, void *data)
         erase_handle_keys(t, data);
     } else if (request->n_groups_to_copy > 0) {
         erase_handle_fit(t, data);
+    } else if (request->n_groups > 0) {
+        erase_handle_replicas(t, data);
     } else {
-        respond_with_status(t);
+        respond_with_status(t, request->request);
     }
 }

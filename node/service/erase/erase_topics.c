@@ -1,4 +1,5 @@
 /* From which topics keys can be erased, and where else their records may be. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -38,6 +39,31 @@ int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text
     return metadata_check_deletion(t, text);
 }
 
+int erase_check_limits(const struct metadata_fsm *m, const ErasureResult *result, char *text)
+{
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    struct erasure_load load = erasure_results_waiting(e, result);
+    const struct {
+        const char *items;
+        uint64_t waiting, more, max;
+    } limits[] = {{"requests", load.requests, 1, ERASE_PENDING_REQUESTS_MAX},
+                  {"keys", load.keys, result->keys, ERASE_PENDING_KEYS_MAX},
+                  {"spellings of keys", load.spellings, result->spellings, ERASE_PENDING_SPELLINGS_MAX}};
+
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        if (limits[i].waiting + limits[i].more > limits[i].max && erasure_results_find(e, result) == NULL) {
+            (void)snprintf(text, ERRMSG_SIZE,
+                           "nothing was accepted: topic \"%.60s\" has %" PRIu64 " %s waiting, this adds %" PRIu64
+                           ", and the limit is %" PRIu64 ". %s",
+                           result->topic, limits[i].waiting, limits[i].items, limits[i].more, limits[i].max,
+                           limits[i].more > limits[i].max ? "Give fewer keys"
+                                                          : "Run \"cairn erase now --wait\", and repeat this");
+            return ERR_REFUSED;
+        }
+    }
+    return 0;
+}
+
 bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t)
 {
     for (size_t i = 0; i < request->n_topics; i++) {
@@ -46,6 +72,18 @@ bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct 
         }
     }
     return false;
+}
+
+bool erase_gets_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                       const struct metadata_topic *t)
+{
+    for (size_t i = 0; i < request->n_topics; i++) {
+        const struct metadata_topic *source = metadata_fsm_topic_named(m, request->topics[i]);
+        if (source != NULL && source->rules.schedule.enabled && schedule_target_of(m, source) == t) {
+            return true;
+        }
+    }
+    return queue_usable_topic(m, t->name) != NULL;
 }
 
 static bool ends_with(const char *name, const char *suffix)

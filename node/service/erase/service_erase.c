@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/erase_keys.h"
@@ -11,6 +12,7 @@
 
 #define PARTITIONS_AT_ONCE 16
 #define STATUS_TIMEOUT_MS 1000
+#define NUMBER_BITS 40 /* of a request's number, so that people can type it and JSON readers keep it exact */
 
 struct erase_call {
     struct service_erase *call;
@@ -23,10 +25,13 @@ struct erase_call {
     struct erase_items copies;
     /* ERASE_KEYS */
     struct erase_keys keys;
+    ErasureResult **results; /* one for each topic; none before ERASURE_RESULTS_VERSION */
+    size_t n_results;
     uint64_t *groups;
     size_t n_groups;
     size_t next_group;
     size_t n_failed;
+    size_t n_refused; /* of those, the ones that have certainly not taken the keys */
     uint64_t deadline_ms;
 };
 
@@ -56,6 +61,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
     Cairn__Native__ErasureItem no_leader = CAIRN__NATIVE__ERASURE_ITEM__INIT;
     Cairn__Native__ErasureItem *holds[] = {&no_leader};
     char *names[ERASURE_HELD_MAX];
+    ErasureResult *list[ERASE_LISTED_MAX];
 
     if (!is_current && c->call->request->action == ERASE_ACTION(NOW)) { /* this node may not know the round yet */
         end_call(t, ERR_UNKNOWN_OUTCOME, "the metadata leader does not respond: see \"cairn erase describe\"", NULL);
@@ -69,6 +75,11 @@ static void leader_responded(struct task *t, struct peer_response *r)
         erase_name_held(t->service, &status, names);
     }
     status.warning = c->warning;
+    if (!is_current) {
+        erase_list_requests(t->service, c->keys.request, list, &status);
+        status.keys_index = UINT64_MAX; /* newer requests may exist */
+    }
+    status.request = c->n_results > 0 ? c->keys.request : 0;
     status.copies = c->copies.list;
     status.n_copies = c->copies.n;
     status.copies_omitted = c->copies.omitted;
@@ -79,6 +90,7 @@ static void request_status(struct task *t)
 {
     ErasurePeerRequest request = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
 
+    request.request = ((const struct erase_call *)t->state)->keys.request;
     task_call(t,
               &(struct peer_call){.name = PEER_ERASURE,
                                   .request = &request,
@@ -109,6 +121,11 @@ static void commit_change(struct task *t)
     const struct erase_call *c = t->state;
 
     change.step = c->call->request->action == ERASE_ACTION(NOW) ? ERASURE_STEP(NOW) : ERASURE_STEP(KEYS);
+    change.results = c->results;
+    change.n_results = c->n_results;
+    for (size_t i = 0; i < c->n_results; i++) {
+        c->results[i]->incomplete = c->call->request->more || c->error != 0;
+    }
     erase_propose(t, &change, c->user, change_committed);
 }
 
@@ -126,6 +143,8 @@ static void submit_next(struct task *t)
     }
     uint64_t *group = &c->groups[c->next_group++];
     request.group = *group;
+    request.request = c->n_results > 0 ? c->keys.request : 0;
+    request.since = c->keys.since;
     request.secret = (ProtobufCBinaryData){sizeof c->keys.secret, (uint8_t *)c->keys.secret};
     request.hashes = (ProtobufCBinaryData){c->keys.n * sizeof *c->keys.hashes, (uint8_t *)c->keys.hashes};
     task_call(
@@ -142,6 +161,7 @@ static void partition_responded(struct task *t, struct peer_response *r)
     char name[METADATA_NAME_MAX + 16];
 
     c->n_failed += r->error != 0;
+    c->n_refused += r->error == ERR_TOO_BIG;
     if (r->error != 0 && c->error == 0) {
         c->error = ERR_UNKNOWN_OUTCOME; /* other partitions may have the keys */
         (void)snprintf(c->text, sizeof c->text, "%.80s: %.160s",
@@ -151,19 +171,34 @@ static void partition_responded(struct task *t, struct peer_response *r)
     submit_next(t);
 }
 
-static void submit_keys(struct task *t)
+/* With @again, only those of the topics that get copies. False: the task has no memory. */
+static bool list_groups(struct task *t, bool again)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+
+    c->groups = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->groups);
+    c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
+    if (c->groups == NULL || c->keys.hashes == NULL) {
+        return false;
+    }
+    c->n_groups = c->next_group = c->keys.n = 0;
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        bool is_wanted = erase_names_topic(request, topic) && (!again || erase_gets_copies(m, request, topic));
+        for (uint32_t i = 0; is_wanted && i < topic->n_partitions; i++) {
+            c->groups[c->n_groups++] = topic->partitions[i].group;
+        }
+    }
+    return true;
+}
+
+static void submit_to_groups(struct task *t, task_hook *then)
 {
     struct erase_call *c = t->state;
     const Cairn__Native__EraseRequest *request = c->call->request;
 
-    if (c->error != 0) {
-        end_call(t, c->error, c->warning, NULL);
-        return;
-    }
-    if (request->dry_run) {
-        request_status(t);
-        return;
-    }
     env_secure_random(t->service->env, c->keys.secret, sizeof c->keys.secret);
     for (const ProtobufCBinaryData *key = request->keys; key < request->keys + request->n_keys; key++) {
         c->keys.hashes[c->keys.n++] = erase_keys_hash(c->keys.secret, key->data, key->len);
@@ -172,7 +207,69 @@ static void submit_keys(struct task *t)
     for (size_t i = 0; i < PARTITIONS_AT_ONCE; i++) {
         submit_next(t);
     }
-    task_when_idle(t, commit_change);
+    task_when_idle(t, then);
+}
+
+/* A partition stops moving the records when it has the keys. One that got them earlier may have received a timer or a
+ * retry in between, so it gets them again. */
+static void keys_submitted(struct task *t)
+{
+    const struct erase_call *c = t->state;
+
+    if (c->n_refused > 0 && c->n_refused == c->n_groups) {
+        end_call(t, ERR_TOO_BIG, c->text, NULL);
+    } else if (c->error != 0 || c->n_results == 0) {
+        commit_change(t);
+    } else if (list_groups(t, true)) {
+        submit_to_groups(t, commit_change);
+    }
+}
+
+/* False: the task has no memory. Sets c->error if a topic has no room. */
+static bool prepare_results(struct task *t)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+    ErasureResult *results = task_alloc(t, request->n_topics, sizeof *results);
+    struct uuid *ids = task_alloc(t, request->n_topics, sizeof *ids);
+
+    c->results = (ErasureResult **)task_alloc(t, request->n_topics, sizeof *c->results);
+    if (results == NULL || ids == NULL || c->results == NULL) {
+        return false;
+    }
+    if (c->keys.request == 0) {
+        c->keys.request = (env_random(t->service->env) >> (64 - NUMBER_BITS)) + 1;
+    }
+    c->keys.since = metadata_fsm_index(m);
+    for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
+        ErasureResult *r = c->results[c->n_results++] = &results[i];
+        const struct metadata_topic *topic = metadata_fsm_topic_named(m, request->topics[i]);
+        ids[i] = topic->id;
+        cairn__native__erasure_result__init(r);
+        r->first_group = topic->partitions[0].group;
+        r->request = c->keys.request;
+        r->topic = request->topics[i];
+        r->topic_id = (ProtobufCBinaryData){sizeof ids[i].bytes, ids[i].bytes};
+        r->keys = request->key_count != 0 ? request->key_count : (uint32_t)request->n_keys;
+        r->spellings = MAX(request->spelling_count, (uint32_t)request->n_keys);
+        r->since = c->keys.since;
+        c->error = erase_check_limits(m, r, c->text);
+    }
+    return true;
+}
+
+static void submit_keys(struct task *t)
+{
+    const struct erase_call *c = t->state;
+
+    if (c->error != 0) {
+        end_call(t, c->error, c->warning, NULL);
+    } else if (c->call->request->dry_run) {
+        request_status(t);
+    } else {
+        submit_to_groups(t, keys_submitted);
+    }
 }
 
 /* A node that is silent or older has no objection. */
@@ -187,7 +284,7 @@ static void node_measured(struct task *t, struct peer_response *r)
     }
 }
 
-/* No partition gets the keys unless the configs of all topics, and the space of all replicas, allow it. */
+/* No partition gets the keys unless the configs and limits of all topics, and the space of all replicas, allow it. */
 static void check_topics(struct task *t, void *data)
 {
     ErasurePeerRequest fit = CAIRN__NATIVE__ERASURE_PEER_REQUEST__INIT;
@@ -198,21 +295,17 @@ static void check_topics(struct task *t, void *data)
     for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
         c->error = erase_check_topic(m, request->topics[i], c->text);
     }
+    if (c->error == 0 && !request->dry_run && metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION &&
+        !prepare_results(t)) {
+        return;
+    }
     if (c->error != 0) {
         end_call(t, c->error, c->text, NULL);
         return;
     }
     erase_find_copies(m, request, &c->copies);
-    c->groups = task_alloc(t, metadata_fsm_partition_count(m), sizeof *c->groups);
-    c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
-    if (c->groups == NULL || c->keys.hashes == NULL) {
+    if (!list_groups(t, false)) {
         return;
-    }
-    list_for_each (pos, metadata_fsm_topics(m)) {
-        const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
-        for (uint32_t i = erase_names_topic(request, topic) ? topic->n_partitions : 0; i > 0; i--) {
-            c->groups[c->n_groups++] = topic->partitions[topic->n_partitions - i].group;
-        }
     }
     fit.groups_to_copy = c->groups;
     fit.n_groups_to_copy = c->n_groups;
@@ -285,6 +378,7 @@ void service_erase(struct service *s, const struct service_context *ctx, struct 
     struct erase_call *c = t->state;
     c->call = call;
     c->user = ctx->who->principal;
+    c->keys.request = call->request->request;
     if (call->request->action == ERASE_ACTION(STATUS)) {
         request_status(t);
     } else if (call->request->action == ERASE_ACTION(NOW)) {

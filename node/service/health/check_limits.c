@@ -8,6 +8,7 @@
 #include "node/control/control_limits.h"
 #include "node/fsm/access/access_state.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/schema/registry.h"
 #include "node/service/consumer/consumer_internal.h"
@@ -19,7 +20,17 @@
 #define HTTP_KEPT_MS 60000 /* how long the fullest measurement of HTTP connections counts */
 
 enum limit_level { LIMIT_FAR, LIMIT_NEAR, LIMIT_REACHED };
-enum limit_owner { OF_CLUSTER, OF_NODE, OF_HOST, OF_PARTITION, OF_COORDINATOR, OF_GROUP, OF_SUBJECT, OF_ACCESS };
+enum limit_owner {
+    OF_CLUSTER,
+    OF_NODE,
+    OF_HOST,
+    OF_PARTITION,
+    OF_COORDINATOR,
+    OF_GROUP,
+    OF_SUBJECT,
+    OF_ACCESS,
+    OF_TOPIC
+};
 
 static const struct limit_row {
     const char *name;
@@ -55,6 +66,12 @@ static const struct limit_row {
                             "remove unused ones; a prefix or a role can replace many ACLs"},
     [LIMIT_MIRRORS] = {"mirrors", OF_CLUSTER, CHECK_NOTE, "mirrors",
                        "delete mirrors that are finished: cairn mirror list"},
+    [LIMIT_ERASURE_REQUESTS] = {"erasure_requests", OF_TOPIC, CHECK_WARNING, "waiting requests to erase keys",
+                                "see what holds up the round: cairn erase describe"},
+    [LIMIT_ERASURE_KEYS] = {"erasure_keys", OF_TOPIC, CHECK_WARNING, "keys waiting to be erased",
+                            "see what holds up the round: cairn erase describe"},
+    [LIMIT_ERASURE_SPELLINGS] = {"erasure_spellings", OF_TOPIC, CHECK_WARNING, "spellings of keys waiting to be erased",
+                                 "see what holds up the round: cairn erase describe"},
     [LIMIT_CONNECTIONS] =
         {"connections", OF_NODE, CHECK_WARNING, "client connections",
          "find their clients with cairn client list, or raise connections.max and the open-files limit"},
@@ -108,6 +125,20 @@ void service_note_http(struct service *s, uint32_t open, uint32_t max, const cha
     }
 }
 
+static void note_erasure(const struct metadata_erasure *e, struct limit_report *report)
+{
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        if (!erasure_results_is_first(e, i, e->clean_round)) {
+            continue;
+        }
+        const char *topic = e->results[i]->topic;
+        struct erasure_load load = erasure_results_waiting(e, e->results[i]);
+        limit_note(report, LIMIT_ERASURE_REQUESTS, load.requests, ERASE_PENDING_REQUESTS_MAX, 0, topic);
+        limit_note(report, LIMIT_ERASURE_KEYS, load.keys, ERASE_PENDING_KEYS_MAX, 0, topic);
+        limit_note(report, LIMIT_ERASURE_SPELLINGS, load.spellings, ERASE_PENDING_SPELLINGS_MAX, 0, topic);
+    }
+}
+
 static void note_hub(const struct service *s, struct limit_report *report)
 {
     const struct metadata_fsm *m = service_metadata(s);
@@ -140,6 +171,7 @@ static void note_hub(const struct service *s, struct limit_report *report)
     for (const struct registry_subject *subject = registry->subjects; subject != NULL; subject = subject->hh.next) {
         limit_note(report, LIMIT_SUBJECT_VERSIONS, subject->n, REGISTRY_VERSIONS_MAX, 0, subject->name);
     }
+    note_erasure(metadata_fsm_erasure(m), report);
     for (enum access_table table = 0; table < ACCESS_TABLES; table++) {
         limit_note(report, LIMIT_ACCESS_ITEMS, metadata_fsm_access(m)->tables[table].n, ACCESS_ITEMS_MAX, 0,
                    cairn__native__access_items__descriptor.fields[table].name);
@@ -178,7 +210,8 @@ static const char *client_of(const struct service *s, const struct limit_row *ro
 /* A sentence without its full stop. @text has 2 * ERRMSG_SIZE bytes. */
 static void describe(const struct service *s, const struct limit_row *row, const struct limit_use *use, char *text)
 {
-    static const char *const named[] = {[OF_GROUP] = "Group", [OF_SUBJECT] = "Subject", [OF_ACCESS] = "The list of"};
+    static const char *const named[] = {
+        [OF_GROUP] = "Group", [OF_SUBJECT] = "Subject", [OF_ACCESS] = "The list of", [OF_TOPIC] = "Topic"};
     const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), use->partition);
     const char *client = client_of(s, row, use);
     const char *port = strrchr(client, ':');
@@ -214,7 +247,7 @@ void check_limits(struct check *c)
     for (enum limit_kind kind = 0; kind < LIMIT_KINDS; kind++) {
         const struct limit_row *row = &rows[kind];
         enum limit_level level = level_of(&report.uses[kind]);
-        bool is_metadata = row->owner == OF_CLUSTER || row->owner == OF_SUBJECT || row->owner == OF_ACCESS;
+        bool is_metadata = row->owner == OF_CLUSTER || row->owner >= OF_SUBJECT;
         if (level != LIMIT_FAR && (c->whole || !is_metadata)) {
             describe(c->service, row, &report.uses[kind], text);
             check_add(c, level == LIMIT_REACHED ? row->severity : MIN(row->severity, CHECK_WARNING), "limit_near",

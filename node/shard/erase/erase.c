@@ -58,6 +58,7 @@ const char *erase_reason_text(enum erase_reason reason)
         [ERASE_UNWANTED] = "the replica was purged or moved, but has not been deleted yet",
         [ERASE_BEHIND] = "the replica is catching up, or has no leader",
         [ERASE_RETENTION] = "waiting for retention, which may make copying unnecessary",
+        [ERASE_COUNTING] = "the leader is counting the records of the keys",
         [ERASE_COPYING] = "the remaining records are being copied",
         [ERASE_CUTTING] = "the log has not been cut yet",
         [ERASE_REPLACING] = "old files are being replaced",

@@ -2,8 +2,9 @@
 #ifndef CAIRN_SHARD_ERASE_H
 #define CAIRN_SHARD_ERASE_H
 
-#include "node/fsm/partition/erase_keys.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/replica.h"
+#include "proto/native/erase.pb-c.h"
 
 #define ERASE_HOLDS_MAX 8
 
@@ -25,6 +26,7 @@ enum erase_reason {
     ERASE_UNWANTED,    /* its topic was purged or it has moved away, but it is not deleted yet */
     ERASE_BEHIND,      /* it has not applied the round's command: it catches up, or its group has no leader */
     ERASE_RETENTION,   /* retention may still make a copy unnecessary */
+    ERASE_COUNTING,    /* the leader counts the records of keys before they are erased */
     ERASE_COPYING,     /* the surviving records are being copied */
     ERASE_CUTTING,     /* it waits for a snapshot, a follower or a flush */
     ERASE_REPLACING,   /* old files are being replaced */
@@ -87,7 +89,8 @@ void erase_poll_run(struct shard *shard, struct shard_op *op);
 struct erase_submit {
     struct shard_op op;
     uint64_t group;
-    const struct erase_keys *keys; /* sorted; borrowed */
+    const struct erase_keys *keys;           /* sorted; borrowed */
+    const struct partition_erasure *counted; /* without @keys: commit these counts instead */
     int error;
     const char *text;               /* static */
     int64_t end;                    /* records from this offset on stay */
@@ -106,6 +109,31 @@ struct erase_fit {
     bool never_fits; /* nothing shrinks the partition, and @room_bytes is what a log without other topics would have */
 };
 void erase_fit_run(struct shard *shard, struct shard_op *op);
+/* Finds the partition with the lowest group id above @after that this node leads, and whose records must be counted.
+ * Submit it to each shard. @erasure is a copy, which the caller closes. */
+struct erase_uncounted {
+    struct shard_op op;
+    uint64_t after;
+    uint64_t due_index;
+    /* results */
+    uint64_t group; /* 0: there is none */
+    int64_t log_start;
+    struct partition_erasure erasure;
+};
+void erase_uncounted_run(struct shard *shard, struct shard_op *op);
+
+/* Fills in the replicas that the shard has, and begins passes for the requests that began before @due_index.
+ *   newest          a part of the newest request's secret; it differs from the leader's while the replica catches up
+ *   readable_since  the lowest "since" of the requests whose records it may still return, and @reason why
+ *   active_end      above the "since" of all requests that it will forget when their round is clean
+ *   counts          on the leader: the number, "since" and records of each request that has any. The caller frees it */
+struct erase_progress {
+    struct shard_op op;
+    uint64_t due_index;
+    Cairn__Native__ErasureReplica **replicas; /* with their groups set, and readable_since 0 */
+    size_t n;
+};
+void erase_progress_run(struct shard *shard, struct shard_op *op);
 
 extern const struct replica_kind erase_kind;
 

@@ -1,5 +1,6 @@
 #include "node/shard/erase/erase_partition.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/fsm/partition/compaction_pass.h"
@@ -151,7 +152,8 @@ static enum erase_reason cut_log(struct partition *p, const struct erase_rounds 
 
 static bool has_deleted_records(const struct batch_extract *x, const struct partition_erasure *e)
 {
-    bool has_keys = erasure_has_active_keys(e) && x->erasure != e->id && !MUTANT(ERASE_TRUSTS_COPIED_EXTRACT);
+    uint32_t n = erasure_n_removed(e, x->erasure);
+    bool has_keys = n < e->n_requests && e->requests[n].round != 0 && !MUTANT(ERASE_TRUSTS_COPIED_EXTRACT);
 
     return has_keys || (x->start < e->start && !MUTANT(ERASE_KEEPS_EXTRACT));
 }
@@ -164,6 +166,11 @@ static uint64_t clean_ticket(const struct partition *p)
     return c->partition == p && compaction_pass_knows(c->pass, partition_fsm_erasure(p->fsm)) ? c->ticket : 0;
 }
 
+static enum erase_reason counting_reason(const struct partition *p)
+{
+    return group_rotten(p->replica.group) > 0 ? ERASE_UNREADABLE : ERASE_COUNTING;
+}
+
 enum erase_reason erase_partition_step(struct partition *p, const struct erase_rounds *rounds)
 {
     const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
@@ -172,6 +179,9 @@ enum erase_reason erase_partition_step(struct partition *p, const struct erase_r
 
     if (e->round < rounds->newest || p->settings.message_max_bytes == 0) {
         return is_frozen(p) ? ERASE_FROZEN : ERASE_BEHIND;
+    }
+    if (erasure_to_count(e, 0) != NULL) {
+        return counting_reason(p);
     }
     /* A leader goes on for its followers when it is clean itself. */
     p->overdue_end = uploads(p) && rounds->copy_in_ms == 0 ? e->border : e->compacted;
@@ -260,13 +270,38 @@ static void submitted(struct group_proposal *proposal, int status)
     shard_op_complete(&submit->op);
 }
 
-static int propose_keys(struct partition *p, struct erase_submit *submit)
+static void counts_submitted(struct group_proposal *proposal, int status)
+{
+    struct erase_submit *submit = container_of(proposal, struct erase_submit, proposal);
+
+    submit->error = status;
+    shard_op_complete(&submit->op);
+}
+
+static int propose(struct partition *p, struct erase_submit *submit)
+{
+    struct entry *entry =
+        submit->keys != NULL ? erasure_keys_entry(submit->keys) : erasure_counts_entry(submit->counted);
+
+    submit->proposal =
+        (struct group_proposal){.entry = entry, .done = submit->keys != NULL ? submitted : counts_submitted};
+    int rv = entry == NULL ? ERR_NOMEM : group_propose(p->replica.group, &submit->proposal);
+    if (rv != 0) {
+        entry_release(entry);
+    }
+    return rv;
+}
+
+static int check_and_propose(struct partition *p, struct erase_submit *submit)
 {
     const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
     int rv = partition_check_leading(p);
 
     if (rv != 0 || p->settings.message_max_bytes == 0) {
         return rv != 0 ? rv : ERR_LEADER_NOT_READY;
+    }
+    if (submit->keys == NULL) {
+        return propose(p, submit);
     }
     if (submit->keys->n == 0 || submit->keys->n > ERASE_KEYS_MAX) {
         return refuse(submit, ERR_INVALID, "the request has no keys, or too many");
@@ -280,16 +315,10 @@ static int propose_keys(struct partition *p, struct erase_submit *submit)
     if (batch_index_bytes(&p->index) > ERASE_PARTITION_MAX_BYTES) {
         return refuse(submit, ERR_TOO_BIG, "keys cannot be erased from a partition of more than 1 TiB");
     }
-    if (erasure_find(e, submit->keys) == NULL && !erasure_has_room(e, submit->keys->n)) {
+    if (erasure_find(e, submit->keys) == NULL && !erasure_has_room(e, submit->keys)) {
         return refuse_as_too_many(submit);
     }
-    struct entry *entry = erasure_keys_entry(submit->keys);
-    submit->proposal = (struct group_proposal){.entry = entry, .done = submitted};
-    rv = entry == NULL ? ERR_NOMEM : group_propose(p->replica.group, &submit->proposal);
-    if (rv != 0) {
-        entry_release(entry);
-    }
-    return rv;
+    return propose(p, submit);
 }
 
 void erase_submit_run(struct shard *shard, struct shard_op *op)
@@ -298,9 +327,91 @@ void erase_submit_run(struct shard *shard, struct shard_op *op)
     struct partition *p = partition_find(shard, submit->group);
 
     submit->text = "";
-    int rv = p == NULL ? ERR_UNKNOWN_TOPIC : propose_keys(p, submit);
+    int rv = p == NULL ? ERR_UNKNOWN_TOPIC : check_and_propose(p, submit);
     if (rv != 0) {
         submit->error = rv;
         shard_op_complete(op);
     }
+}
+
+/* ---- the results of requests ------------------------------------------------------------------------------------- */
+
+void erase_uncounted_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_uncounted *u = container_of(op, struct erase_uncounted, op);
+    const struct partition *found = NULL;
+
+    for (struct partition *p = partition_next(shard, NULL); p != NULL; p = partition_next(shard, p)) {
+        if (p->replica.id > u->after && (u->group == 0 || p->replica.id < u->group) &&
+            partition_check_leading(p) == 0 && p->settings.message_max_bytes != 0 &&
+            erasure_to_count(partition_fsm_erasure(p->fsm), u->due_index) != NULL) {
+            u->group = p->replica.id;
+            found = p;
+        }
+    }
+    if (found != NULL) {
+        erasure_close(&u->erasure);
+        u->group = erasure_copy(&u->erasure, partition_fsm_erasure(found->fsm)) == 0 ? u->group : 0;
+        u->erasure.compacts = found->settings.compaction.segment_bytes != 0;
+        u->log_start = partition_fsm_log_start(found->fsm);
+    }
+    shard_op_complete(op);
+}
+
+/* Unless compaction has left them with different records, no replica has what the leader has not found. */
+static bool may_return_records(const struct partition *p, const struct erase_request *r, bool is_removed)
+{
+    if (r->state == ERASE_UNNUMBERED || r->state == ERASE_UNCOUNTED) {
+        return r->state == ERASE_UNCOUNTED;
+    }
+    bool has_none = r->records == 0 && r->state == ERASE_COUNTED && partition_fsm_marks(p->fsm)->end == 0;
+    bool is_erased = (is_removed || p->index.extract.bytes == 0) && p->index.extract.end >= r->end;
+    return !has_none && !is_erased && r->end > partition_fsm_log_start(p->fsm) && !MUTANT(ERASE_UNREADABLE_EARLY);
+}
+
+static void report_progress(struct partition *p, uint64_t due_index, Cairn__Native__ErasureReplica *out)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    uint32_t n_removed = erasure_n_removed(e, p->index.extract.erasure);
+    int64_t end = 0;
+
+    if (partition_check_leading(p) == 0) {
+        out->counts = calloc((3 * (size_t)e->n_requests) + 1, sizeof *out->counts);
+        out->leads = out->counts != NULL;
+    }
+    out->readable_since = UINT64_MAX;
+    out->reason = ERASE_NOT_HELD;
+    for (uint32_t i = 0; i < e->n_requests; i++) {
+        const struct erase_request *r = &e->requests[i];
+        out->newest = r->keys.secret[0];
+        out->active_end =
+            r->round != 0 && r->keys.request != 0 ? MAX(out->active_end, r->keys.since + 1) : out->active_end;
+        if (may_return_records(p, r, i < n_removed)) {
+            out->readable_since = MIN(out->readable_since, r->keys.since);
+            end = r->keys.since < due_index ? r->end : end;
+        }
+        if (out->leads && r->records > 0) {
+            out->counts[out->n_counts++] = r->keys.request;
+            out->counts[out->n_counts++] = r->keys.since;
+            out->counts[out->n_counts++] = r->records;
+        }
+    }
+    if (erasure_to_count(e, due_index) != NULL) {
+        out->reason = counting_reason(p);
+    } else if (end > 0 && p->settings.message_max_bytes != 0) {
+        out->reason = copy(p, end);
+    }
+}
+
+void erase_progress_run(struct shard *shard, struct shard_op *op)
+{
+    const struct erase_progress *progress = container_of(op, struct erase_progress, op);
+
+    for (size_t i = 0; i < progress->n; i++) {
+        struct partition *p = partition_find(shard, progress->replicas[i]->group);
+        if (p != NULL && !p->replica.failed && progress->replicas[i]->readable_since == 0) {
+            report_progress(p, progress->due_index, progress->replicas[i]);
+        }
+    }
+    shard_op_complete(op);
 }

@@ -129,6 +129,7 @@ struct partition_fetch {
     bool drop_aborted; /* with @stable: leave out the records of aborted transactions */
     bool from_follower; /* a follower may serve it too (follower_reads.h) */
     bool tiered_aborted; /* also without @stable, name the aborted transactions of batches from the bucket */
+    bool even_deleted;   /* also from a deleted topic that can be undeleted */
     bool in_set;         /* it waits for the bucket until partition_fetch_give_up(), ... */
     bool hurried;        /* ... or not at all */
     int64_t *disk_room; /* bytes that this and other fetches of the shard may still read from disk. NULL: no limit */

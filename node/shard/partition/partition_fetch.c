@@ -640,7 +640,7 @@ void partition_fetch_run(struct shard *shard, struct shard_op *op)
     if (fetch->n == 0) {
         fetch->position = fetch->offset;
     }
-    if (p == NULL || p->settings.topic_deleted) {
+    if (p == NULL || (p->settings.topic_deleted && !fetch->even_deleted)) {
         fetch->error = ERR_UNKNOWN_TOPIC;
         shard_op_complete(op);
         return;

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/queue/queue_office.h"
+#include "proto/base/mutant.h"
 
 /* NULL: the records must wait. They are never dropped for a missing topic. */
 static const struct queue_topic *destination(struct queue_desk *d, bool buries)
@@ -28,6 +30,14 @@ static void read_letter(const struct queue *q, uint32_t i, const struct record *
 {
     letter_read(q, record, letter);
     letter_update(letter, q, &q->items[i]);
+}
+
+/* The copy of such a record would have a later offset than the request to erase it, and so survive. */
+static bool is_being_erased(const struct queue_desk *d, const struct record *record)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(d->office->partition->fsm);
+
+    return erasure_covers(e, record->offset, record->key, record->key_length) && !MUTANT(ERASE_MOVES_RETRIES);
 }
 
 /* ---- 1. what goes where ------------------------------------------------------------------------------------------ */
@@ -57,7 +67,7 @@ static void plan(struct queue_desk *d, enum queue_state state, bool buries)
             !queue_read(&reader, offset)) {
             break;
         }
-        if (!reader.found || reader.aborted) {
+        if (!reader.found || reader.aborted || is_being_erased(d, &reader.record)) {
             queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(&reader, offset));
             continue;
         }
@@ -119,7 +129,7 @@ static bool pack(struct queue_desk *d)
             office_wake_at(d->office, d->office->now_ms + QUEUE_RETRY_MS);
             return false;
         }
-        rv = reader.found ? pack_record(d, i, &reader.record) : 0;
+        rv = reader.found && !is_being_erased(d, &reader.record) ? pack_record(d, i, &reader.record) : 0;
         if (rv != 0) {
             snprintf(d->problem, sizeof d->problem, "offset %" PRId64 " cannot be moved: %s", offset, err_text(rv));
             office_wake_at(d->office, d->office->now_ms + QUEUE_RETRY_MS);

@@ -5,6 +5,7 @@
 #define CAIRN_SHARD_SCHEDULE_INTERNAL_H
 
 #include "node/fsm/metadata/schedule_routes.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/schedule/schedule_index.h"
 #include "node/fsm/schedule/schedule_record.h"
 #include "node/shard/queue/queue_office.h"
@@ -31,7 +32,8 @@ struct schedule_reader {
         READER_BUSY, /* a fetch or a worker has it, and for the move's reader also the move's batches */
         READER_DONE  /* its owner takes the results, and calls schedule_reader_release() */
     } state;
-    bool packs; /* it takes only the records of the move, and appends them to its batches */
+    bool packs;                       /* it takes only the records of the move, and appends them to its batches */
+    struct partition_erasure erasure; /* with @packs: a copy for the worker. These keys are not delivered */
     int64_t time_ms;
     struct partition_fetch fetch;
     struct inspection work;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "node/shard/schedule/schedule_internal.h"
+#include "proto/base/mutant.h"
 
 #define INLINE_BYTES (32u << 10) /* so much is parsed on the loop, if it is not compressed */
 #define READ_EVENTS 16384u       /* a read ends with the batch that reaches this many records */
@@ -12,6 +13,8 @@
 void schedule_reader_release(struct schedule_reader *r)
 {
     partition_fetch_release(&r->fetch);
+    erasure_close(&r->erasure);
+    r->erasure = (struct partition_erasure){0};
     free(r->events);
     r->events = NULL;
     r->n_events = 0;
@@ -106,6 +109,9 @@ static int read_records(struct schedule_reader *r, struct record_iter *it, int64
             (r->packs && record.offset != m->offsets[m->packed])) {
             continue;
         }
+        if (erasure_covers(&r->erasure, record.offset, record.key, record.key_length) && !MUTANT(ERASE_MOVES_TIMERS)) {
+            continue;
+        }
         struct schedule_event *e = &r->events[r->n_events++];
         *e = event_of(r->schedule, &record, appended_ms);
         e->is_undecided = is_undecided;
@@ -197,6 +203,10 @@ static void fetch_done(struct shard_op *op)
     op->shard->stats.fetched_bytes -= r->fetch.bytes; /* only what clients get counts */
     if (r->fetch.error != 0 || r->fetch.n == 0 || r->schedule->partition == NULL) {
         read_ended(r, r->fetch.error != 0 ? r->fetch.error : ERR_BUSY);
+        return;
+    }
+    if (r->packs && erasure_copy(&r->erasure, partition_fsm_erasure(r->schedule->partition->fsm)) != 0) {
+        read_ended(r, ERR_NOMEM);
         return;
     }
     r->work = (struct inspection){.read = read_batches, .done = worker_done, .client = r->fetch.group, .codec = -1};

@@ -168,6 +168,15 @@ static void take_round(struct history *h, const Cairn__Command__PartitionErase *
     h->round = MAX(h->round, c->round);
 }
 
+static void take_counts(struct history *h, const Cairn__Command__PartitionEraseCounts *c)
+{
+    for (struct history_erasure *e = h->erasures; e != NULL; e = e->next) {
+        for (size_t i = 0; i < c->n_secrets; i++) {
+            e->takes_tombstones = e->takes_tombstones || (e->secret[0] == c->secrets[i] && !c->compacts);
+        }
+    }
+}
+
 Cairn__Command__PartitionCommand *history_command(const struct seen_entry *e)
 {
     return e->kind == ENTRY_COMMAND ? cairn__command__partition_command__unpack(NULL, e->length, e->payload) : NULL;
@@ -191,6 +200,9 @@ static void take_command(struct oracle *o, struct history *h, const Cairn__Comma
         break;
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS:
         take_erasure(o, h, c->erase_keys);
+        break;
+    case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_COUNTS:
+        take_counts(h, c->erase_counts);
         break;
     case CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE:
         take_round(h, c->erase);

@@ -111,6 +111,7 @@ static void without_a_deadline_one_more_round_removes_the_hashes(void **state)
     metadata_fsm_free(m);
 }
 
+/* Below cluster version 12, new keys replace it, as they do on the nodes of release 0.5.0. */
 static void a_request_waits_for_a_hurried_round(void **state)
 {
     struct metadata_fsm *m = metadata_fsm_new();
