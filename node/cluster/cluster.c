@@ -345,6 +345,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .clock = &c->clock.shared,
         .snapshots = params->snapshots,
         .snapshots_allowed = &c->metadata.snapshots_allowed,
+        .segments_allowed = &c->metadata.segments_allowed,
         .repairs = &c->metadata.repairs,
         .groups = params->groups,
         .replay_bytes_per_s = params->replay_bytes_per_s,

@@ -258,6 +258,7 @@ struct metadata_replica_state {
     struct wal_write deletion; /* of the old replica */
     struct state_copy copy;
     _Atomic bool snapshots_allowed; /* the cluster's version allows them; all shards read it */
+    _Atomic bool segments_allowed;  /* the same for extracts in segments */
     _Atomic(enum group_repairs) repairs; /* likewise */
     bool leading;
     bool ready;

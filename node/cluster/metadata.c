@@ -327,6 +327,9 @@ void metadata_turn(struct cluster *c)
     if (metadata_fsm_version(m->fsm) >= METADATA_SNAPSHOTS_VERSION) {
         atomic_store_explicit(&m->snapshots_allowed, true, memory_order_relaxed);
     }
+    if (metadata_fsm_version(m->fsm) >= EXTRACT_SEGMENTS_VERSION) {
+        atomic_store_explicit(&m->segments_allowed, true, memory_order_relaxed);
+    }
     if (metadata_fsm_version(m->fsm) >= METADATA_EXTRACT_REPAIR_VERSION) {
         m->repairs = GROUP_REPAIRS_EXTRACTS;
     } else if (metadata_fsm_version(m->fsm) >= METADATA_REPAIR_VERSION) {

@@ -95,6 +95,18 @@ static int on_extracted(void *data)
     return r->kind->extracted(r);
 }
 
+static int on_merge_begin(void *data, const struct group_extract *source, uint64_t *position)
+{
+    struct replica *r = data;
+    return r->kind->merge_begin(r, source, position);
+}
+
+static int on_merge(void *data, uint64_t ticket, const struct entry *entry)
+{
+    struct replica *r = data;
+    return r->kind->merge(r, ticket, entry);
+}
+
 static int64_t on_start(void *data)
 {
     struct replica *r = data;
@@ -162,7 +174,8 @@ static void on_failed(void *data, int err, const char *text)
 
 static const struct group_ops group_ops = {GROUP_OPS};
 static const struct group_ops reader_ops = {GROUP_OPS, .outline = on_outline, .outlined = on_outlined,
-                                            .extracted = on_extracted, .start = on_start, .forget = on_forget};
+                                            .extracted = on_extracted, .start = on_start, .forget = on_forget,
+                                            .merge_begin = on_merge_begin, .merge = on_merge};
 
 /* ---- life ------------------------------------------------------------------------------------------------------- */
 

@@ -73,6 +73,8 @@ struct replica_kind {
     /* For the same kinds: what a follower whose log is full may free (group.h). */
     int64_t (*start)(struct replica *r);
     void (*forget)(struct replica *r, int64_t start);
+    int (*merge_begin)(struct replica *r, const struct group_extract *source, uint64_t *position);
+    int (*merge)(struct replica *r, uint64_t ticket, const struct entry *entry);
     /* For the same kinds: the replica is being recovered, and its log ends before its extract. Make @r->fsm a state in
      * which the extract's records are committed. Nothing else will be applied to it. */
     void (*skip_to_extract)(struct replica *r);

@@ -82,6 +82,7 @@ struct shards_params {
     const struct group_clock *clock; /* gives entries their time; the caller keeps it until the shards are closed */
     struct group_snapshot_limits snapshots;
     const _Atomic bool *snapshots_allowed; /* see struct group_host_params */
+    const _Atomic bool *segments_allowed;
     const _Atomic(enum group_repairs) *repairs;
     const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
     uint64_t replay_bytes_per_s;             /* see replay.h; 0: no limit */

@@ -443,6 +443,13 @@
     X(ERASE_KEEPS_NO_ROOM, "producers may take the room that a plain pass needs")                                      \
     X(PLAIN_PASS_COMPACTS, "a plain pass drops aborted records and null values")                                       \
     X(PLAIN_EXTRACT_NOT_LEARNT, "compaction assumes that an extract has each key once")                                \
+    X(SEGMENT_CLAIMS_COMPACTED, "a head in the middle of a pass says that the rest is compacted too")                  \
+    X(SEGMENT_CLAIMS_ERASED, "a head in the middle of a pass says that the rest is erased too")                        \
+    X(SEGMENT_RESUMES_AHEAD, "a resumed pass drops tombstones whose values are in its earlier segments")               \
+    X(SEGMENT_KEEPS_DELETED, "retention frees nothing of an extract")                                                  \
+    X(SEGMENT_NEVER_ENDS, "a pass writes a second copy of the whole partition")                                        \
+    X(MERGE_KEEPS_OLD_VALUES, "a follower combines its old values with a copy that lacks their tombstones")            \
+    X(MERGE_NEVER_FREES, "a full follower keeps its own records until it has copied the whole extract")                \
     X(PURGE_REUSES_FILES, "files with deleted records are used again during a round")                                  \
     X(PURGE_SKIPS_UNREADABLE, "a round ends although an old file has entries that cannot be read")                     \
     X(PURGE_KEEPS_MARK, "a start on a full disk reuses an old file, and the round does not begin again")               \

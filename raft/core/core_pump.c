@@ -287,6 +287,22 @@ static void uncommit_earlier_terms(struct core *core, const struct raft_event *e
     core->raft.commit_index = before;
 }
 
+int core_learn_commit(struct core *core, uint64_t index)
+{
+    int rv = core_enter(core);
+
+    if (rv != 0) {
+        return rv;
+    }
+    if (core_is_leader(core) || core->install != NULL || index > core->raft.last_stored) {
+        return core_leave(core, ERR_INVALID);
+    }
+    core->raft.commit_index = index > core->raft.commit_index ? index : core->raft.commit_index;
+    advance_commit(core);
+    return core_leave(core,
+                      core->change_applied < core->commit && core->changes_n > 0 ? feed_committed_changes(core) : 0);
+}
+
 int core_step(struct core *core, struct raft_event *event, const struct core_step_entries *entries, bool *persists)
 {
     struct raft_update update;

@@ -42,7 +42,7 @@ uint32_t exports_limit_base(struct group *g, uint32_t end)
 
 void exports_trim_extract(struct group *g)
 {
-    uint64_t first = g->extracts.now.first;
+    uint64_t first = group_extract_oldest(&g->extracts.now);
 
     for (const struct group_export *x = g->exports; x != NULL && g->host->keeps_for_exports; x = x->next) {
         if (x->stage <= EXPORT_EXTRACT && x->extract_end != 0 && x->extract_first < first) {
@@ -117,7 +117,8 @@ uint64_t group_export_full_bytes(const struct group *g)
     }
     if (is_open(g) && extract->end > extract->first) {
         uint64_t n = extract->end - extract->first;
-        bytes += n * entry_log_bytes(wal_group_length(g->extracts.log, extract->first + n / 2));
+        bytes += (n + extract->rest_end - extract->rest_first) *
+                 entry_log_bytes(wal_group_length(g->extracts.log, extract->first + n / 2));
     }
     return bytes;
 }
@@ -171,7 +172,7 @@ int group_export_full(struct group *g, struct group_export *x)
     x->pass_ms = env_now_ms(g->host->env);
     x->sealed_end = g->sealed == NULL ? 0 : g->sealed->needed_end;
     if (extract->index != 0) {
-        x->extract_first = extract->first;
+        x->extract_first = group_extract_oldest(extract);
         x->extract_end = extract->end + 1; /* with its head */
     }
     if (snapshot == NULL) {

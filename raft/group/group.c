@@ -241,7 +241,7 @@ bool group_read(struct group *g, struct wal_read *read)
 
     read->group = group_log_of(g->id, read->first);
     if (read->group != g->id) {
-        commit = g->extracts.now.end - 1;
+        commit = group_extract_run_end(&g->extracts.now, read->first) - 1;
     }
     if (g->state != GROUP_OPEN || read->first > commit || read->first == 0) {
         node = (struct list *)(void *)read->impl;

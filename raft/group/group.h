@@ -19,6 +19,7 @@
 #include "raft/wal/wal_shares.h"
 
 struct group;
+struct group_extract;
 struct group_host;
 struct wal;
 
@@ -65,7 +66,10 @@ struct group_clock {
 struct group_snapshot_limits {
     uint32_t min_bytes;     /* GROUP_SNAPSHOT_MIN_BYTES */
     uint32_t state_percent; /* of the last state's size; GROUP_SNAPSHOT_STATE_PERCENT */
+    uint32_t segment_bytes; /* of an extract (extract.h); GROUP_SEGMENT_SNAPSHOTS times @min_bytes. UINT32_MAX: none */
+    bool always_merges;     /* for simulations: copy extracts range by range even if there is room */
 };
+#define GROUP_SEGMENT_SNAPSHOTS 16u
 #define GROUP_SNAPSHOT_MIN_BYTES (4u << 20)
 #define GROUP_SNAPSHOT_STATE_PERCENT 1600u
 #define GROUP_SNAPSHOT_APPLIED_PERCENT 200u /* ... where the owner needs no entries: only the snapshot saves their space */
@@ -86,6 +90,7 @@ struct group_host_params {
     struct group_snapshot_limits snapshots;
     /* Whether snapshots may be taken and logs cut: older programs cannot read such a log. NULL: they may. */
     const _Atomic bool *snapshots_allowed;
+    const _Atomic bool *segments_allowed;       /* the same for extracts in segments. NULL: they are not */
     const _Atomic(enum group_repairs) *repairs; /* NULL: no */
     /* Queue a message for a peer (transport_send, or a mailbox to the loop that has the links). Everything is borrowed
      * for the call. An error means that the message was dropped. */
@@ -133,6 +138,7 @@ struct group_host_stats {
     uint64_t cuts;              /* logs that begin after a newer snapshot */
     uint64_t installs;          /* snapshots received from leaders that replaced the log */
     uint64_t extracts_copied;   /* from leaders */
+    uint64_t merge_heads;       /* written in the middle of such copies */
     uint64_t files_copied;      /* sealed ones, from other members */
     uint64_t installs_dropped;  /* offers of a snapshot that this replica could not take */
     uint64_t sends_dropped;     /* no link, a full queue, or an entry that was replaced in the meantime */
@@ -202,6 +208,15 @@ struct group_ops {
     int64_t (*start)(void *data);
     /* The leader's start() is @start. Forget what lies before it, and call group_trim(). */
     void (*forget)(void *data, int64_t start);
+
+    /* The next two let a follower that is short of space replace its data by a member's extract, range by range.
+     *
+     * Forget any earlier merge. *position is the first entry of @source that is needed, counted from its base.
+     * Errors: ERR_MALFORMED, ERR_NOMEM. */
+    int (*merge_begin)(void *data, const struct group_extract *source, uint64_t *position);
+    /* Write the source's next @entry, or NULL for its end, under @ticket (extract.h). If a head is written before the
+     * entry, that comes again. Errors: those of group_extract_add(), ERR_MALFORMED. */
+    int (*merge)(void *data, uint64_t ticket, const struct entry *entry);
 };
 
 /* The next part of the state. Only inside encode(). Errors: return them from encode(). */

@@ -205,8 +205,10 @@ static int add_extract(struct group_import *import, const struct import_piece *p
         return rv;
     }
     uint64_t next = info_of(import->side).last_index + 1;
+    uint64_t head = MAX(wal_group_term(import->side, next - 1), ENTRY_EXTRACT_INDEX - 1);
     for (uint32_t i = 0; i < piece->n; i++) {
-        piece->entries[i]->term = piece->entries[i]->kind == EXTRACT_HEAD ? next + i : ENTRY_EXTRACT_INDEX - 1;
+        head = piece->entries[i]->kind == EXTRACT_HEAD ? next + i : head;
+        piece->entries[i]->term = head;
     }
     return append(import, import->side, piece->entries, piece->n);
 }

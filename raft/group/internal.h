@@ -157,15 +157,27 @@ struct group_snapshots {
 /* Whose extract is being copied. Zeroed: nobody's. */
 struct extract_source {
     uint64_t replica;
-    uint64_t head; /* in that replica's extract log */
+    uint64_t head;    /* in that replica's extract log */
+    uint64_t skipped; /* its entries that were trimmed before the copy began */
+};
+
+/* A copy that replaces the own data range by range (install_extract.c). */
+struct extract_merge {
+    uint64_t ticket; /* it goes on only while this is the ticket of group_extracts */
+    struct extract_source source;
+    uint32_t next; /* the entry to ask for, counted from the source's base */
+    bool has_head; /* the owner knows the source's */
 };
 
 struct group_extracts {
     struct wal_group *log; /* NULL: none yet */
     struct group_extract now;
+    uint8_t *note;   /* of @now */
     uint64_t print;  /* of @now. Extracts with the same index and print have the same entries */
     uint64_t ticket; /* of the extract that is being written */
     struct extract_source source;
+    struct extract_merge merge;
+    int64_t time_ms;         /* of the last batch that was added */
     uint64_t mender;         /* the member whose extract shall replace a rotten entry, ... */
     uint64_t mender_until_ms; /* ... unless nothing comes until then */
     uint64_t pause_until_ms;  /* no extract is asked for until then: the shard log had no room for it */
@@ -559,7 +571,7 @@ void exports_orphan(struct group *g);
 void load_extract(struct group *g); /* after the state; load_entries() follows */
 int extract_begin_from(struct group *g, struct extract_source source) MUST_USE; /* Errors: ERR_BUSY, ERR_NOMEM */
 uint64_t extract_added(const struct group *g);                                  /* entries since then */
-/* All but the note of the head at @index. Errors: ERR_MALFORMED, ERR_VERSION. */
+/* The head at @index. The note is borrowed from it. Errors: ERR_MALFORMED, ERR_VERSION. */
 int extract_read_head(const struct entry *head, uint64_t index, struct group_extract *out) MUST_USE;
 int extract_tell(struct group *g) MUST_USE; /* the owner, if there is an extract */
 void extract_log_was_cut(struct group *g);
@@ -568,6 +580,7 @@ void extract_log_was_cut(struct group *g);
 /* Fetch the extract of member @from, if it stands for the entry @index, which has rotted or must make room. */
 void install_mend(struct group *g, uint64_t from, uint64_t index);
 bool install_mends(const struct group *g);
+bool install_merges(const struct group *g); /* such a copy has begun, and nothing has written to the extract since */
 
 /* install.c */
 void install_ask_on(struct group *g); /* what has come of an extract is durable */

@@ -94,8 +94,9 @@ void group_check(const struct group *g)
         check_wakeups(g);
         /* The extract stays whole while the next one is written. */
         const struct group_extracts *x = &g->extracts;
-        assert(x->now.index == 0 || (wal_group_term(x->log, x->now.first) != 0 && x->now.first <= x->now.end &&
-                                     wal_group_term(x->log, x->now.end) == x->now.end));
+        assert(x->now.index == 0 || wal_group_term(x->log, group_extract_oldest(&x->now)) != 0);
+        assert(x->now.index == 0 || wal_group_term(x->log, x->now.end) == x->now.end);
+        assert(x->now.rest_first <= x->now.rest_end && x->now.rest_end <= x->now.first && x->now.first <= x->now.end);
     }
     if (is_running && !core_installing(g->core)) { /* else the core, the log and the state are replaced in turn */
         check_log(g);

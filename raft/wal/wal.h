@@ -161,6 +161,7 @@ void wal_keep_room_in_doubt(struct wal *wal, uint64_t bytes);
 /* Whether new records should wait: little room is left, and the cleaner of a log of the budget is about to free
  * much. */
 bool wal_cleaner_is_behind(const struct wal *wal);
+bool wal_cleaner_is_busy(const struct wal *wal); /* that of any log of the budget */
 /* For how long the present write or sync has been running. 0: there is none. */
 uint64_t wal_flush_ms(const struct wal *wal);
 /* The same for the oldest read of entries that a worker has begun. */

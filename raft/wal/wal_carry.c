@@ -300,6 +300,11 @@ bool wal_cleaner_is_behind(const struct wal *wal)
         space.dead_bytes < space.limit_bytes / 5) {
         return false;
     }
+    return wal_cleaner_is_busy(wal);
+}
+
+bool wal_cleaner_is_busy(const struct wal *wal)
+{
     return wal->carry.active ||
            env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->cleaning_until_ms, memory_order_relaxed);
 }

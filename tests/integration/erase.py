@@ -391,6 +391,16 @@ def deleting_frees_an_extract(cairn):
     fill(cairn, "clicks", 8)
 
 
+def erased_in_segments(cairn):
+    """The partition takes 70 % of the log."""
+    cairn.run("topic create large -p 1 -c retention.ms=-1")
+    write(cairn, "large", "gone", marker("large"))
+    fill(cairn, "large", 78)
+    cairn.run("erase key large gone")
+    erase_now(cairn)
+    expect(cairn.cluster.dir, ["large"], [])
+
+
 def too_large_to_copy(cairn):
     cairn.run("topic create large -p 1 -c retention.ms=-1")
     cairn.run("topic create small -p 1")
@@ -418,8 +428,10 @@ def too_large_to_copy(cairn):
 
 def space():
     config = CONFIG | {"log.max.bytes": "128M", "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
-    for scenario in (deleting_frees_an_extract, too_large_to_copy):
-        with Cluster.started(BUILD, nodes=1, config=config) as cluster:
+    large_segments = {"log.max.bytes": "1024M", "log.reserve.bytes": "912M"}  # The same room, but segments of 32 MiB.
+    scenarios = {deleting_frees_an_extract: {}, erased_in_segments: {}, too_large_to_copy: large_segments}
+    for scenario, sizes in scenarios.items():
+        with Cluster.started(BUILD, nodes=1, config=config | sizes) as cluster:
             scenario(Cairn(cluster))
 
 

@@ -515,7 +515,8 @@ const struct command command_erase_key = {
         "The next round erases the records that exist now; later ones stay. The cluster keeps only a salted hash of "
         "each key, until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "
-        "topics and those with deletion.protection are refused. A partition needs as much free space as it "
+        "topics and those with deletion.protection are refused. A partition needs free space for a few "
+        "segments, or below cluster version 12 for all that it "
         "occupies: the command warns if that is lacking, and refuses if it can never be there. It can have at most "
         "200,000 keys waiting.",
     .args = key_table,

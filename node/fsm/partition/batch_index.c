@@ -103,6 +103,31 @@ static int grow(struct batch_index *b)
     return 0;
 }
 
+int batch_index_push(struct batch_index *b, const struct batch_part *part)
+{
+    if (b->n == b->capacity && grow(b) != 0) {
+        return ERR_NOMEM;
+    }
+    b->parts[b->n++] = *part;
+    return 0;
+}
+
+/* Any two neighbours that are left have more than @bytes together, so at most half of the parts are left. */
+void batch_index_thin(struct batch_index *b)
+{
+    int64_t bytes = (b->bytes - b->parts[0].bytes_before) / (int64_t)b->n * 4;
+    size_t n = 1;
+
+    for (size_t i = 1; i < b->n; i++) {
+        if ((i + 1 < b->n ? b->parts[i + 1].bytes_before : b->bytes) - b->parts[n - 1].bytes_before <= bytes) {
+            join(&b->parts[n - 1], &b->parts[i]);
+        } else {
+            b->parts[n++] = b->parts[i];
+        }
+    }
+    b->n = n;
+}
+
 static int push(struct batch_index *b, const struct batch_part *part)
 {
     if (b->n == b->capacity) {
@@ -198,6 +223,17 @@ int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, cons
 
 /* ---- beside a snapshot ------------------------------------------------------------------------------------------- */
 
+static void write_part(struct writer *w, const struct batch_part *part)
+{
+    writer_i64(w, part->base_offset);
+    writer_u64(w, part->index);
+    writer_i64(w, part->bytes_before);
+    writer_i64(w, part->appended_ms);
+    writer_i64(w, part->last_ms);
+    writer_i64(w, part->newest_ms);
+    writer_i64(w, part->time_max);
+}
+
 size_t batch_index_save(const struct batch_index *b, uint64_t after, size_t *next, uint8_t *out, size_t size)
 {
     struct writer w;
@@ -209,14 +245,7 @@ size_t batch_index_save(const struct batch_index *b, uint64_t after, size_t *nex
     }
     writer_init(&w, out, size);
     for (; *next < b->n && size - w.position >= BATCH_PART_SAVED_SIZE; (*next)++) {
-        const struct batch_part *part = &b->parts[*next];
-        writer_i64(&w, part->base_offset);
-        writer_u64(&w, part->index);
-        writer_i64(&w, part->bytes_before);
-        writer_i64(&w, part->appended_ms);
-        writer_i64(&w, part->last_ms);
-        writer_i64(&w, part->newest_ms);
-        writer_i64(&w, part->time_max);
+        write_part(&w, &b->parts[*next]);
     }
     return w.position;
 }
@@ -265,6 +294,8 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
  * Then come @compacted, @start, @erasure, and the number and the list of its aborted transactions. */
 #define NOTE_EXTENDED (-1)
 #define NOTE_ABORTED_SIZE 32
+/* Since version 12, that of a half rewritten extract has this number and its struct batch_front before all that. */
+#define NOTE_FRONT (-2)
 
 static void write_extension(struct writer *w, const struct batch_index *b)
 {
@@ -285,6 +316,13 @@ static void write_extension(struct writer *w, const struct batch_index *b)
 static uint64_t read_extension(struct cursor *c, struct batch_extract *x)
 {
     *x = (struct batch_extract){.end = cursor_i64(c)};
+    if (x->end == NOTE_FRONT) {
+        x->front.end = cursor_i64(c);
+        x->front.compacted = cursor_i64(c);
+        x->front.start = cursor_i64(c);
+        x->front.erasure = cursor_u64(c);
+        x->end = cursor_i64(c);
+    }
     if (x->end != NOTE_EXTENDED) {
         x->compacted = x->end;
         return 0;
@@ -319,10 +357,16 @@ uint8_t *batch_index_describe(const struct batch_index *b, size_t *size)
     size_t room = 2 * sizeof *x + (size_t)b->n_aborted * NOTE_ABORTED_SIZE + b->n * BATCH_PART_SAVED_SIZE;
     uint8_t *note = malloc(room);
     struct writer w;
-    size_t next = 0;
 
     if (note != NULL) {
         writer_init(&w, note, room);
+        if (x->front.end != 0) {
+            writer_i64(&w, NOTE_FRONT);
+            writer_i64(&w, x->front.end);
+            writer_i64(&w, x->front.compacted);
+            writer_i64(&w, x->front.start);
+            writer_u64(&w, x->front.erasure);
+        }
         if (x->compacted != x->end || x->start != 0 || x->erasure != 0) {
             write_extension(&w, b);
         }
@@ -331,13 +375,16 @@ uint8_t *batch_index_describe(const struct batch_index *b, size_t *size)
         writer_i64(&w, b->bytes);
         writer_i64(&w, b->extract.passing_begin);
         writer_i64(&w, b->extract.passing_end);
-        *size = w.position + batch_index_save(b, 0, &next, note + w.position, room - w.position);
+        for (size_t i = 0; i < b->n; i++) {
+            write_part(&w, &b->parts[i]);
+        }
+        *size = w.position;
     }
     return note;
 }
 
 int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, const uint8_t *note, size_t size,
-                          uint64_t first, uint64_t next)
+                          uint64_t base, uint64_t first, uint64_t next)
 {
     size_t capacity = size / BATCH_PART_SAVED_SIZE + b->n - batch_index_log_begin(b) + 1;
     struct batch_extract x;
@@ -359,12 +406,16 @@ int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, 
     if (parts == NULL) {
         return ERR_NOMEM;
     }
-    for (; cursor_left(&c) > 0; n++) {
+    while (cursor_left(&c) > 0) {
         parts[n] = read_part(&c);
         parts[n].base_offset = n == 0 ? 0 : parts[n].base_offset; /* it also stands for the gap before it */
-        parts[n].index += first;
         parts[n].bytes_before += x.bytes_end - x.bytes;
+        bool is_trimmed = parts[n].index < first - base; /* the entries before @base have wrapped to high numbers */
+        parts[n].index += base;
+        n += !is_trimmed;
     }
+    x.base = base;
+    x.bytes = n == 0 ? 0 : x.bytes_end - parts[0].bytes_before;
     for (size_t i = batch_index_log_begin(b); i < b->n; i++) {
         parts[n] = b->parts[i];
         if (parts[n].base_offset < x.end) {

@@ -22,6 +22,7 @@
 #define BATCH_PART_ENTRIES 1024        /* ... in this many entries of the log. */
 #define BATCH_PARTS_ENOUGH 256         /* If there would be more parts than this, ... */
 #define BATCH_PART_GROWTH_MAX 16       /* ... they may be up to so many times as large */
+#define BATCH_PARTS_MAX 65536          /* of an extract, whose head has them all; beyond this they are joined */
 #define BATCH_PART_SAVED_SIZE 56     /* bytes of a part in batch_index_save() */
 
 struct batch_part {
@@ -44,6 +45,14 @@ struct batch_extract {
     int64_t compacted;     /* before this offset it has each key once; the rest was copied by plain passes */
     int64_t start;         /* it has no record before this offset, ... */
     uint64_t erasure;      /* ... and none with the keys of the partition_erasure that has this id */
+    /* It may be half rewritten. Then the fields above hold for all of it, and these for its new segments. */
+    struct batch_front {
+        int64_t end; /* they have the offsets before this one; 0: there are none */
+        int64_t compacted;
+        int64_t start;
+        uint64_t erasure;
+    } front;
+    uint64_t base; /* the index from which its note counts entries */
 };
 
 struct batch_index {
@@ -74,6 +83,8 @@ void batch_index_close(struct batch_index *b);
 /* Add a committed entry that @p has applied, and forget what lies before its local start. Errors: ERR_NOMEM. */
 int batch_index_apply(struct batch_index *b, const struct partition_fsm *p, const struct entry *entry) MUST_USE;
 int batch_index_add(struct batch_index *b, const struct entry *batch) MUST_USE; /* just that. Errors: ERR_NOMEM */
+int batch_index_push(struct batch_index *b, const struct batch_part *part) MUST_USE; /* as it is. Errors: ERR_NOMEM */
+void batch_index_thin(struct batch_index *b); /* joins the smaller parts, whatever their limits */
 /* Forget the parts that end at or before the offset @start. */
 void batch_index_forget(struct batch_index *b, const struct partition_fsm *p, int64_t start);
 /* The first offset whose entry is in the log, not in the extract; or the high watermark. */
@@ -92,10 +103,10 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
 uint8_t *batch_index_describe(const struct batch_index *b, size_t *size);
 /* The aborted transaction number @i among the plainly copied records of the extract with this @note. False: no more. */
 bool batch_index_note_aborted(const uint8_t *note, size_t size, uint64_t i, struct aborted_transaction *out);
-/* The extract with this @note replaces the parts that it stands for. Its entries begin at @first, and the log goes on
- * with entry @next. Errors: ERR_MALFORMED, ERR_NOMEM. */
+/* The extract with this @note replaces the parts that it stands for. The note counts entries from @base, but those
+ * before @first were trimmed. The log goes on with entry @next. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int batch_index_extracted(struct batch_index *b, const struct partition_fsm *p, const uint8_t *note, size_t size,
-                          uint64_t first, uint64_t next) MUST_USE;
+                          uint64_t base, uint64_t first, uint64_t next) MUST_USE;
 size_t batch_index_log_begin(const struct batch_index *b); /* how many parts are the extract's */
 
 /* The part that holds @offset. NULL: it is out of range. */

@@ -49,7 +49,7 @@ int64_t compaction_live_bytes(const struct batch_index *b)
 
 bool compaction_is_due(const struct batch_index *b, const struct partition_fsm *p)
 {
-    return compaction_has_dirty(b, p) || compaction_live_bytes(b) < b->extract.bytes / 2 ||
+    return compaction_has_dirty(b, p) || b->extract.front.end != 0 ||
            (b->extract.passing_end > 0 && b->extract.passing_begin < partition_fsm_marks(p)->expired);
 }
 

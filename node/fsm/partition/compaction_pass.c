@@ -19,23 +19,18 @@ struct key_slot {
 struct compaction_pass {
     struct compaction_marks marks;
     int64_t log_start;
-    struct aborted_transaction *aborted; /* by producer, then offset */
-    uint32_t n_aborted;
     struct partition_erasure erasure;
     int64_t learn_end; /* it learns from the batches before this offset, ... */
     int64_t end;       /* ... and filters those of the log before this one */
     int64_t log_next;  /* the offset of the next batch of the log, and the bytes before it */
     int64_t log_bytes;
-    uint64_t index; /* of the last entry of the log that was filtered */
-    uint64_t term;
     struct key_slot *slots; /* open addressing */
     size_t n_slots;         /* a power of two */
     size_t n_keys;
     uint32_t keys_max;
     uint64_t seed;
     struct record_filter filter;
-    struct batch_index result;
-    uint64_t n_entries; /* of the result */
+    struct extract_draft draft; /* its aborted transactions are sorted by producer, then offset */
 };
 
 /* ---- the newest offset of each key ------------------------------------------------------------------------------- */
@@ -102,8 +97,8 @@ static bool is_aborted(const struct compaction_pass *pass, const struct record_b
 {
     struct aborted_transaction key = {h->producer_id, h->base_offset, h->base_offset, 0};
 
-    return record_batch_is_transactional(h) && pass->n_aborted > 0 &&
-           bsearch(&key, pass->aborted, pass->n_aborted, sizeof key, compare_aborted) != NULL;
+    return record_batch_is_transactional(h) && pass->draft.n_aborted > 0 &&
+           bsearch(&key, pass->draft.aborted, pass->draft.n_aborted, sizeof key, compare_aborted) != NULL;
 }
 
 /* ---- life -------------------------------------------------------------------------------------------------------- */
@@ -124,9 +119,13 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         .learn_end = keys_max > 0 && compaction_has_dirty(b, p) ? compaction_reach(b, p) : 0,
         .log_next = INT64_MAX,
         .keys_max = keys_max,
-        .seed = seed,
-        .result.extract = {.end = x->end, .bytes_end = x->bytes_end, .compacted = x->compacted, .erasure = erasure_mark(erasure)}};
-    pass->result.extract.start = erasure->round == 0 ? 0 : pass->log_start; /* older programs know only 0 */
+        .seed = seed};
+    struct batch_extract marks = {.compacted = x->compacted, .erasure = erasure_mark(erasure)};
+    marks.start = erasure->round == 0 ? 0 : pass->log_start; /* older programs know only 0 */
+    /* The segments that an interrupted pass has written may have values that later tombstones delete. */
+    if (x->front.end != 0 && !MUTANT(SEGMENT_RESUMES_AHEAD)) {
+        pass->learn_end = MIN(pass->learn_end, x->front.compacted);
+    }
     record_filter_init(&pass->filter);
     if (compaction_log_follows(b, p)) {
         pass->end = plain_end;
@@ -134,13 +133,14 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         pass->log_bytes = b->parts[batch_index_log_begin(b)].bytes_before;
     }
     int64_t end = MAX(MAX(pass->learn_end, pass->end), x->end);
-    if (erasure_copy(&pass->erasure, erasure) != 0 || grow(pass) != 0 ||
-        partition_fsm_aborted(p, x->compacted, end, &pass->aborted, &pass->n_aborted) != 0) {
+    struct extract_draft *d = &pass->draft;
+    if (extract_draft_open(d, b, &marks, true) != 0 || erasure_copy(&pass->erasure, erasure) != 0 || grow(pass) != 0 ||
+        partition_fsm_aborted(p, x->compacted, end, &d->aborted, &d->n_aborted) != 0) {
         compaction_pass_free(pass);
         return NULL;
     }
-    if (pass->n_aborted > 0) {
-        qsort(pass->aborted, pass->n_aborted, sizeof *pass->aborted, compare_aborted);
+    if (d->n_aborted > 0) {
+        qsort(d->aborted, d->n_aborted, sizeof *d->aborted, compare_aborted);
     }
     return pass;
 }
@@ -149,9 +149,8 @@ void compaction_pass_free(struct compaction_pass *pass)
 {
     if (pass != NULL) {
         record_filter_close(&pass->filter);
-        batch_index_close(&pass->result);
+        extract_draft_close(&pass->draft);
         erasure_close(&pass->erasure);
-        free(pass->aborted);
         free(pass->slots);
         free(pass);
     }
@@ -166,7 +165,7 @@ bool compaction_pass_knows(const struct compaction_pass *pass, const struct part
 
 bool compaction_pass_learns(const struct compaction_pass *pass)
 {
-    return pass->result.extract.compacted < pass->learn_end;
+    return pass->draft.front.extract.compacted < pass->learn_end;
 }
 
 static int learn_keys(struct compaction_pass *pass, const struct entry *entry)
@@ -183,7 +182,7 @@ static int learn_keys(struct compaction_pass *pass, const struct entry *entry)
 
 int compaction_pass_learn(struct compaction_pass *pass, const struct entry *entry)
 {
-    struct batch_extract *extract = &pass->result.extract;
+    struct batch_extract *extract = &pass->draft.front.extract;
     struct record_batch_header h;
 
     if (entry->kind != ENTRY_BATCH) {
@@ -240,9 +239,10 @@ static bool keep_plainly(void *data, const struct record *record)
 static bool keep_passing(void *data, const struct record *record)
 {
     struct compaction_pass *pass = data;
-    struct batch_extract *extract = &pass->result.extract;
+    struct batch_extract *extract = &pass->draft.front.extract;
 
     if (record->offset < pass->marks.expired || record->offset < pass->log_start) {
+        pass->draft.expired = record->offset + 1;
         return false;
     }
     extract->passing_begin = extract->passing_end == 0 ? record->offset : extract->passing_begin;
@@ -270,10 +270,9 @@ static int add_result(struct compaction_pass *pass, const struct entry *from, st
     if (entry == NULL) {
         return ERR_NOMEM;
     }
-    entry->index = pass->n_entries++;
     entry->time_ms = from->time_ms;
     entry->base_offset = from->base_offset;
-    if (batch_index_add(&pass->result, entry) != 0) {
+    if (extract_draft_add(&pass->draft, entry) != 0) {
         entry_release(entry);
         return ERR_NOMEM;
     }
@@ -285,7 +284,7 @@ typedef bool keep_fn(void *data, const struct record *record);
 
 static keep_fn *rule_for(const struct compaction_pass *pass, const struct record_batch_header *h)
 {
-    if (h->base_offset < pass->result.extract.compacted) {
+    if (h->base_offset < pass->draft.front.extract.compacted) {
         if (record_batch_is_control(h)) {
             return keep_passing;
         }
@@ -311,10 +310,10 @@ static int extend(struct compaction_pass *pass, const struct entry *entry, const
     }
     pass->log_next = record_batch_offset_next(h);
     pass->log_bytes += entry->length;
-    pass->result.extract.end = pass->log_next;
-    pass->result.extract.bytes_end = pass->log_bytes;
-    pass->index = entry->index;
-    pass->term = entry->term;
+    pass->draft.front.extract.end = pass->log_next;
+    pass->draft.front.extract.bytes_end = pass->log_bytes;
+    pass->draft.index = entry->index;
+    pass->draft.term = entry->term;
     return 0;
 }
 
@@ -327,6 +326,10 @@ static int filter(struct compaction_pass *pass, const struct entry *entry, bool 
     int rv;
 
     *out = NULL;
+    if (entry->index >= ENTRY_EXTRACT_INDEX) {
+        pass->draft.rest_index = entry->index + 1;
+        pass->draft.rest_bytes += entry->kind == ENTRY_BATCH ? entry->length : 0;
+    }
     if (entry->kind != ENTRY_BATCH || (is_of_log && !compaction_pass_filters_log(pass))) {
         return 0;
     }
@@ -343,8 +346,8 @@ static int filter(struct compaction_pass *pass, const struct entry *entry, bool 
     }
     int64_t end = record_batch_offset_next(&h);
     /* Without gaps between its batches, a partition that is not compacted can still be tiered. */
-    bool is_plain = h.base_offset >= pass->result.extract.compacted && !is_lost;
-    bool is_last = end == pass->result.extract.end && !compaction_pass_filters_log(pass);
+    bool is_plain = h.base_offset >= pass->draft.front.extract.compacted && !is_lost;
+    bool is_last = end == pass->draft.front.extract.end && !compaction_pass_filters_log(pass);
     if (size > RECORD_BATCH_HEADER_SIZE || (is_plain && end > pass->log_start)) {
         rv = add_result(pass, entry, buf, size, out);
     } else if (is_last && end > pass->log_start) {
@@ -370,31 +373,7 @@ int compaction_pass_lose_last(struct compaction_pass *pass, int64_t end, int64_t
     return filter(pass, &entry, true, out);
 }
 
-static int compare_markers(const void *left, const void *right)
+struct extract_draft *compaction_pass_draft(struct compaction_pass *pass)
 {
-    const struct aborted_transaction *a = left;
-    const struct aborted_transaction *b = right;
-
-    return (a->marker_offset > b->marker_offset) - (a->marker_offset < b->marker_offset);
-}
-
-/* A replica may be recovered with only the extract, so that names the aborted transactions whose records it has. */
-const struct batch_index *compaction_pass_result(struct compaction_pass *pass, uint64_t *index, uint64_t *term)
-{
-    const struct batch_extract *x = &pass->result.extract;
-    uint32_t n = 0;
-
-    for (uint32_t i = 0; i < pass->n_aborted && x->compacted < x->end; i++) {
-        if (pass->aborted[i].marker_offset >= x->compacted && pass->aborted[i].first_offset < x->end) {
-            pass->aborted[n++] = pass->aborted[i];
-        }
-    }
-    if (n > 0) {
-        qsort(pass->aborted, n, sizeof *pass->aborted, compare_markers);
-    }
-    pass->n_aborted = pass->result.n_aborted = n;
-    pass->result.aborted = pass->aborted;
-    *index = pass->index;
-    *term = pass->term;
-    return &pass->result;
+    return &pass->draft;
 }

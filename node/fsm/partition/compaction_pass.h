@@ -5,7 +5,7 @@
 #ifndef CAIRN_FSM_COMPACTION_PASS_H
 #define CAIRN_FSM_COMPACTION_PASS_H
 
-#include "node/fsm/partition/batch_index.h"
+#include "node/fsm/partition/extract_draft.h"
 
 /* With so many keys a pass ends early, and the next one goes on. They take 48 MiB. */
 #define COMPACTION_KEYS_MAX (3u << 19)
@@ -27,14 +27,14 @@ bool compaction_pass_learns(const struct compaction_pass *pass);
 /* Errors: ERR_NOMEM; ERR_CORRUPT offsets are missing; ERR_MALFORMED and others for a batch that cannot be read. */
 int compaction_pass_learn(struct compaction_pass *pass, const struct entry *entry) MUST_USE;
 
-/* Then give it the entries of the present extract, and those of the log while this is true. */
+/* Then give it the entries of the present extract from the draft's @rest_index on, and those of the log while this
+ * is true. */
 bool compaction_pass_filters_log(const struct compaction_pass *pass);
 /* *out becomes a new entry for the next extract, or NULL. Errors: as above. */
 int compaction_pass_filter(struct compaction_pass *pass, const struct entry *entry, struct entry **out) MUST_USE;
 /* In place of the last entry of the present extract, if that is lost. @end is the offset after it. */
 int compaction_pass_lose_last(struct compaction_pass *pass, int64_t end, int64_t time_ms, struct entry **out) MUST_USE;
-/* At the end: the index of the new entries, for batch_index_describe(), and the last entry of the log that they stand for
- * (*index 0: none). */
-const struct batch_index *compaction_pass_result(struct compaction_pass *pass, uint64_t *index, uint64_t *term);
+/* What it has written. A head may be written after any entry that it has returned. */
+struct extract_draft *compaction_pass_draft(struct compaction_pass *pass);
 
 #endif

@@ -7,12 +7,14 @@
 
 #include "node/fsm/partition/compaction_pass.h"
 #include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
 #define PACED_STEP_BYTES (64u << 10)
 #define PACED_IDLE_MS 1000 /* after so long without batches, there are no producers to yield to */
+#define ROOM_POLL_MS 20
 
 static struct shard *shard_of(struct compactor *c)
 {
@@ -40,18 +42,26 @@ static void learn(struct env_work *work)
     c->learn_next += c->read.n;
 }
 
+/* It depends only on what was written, so replicas with the same records have their heads in the same places. */
+static bool segment_is_full(const struct compactor *c)
+{
+    return c->segment_bytes != 0 && compaction_pass_draft(c->pass)->unsaved_bytes >= c->segment_bytes &&
+           !MUTANT(SEGMENT_NEVER_ENDS);
+}
+
 static void filter(struct env_work *work)
 {
     struct compactor *c = container_of(work, struct compactor, work);
+    uint32_t i = 0;
 
-    for (uint32_t i = 0; i < c->read.n && c->status == 0; i++) {
+    for (; i < c->read.n && c->status == 0 && !segment_is_full(c); i++) {
         struct entry *entry = c->read.entries[i];
         c->read.entries[i] = NULL;
         c->status = compaction_pass_filter(c->pass, entry, &c->read.entries[c->n_kept]);
         c->n_kept += c->read.entries[c->n_kept] != NULL;
         entry_release(entry);
     }
-    (c->read.first >= ENTRY_EXTRACT_INDEX ? &c->extract : &c->log)->begin += c->read.n;
+    (c->read.first >= ENTRY_EXTRACT_INDEX ? &c->extract : &c->log)->begin += i;
 }
 
 static void step_ends(struct env_work *work)
@@ -74,26 +84,19 @@ static void step_ends(struct env_work *work)
 }
 
 /* Each key is in an extract once. So the keys of a lost entry are gone, and no older value comes back. */
-static int pass_over_rot(struct compactor *c)
+static void pass_over_rot(struct compactor *c)
 {
     struct partition *p = c->partition;
-    struct entry *last = NULL;
-    int rv = 0;
 
     if (c->read.n_max > 1) {
         c->singly_end = c->read.first + c->read.n_max;
-        return 0;
+        return;
     }
     log_event(shard_of(c)->env->logger, LOG_ERROR, "records_given_up",
               "group=%" PRIu64 " batch=%" PRIu64
               " text=\"a compacted batch has rotted; an operator has accepted its loss\"",
-              p->replica.id, c->read.first - group_extract(p->replica.group)->first);
-    if (++c->extract.begin == c->extract.end) {
-        rv = compaction_pass_lose_last(c->pass, p->index.extract.end, group_entry_time(p->replica.group), &last);
-    }
-    rv = last == NULL ? rv : group_extract_add(p->replica.group, c->ticket, &last, 1);
-    entry_release(last);
-    return rv;
+              p->replica.id, c->read.first - group_extract_oldest(group_extract(p->replica.group)));
+    c->extract.begin++;
 }
 
 static void read_done(struct wal_read *read, int status)
@@ -103,7 +106,7 @@ static void read_done(struct wal_read *read, int status)
     assert(c->busy && c->pass != NULL);
     if (c->partition != NULL && c->partition->salvages && read->first >= ENTRY_EXTRACT_INDEX &&
         (status == ERR_CORRUPT || (status == ERR_IO && group_is_rotten(c->partition->replica.group, read->first)))) {
-        c->status = pass_over_rot(c);
+        pass_over_rot(c);
         step_ends(&c->work);
         return;
     }
@@ -124,11 +127,29 @@ static void read_done(struct wal_read *read, int status)
 }
 
 /* A paced pass has one small write under way, and pauses for as long as that took. It must not hold up other passes
- * whose producers or whose space wait for them. */
+ * whose producers or whose space wait for them, nor followers that wait for its extract. */
 static bool yields(struct compactor *c)
 {
     return c->paced && list_empty(&c->held) && shard_of(c)->log_space == LOG_SPACE_ENOUGH &&
-           env_now_ms(shard_of(c)->env) < c->applied_ms + PACED_IDLE_MS;
+           env_now_ms(shard_of(c)->env) < c->applied_ms + PACED_IDLE_MS &&
+           !group_extract_disturbs(c->partition->replica.group, 0);
+}
+
+/* What a head has freed is free only when the cleaner has dropped its files. */
+static bool awaits_cleaner(struct compactor *c)
+{
+    struct shard *shard = shard_of(c);
+    uint64_t waited_ms = env_now_ms(shard->env) - c->head_ms;
+    struct wal_space space;
+
+    wal_space(shard->wal, &space);
+    if (c->head_ms == 0 || space.used_bytes + (uint64_t)c->segment_bytes <= space.limit_bytes) {
+        return false;
+    }
+    if (!group_extract_has_room(c->partition->replica.group)) {
+        return waited_ms < COMPACTOR_ROOM_MS;
+    }
+    return waited_ms < COMPACTOR_CLEANER_MS && wal_cleaner_is_busy(shard->wal);
 }
 
 static bool may_step(struct compactor *c)
@@ -136,6 +157,10 @@ static bool may_step(struct compactor *c)
     uint32_t writes = group_extract_writes(c->partition->replica.group);
     struct env *env = shard_of(c)->env;
 
+    if (awaits_cleaner(c)) {
+        env_timer_start(env, &c->pause, ROOM_POLL_MS);
+        return false;
+    }
     if (!yields(c)) {
         return writes < COMPACTOR_WRITES_MAX;
     }
@@ -177,12 +202,16 @@ static bool is_due(const struct partition *p)
            extract_room_is_due(p);
 }
 
-/* A follower that catches up would have to begin again, with the new extract. */
+/* A follower that catches up would have to begin again, with the new extract. But it cannot copy a half rewritten one.
+ */
 static bool should_wait(const struct partition *p)
 {
     int64_t end = MAX(compaction_has_dirty(&p->index, p->fsm) ? partition_fsm_marks(p->fsm)->end : 0, p->plain_end);
     uint64_t index = 0;
 
+    if (group_extract(p->replica.group)->rest_end != 0) {
+        return false;
+    }
     if (end > MAX(p->index.extract.end, partition_fsm_local_start(p->fsm)) &&
         batch_index_find_offset(&p->index, p->fsm, end - 1, &index) != 0) {
         return true;
@@ -228,44 +257,74 @@ static void begin(struct compactor *c, struct partition *p)
     bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
     uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
     c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
+    if (c->pass == NULL) {
+        return;
+    }
     c->paced = p->plain_end > 0 || p->index.extract.compacted < p->overdue_end;
     c->step_ms = 0; /* the time since the last pass is not that of a step */
     c->partition = p;
     c->status = 0;
     c->singly_end = 0;
     c->written_bytes = 0;
-    c->extract = (struct compactor_range){first == 0 ? extract->end : p->index.parts[0].index, extract->end};
+    c->head_ms = 0;
+    c->awaits_head = false;
     c->log = (struct compactor_range){first < p->index.n ? p->index.parts[first].index : UINT64_MAX, UINT64_MAX};
-    c->learn_next = has_plain ? c->extract.begin : c->log.begin;
+    c->learn_next = has_plain ? p->index.parts[0].index : c->log.begin;
+    struct extract_draft *d = compaction_pass_draft(c->pass);
+    extract_draft_go_on(d, group_extract_next(p->replica.group));
+    c->extract =
+        (struct compactor_range){d->rest_index, d->rest_index == 0 ? 0 : group_extract_run_end(extract, d->rest_index)};
 }
 
-static int publish(struct compactor *c)
+static int finish(struct compactor *c)
 {
-    uint64_t index;
-    uint64_t term;
-    const struct batch_index *result = compaction_pass_result(c->pass, &index, &term);
-    struct group *g = c->partition->replica.group;
-    struct group_extract next = *group_extract(g);
-    int rv;
+    struct partition *p = c->partition;
+    struct extract_draft *d = compaction_pass_draft(c->pass);
+    struct entry *last = NULL;
+    int rv = 0;
 
-    assert(c->status == 0);
-    if (index != 0) {
-        next = (struct group_extract){.index = index, .term = term};
+    if (p->salvages && d->end < d->front.extract.end) { /* the last batch has rotted, and readers need one */
+        rv = compaction_pass_lose_last(c->pass, d->front.extract.end, group_entry_time(p->replica.group), &last);
     }
-    if (next.index == 0) {
-        return ERR_BUSY; /* retention has made the plain pass unnecessary */
+    if (last != NULL) {
+        rv = group_extract_add(p->replica.group, c->ticket, &last, 1);
+        entry_release(last);
     }
-    next.mark = result->extract.compacted;
-    next.note = batch_index_describe(result, &next.note_size);
-    rv = next.note == NULL ? ERR_NOMEM : group_extract_end(g, c->ticket, &next);
-    free(next.note);
+    if (rv == 0) {
+        rv = partition_write_head(p, c->ticket, d, true);
+    }
     if (rv == 0) {
         shard_of(c)->stats.compactions++;
-        partition_unread_compacted(c->partition);
-        c->partition->salvages = false;
-        c->partition->overdue_bytes = 0;
+        p->salvages = p->salvages && d->old.extract.front.end != 0; /* it has not read the earlier segments */
+        p->overdue_bytes = 0;
     }
     return rv;
+}
+
+static void end_segment(struct compactor *c)
+{
+    struct extract_draft *d = compaction_pass_draft(c->pass);
+
+    if (!extract_draft_has_rest(d)) {
+        c->extract.begin = c->extract.end; /* old heads may be left, and this one frees them */
+    }
+    c->status = partition_write_head(c->partition, c->ticket, d, false);
+    c->awaits_head = true;
+    c->head_ms = env_now_ms(shard_of(c)->env);
+    env_wake(shard_of(c)->env);
+}
+
+/* A copy from another member may have replaced the extract meanwhile. */
+static void begin_segment(struct compactor *c)
+{
+    struct extract_draft *d = compaction_pass_draft(c->pass);
+    struct group *g = c->partition->replica.group;
+
+    c->status = group_extract(g)->end == d->next ? group_extract_begin(g, &c->ticket) : ERR_BUSY;
+    c->awaits_head = false;
+    c->written_bytes = 0;
+    extract_draft_go_on(d, group_extract_next(g));
+    env_wake(shard_of(c)->env);
 }
 
 static void end(struct compactor *c)
@@ -284,36 +343,82 @@ static void end(struct compactor *c)
     compaction_pass_free(c->pass);
     c->pass = NULL;
     c->partition = NULL;
+    if (p != NULL) {
+        partition_trim_extract(p);
+    }
+}
+
+/* It learns in the order of the offsets: the front of the extract, its rest, and the log. */
+static struct compactor_range next_to_learn(struct compactor *c)
+{
+    const struct group_extract *x = group_extract(c->partition->replica.group);
+
+    if (c->learn_next == x->end && x->rest_end != 0) {
+        c->learn_next = x->rest_first;
+    } else if (c->learn_next == x->end || c->learn_next == x->rest_end) {
+        c->learn_next = c->log.begin;
+    }
+    return (struct compactor_range){c->learn_next, UINT64_MAX};
 }
 
 static void go_on(struct compactor *c)
 {
     if (c->status != 0 || c->partition == NULL) {
         end(c);
+        return;
+    }
+    c->segment_bytes = partition_segment_bytes(c->partition, compaction_pass_draft(c->pass)->front.bytes);
+    if (c->awaits_head) {
+        if (group_extract_writes(c->partition->replica.group) == 0) {
+            begin_segment(c);
+        }
     } else if (compaction_pass_learns(c->pass)) {
-        c->learn_next = c->learn_next == c->extract.end ? c->log.begin : c->learn_next;
-        step(c, (struct compactor_range){c->learn_next, c->learn_next < ENTRY_EXTRACT_INDEX ? UINT64_MAX : c->extract.end});
+        step(c, next_to_learn(c));
     } else if (c->extract.begin >= c->extract.end && !compaction_pass_filters_log(c->pass)) {
-        c->status = publish(c);
+        c->status = finish(c);
         end(c);
+    } else if (segment_is_full(c)) {
+        end_segment(c);
     } else if (may_step(c)) {
         step(c, c->extract.begin < c->extract.end ? c->extract : c->log);
     }
+}
+
+/* What a pass may write before it frees anything; 0: a whole copy. The log is freed only up to a snapshot, and
+ * the files of one segment may still be there during the next. */
+static int64_t step_bytes(const struct partition *p)
+{
+    int64_t bytes = 2 * partition_segment_bytes(p, batch_index_bytes(&p->index));
+
+    return bytes == 0 || bytes >= batch_index_bytes(&p->index)
+               ? bytes
+               : bytes + (int64_t)group_cut_step_bytes(p->replica.group);
+}
+
+static int64_t at_most(int64_t bytes, int64_t step)
+{
+    return step == 0 ? bytes : MIN(bytes, step);
 }
 
 int64_t compactor_copy_bytes(const struct partition *p, int64_t end)
 {
     int64_t least = MAX(p->index.extract.end, partition_fsm_local_start(p->fsm));
     const struct batch_part *part = batch_index_part(&p->index, p->fsm, MAX(end, least));
+    int64_t bytes = part == NULL ? batch_index_bytes(&p->index) : part->bytes_before - p->index.parts[0].bytes_before;
 
-    return part == NULL ? batch_index_bytes(&p->index) : part->bytes_before - p->index.parts[0].bytes_before;
+    return at_most(bytes, p->plain_end > 0 ? p->step_bytes : step_bytes(p));
 }
 
-/* A pass writes at most so many bytes of batches. */
+static bool is_rewritten(const struct partition *p)
+{
+    return p->settings.compaction.segment_bytes != 0 || p->index.extract.front.end != 0;
+}
+
+/* A pass needs room for at most so many bytes of batches. */
 static int64_t copy_bytes(const struct partition *p)
 {
-    if (p != NULL && p->settings.compaction.segment_bytes != 0) {
-        return batch_index_bytes(&p->index);
+    if (p != NULL && is_rewritten(p)) {
+        return at_most(batch_index_bytes(&p->index), p->step_bytes);
     }
     return p != NULL && p->plain_end > 0 && !MUTANT(ERASE_KEEPS_NO_ROOM) ? compactor_copy_bytes(p, p->plain_end) : 0;
 }
@@ -321,13 +426,16 @@ static int64_t copy_bytes(const struct partition *p)
 /* After a start, a follower stores batches before the metadata says whether its topic is compacted. */
 static int64_t doubtful_bytes(const struct partition *p)
 {
-    return p != NULL && p->settings.message_max_bytes == 0 ? batch_index_bytes(&p->index) : 0;
+    return p != NULL && p->settings.message_max_bytes == 0 ? at_most(batch_index_bytes(&p->index), p->step_bytes) : 0;
 }
 
 void compactor_measure(struct partition *p)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
+    if (is_rewritten(p) || p->plain_end > 0 || p->settings.message_max_bytes == 0) {
+        p->step_bytes = step_bytes(p);
+    }
     if (copy_bytes(p) > copy_bytes(c->largest)) {
         c->largest = p;
     }
@@ -395,6 +503,7 @@ void compactor_consider(struct partition *p)
 {
     struct shard *shard = p->replica.shard;
 
+    partition_trim_extract(p);
     if (p->compaction_pause == 0 && list_empty(&p->compaction_link) && is_due(p)) {
         list_push_back(&shard_partitions(shard)->compactor.waiting, &p->compaction_link);
         env_wake(shard->env);

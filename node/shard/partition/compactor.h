@@ -9,6 +9,8 @@
 #define COMPACTOR_STEP_BYTES (1u << 20)
 #define COMPACTOR_WRITES_MAX 4   /* steps whose writes may be under way */
 #define COMPACTOR_RETRY_CHECKS 4 /* a partition whose pass has failed waits for so many of its checks */
+#define COMPACTOR_CLEANER_MS 1000 /* a segment that would fill the log waits so long for the cleaner, ... */
+#define COMPACTOR_ROOM_MS 5000    /* ... and so long if there is no room at all */
 #define COMPACTOR_FREE_BYTES                                                                                           \
     (1 << 20)            /* a partition whose pass is due takes so much more, or a segment, at any speed */
 #define COMPACTOR_LEAD 8 /* after that, passes read so many bytes for each byte that such partitions take */
@@ -29,7 +31,10 @@ struct compactor {
     struct partition *largest;   /* of those that are compacted; NULL: none */
     struct partition *largest_in_doubt; /* of those whose settings are not known yet */
     struct extract_room extract_room;
-    int64_t written_bytes;       /* by @pass */
+    int64_t written_bytes;       /* by @pass, since its last head */
+    int64_t segment_bytes;       /* after so many, it writes a head; 0: only at its end */
+    uint64_t head_ms;            /* when it last did; 0: not yet */
+    bool awaits_head;            /* that is not durable yet */
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;
     uint64_t ticket;
@@ -59,11 +64,11 @@ void compactor_turn(struct shard *shard);
 /* Whether the leader may take a batch of @size bytes now. If not, partition_wake_waiting() follows after a step. So
  * producers cannot outrun compaction. */
 bool compactor_admits(struct partition *p, uint32_t size);
-/* Its size or its settings may have changed. Producers must leave room for a copy of the largest compacted partition:
+/* Its size or its settings may have changed. Producers must leave room for what a pass writes before it frees anything:
  * in a log that is too full for that, no pass could ever free space again. */
 void compactor_measure(struct partition *p);
-int64_t compactor_copy_bytes(const struct partition *p, int64_t end); /* of a plain pass up to this offset */
-void compactor_consider(struct partition *p); /* it gets a pass, if one is due */
+int64_t compactor_copy_bytes(const struct partition *p, int64_t end); /* that, for a pass up to this offset */
+void compactor_consider(struct partition *p); /* frees what was deleted; it gets a pass, if one is due */
 void compactor_forget(struct partition *p);   /* it is being freed */
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <sys/param.h>
 
+#include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
 
@@ -17,7 +18,11 @@ static struct extract_room *room_of(struct shard *shard)
 /* What a pass copies that only frees deleted records. */
 static uint64_t rewrite_bytes(const struct partition *p)
 {
-    return p == NULL || p->settings.compaction.segment_bytes != 0 ? 0 : (uint64_t)compaction_live_bytes(&p->index);
+    if (p == NULL || p->settings.compaction.segment_bytes != 0 || p->index.extract.bytes == 0 ||
+        p->index.extract.front.end != 0 || partition_segment_bytes(p, 0) != 0) {
+        return 0;
+    }
+    return (uint64_t)compaction_live_bytes(&p->index);
 }
 
 static bool fits(const struct partition *p)
@@ -28,9 +33,11 @@ static bool fits(const struct partition *p)
 bool extract_room_is_due(const struct partition *p)
 {
     int64_t bytes = p->index.extract.bytes;
+    int64_t live_bytes = compaction_live_bytes(&p->index);
+    bool is_short = p->replica.shard->log_space != LOG_SPACE_ENOUGH;
 
-    return p->replica.shard->log_space != LOG_SPACE_ENOUGH &&
-           bytes - compaction_live_bytes(&p->index) > bytes / DELETED_PART;
+    return (live_bytes < bytes / 2 || (is_short && bytes - live_bytes > bytes / DELETED_PART)) &&
+           partition_segment_bytes(p, 0) == 0;
 }
 
 /* Room is kept from the moment at which it is there. Older releases kept none, and to demand room that is gone would

@@ -1,6 +1,6 @@
-/* Space for the extracts that erasure leaves in topics without compaction. Retention frees nothing of such an extract
- * until a pass has copied the rest of it, so new records must leave room for that copy (I8). The shards of a directory
- * keep room for one copy together, and take turns. The shard's thread only. */
+/* Space for the extracts that erasure leaves in topics without compaction, below cluster version 12. Retention then
+ * frees nothing of an extract until a pass has copied the rest of it, so new records must leave room for that copy
+ * (I8). The shards of a directory keep room for one copy together, and take turns. The shard's thread only. */
 #ifndef CAIRN_SHARD_EXTRACT_ROOM_H
 #define CAIRN_SHARD_EXTRACT_ROOM_H
 
@@ -18,7 +18,7 @@ struct extract_room {
     bool has_turn; /* log_directory.is_rewriting is this shard's */
 };
 
-/* Whether the log is nearly full, and a pass would free enough of the extract. */
+/* Whether a pass would free half of the extract, or enough of it for a log that is nearly full. */
 bool extract_room_is_due(const struct partition *p);
 void extract_room_measure(struct partition *p);
 uint64_t extract_room_kept_bytes(struct shard *shard); /* by this shard. Each turn */

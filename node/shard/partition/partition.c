@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
@@ -115,7 +116,7 @@ static int on_extracted(struct replica *r)
     const struct group_extract *x = group_extract(r->group);
     struct partition *p = partition_of(r);
     struct group_info info;
-    int rv = batch_index_extracted(&p->index, p->fsm, x->note, x->note_size, x->first, x->index + 1);
+    int rv = batch_index_extracted(&p->index, p->fsm, x->note, x->note_size, x->base, x->first, x->index + 1);
 
     if (rv == 0) {
         group_info(r->group, &info);
@@ -362,6 +363,7 @@ static void partition_free(struct replica *r)
     *found_slot(r->shard, r->id) = NULL;
     list_remove(&p->follower.link);
     compactor_forget(p);
+    partition_merge_free(p);
     FEATURES_TELL(free, p);
     batch_index_close(&p->index);
     partition_fsm_free(p->fsm);
@@ -458,6 +460,8 @@ const struct replica_kind partition_kind = {
     .extracted = on_extracted,
     .start = on_start,
     .forget = on_forget,
+    .merge_begin = partition_merge_begin,
+    .merge = partition_merge,
     .skip_to_extract = on_skip_to_extract,
     .leadership = on_leadership,
     .wake = on_wake,

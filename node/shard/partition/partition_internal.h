@@ -55,15 +55,17 @@ struct partition {
     } quiet;
     struct traffic traffic;
     struct group_proposal retention_proposal;
-    struct list compaction_link; /* in compactor.waiting */
-    struct list held_link;       /* in compactor.held or held_for_cleaner */
-    int64_t overdue_bytes;       /* that producers have added since its pass is due */
-    bool recovered;              /* since this start, an operator has let it go on without the other replicas */
-    bool salvages;               /* an operator has accepted that the next pass leaves out what has rotted */
-    int64_t overdue_end;         /* a round of erasure waits for compaction or uploads up to this offset */
-    int compaction_error;        /* of the last pass */
-    int logged_error;            /* the last failure of a pass, until one succeeds */
-    bool keeps_room;             /* for a copy of its extract: extract_room.h */
+    struct list compaction_link;   /* in compactor.waiting */
+    struct list held_link;         /* in compactor.held or held_for_cleaner */
+    struct partition_merge *merge; /* of another replica's extract; NULL: none */
+    int64_t step_bytes;            /* that a pass may write before it frees any; 0: a whole copy */
+    int64_t overdue_bytes;         /* that producers have added since its pass is due */
+    bool recovered;                /* since this start, an operator has let it go on without the other replicas */
+    bool salvages;                 /* an operator has accepted that the next pass leaves out what has rotted */
+    int64_t overdue_end;           /* a round of erasure waits for compaction or uploads up to this offset */
+    int compaction_error;          /* of the last pass */
+    int logged_error;              /* the last failure of a pass, until one succeeds */
+    bool keeps_room;               /* for a copy of its extract: extract_room.h */
     int64_t plain_end;        /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
     uint8_t compaction_pause; /* checks until it gets another pass */
     bool compacted_last;      /* the last check has proposed a command of compaction */
@@ -127,6 +129,8 @@ struct partition *partition_next(const struct shard *shard, const struct partiti
 #define partitions_for_each(p, shard)                                                                                  \
     for (struct partition * (p) = partition_next(shard, NULL); (p) != NULL; (p) = partition_next(shard, p))
 
+/* The end of the entries that a reader finds from @index on: of the applied ones, or of a run of the extract. */
+uint64_t partition_run_end(const struct partition *p, uint64_t index);
 void partition_fill_where(const struct partition *p, struct partition_where *where);
 /* The same at the end of a request. Without an error, the leader of @term has answered, even if it has lost its
  * leadership since, or if the partition was deleted (@p is NULL). */

@@ -325,15 +325,11 @@ static void local_part_ended(struct partition *p, struct partition_list_offsets 
 
 static void look_on(struct partition *p, struct partition_list_offsets *list)
 {
-    struct group_info info;
-
     if (list->local_searched) {
         look_in_bucket(p, list);
         return;
     }
-    group_info(p->replica.group, &info);
-    if (list->next == 0 ||
-        list->next >= (list->next >= ENTRY_EXTRACT_INDEX ? group_extract(p->replica.group)->end : info.applied + 1)) {
+    if (list->next == 0 || list->next == partition_run_end(p, list->next)) {
         /* A lookup by time never returns to a part that is finished. */
         if (list->time_ms != TIME_NEWEST && list->place.end_offset > list->position) {
             list->position = list->place.end_offset;

@@ -56,21 +56,28 @@ static bool find_known(const struct partition *p, struct partition_seek *seek)
     return log != NULL && find_cached(log, seek->offset, seek->begin, seek->end - 1, &seek->begin);
 }
 
+uint64_t partition_run_end(const struct partition *p, uint64_t index)
+{
+    struct group_info info;
+
+    if (index >= ENTRY_EXTRACT_INDEX) {
+        return group_extract_run_end(group_extract(p->replica.group), index);
+    }
+    group_info(p->replica.group, &info);
+    return info.applied + 1;
+}
+
 int partition_seek_begin(const struct partition *p, int64_t offset, struct partition_seek *seek)
 {
     const struct batch_part *part = batch_index_part(&p->index, p->fsm, offset);
-    struct group_info info;
     bool is_last;
 
     if (part == NULL) {
         return ERR_OFFSET_OUT_OF_RANGE;
     }
     is_last = part == &p->index.parts[p->index.n - 1];
-    group_info(p->replica.group, &info);
     *seek = (struct partition_seek){.offset = offset, .begin = part->index};
-    seek->end = !is_last && part[1].index > part->index ? part[1].index
-                : part->index >= ENTRY_EXTRACT_INDEX    ? group_extract(p->replica.group)->end
-                                                        : info.applied + 1;
+    seek->end = !is_last && part[1].index > part->index ? part[1].index : partition_run_end(p, part->index);
     if (offset > part->base_offset && !find_known(p, seek)) {
         seek->bytes = (uint64_t)((is_last ? p->index.bytes : part[1].bytes_before) - part->bytes_before);
     }

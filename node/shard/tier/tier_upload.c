@@ -336,7 +336,8 @@ void tier_upload_start(struct tiered *t, int64_t begin, int64_t limit)
     }
     u->owner = t;
     u->shard = t->shard;
-    u->limit = part->index >= ENTRY_EXTRACT_INDEX ? MIN(limit, t->partition->index.extract.end) : limit;
+    const struct batch_extract *x = &t->partition->index.extract;
+    u->limit = part->index >= ENTRY_EXTRACT_INDEX ? MIN(limit, begin < x->front.end ? x->front.end : x->end) : limit;
     u->key = t->shard->key;
     u->segment.ref.name = (struct segment_name){begin, begin, 0};
     u->segment.bytes_end = part->bytes_before;

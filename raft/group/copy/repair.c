@@ -100,12 +100,18 @@ struct name {
     uint64_t print;
 };
 
+/* Replicas with equal extracts may have trimmed them at different places. */
+static uint64_t origin_of(const struct group_extract *x)
+{
+    return x->rest_end != 0 ? x->rest_first : x->base;
+}
+
 static struct name name_of(const struct group *g, uint64_t index)
 {
     const struct group_extracts *x = &g->extracts;
 
-    return (struct name){in_extract(index) ? index - x->now.first + ENTRY_EXTRACT_INDEX : index, x->now.index,
-                         x->print};
+    return (struct name){in_extract(index) ? index - origin_of(&x->now) + ENTRY_EXTRACT_INDEX : index,
+                         x->now.index, x->print};
 }
 
 /* 0: this replica has another extract. */
@@ -117,8 +123,9 @@ static uint64_t index_of(const struct group *g, struct name name)
     if (!in_extract(name.index)) {
         return name.index;
     }
-    return name.extracted == x->index && name.print == g->extracts.print && place <= x->end - x->first
-               ? x->first + place
+    return name.extracted == x->index && name.print == g->extracts.print && place <= x->end - origin_of(x) &&
+                   origin_of(x) + place >= group_extract_oldest(x)
+               ? origin_of(x) + place
                : 0;
 }
 
@@ -156,7 +163,7 @@ static void give(struct group_io *io, int status)
     if (status == ERR_CORRUPT) {
         group_suspect(g, &io->read);
     }
-    if (in_extract(io->read.first) && io->read.first < g->extracts.now.first) {
+    if (in_extract(io->read.first) && io->read.first < group_extract_oldest(&g->extracts.now)) {
         return; /* the extract was replaced meanwhile */
     }
     if (status == ERR_NOT_FOUND) {
@@ -183,22 +190,25 @@ static void stored(void *data)
     write_free(w);
 }
 
-static void store(struct group *g, struct rotten *r, struct entry *entry)
+/* False: it has another kind or size. The heads between the segments of equal extracts may differ. */
+static bool store(struct group *g, struct rotten *r, struct entry *entry)
 {
     struct entry *own = entry_copy(entry);
     struct group_write *w = own == NULL ? NULL : write_new(g->host, g, 0);
 
     if (w == NULL) {
         entry_release(own);
-        return;
+        return true;
     }
     own->index = w->sequence = r->index; /* in extracts, these differ from member to member */
     own->term = r->term;
-    r->storing = wal_rewrite(g->host->wal, log_of(g, r->index), own, stored, w) == 0;
+    int rv = wal_rewrite(g->host->wal, log_of(g, r->index), own, stored, w);
+    r->storing = rv == 0;
     entry_release(own);
     if (!r->storing) {
         write_free(w);
     }
+    return rv != ERR_NOT_FOUND || !in_extract(r->index);
 }
 
 /* A member may have an entry of another term at this index, which was never committed. */
@@ -221,8 +231,10 @@ static void answered(struct group *g, uint64_t from, uint8_t type, uint64_t inde
         return;
     }
     if (entry != NULL && is_copy(g, r, entry)) {
-        store(g, r, entry);
-        return;
+        if (store(g, r, entry)) {
+            return;
+        }
+        type = LACKS;
     }
     if (type == LACKS && in_extract(index) && r->rounds > REPAIR_ROUNDS_IN_PLACE) {
         install_mend(g, from, g->extracts.now.index);

@@ -57,7 +57,7 @@ static bool has_only_own_extract(struct group *g, uint64_t ticket)
     if (x->log == NULL) {
         return true;
     }
-    if (install_mends(g) || x->ending || (x->now.index != 0 && first_index(x->log) < x->now.first)) {
+    if (install_mends(g) || x->ending || (x->now.index != 0 && first_index(x->log) < group_extract_oldest(&x->now))) {
         return false;
     }
     if ((ticket != 0 && ticket == x->ticket) || ((int64_t)extract_added(g) <= 0 && x->writes == 0)) {

@@ -1,8 +1,12 @@
 /* The extract log: a third log of a group in the shard log. Each extract is a label, its entries, and a head. Writes
  * become durable in order, so the head proves that all is there. The term of each entry is the index of the newest head,
- * so a start finds that at once. */
+ * so a start finds that at once.
+ *
+ * A head may also name entries from before its label. So an extract is written in segments, and the log is a ring: what
+ * is read at its beginning is written at its end, and each head frees what it no longer names. */
 #include "raft/group/internal.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -12,8 +16,10 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
-#define HEAD_VERSION 1
-#define HEAD_SIZE 40 /* before the note */
+#define HEAD_WHOLE 1    /* the version that every program reads */
+#define HEAD_SEGMENTS 2 /* since cluster version 12 */
+#define HEAD_SEGMENTS_SIZE 72 /* before the note */
+#define LABEL_WHOLE_SIZE offsetof(struct extract_source, skipped)
 #define NO_HEAD (ENTRY_EXTRACT_INDEX - 1)
 
 const struct group_extract *group_extract(const struct group *g)
@@ -42,6 +48,37 @@ static uint64_t last_index(const struct group_extracts *x)
 uint64_t extract_added(const struct group *g)
 {
     return last_index(&g->extracts) - head_index(&g->extracts) - 1;
+}
+
+uint64_t group_extract_next(const struct group *g)
+{
+    return last_index(&g->extracts) + 1;
+}
+
+uint64_t group_extract_segment_bytes(const struct group *g)
+{
+    const struct group_host_params *params = &g->host->params;
+
+    if (params->segments_allowed == NULL || !atomic_load_explicit(params->segments_allowed, memory_order_relaxed) ||
+        params->snapshots.segment_bytes == UINT32_MAX) {
+        return 0;
+    }
+    return params->snapshots.segment_bytes != 0 ? params->snapshots.segment_bytes
+                                                : (uint64_t)GROUP_SEGMENT_SNAPSHOTS * group_snapshot_bytes(g);
+}
+
+/* No head is written, so a copy to another member goes on. A start finds the beginning in the log. */
+void group_extract_trim(struct group *g, uint64_t index)
+{
+    struct group_extracts *x = &g->extracts;
+    bool is_copying = install_merges(g) && (g->install != NULL || install_mends(g));
+
+    assert(index <= x->now.end && group_extract_segment_bytes(g) != 0);
+    if (index > x->now.first && x->now.rest_end == 0 && !x->ending && !is_copying && g->state == GROUP_OPEN) {
+        x->merge = (struct extract_merge){0};
+        x->now.first = index;
+        exports_trim_extract(g);
+    }
 }
 
 /* ---- how far the entries are gone -------------------------------------------------------------------------------- */
@@ -137,12 +174,43 @@ int extract_read_head(const struct entry *head, uint64_t index, struct group_ext
     out->term = cursor_u64(&c);
     out->mark = cursor_i64(&c);
     n = cursor_u64(&c);
-    out->first = index - n;
+    out->expired = out->mark;
+    out->base = out->first = index - n;
+    if (version == HEAD_SEGMENTS) {
+        out->expired = cursor_i64(&c);
+        out->first += cursor_u64(&c);
+        uint64_t rest_back = cursor_u64(&c);
+        uint64_t rest_n = cursor_u64(&c);
+        out->rest_first = rest_n == 0 ? 0 : index - rest_back;
+        out->rest_end = out->rest_first + rest_n;
+    }
     out->note_size = cursor_left(&c);
-    if (cursor_failed(&c) || head->kind != EXTRACT_HEAD || out->index == 0 || n > index - ENTRY_EXTRACT_INDEX) {
+    out->note = cursor_bytes(&c, out->note_size);
+    if (cursor_failed(&c) || head->kind != EXTRACT_HEAD || out->index == 0 || n > UINT32_MAX ||
+        out->first < out->base || out->first > index || out->rest_first > out->rest_end || out->rest_end > out->first) {
         return ERR_MALFORMED;
     }
-    return version > HEAD_VERSION ? ERR_VERSION : 0;
+    return version > HEAD_SEGMENTS ? ERR_VERSION : 0;
+}
+
+/* Indexes are relative, because copies and restores move the entries. Returns the size. */
+static size_t write_head(const struct group_extract *x, uint64_t version, uint8_t out[HEAD_SEGMENTS_SIZE])
+{
+    struct writer w;
+
+    writer_init(&w, out, HEAD_SEGMENTS_SIZE);
+    writer_u64(&w, version);
+    writer_u64(&w, x->index);
+    writer_u64(&w, x->term);
+    writer_i64(&w, x->mark);
+    writer_u64(&w, x->end - x->base);
+    if (version == HEAD_SEGMENTS) {
+        writer_i64(&w, x->expired);
+        writer_u64(&w, x->first - x->base);
+        writer_u64(&w, x->rest_end == 0 ? 0 : x->end - x->rest_first);
+        writer_u64(&w, x->rest_end - x->rest_first);
+    }
+    return w.position;
 }
 
 int extract_tell(struct group *g)
@@ -153,20 +221,29 @@ int extract_tell(struct group *g)
 static int publish(struct group *g, const struct entry *head)
 {
     struct group_extracts *x = &g->extracts;
+    uint8_t whole[HEAD_SEGMENTS_SIZE];
+    struct wal_group_info log;
     struct group_extract next;
     int rv = extract_read_head(head, head->index, &next);
 
     if (rv != 0) {
         return rv;
     }
-    next.note = malloc(next.note_size + 1);
-    if (next.note == NULL) {
+    wal_group_info(x->log, &log);
+    if (next.rest_end != 0 && next.rest_first < log.first_index) {
+        return ERR_MALFORMED;
+    }
+    uint8_t *note = malloc(next.note_size + 1);
+    if (note == NULL) {
         return ERR_NOMEM;
     }
-    memcpy(next.note, head->data + HEAD_SIZE, next.note_size);
-    free(x->now.note);
+    free(x->note);
+    next.note = x->note = memcpy(note, next.note, next.note_size);
+    next.first = MAX(next.first, log.first_index);
     x->now = next;
-    x->print = (next.end - next.first) << 32 | crc32c(0, head->data, head->length);
+    /* What each replica has trimmed or expired does not count. */
+    uint32_t crc = crc32c(0, whole, write_head(&next, HEAD_WHOLE, whole));
+    x->print = (next.end - next.base) << 32 | crc32c(crc, note, next.note_size);
     follow_cut(x);
     exports_trim_extract(g);
     g->snapshots.asked = true;
@@ -209,6 +286,8 @@ static int append(struct group *g, uint64_t index, struct entry *const *entries,
         entries[i]->group = g->id | GROUP_EXTRACT_LOG;
         entries[i]->index = index + i;
         entries[i]->term = entries[i]->kind == EXTRACT_HEAD ? index + i : head_index(x);
+        x->time_ms = entries[i]->kind == ENTRY_BATCH ? entries[i]->time_ms : x->time_ms;
+        entries[i]->time_ms = x->time_ms; /* a reader may come across a head */
         w->write.entries[i] = entry_acquire(entries[i]);
     }
     if (entries[n - 1]->kind == EXTRACT_HEAD) {
@@ -270,9 +349,10 @@ int extract_begin_from(struct group *g, struct extract_source source)
 {
     struct group_extracts *x = &g->extracts;
     int rv = x->ending || g->fail_err != 0 ? ERR_BUSY : make_log(g);
+    size_t size = source.skipped == 0 ? LABEL_WHOLE_SIZE : sizeof(source);
 
     /* The label replaces what an unfinished extract has left. */
-    rv = rv != 0 ? rv : append_bytes(g, head_index(x) + 1, EXTRACT_LABEL, &source, sizeof(source), "", 0);
+    rv = rv != 0 ? rv : append_bytes(g, head_index(x) + 1, EXTRACT_LABEL, &source, size, "", 0);
     if (rv == 0) {
         x->ticket++;
         x->source = source;
@@ -295,6 +375,11 @@ static bool may_write(const struct group *g, uint64_t ticket)
     return ticket != 0 && ticket == g->extracts.ticket && g->state == GROUP_OPEN && g->fail_err == 0;
 }
 
+bool group_extract_has_room(const struct group *g)
+{
+    return wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) == 0;
+}
+
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
 {
     int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) : ERR_BUSY;
@@ -304,20 +389,19 @@ int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *ent
 
 int group_extract_end(struct group *g, uint64_t ticket, const struct group_extract *extract)
 {
-    uint8_t head[HEAD_SIZE];
-    struct writer w;
+    uint8_t head[HEAD_SEGMENTS_SIZE];
+    struct group_extract x = *extract;
 
     if (!may_write(g, ticket)) {
         return ERR_BUSY;
     }
-    writer_init(&w, head, sizeof(head));
-    writer_u64(&w, HEAD_VERSION);
-    writer_u64(&w, extract->index);
-    writer_u64(&w, extract->term);
-    writer_i64(&w, extract->mark);
-    writer_u64(&w, extract_added(g));
-    return append_bytes(g, last_index(&g->extracts) + 1, EXTRACT_HEAD, head, sizeof(head), extract->note,
-                        extract->note_size);
+    x.end = group_extract_next(g);
+    assert(x.base <= x.first && x.first <= x.end && x.index >= g->extracts.now.index);
+    /* A whole head says that everything up to its mark may have expired, which is the safe side. */
+    bool is_whole = x.first == x.base && x.rest_end == 0 &&
+                    (x.expired == x.mark || (x.expired < x.mark && group_extract_segment_bytes(g) == 0));
+    size_t size = write_head(&x, is_whole ? HEAD_WHOLE : HEAD_SEGMENTS, head);
+    return append_bytes(g, x.end, EXTRACT_HEAD, head, size, x.note, x.note_size);
 }
 
 void group_extract_cancel(struct group *g, uint64_t ticket)
@@ -349,7 +433,8 @@ static void on_loaded(struct group_io *io, int status)
     if (g->load == NULL || g->state != GROUP_LOADING) {
         return;
     }
-    if (entry != NULL && entry->kind == EXTRACT_LABEL && entry->length == sizeof(g->extracts.source)) {
+    if (entry != NULL && entry->kind == EXTRACT_LABEL && entry->length <= sizeof(g->extracts.source)) {
+        g->extracts.source = (struct extract_source){0};
         memcpy(&g->extracts.source, entry->data, entry->length);
         load_entries(g);
         return;

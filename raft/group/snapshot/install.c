@@ -165,11 +165,9 @@ static void ask(struct group *g)
     if (g->host->now_ms < g->extracts.pause_until_ms) {
         return; /* a later offer asks again */
     }
-    if (g->extracts.source.replica == m.to) {
-        m.type = ASK_EXTRACT;
+    if (install_source(g) == m.to) {
+        install_ask_for_rest(g, &m);
         m.extracted -= m.extracted > 0; /* one that replaces a rotten extract need not be newer */
-        m.index = g->extracts.source.head;
-        m.part = (uint32_t)extract_added(g);
     }
     in->asked_ms = g->host->now_ms;
     in->asked_end = in->head.at.parts + INSTALL_PARTS;
@@ -182,7 +180,7 @@ void install_ask_on(struct group *g)
         host_now(g->host);
         ask(g);
     } else if (g->state == GROUP_OPEN && install_mends(g)) {
-        install_mend(g, g->extracts.source.replica, g->extracts.now.index);
+        install_mend(g, install_source(g), g->extracts.now.index);
     }
 }
 
@@ -190,12 +188,21 @@ void install_ask_on(struct group *g)
 static void take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
 {
     struct group_install *in = g->install;
+    bool is_wanted = in != NULL ? in->step == RECEIVING && m->from == in->offer->from
+                                : install_mends(g) && m->from == g->extracts.mender;
+    enum piece_use use = is_wanted ? install_take_extract(g, m, entries, n) : PIECE_DROPPED;
 
-    if (in != NULL && in->step == RECEIVING && m->from == in->offer->from && install_take_extract(g, m, entries, n)) {
+    if (use == PIECE_DROPPED) {
+        return;
+    }
+    if (in != NULL) {
         uint64_t ms = INSTALL_RETRY_MS + 2 * (g->host->now_ms - in->asked_ms);
         in->patience_ms = (uint32_t)(ms < INSTALL_HOLD_MS / 2 ? ms : INSTALL_HOLD_MS / 2);
-    } else if (in == NULL && install_mends(g) && m->from == g->extracts.mender && install_take_extract(g, m, entries, n)) {
-        g->extracts.mender_until_ms = g->extracts.ending ? 0 : g->host->now_ms + INSTALL_HOLD_MS;
+    } else {
+        g->extracts.mender_until_ms = use == PIECE_LAST ? 0 : g->host->now_ms + INSTALL_HOLD_MS;
+    }
+    if (g->extracts.writes == 0) { /* the piece had nothing to write */
+        install_ask_on(g);
     }
 }
 

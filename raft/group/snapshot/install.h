@@ -11,9 +11,9 @@ struct state_message {
     uint64_t from; /* replica ids */
     uint64_t to;
     uint64_t index; /* of the snapshot; or of the extract's head, in the leader's extract log */
-    uint64_t term;
+    uint64_t term;  /* GIVE_EXTRACT: the first part that is not trimmed */
     uint32_t part;  /* the first one that is missing, or that is given */
-    uint32_t parts; /* GIVE: of the whole state */
+    uint32_t parts; /* GIVE: of the whole state. GIVE_EXTRACT: before the head */
     union {
         int64_t time_ms;    /* GIVE */
         uint64_t extracted; /* ASK: the follower's own extract stands for the entries up to this one */
@@ -26,7 +26,10 @@ int install_send(struct group *g, uint32_t node, const struct state_message *m, 
 /* On the leader: answer @ask with a piece of the extract. False: the follower does not need it. */
 bool install_give_extract(struct group *g, const struct state_message *ask);
 void install_feed_extract(struct group_peer *peer); /* the piece that it waits for, if the throttle allows it */
-/* On the follower. False: these entries are not the next ones, or cannot be stored now. */
-bool install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n);
+/* On the follower. A piece is dropped if its entries are not the next ones, or cannot be stored now. */
+enum piece_use { PIECE_DROPPED, PIECE_TAKEN, PIECE_LAST };
+enum piece_use install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n);
+uint64_t install_source(const struct group *g); /* the member whose extract is being copied; 0: none */
+void install_ask_for_rest(const struct group *g, struct state_message *m); /* makes @m ask for its next piece */
 
 #endif

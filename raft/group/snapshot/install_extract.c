@@ -1,9 +1,15 @@
 /* Copies the leader's extract to a follower, before the snapshot that needs it: data first, state last. An extract has
  * only committed data, so it is right beside the follower's old state as well as beside the new one. So it also
  * replaces a rotten entry that the other members have compacted already, a rotten extract, or the entries of a follower
- * whose log is full. */
+ * whose log is full.
+ *
+ * A follower with room copies the entries as they are, and changes over at the head. One that is short of space
+ * *merges*: it fetches the head first, and its owner writes heads of its own on the way, which free what the copy has
+ * replaced. */
 #include "raft/group/snapshot/install.h"
 #include "raft/wal/wal.h"
+
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 
@@ -20,8 +26,10 @@ static void on_read(struct group_io *io, int status)
     if (status == ERR_CORRUPT) {
         group_suspect(g, &io->read);
     }
-    if (status == 0 && g->state == GROUP_OPEN && io->read.first >= x->first) {
-        m.part = (uint32_t)(io->read.first - x->first);
+    if (status == 0 && g->state == GROUP_OPEN && io->read.first >= x->first && x->rest_end == 0) {
+        m.part = (uint32_t)(io->read.first - x->base);
+        m.parts = (uint32_t)(x->end - x->base);
+        m.term = x->first - x->base;
         (void)install_send(g, io->peer->node, &m, io->read.entries, io->read.n); /* else the follower asks again */
     }
 }
@@ -52,7 +60,7 @@ void install_feed_extract(struct group_peer *peer)
     struct group *g = peer->group;
     const struct group_extract *x = &g->extracts.now;
     uint64_t first = peer->extract_next;
-    bool is_due = first != 0 && first >= x->first && !peer->reading_state;
+    bool is_due = first != 0 && first >= x->first && x->rest_end == 0 && !peer->reading_state;
     uint64_t room = !is_due ? 0 : g->leading ? copy_file_room(peer) : UINT64_MAX; /* only leaders give turns */
     uint64_t bytes = 0;
     uint32_t n = 0;
@@ -75,12 +83,12 @@ bool install_give_extract(struct group *g, const struct state_message *ask)
 {
     const struct group_extract *x = &g->extracts.now;
     struct group_peer *peer = group_peer(g, ask->from);
-    uint64_t first = x->first + (ask->type == ASK_EXTRACT && ask->index == x->end ? ask->part : 0);
+    uint64_t first = MAX(x->first, x->base + (ask->type == ASK_EXTRACT && ask->index == x->end ? ask->part : 0));
 
     if (!is_needed(g, ask)) {
         return false;
     }
-    g->snapshots.held_ms = g->host->now_ms + INSTALL_HOLD_MS;
+    g->snapshots.held_ms = g->host->now_ms + INSTALL_HOLD_MS; /* a half rewritten extract is finished first */
     if (peer != NULL && !peer->reading_state && first <= x->end && !core_failed(g->core)) {
         peer->extract_next = first;
         peer->extract_bytes = (x->end - first) * mean_entry_bytes(g);
@@ -89,19 +97,31 @@ bool install_give_extract(struct group *g, const struct state_message *ask)
     return true;
 }
 
-/* Batches; and perhaps a head at the end, which counts them right and is newer than the own extract. */
-static bool is_well_formed(const struct group *g, uint64_t before, struct entry *const *entries, size_t n)
+bool install_merges(const struct group *g)
 {
-    struct group_extract head;
+    return g->extracts.merge.ticket != 0 && g->extracts.merge.ticket == g->extracts.ticket;
+}
 
-    for (size_t i = 0; i + 1 < n; i++) {
-        if (entries[i]->kind != ENTRY_BATCH) {
-            return false;
-        }
-    }
-    return entries[n - 1]->kind == ENTRY_BATCH ||
-           (extract_read_head(entries[n - 1], entries[n - 1]->index, &head) == 0 &&
-            head.end - head.first == before + n - 1 && head.index >= g->extracts.now.index);
+uint64_t install_source(const struct group *g)
+{
+    return install_merges(g) ? g->extracts.merge.source.replica : g->extracts.source.replica;
+}
+
+void install_ask_for_rest(const struct group *g, struct state_message *m)
+{
+    const struct group_extracts *x = &g->extracts;
+
+    m->type = ASK_EXTRACT;
+    m->index = install_merges(g) ? x->merge.source.head : x->source.head;
+    m->part = install_merges(g) ? x->merge.next : (uint32_t)(x->source.skipped + extract_added(g));
+}
+
+/* Whether the piece ends with the head, which counts the entries right and is not older than the own extract. */
+static bool read_head(const struct group *g, const struct state_message *m, struct entry *const *entries, size_t n,
+                      struct group_extract *head)
+{
+    return extract_read_head(entries[n - 1], m->index, head) == 0 && head->end - head->base == m->part + n - 1 &&
+           head->rest_end == 0 && head->index >= g->extracts.now.index;
 }
 
 /* A full log has room for one more extract, so its groups take turns. A copy that cannot go on gives its space back. */
@@ -125,43 +145,147 @@ static bool claim_room(struct group *g)
     /* A leader puts compaction off while it is asked for its extract, so the long pause lets it make a smaller one. */
     g->extracts.pause_until_ms = host->now_ms + (is_claimed ? NO_ROOM_ASK_MS : NO_ROOM_PAUSE_MS);
     g->extracts.mender_until_ms = 0;
-    if (g->extracts.source.replica != 0) {
+    if (install_source(g) != 0) {
         group_extract_cancel(g, g->extracts.ticket);
     }
     return false;
 }
 
-bool install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
+/* The earlier heads and labels in a piece only keep their places. */
+static int add_copies(struct group *g, struct entry *const *entries, size_t n)
 {
-    struct group_extracts *x = &g->extracts;
-    bool goes_on = x->source.replica == m->from && x->source.head == m->index;
     struct entry *own[WAL_READ_ENTRIES_MAX];
     uint32_t made = 0;
-    bool taken;
 
-    if (m->part != (goes_on ? extract_added(g) : 0) || n == 0 || n > WAL_READ_ENTRIES_MAX || !claim_room(g)) {
-        return false;
+    for (; made < n; made++) {
+        own[made] =
+            entries[made]->kind == ENTRY_BATCH ? entry_copy(entries[made]) : entry_new(ENTRY_BARRIER, NULL, NULL, 0);
+        if (own[made] == NULL) {
+            break;
+        }
     }
-    if (!is_well_formed(g, m->part, entries, n)) {
-        group_extract_cancel(g, x->ticket);
-        return false;
-    }
-    if (!goes_on && extract_begin_from(g, (struct extract_source){m->from, m->index}) != 0) {
-        return false;
-    }
-    while (made < n && (own[made] = entry_copy(entries[made])) != NULL) {
-        made++;
-    }
-    taken = made == n && group_extract_add(g, x->ticket, own, made) == 0;
-    g->host->extract_pieces++;
-    g->host->stats.extracts_copied += taken && x->ending;
-    if (x->ending && g->host->extracting.group == g->id) {
-        g->host->extracting.until_ms = 0;
-    }
+    int rv = made == n ? group_extract_add(g, g->extracts.ticket, own, made) : ERR_NOMEM;
     while (made > 0) {
         entry_release(own[--made]);
     }
-    return taken;
+    return rv;
+}
+
+static enum piece_use copy_piece(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
+{
+    struct group_extracts *x = &g->extracts;
+    bool is_same = x->source.replica == m->from && x->source.head == m->index;
+    uint64_t next = is_same ? x->source.skipped + extract_added(g) : 0;
+    bool begins = m->part == m->term && (!is_same || m->part > next); /* what came before was trimmed meanwhile */
+    bool has_head = entries[n - 1]->index == m->index;
+    struct group_extract head;
+
+    if ((!begins && !(is_same && m->part == next)) || !claim_room(g)) {
+        return PIECE_DROPPED;
+    }
+    if (has_head && !read_head(g, m, entries, n, &head)) {
+        group_extract_cancel(g, x->ticket);
+        return PIECE_DROPPED;
+    }
+    if ((begins && extract_begin_from(g, (struct extract_source){m->from, m->index, m->part}) != 0) ||
+        add_copies(g, entries, n - has_head) != 0) {
+        return PIECE_DROPPED;
+    }
+    if (!has_head) {
+        return PIECE_TAKEN;
+    }
+    head.first = group_extract_next(g) - extract_added(g);
+    head.base = head.first - x->source.skipped;
+    return group_extract_end(g, x->ticket, &head) == 0 ? PIECE_LAST : PIECE_DROPPED;
+}
+
+/* Gives up what is unfinished. The next piece is the source's head. */
+static enum piece_use begin_merge(struct group *g, const struct state_message *m)
+{
+    struct group_extracts *x = &g->extracts;
+
+    if (extract_begin_from(g, (struct extract_source){0}) != 0) {
+        return PIECE_DROPPED;
+    }
+    x->merge = (struct extract_merge){.ticket = x->ticket, .source = {m->from, m->index}, .next = m->parts};
+    return PIECE_TAKEN;
+}
+
+/* Stops at a head of the owner. */
+static int merge_entries(struct group *g, const struct state_message *m, struct entry *const *entries, size_t n)
+{
+    struct group_extracts *x = &g->extracts;
+    int rv = (int64_t)extract_added(g) < 0 ? extract_begin_from(g, (struct extract_source){0}) : 0;
+
+    x->merge.next = m->part;
+    for (size_t i = 0; i < n && rv == 0 && !x->ending; i++) {
+        bool is_end = entries[i]->index == m->index;
+        rv = is_end || entries[i]->kind == ENTRY_BATCH ? g->ops->merge(g->data, x->ticket, is_end ? NULL : entries[i])
+                                                       : 0;
+        x->merge.next += is_end || !x->ending;
+    }
+    return rv;
+}
+
+static enum piece_use merge_piece(struct group *g, const struct state_message *m, struct entry *const *entries,
+                                  size_t n)
+{
+    struct group_extracts *x = &g->extracts;
+    struct extract_merge *merge = &x->merge;
+    struct group_extract head;
+    uint64_t position = 0;
+    int rv;
+
+    if (!install_merges(g) || merge->source.replica != m->from || merge->source.head < m->index) {
+        return begin_merge(g, m);
+    }
+    if (merge->source.head != m->index || (m->part != merge->next && (m->part < merge->next || m->part != m->term)) ||
+        x->ending || !claim_room(g)) {
+        return PIECE_DROPPED;
+    }
+    if (merge->has_head) {
+        rv = merge_entries(g, m, entries, n);
+    } else {
+        rv = read_head(g, m, entries, n, &head) ? g->ops->merge_begin(g->data, &head, &position) : ERR_MALFORMED;
+        merge->has_head = true;
+        merge->next = (uint32_t)position;
+    }
+    if (rv != 0) {
+        group_extract_cancel(g, x->ticket);
+        return PIECE_DROPPED;
+    }
+    merge->ticket = merge->next > m->parts ? 0 : x->ticket;
+    return merge->ticket == 0 ? PIECE_LAST : PIECE_TAKEN;
+}
+
+/* A merge lacks the values that later records have replaced until it has these too. So it is used only if it must be.
+ */
+static bool must_merge(const struct group *g)
+{
+    uint64_t segment_bytes = group_extract_segment_bytes(g);
+    bool has_data = g->extracts.now.index != 0 || g->snapshots.log_bytes > segment_bytes;
+    bool is_short = g->host->space == GROUP_SPACE_NEARLY_FULL || wal_accepts(g->host->wal) != 0 ||
+                    g->host->params.snapshots.always_merges;
+
+    return install_merges(g) || (segment_bytes != 0 && has_data && is_short && !MUTANT(MERGE_NEVER_FREES));
+}
+
+enum piece_use install_take_extract(struct group *g, const struct state_message *m, struct entry *const *entries,
+                                    size_t n)
+{
+    struct group_host *host = g->host;
+
+    if (n == 0 || n > WAL_READ_ENTRIES_MAX || g->ops->extracted == NULL) {
+        return PIECE_DROPPED;
+    }
+    enum piece_use use = must_merge(g) ? merge_piece(g, m, entries, n) : copy_piece(g, m, entries, n);
+    host->extract_pieces += use != PIECE_DROPPED;
+    host->stats.extracts_copied += use == PIECE_LAST;
+    host->stats.merge_heads += use == PIECE_TAKEN && g->extracts.ending;
+    if (use == PIECE_LAST && host->extracting.group == g->id) {
+        host->extracting.until_ms = 0;
+    }
+    return use;
 }
 
 bool install_mends(const struct group *g)
@@ -183,9 +307,8 @@ void install_mend(struct group *g, uint64_t from, uint64_t index)
         x->mender = from;
         x->mender_until_ms = g->host->now_ms + INSTALL_HOLD_MS;
     }
-    if (x->source.replica == from) {
-        m.index = x->source.head;
-        m.part = (uint32_t)extract_added(g);
+    if (install_source(g) == from) {
+        install_ask_for_rest(g, &m);
     }
     (void)install_send(g, group_address_node(member->address), &m, NULL, 0); /* else the next round of repair asks */
 }

@@ -86,7 +86,7 @@ void snapshots_stop(struct group *g)
 void snapshots_free(struct group *g)
 {
     snapshots_stop(g);
-    free(g->extracts.now.note);
+    free(g->extracts.note);
     sealed_free(g);
     free(g->snapshots.ladder);
     g->snapshots.ladder = NULL;
@@ -122,6 +122,19 @@ static uint64_t bytes_since(const struct group_snapshots *s)
 {
     uint64_t before = newest(s).log_bytes;
     return s->log_bytes > before ? s->log_bytes - before : 0;
+}
+
+uint64_t group_cut_step_bytes(const struct group *g)
+{
+    const struct group_snapshots *s = &g->snapshots;
+    uint64_t most = bytes_since(s);
+    uint64_t before = 0;
+
+    for (uint32_t i = 0; i < s->n; i++) {
+        most = s->ladder[i].log_bytes > before + most ? s->ladder[i].log_bytes - before : most;
+        before = s->ladder[i].log_bytes;
+    }
+    return most;
 }
 
 /* The owner never reads an entry again after it was applied. */
@@ -401,6 +414,12 @@ static void cut(struct group *g)
 
     if (base == NULL || base->index <= core_snapshot_index(g->core)) {
         s->changed = false;
+        return;
+    }
+    /* After a start, only AppendEntries would tell the core that the restored state is committed. A follower that is
+     * offered a snapshot gets none, but may need the room. */
+    if (g->install != NULL && core_commit(g->core) < base->index && base->index <= g->applied &&
+        core_learn_commit(g->core, g->applied) != 0) {
         return;
     }
     if (base->index > core_stored(g->core) || base->index > core_commit(g->core) || core_installing(g->core) ||

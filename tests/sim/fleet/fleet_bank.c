@@ -315,6 +315,8 @@ static void draw(struct fleet *c, struct sim_params *sim)
     c->config.is_short = !c->params->mixed && !c->params->outage;
     fleet_set_shards(c, c->params->seed % 8 == 7 ? 2 : 1);
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 2048, .state_percent = 50};
+    c->config.snapshots.segment_bytes = 256U << (c->params->seed % 5);
+    c->config.snapshots.always_merges = c->params->seed % 7 < 4;
     coordinator_config_default(&c->config.groups);
     c->workload = (struct workload){.n_nodes = NODES, .replication = NODES};
     fleet_draw_racks(c);

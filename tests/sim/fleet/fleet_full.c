@@ -30,6 +30,7 @@
 #define BATCH_RECORDS 4
 #define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
 #define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
+#define LIVE_PERCENT 50        /* of that room: the values of all keys of a large compacted topic */
 #define STEADY_PERCENT 64      /* of that room: what retention keeps at the end of a mix, ... */
 #define STEP_PERCENT 5         /* ... and what is written between two of its checks */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
@@ -72,6 +73,8 @@ struct full {
     unsigned small;      /* the index of the smallest node */
     unsigned n_small;    /* with those after it */
     bool by_disk;        /* their file systems limit them, and not log.max.bytes */
+    uint32_t keys;       /* COMPACTED: of each partition */
+    unsigned cuts;       /* of the power, between two heads of an extract: so many are still to come */
     int64_t compacted;   /* COMPACTED: the tombstones of partition 0 before this offset must expire */
     int64_t lane_bytes;  /* the client writes until each partition has so much */
     char setting[2][32]; /* the config that the client is to set next, and its value; empty: none */
@@ -179,7 +182,8 @@ static void on_produced(void *data, int status, const struct frame *frame)
     cairn__native__produce_response__free_unpacked(m, NULL);
 }
 
-/* Compaction needs few keys. once.by needs new ones, and so does a topic that is to stay large when some are erased. */
+/* Compaction needs keys that repeat. once.by needs new ones, and so does a topic that is to stay large when some are
+ * erased. */
 static size_t build_batch(struct full *f, uint8_t **bytes)
 {
     static const uint8_t value[VALUE_BYTES];
@@ -190,15 +194,16 @@ static size_t build_batch(struct full *f, uint8_t **bytes)
     record_builder_init(&b, f->batch, sizeof f->batch);
     for (unsigned i = 0; i < (f->kind == ONCE ? ONCE_BATCH_RECORDS : BATCH_RECORDS) && rv == 0; i++) {
         uint32_t key = f->next_key++;
-        uint8_t short_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
+        uint16_t short_key = (uint16_t)client_random(f->net, f->keys);
         int32_t value_size = f->kind == ONCE ? 0 : VALUE_BYTES;
         rv = f->kind == ONCE || is_steady(f)
                  ? record_builder_append(&b, &key, sizeof key, value, value_size, NULL, 0, env_wall_ms(f->env))
-                 : record_builder_append(&b, &short_key, 1, value, value_size, NULL, 0, env_wall_ms(f->env));
+                 : record_builder_append(&b, &short_key, sizeof short_key, value, value_size, NULL, 0,
+                                         env_wall_ms(f->env));
     }
     if (rv == 0 && f->kind == COMPACTED) {
-        uint8_t deleted_key = (uint8_t)client_random(f->net, ORACLE_KEYS);
-        rv = record_builder_append(&b, &deleted_key, 1, NULL, -1, NULL, 0, env_wall_ms(f->env));
+        uint16_t deleted_key = (uint16_t)client_random(f->net, f->keys);
+        rv = record_builder_append(&b, &deleted_key, sizeof deleted_key, NULL, -1, NULL, 0, env_wall_ms(f->env));
     }
     assert(rv == 0);
     rv = record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, bytes, &size);
@@ -370,7 +375,7 @@ static void check_copy_room(const struct full *f)
 
     wal_space(shard_wal(shard_on(f, f->small, 0)), &space);
     for (unsigned i = 0; i < f->partitions; i++) {
-        uint64_t bytes = (uint64_t)batch_index_bytes(&partition_on(f, f->small, i)->index);
+        uint64_t bytes = (uint64_t)compactor_copy_bytes(partition_on(f, f->small, i), INT64_MAX);
         if (space.used_bytes - space.dead_bytes + bytes >
             (uint64_t)f->room_bytes + shards_on(f, f->small) * RESERVE_BYTES) {
             oracle_violation(f->fleet->oracle, "full: a follower has no room to compact partition %u", i);
@@ -383,10 +388,9 @@ static bool is_set(const struct full *f)
     return f->setting[0][0] == '\0';
 }
 
-/* What the leaders keep, and room to compact the largest partition. */
+/* What the leaders keep. */
 static bool live_data_fits(const struct full *f)
 {
-    int64_t largest = 0;
     int64_t bytes = 0;
 
     for (unsigned i = 0; i < f->partitions; i++) {
@@ -398,11 +402,8 @@ static bool live_data_fits(const struct full *f)
         const struct partition *p = partition_on(f, leader - 1, i);
         FEATURES_TELL(describe, p, &size);
         bytes += batch_index_bytes(&p->index) + size.once.disk_bytes;
-        if (f->kind == COMPACTED && batch_index_bytes(&p->index) > largest) {
-            largest = batch_index_bytes(&p->index);
-        }
     }
-    return bytes + largest <= f->room_bytes / 100 * FITS_PERCENT;
+    return bytes <= f->room_bytes / 100 * FITS_PERCENT;
 }
 
 /* A replica that has applied everything could lead, so it must have every record that is not deleted. */
@@ -507,12 +508,44 @@ static bool extracts_waste_room(const struct full *f)
     return false;
 }
 
+static void restart(struct fleet *c, unsigned i)
+{
+    sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
+    fleet_node_start(&c->nodes[i]);
+}
+
+static bool is_between_heads(const struct full *f, unsigned i)
+{
+    for (unsigned number = 0; number < f->partitions; number++) {
+        const struct partition *p = partition_on(f, i, number);
+        const struct compactor *c = p == NULL ? NULL : &shard_partitions(p->replica.shard)->compactor;
+        if (p != NULL && (p->merge != NULL || (c->partition == p && c->head_ms != 0))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Passes and merges are too short for power cuts at random times. */
+static void run_a_while(struct full *f)
+{
+    for (unsigned ms = 0; ms < 20; ms += 2) {
+        sim_world_run_for(f->fleet->world, 2 * SIM_MS);
+        for (unsigned i = 0; i < f->fleet->n && f->cuts > 0; i++) {
+            if (is_between_heads(f, i) && fleet_draw(f->fleet, 0, 7) == 0) {
+                f->cuts--;
+                restart(f->fleet, i);
+            }
+        }
+    }
+}
+
 static void await(struct full *f, bool (*reached)(const struct full *f), const char *complaint)
 {
     struct sim_world *world = f->fleet->world;
     uint64_t waste_ns = sim_world_now(world);
 
-    for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); sim_world_run_for(world, 20 * SIM_MS)) {
+    for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); run_a_while(f)) {
         if (!extracts_waste_room(f)) {
             waste_ns = sim_world_now(world);
         } else if (sim_world_now(world) > waste_ns + WASTE_LIMIT_NS) {
@@ -532,12 +565,6 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */
-
-static void restart(struct fleet *c, unsigned i)
-{
-    sim_node_kill(c->nodes[i].machine, SIM_END_POWER);
-    fleet_node_start(&c->nodes[i]);
-}
 
 static void set(struct full *f, const char *key, uint64_t value)
 {
@@ -681,6 +708,7 @@ static void strike(struct fleet *c)
         restart(c, (f->small + 1) % c->n);
         restart(c, (f->small + 2) % c->n);
     }
+    f->cuts = (unsigned)fleet_draw(c, 0, 6);
     free_space(f);
     for (uint64_t n = f->scene >= SMALL_CRASHES ? fleet_draw(c, 1, 4) : 0; n > 0; n--) {
         sim_world_run_for(c->world, fleet_draw(c, 0, 1200) * SIM_MS);
@@ -705,6 +733,7 @@ static void verify(struct fleet *c)
     if (is_steady(f)) {
         write_steadily(f);
     }
+    f->cuts = 0;
     sim_node_kill(c->nodes[(f->small + 1) % c->n].machine, SIM_END_POWER);
     c->workload.healed_ns = sim_world_now(c->world);
     f->lane_bytes = INT64_MAX;
@@ -762,6 +791,8 @@ static void configure(struct fleet *c)
     c->config.log_file_bytes = (uint64_t)FILE_BYTES << is_steady(f);
     c->config.log_reserve_bytes = RESERVE_BYTES;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES / (c->params->mixed ? 8 : 1)};
+    c->config.snapshots.segment_bytes = is_steady(f) && c->params->seed % 3 == 0 ? UINT32_MAX : FILE_BYTES;
+    f->keys = fleet_draw(c, 0, 3) == 0 ? ORACLE_KEYS : ROOM_BYTES / 100 * LIVE_PERCENT / VALUE_BYTES / f->partitions;
     c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
     f->machine = sim_node_new(c->world, "filler");
     oracle_trace(c->oracle, "full: kind %d, scene %d, %u partitions, %u shards, n%u is small%s", f->kind, f->scene,

@@ -43,6 +43,8 @@ void fleet_draw_config(struct fleet *c)
     f->seeds = c->n > 3 && fleet_draw(c, 0, 1) == 0 ? 3 : c->n; /* these found the cluster, and the others join */
     fleet_set_shards(c, 1 + (uint32_t)(c->params->seed & 1));
     f->snapshots.min_bytes = 256u << (c->params->seed >> 1) % 6; /* so small that each run takes many */
+    f->snapshots.segment_bytes = c->params->seed % 11 == 10 ? UINT32_MAX : 256U << (c->params->seed % 5);
+    f->snapshots.always_merges = c->params->seed % 7 < 4;
     f->snapshots.state_percent = 1 + (uint32_t)(c->params->seed >> 3) % 4 * 30;
     f->log_file_bytes = files[fleet_draw(c, 0, 3)];
     f->cache_bytes = caches[fleet_draw(c, 0, 3)];

@@ -145,6 +145,9 @@
     X(files_recycled)                                                                                                  \
     X(extracts)                                                                                                        \
     X(relayed_bytes)                                                                                                   \
+    X(half_extracts)    /* heads that name a rest */                                                                   \
+    X(resumed_extracts) /* ... that a start has found */                                                               \
+    X(merge_heads)                                                                                                     \
     X(extracts_copied)                                                                                                 \
     X(once_dropped) /* records */                                                                                      \
     X(once_refused) /* batches */                                                                                      \

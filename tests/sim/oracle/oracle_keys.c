@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/partition_tier.h"
+#include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
@@ -31,10 +33,9 @@ int64_t oracle_keys_end(struct oracle *o)
 
 /* Looks at the disk without a read, which could fail and would take time. The caller frees the result, which begins
  * with the entry's header. NULL: the entry is damaged. */
-static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_rotten, uint32_t *length)
+static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_rotten, struct entry *header)
 {
     struct wal_page *page = *wal_index_page(index, i);
-    struct entry header;
 
     if (page->chunks == NULL && (is_rotten || wal_page_need(index->wal, page) != 0)) {
         return NULL; /* the node itself must find out whether that page can be read */
@@ -44,12 +45,11 @@ static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_ro
     size_t size = ENTRY_HEADER_SIZE + item.length;
     uint8_t *bytes = malloc(size);
     assert(bytes != NULL);
-    *length = item.length;
     if (sim_disk_read(file->inode, bytes, size, item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE,
                       file->flags & ENV_OPEN_DIRECT) == size &&
-        entry_decode_header(bytes, &header) == 0 && header.index == i && header.length == item.length) {
-        header.data = bytes + ENTRY_HEADER_SIZE;
-        if (entry_intact(&header)) {
+        entry_decode_header(bytes, header) == 0 && header->index == i && header->length == item.length) {
+        header->data = bytes + ENTRY_HEADER_SIZE;
+        if (entry_intact(header)) {
             return bytes;
         }
     }
@@ -79,9 +79,10 @@ static void check_extract(struct oracle *o, const struct seen_replica *r, const 
                               .unique_end = p->index.extract.compacted,
                               .erased = is_member(r) ? LACKS_DONE_ERASURES : MAY_HAVE_ERASED};
 
-    for (uint64_t i = x->first; i < x->end; i++) {
-        uint32_t length = 0;
-        uint8_t *bytes = peek_entry(&g->extracts.log->index, i, is_rotten, &length);
+    for (uint64_t n = 0; n < x->end - x->first + x->rest_end - x->rest_first; n++) {
+        uint64_t i = x->first + n < x->end ? x->first + n : x->rest_first + (x->first + n - x->end);
+        struct entry header;
+        uint8_t *bytes = peek_entry(&g->extracts.log->index, i, is_rotten, &header);
         if (bytes == NULL && !is_rotten) {
             oracle_violation(o, "group %" PRIu64 ": the extract of node %" PRIu64 " is damaged, but its disk is not",
                              g->id, r->key.node + 1);
@@ -90,12 +91,61 @@ static void check_extract(struct oracle *o, const struct seen_replica *r, const 
             o->counts.compaction_skipped++;
             return;
         }
-        (void)holding_add(o, h, &holding, bytes + ENTRY_HEADER_SIZE, length);
+        if (header.kind == ENTRY_BATCH) {
+            (void)holding_add(o, h, &holding, header.data, header.length);
+        }
         free(bytes);
     }
     holding_end(o, h, &holding, p->index.extract.end);
     o->counts.compaction_judged++;
     o->counts.extracts++;
+    o->counts.half_extracts += x->rest_end != 0;
+    o->counts.resumed_extracts += x->rest_end != 0 && p->merge == NULL &&
+                                  shard_partitions(p->replica.shard)->compactor.head_ms == 0;
+}
+
+/* Of the entries [begin, end), without the largest one: a segment may end with a batch of any size. */
+static uint64_t bytes_between(const struct wal_group *log, uint64_t begin, uint64_t end)
+{
+    uint64_t largest = 0;
+    uint64_t bytes = 0;
+
+    for (uint64_t i = begin; i < end; i++) {
+        bytes += wal_group_length(log, i);
+        largest = MAX(largest, wal_group_length(log, i));
+    }
+    return bytes - largest;
+}
+
+/* Beside its live records, an extract log has at most two segments: of a pass, or of what retention has deleted. Only a
+ * backup may keep more, and a copy from another member, for as long as there is room. */
+static void check_bytes(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p)
+{
+    const struct group_extracts *x = &g->extracts;
+    uint64_t limit = 2 * (uint64_t)partition_segment_bytes(p, batch_index_bytes(&p->index));
+    bool passes = shard_partitions(p->replica.shard)->compactor.partition == p;
+    int64_t start = partition_fsm_local_start(p->fsm);
+    struct wal_group_info log;
+
+    r->whole_ticket = limit == 0 ? x->ticket : r->whole_ticket;
+    if (limit == 0 || x->log == NULL || g->state != GROUP_OPEN) {
+        return;
+    }
+    wal_group_info(x->log, &log);
+    if (passes && shard_partitions(p->replica.shard)->compactor.ticket == x->ticket && x->ticket != r->whole_ticket &&
+        bytes_between(x->log, log.last_index + 1 - extract_added(g), log.last_index + 1) > limit) {
+        oracle_violation(o, "compaction: a pass of group %" PRIu64 " has written two segments without a head", g->id);
+    }
+    bool is_kept = passes || x->now.rest_end != 0 || x->ending || p->retention_due || install_merges(g) ||
+                   !list_empty(&g->kept_link);
+    uint64_t live_first = batch_index_log_begin(&p->index) > 0 ? p->index.parts[0].index : x->now.end;
+    if (is_kept || bytes_between(x->log, log.first_index, live_first) <= limit) {
+        r->excess_start = 0;
+    } else if (r->excess_start == 0) {
+        r->excess_start = start + 1;
+    } else if (r->excess_start <= start) {
+        oracle_violation(o, "retention: the extract of group %" PRIu64 " keeps two segments of deleted records", g->id);
+    }
 }
 
 void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct group *g, const struct partition *p)
@@ -104,6 +154,9 @@ void oracle_follow_keys(struct oracle *o, struct seen_replica *r, const struct g
 
     if (o->erasure != NULL && p != NULL) {
         oracle_erasure_check_replica(o, p);
+    }
+    if (p != NULL) {
+        check_bytes(o, r, g, p);
     }
     if (p == NULL || (p->settings.compaction.segment_bytes == 0 && x->index == 0)) {
         return;

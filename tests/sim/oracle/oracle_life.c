@@ -221,6 +221,7 @@ void oracle_node_ended(struct oracle *o, unsigned i, struct cluster *cluster)
         o->counts.logs_cut += host.cuts;
         o->counts.files_copied += host.files_copied;
         o->counts.extracts_copied += host.extracts_copied;
+        o->counts.merge_heads += host.merge_heads;
         o->counts.relayed_bytes += host.relayed_bytes;
         o->counts.index_reads += wal.pages_read;
         o->counts.files_sorted += wal.files_sorted;

@@ -12,6 +12,7 @@
 #include "node/fsm/once/once_rule.h"
 #include "node/fsm/partition/compaction_pass.h"
 #include "node/fsm/partition/erasure.h"
+#include "node/fsm/partition/extract_merge.h"
 #include "node/fsm/partition/transactions.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_marker.h"
@@ -27,6 +28,9 @@ struct log {
     struct entry *extract[ENTRIES_MAX];
     size_t n_extract;
     uint64_t extracted;
+    uint64_t next; /* in the extract's log */
+    struct extract_merge_source head;
+    size_t stop_after; /* the next pass is interrupted after a head with so many new entries; 0: it is not */
     int64_t plain_end;
     struct compaction_rules rules;
     struct compaction_facts facts;
@@ -42,6 +46,7 @@ static int setup(void **state)
     log->rules = (struct compaction_rules){1 << 20, 0, 0, INT64_MAX, 0, 1000};
     log->facts.now_ms = 1700000000000;
     log->stamp = RECORD_BATCH_PLAIN;
+    log->next = ENTRY_EXTRACT_INDEX;
     codec_scratch_init(&log->scratch, 0);
     *state = log;
     return 0;
@@ -55,6 +60,7 @@ static int teardown(void **state)
         entry_release(log->entries[i]);
         entry_release(i < log->n_extract ? log->extract[i] : NULL);
     }
+    free((void *)(uintptr_t)log->head.note);
     codec_scratch_close(&log->scratch);
     batch_index_close(&log->index);
     partition_fsm_free(log->fsm);
@@ -119,31 +125,57 @@ static void end_transaction(struct log *log, bool commit)
     apply_batch(log, buf, record_marker_build(&(struct record_marker){.producer_id = PRODUCER, .commit = commit}, buf->data));
 }
 
+static void write_head(struct log *log, const struct extract_draft *d, bool is_last)
+{
+    struct extract_merge_source *head = &log->head;
+    struct batch_extract marks;
+
+    free((void *)(uintptr_t)head->note);
+    head->note = extract_draft_note(d, is_last, &marks, &head->note_size);
+    head->expired = d->expired > head->expired ? d->expired : head->expired;
+    log->next = d->next + 2; /* the head, and the next label */
+    assert_int_equal(
+        batch_index_extracted(&log->index, log->fsm, head->note, head->note_size, d->base, d->base, log->extracted + 1),
+        0);
+    for (size_t i = 0; i < log->n_extract; i++) { /* a reader finds each batch from the part that has its offset */
+        const struct batch_part *part = batch_index_part(&log->index, log->fsm, log->extract[i]->base_offset);
+        assert_true(part == NULL || (part->index <= log->extract[i]->index &&
+                                     (part->index < d->base) == (log->extract[i]->index < d->base)));
+    }
+}
+
 static void one_pass(struct log *log, uint32_t keys_max)
 {
     struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, log->plain_end, keys_max, 1);
+    struct extract_draft *d = compaction_pass_draft(pass);
     uint64_t index = log->extracted;
-    uint64_t term;
-    uint8_t *note;
-    size_t size;
     size_t n = 0;
 
+    extract_draft_go_on(d, log->next);
     for (size_t i = 0; compaction_pass_learns(pass); i++) {
         assert_int_equal(compaction_pass_learn(pass, i < log->n_extract ? log->extract[i] : log->entries[++index]), 0);
     }
-    for (size_t i = 0; i < log->n_extract || compaction_pass_filters_log(pass); i++) {
+    while (n < log->n_extract && log->extract[n]->index >= d->base) {
+        n++;
+    }
+    size_t stop = log->stop_after == 0 ? SIZE_MAX : n + log->stop_after;
+    size_t i = n;
+    for (; n < stop && (i < log->n_extract || compaction_pass_filters_log(pass)); i++) {
         struct entry *entry = i < log->n_extract ? log->extract[i] : entry_acquire(log->entries[++log->extracted]);
         assert_int_equal(compaction_pass_filter(pass, entry, &log->extract[n]), 0);
         if (log->extract[n] != NULL) {
-            log->extract[n++]->index += ENTRY_EXTRACT_INDEX;
+            log->extract[n++]->index += d->base;
         }
         entry_release(entry);
     }
+    bool is_last = i >= log->n_extract && !compaction_pass_filters_log(pass);
+    while (i < log->n_extract) {
+        log->extract[n++] = log->extract[i++];
+    }
     log->n_extract = n;
     log->plain_end = 0;
-    note = batch_index_describe(compaction_pass_result(pass, &index, &term), &size);
-    assert_int_equal(batch_index_extracted(&log->index, log->fsm, note, size, ENTRY_EXTRACT_INDEX, log->extracted + 1), 0);
-    free(note);
+    log->stop_after = 0;
+    write_head(log, d, is_last);
     compaction_pass_free(pass);
 }
 
@@ -166,7 +198,11 @@ static const char *after(struct log *log, int64_t ms)
     if (log->rules.segment_bytes != 0) {
         plan(log);
     }
-    if (compaction_is_due(&log->index, log->fsm) || log->plain_end > 0) {
+    if (log->index.extract.front.end != 0) {
+        one_pass(log, COMPACTION_KEYS_MAX);
+    }
+    if (compaction_is_due(&log->index, log->fsm) || compaction_live_bytes(&log->index) < log->index.extract.bytes / 2 ||
+        log->plain_end > 0) {
         one_pass(log, COMPACTION_KEYS_MAX);
     }
     assert_false(compaction_is_due(&log->index, log->fsm));
@@ -323,8 +359,6 @@ static void a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_ca
 {
     struct log *log = *state;
     struct aborted_transaction aborted;
-    uint64_t index;
-    uint64_t term;
     size_t size;
 
     append(log, "zab");
@@ -340,17 +374,13 @@ static void a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_ca
     assert_string_equal(after_plain_pass(log), "a1b2b4*5.c8c10c12c14A15x16");
 
     /* A replica that is recovered with only the extract must know what was aborted. */
-    struct compaction_pass *pass = compaction_pass_new(&log->index, log->fsm, 0, 0, 1);
-    uint8_t *note = batch_index_describe(compaction_pass_result(pass, &index, &term), &size);
     struct partition_fsm *recovered = partition_fsm_new();
     partition_fsm_skip(recovered, 17, 0);
-    assert_false(batch_index_note_aborted(note, size, 1, &aborted));
-    assert_true(batch_index_note_aborted(note, size, 0, &aborted));
+    assert_false(batch_index_note_aborted(log->head.note, log->head.note_size, 1, &aborted));
+    assert_true(batch_index_note_aborted(log->head.note, log->head.note_size, 0, &aborted));
     assert_int_equal(partition_fsm_skip_aborted(recovered, &aborted), 0);
     assert_int_equal(transactions_aborted(partition_fsm_transactions(recovered), &size)->first_offset, 3);
     partition_fsm_free(recovered);
-    free(note);
-    compaction_pass_free(pass);
 
     log->rules.segment_bytes = 1;
     assert_string_equal(after(log, 0), "b2*5c14A15x16");
@@ -428,6 +458,123 @@ static void snapshots_go_when_once_by_no_longer_needs_their_hashes(void **state)
     assert_false(round_cuts_all(log));
 }
 
+/* Three values in the extract, and three more of which a pass has written @n_written batches. */
+static struct log *half_compacted(size_t n_written)
+{
+    struct log *log;
+
+    setup((void **)&log);
+    for (const char *key = "abcbde"; *key != '\0'; key++) {
+        append(log, (char[]){*key, '\0'});
+        if (*key == 'c') {
+            assert_string_equal(after(log, 0), "a0b1c2");
+        }
+    }
+    plan(log);
+    log->stop_after = n_written;
+    one_pass(log, COMPACTION_KEYS_MAX);
+    return log;
+}
+
+static void delete_and_expire(struct log *log, const char *key)
+{
+    append(log, key);
+    append(log, "f");
+    int64_t end = partition_fsm_high_watermark(log->fsm);
+    apply(log, partition_fsm_compact_entry(&(struct compaction_marks){end, end, 0, end}));
+}
+
+static void a_pass_that_is_interrupted_at_any_head_revives_no_key(void **state)
+{
+    for (size_t n = 1; n <= 5; n++) {
+        struct log *log = half_compacted(n);
+        assert_int_equal(log->index.extract.compacted, n <= 2 ? 3 : n + 1);
+        delete_and_expire(log, "A");
+        assert_string_equal(after(log, 0), "c2b3d4e5f7");
+        teardown((void **)&log);
+    }
+}
+
+static void a_plain_extract_is_compacted_only_when_all_its_segments_are(void **state)
+{
+    struct log *log = *state;
+
+    append(log, "a");
+    append(log, "bb");
+    assert_string_equal(after_plain_pass(log), "a0b1b2");
+    log->rules.segment_bytes = 1;
+    plan(log);
+    log->stop_after = 1;
+    one_pass(log, COMPACTION_KEYS_MAX);
+    assert_int_equal(log->index.extract.compacted, 0);
+    assert_string_equal(after(log, 0), "a0b2");
+}
+
+static void an_extract_is_erased_only_when_all_its_segments_are(void **state)
+{
+    struct log *log = half_compacted(1);
+
+    assert_int_equal(log->index.extract.compacted, 3);
+    erase(log, 'a');
+    apply(log, erasure_round_entry(&(struct erase_order){.round = 1, .id = 7, .compacts = true}));
+    one_pass(log, COMPACTION_KEYS_MAX);
+    assert_int_equal(log->index.extract.erasure, 0); /* its first segment is older than the round */
+    log->stop_after = 1;
+    one_pass(log, COMPACTION_KEYS_MAX);
+    assert_int_equal(log->index.extract.erasure, 0);
+    assert_string_equal(after(log, 0), "c2b3d4e5");
+    assert_int_not_equal(log->index.extract.erasure, 0);
+    teardown((void **)&log);
+}
+
+/* Returns the offset from which @own takes the extract of @source. *frees: it may write a head before the end. */
+static int64_t merge_begins_at(const struct log *own, const struct log *source, bool *frees)
+{
+    struct extract_merger m;
+    uint64_t position;
+
+    assert_int_equal(extract_merge_open(&m, &own->index, own->fsm, &own->head, &source->head, &position), 0);
+    *frees = extract_merge_next_cut(&m, INT64_MAX, 1) != NULL;
+    int64_t offset = m.draft.end;
+    extract_draft_close(&m.draft);
+    return offset;
+}
+
+static void a_merge_never_puts_a_value_before_a_range_that_lacks_its_tombstone(void **state)
+{
+    struct log *half = half_compacted(1);
+    struct log *whole = half_compacted(0);
+    struct log *expired = half_compacted(0);
+    bool frees;
+
+    delete_and_expire(expired, "A");
+    assert_string_equal(after(expired, 0), "c2b3d4e5f7");
+    assert_int_equal(merge_begins_at(half, whole, &frees), 1);
+    assert_true(frees);
+    assert_int_equal(merge_begins_at(half, expired, &frees), 0);
+    assert_true(frees);
+    assert_int_equal(merge_begins_at(expired, whole, &frees), 0);
+    assert_false(frees);
+    teardown((void **)&half);
+    teardown((void **)&whole);
+    teardown((void **)&expired);
+}
+
+static void the_index_of_a_very_large_extract_is_thinned(void **state)
+{
+    struct batch_index b = {0};
+
+    for (int64_t i = 0; i < 1000; i++) {
+        assert_int_equal(batch_index_push(&b, &(struct batch_part){i, i, b.bytes, .time_max = i}), 0);
+        b.bytes += 100 + (i % 7 * 50);
+    }
+    batch_index_thin(&b);
+    assert_in_range(b.n, 250, 500);
+    assert_int_equal(b.parts[0].time_max, b.parts[1].base_offset - 1);
+    assert_int_equal(b.parts[b.n - 1].time_max, 999);
+    batch_index_close(&b);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -446,6 +593,11 @@ int main(void)
         TEST(a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_can_follow),
         TEST(partitions_share_the_hashes_of_a_request),
         TEST(a_round_outranks_the_segment_and_the_ratio_but_not_the_minimum_lag),
+        cmocka_unit_test(a_pass_that_is_interrupted_at_any_head_revives_no_key),
+        TEST(a_plain_extract_is_compacted_only_when_all_its_segments_are),
+        cmocka_unit_test(an_extract_is_erased_only_when_all_its_segments_are),
+        cmocka_unit_test(a_merge_never_puts_a_value_before_a_range_that_lacks_its_tombstone),
+        cmocka_unit_test(the_index_of_a_very_large_extract_is_thinned),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,12 @@
-/* An operator recovers a replica that has copied its leader's extract, but not the entries that it stands for. */
+/* A follower copies its leader's extract, and an operator recovers it, also before it has the entries that the extract
+ * stands for. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +15,7 @@
 #include "node/fsm/partition/partition_check.h"
 #include "node/fsm/partition/transactions.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/record/record_builder.h"
 #include "proto/record/record_iter.h"
 #include "raft/group/snapshot/extract.h"
 #include "tests/unit/node/fixture/queue_calls.h"
@@ -20,6 +23,9 @@
 #define KEYS 1000
 #define SURVIVOR 3
 #define LIMIT_MS 60000
+#define ROOM_BYTES (8 << 20)
+#define LARGE_BYTES (ROOM_BYTES / 100 * 70 / KEYS) /* of a value */
+#define LARGE_BATCH 10
 
 static int64_t newest[KEYS]; /* the offset of each key's last record */
 static int64_t end_offset;
@@ -213,6 +219,67 @@ static void a_follower_that_awaits_a_snapshot_keeps_the_extract(void **state)
     lose_the_others_and_recover();
 }
 
+/* A full log may refuse a batch, but compaction must make room for it. */
+static void write_large_values(uint32_t begin, uint32_t end)
+{
+    static const uint8_t value[LARGE_BYTES];
+    static uint8_t memory[(LARGE_BATCH + 1) * LARGE_BYTES];
+    struct record_builder b;
+    uint8_t *batch;
+    size_t size;
+
+    for (uint32_t key = begin; key < end;) {
+        record_builder_init(&b, memory, sizeof memory);
+        for (uint32_t i = 0; i < LARGE_BATCH; i++, key++) {
+            char text[16];
+            int32_t length = snprintf(text, sizeof text, "%u", key);
+            assert_int_equal(
+                record_builder_append(&b, text, length, value, sizeof value, NULL, 0, sim_world_wall_ms(d.world)), 0);
+            newest[key] = end_offset++;
+        }
+        assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &batch, &size), 0);
+        int error = ERR_NO_SPACE;
+        for (unsigned tries = 0; error == ERR_NO_SPACE && tries < 100; tries++) {
+            door_run(&d, tries == 0 ? 20 : 500);
+            struct door_conn *c = door_connect(&d, door_leader(&d, &topic, 0));
+            error = door_wait_produce(c, door_send_produce(c, &topic, 0, batch, size, LIMIT_MS / 2), LIMIT_MS, NULL);
+            door_disconnect(c);
+        }
+        assert_int_equal(error, 0);
+    }
+}
+
+static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower(void **state)
+{
+    struct group_host_stats stats;
+
+    set_config("log.cleaner.min.compaction.lag.ms", "0");
+    d.log_max_bytes = ROOM_BYTES + d.log_reserve_bytes;
+    d.snapshots.segment_bytes = ROOM_BYTES / 32;
+    for (unsigned id = 1; id <= d.n; id++) {
+        door_kill(&d, id);
+        door_start(&d, id);
+    }
+    door_run(&d, 5000);
+    write_large_values(0, KEYS);
+    write_large_values(0, KEYS);
+    door_kill(&d, SURVIVOR);
+    door_run(&d, 3000);
+    write_large_values(KEYS / 2, KEYS);
+    door_start(&d, SURVIVOR);
+    assert_true(door_until(&d, all_have_everything, NULL, LIMIT_MS));
+    group_host_stats(shard_host(replica_on(SURVIVOR)->replica.shard), &stats);
+    assert_true(stats.merge_heads > 0);
+
+    door_kill(&d, 1);
+    door_kill(&d, 2);
+    door_run(&d, 5000);
+    d.sim->oracles_off = FLEET_ORACLE_HISTORY;
+    (void)recover(RECOVER_METADATA_NAME);
+    assert_int_equal(recover("t"), end_offset);
+    assert_all_keys_are_served();
+}
+
 /* An abort would hide the committed records that the extract has of it. */
 static void skipping_ends_open_transactions_without_an_abort(void **state)
 {
@@ -237,6 +304,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_follower_keeps_the_extract_that_it_has_copied, setup_compacted,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_follower_that_awaits_a_snapshot_keeps_the_extract, setup_compacted, teardown),
+        cmocka_unit_test_setup_teardown(a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower,
+                                        setup_compacted, teardown),
         cmocka_unit_test(skipping_ends_open_transactions_without_an_abort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
