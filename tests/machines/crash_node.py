@@ -21,7 +21,7 @@ KAFKA = {"bootstrap.servers": f"{HOST}:9092", "log_level": 0, "retry.backoff.ms"
 KCAT = ["kcat", "-Ceq", "-b", f"{HOST}:9092", "-Xcheck.crcs=true", "-Xfetch.wait.max.ms=10", "-f", "%p %o %k %s\n"]
 FLAGS = f"""--node.id=1 --data.dir={DIRS[0]} --cluster.seeds=1@{HOST}:7401 --peer.listen={HOST}:7401 --insecure=true
     --listeners=client@{HOST}:7400 --kafka.listeners=kafka@{HOST}:9092 --http.listen={HOST}:7402
-    --memory.max.bytes=256M --log.file.bytes=8M --log.max.bytes=512M --log.reserve.bytes=16M
+    --memory.max.bytes=256M --log.file.bytes=8M --log.reserve.bytes=16M
     --retention.check.interval.ms=300 --auto.create.topics.enable=false""".split()
 
 
@@ -86,7 +86,8 @@ class Node:
         self.flags = flags
         with self.step(f"start {len(self.history.starts)}") as step:
             self.history.starts.append((step, flags))
-            self.launch(program, [*FLAGS, f"--log.direct={self.options.direct}", *flags])
+            limit = [] if any(flag.startswith("--log.max.bytes") for flag in flags) else ["--log.max.bytes=512M"]
+            self.launch(program, [*FLAGS, *limit, f"--log.direct={self.options.direct}", *flags])
             wait_until("the node is ready", is_ready, LIMIT_S, 0.05)
 
     def create(self, topic, partitions=1, configs=""):

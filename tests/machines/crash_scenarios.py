@@ -101,14 +101,14 @@ def check_transactions(image):
         check(visible == {number <= offset}, f"transaction {number} is visible: {visible}; the offset is {offset}")
 
 
-def compaction(node):
-    node.start()
+def compaction(node, flags=(), keys=60):
+    node.start(flags)
     configs = ("cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=100")
     node.create("table", 1, " ".join(f"-c {config}" for config in configs))
     newest = {}
     with node.operation("compaction"):
         for i in range(1, 601):
-            key, size = str(node.rng.randrange(60)), node.rng.randrange(40000) if i % 5 else None
+            key, size = str(node.rng.randrange(keys)), node.rng.randrange(40000) if i % 5 else None
             older, newest[key] = newest.get(key), node.send("table", 0, size, key)
             for obsolete in filter(None, (older, size is None and newest[key])):
                 obsolete.removed.begin = min(obsolete.removed.begin, newest[key].written.begin)
@@ -117,6 +117,11 @@ def compaction(node):
             if i % 150 == 0:
                 live = sum(bool(record.value) for record in newest.values())
                 wait_until("only live values are left", lambda n=live: len(node.read("table")) == n, LIMIT_S, 0.3)
+
+
+def segments(node):
+    """In so small a log a segment has 2 MiB, so each pass writes several heads."""
+    compaction(node, ["--log.max.bytes=64M"], 1000)
 
 
 def check_compaction(image):
@@ -288,6 +293,7 @@ SCENARIOS = {  # name: (disks, workload, checker)
     "produce": (1, produce, Image.check_records),
     "transactions": (2, transactions, check_transactions),
     "compaction": (1, compaction, check_compaction),
+    "segments": (1, segments, check_compaction),
     "queue": (2, queue, check_queue),
     "disks": (2, disks, Image.check_records),
     "add_disk": (2, add_disk, check_add_disk),
