@@ -5,6 +5,7 @@
     storage.py scattered             a group reads an old topic of 1,000 partitions from disk, before and after it is sorted
     storage.py replay                produce p99 with and without four readers of old records, by turns
     storage.py table                 1,000,000 keys are written 100 times: the size of the compacted topic
+    storage.py erase                 the produce latency on three nodes during a round of erasure
     storage.py streams               the same for the changelog of a Kafka Streams application (needs Maven and a JDK)
     storage.py copy --gib 5          a node loses its replicas, which are copied again under load (--partitions 1000)
     storage.py steady --minutes 10   the produce rate of each minute, beside retention, compaction, scrub and a cold reader
@@ -219,7 +220,24 @@ def table(args):
     with nodes(args, 1) as b:
         b.topic("table", 4, "cleanup.policy=compact")
         text = update_table(b, "table", args.updates, lambda: b.write_table(lines))
-        print("%s; a restore reads %.2f records per key" % (text, b.read_cold("table")["records"] / 1e6))
+        print("%s; %.0f MB were written; a restore reads %.2f records per key" % (
+            text, b.metric("log_flushed_bytes_total") / 1e6, b.read_cold("table")["records"] / 1e6))
+
+
+def erase(args):
+    with nodes(args, 3) as b:
+        b.topic("load", 6, "retention.bytes=%d" % (16 * MIB))
+        b.topic("old", 2)
+        b.run("bench produce --topic old --records %d" % (args.gib * MIB))
+        b.p99_ms(args.rate, 2)
+        for _ in range(args.rounds):
+            alone = b.p99_ms(args.rate, 3)
+            b.run("erase key old nobody --yes")
+            with b.start("erase now --wait") as waiting:
+                during = [b.p99_ms(args.rate, 3)]
+                while waiting.poll() is None:
+                    during.append(b.p99_ms(args.rate, 3))
+            print("produce p99 alone: %.1f ms; during the round: %s" % (alone, " ".join("%.1f" % f for f in during)), flush=True)
 
 
 def streams(args):
@@ -306,7 +324,7 @@ def steady(args):
 
 
 def main():
-    works = {work.__name__: work for work in (through, scattered, replay, table, streams, copy, steady)}
+    works = {work.__name__: work for work in (through, scattered, replay, table, erase, streams, copy, steady)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("work", choices=works)
     parser.add_argument("--gib", type=float, default=1)
@@ -314,7 +332,7 @@ def main():
     parser.add_argument("--partitions", type=int, default=1)
     parser.add_argument("--idle", action="store_true", help="copy: without producers")
     parser.add_argument("--file-bytes", default="8M", help="through: log.file.bytes; 1/256 of the log, like the defaults")
-    parser.add_argument("--rounds", type=int, default=11, help="replay: turns with and without readers")
+    parser.add_argument("--rounds", type=int, default=11, help="replay, erase: turns with and without the other work")
     parser.add_argument("--replay-bytes", help="replay: log.replay.bytes.per.second")
     parser.add_argument("--updates", type=int, default=100, help="table, streams: of each key")
     parser.add_argument("--minutes", type=int, default=10)
