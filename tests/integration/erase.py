@@ -265,6 +265,74 @@ def keys(cairn):
     check(cairn.run("consume timers --format '%k\\n'").split() == ["c-4"], "the schedule topic has other records")
 
 
+def put(cairn, topic, *lines):
+    """Each line is a key's bytes, a value, and perhaps the schema id for a header."""
+    text = ""
+    for key, value, *ids in lines:
+        headers = [{"key": "__key_schema_id", "value_base64": b64encode(one).decode()} for one in ids]
+        text += json.dumps({"key_base64": b64encode(key).decode(), "value": value, "headers": headers}) + "\n"
+    cairn.run(f"produce {topic} --input json", stdin=text)
+
+
+def values(cairn, topic):
+    return cairn.run(f"consume {topic}").split()
+
+
+def encodings(cairn):
+    """Each record that shows the key is erased, or named in a warning. No other record is erased."""
+
+    def register(subject, schema):
+        return b"\0" + cairn.json(f"schema register {subject}", stdin=json.dumps(schema))["id"].to_bytes(4, "big")
+
+    def key(field, kind):
+        return {"type": "record", "name": "Key", "fields": [{"name": field, "type": kind}]}
+
+    old, new = register("people-key", key("id", "int")), register("people-key", key("id", "long"))
+    shop, text = register("shops-key", key("shop", "int")), register("names-key", "string")
+    cairn.run("schema delete people-key --version 1 --yes")
+    for topic in ("people", "shops", "names", "numbers"):
+        cairn.run(f"topic create {topic} -p 1")
+    put(cairn, "people", (old + b'"', "his"), (new + b'"', "his"), (b'"', "his", new), (new + b"$", "hers"))
+    put(cairn, "people", (b'{ "id" :17}', "json"), (b"$", "hers", new))
+    put(cairn, "shops", (b'"', "hers", shop))
+    put(
+        cairn,
+        "names",
+        (text + b"\x08c-17", "his"),
+        (b"\x08c-17", "his", text),
+        (b'"c\\u002d17"', "his"),
+        (b"c-17", "text"),
+    )
+    uuid = "0f8fad5b-d9cb-469f-a165-70867728950e"
+    numbers = {"long": (-17).to_bytes(8, "big", signed=True), "int": b"\0\0\0\x11", "hex": b"\xff\n"}
+    put(cairn, "numbers", *((key, name) for name, key in numbers.items()), (b"17", "text"))
+    put(cairn, "numbers", (uuid.encode(), "uuid"), (bytes.fromhex(uuid.replace("-", "")), "uuid"))
+    his = """'{"id":17}' --key-schema people-key"""
+    for topics, line, erased, left, says in (
+        ("people", his, [3], [1], "offset 4. To erase them, repeat the command for this topic with --key-format json"),
+        ("people,shops", his, [2, 0], [2, 0], "offset 2. Their bytes may mean another key"),
+        ("people", """'{"id": 17}' --key-format json""", [4], [0], ""),
+        ("names", "c-17", [1], [3], "--key-format json"),
+        ("names", "c-17 --key-format json", [3], [1], "--key-format text"),
+        ("numbers", "17", [1], [1], "--key-format int"),
+    ):
+        plan = json.loads(cairn.run(f"erase key {topics} {line} --dry-run --json", says=says))
+        equal((line, list(plan["records"].values()), list(plan["not_erased"].values())), (line, erased, left))
+    for name, shown in {"long": "-17", "int": "17", "hex": "ff0a", "uuid": uuid}.items():
+        found = cairn.run(f"consume numbers --key-format {name} --key={shown.upper()} --format '%k=%v\\n'")
+        equal(found.split(), [f"{shown}={name}"] * (2 if name == "uuid" else 1))
+        cairn.run(f"erase key numbers --key-format {name} --keys-file -", stdin=shown)
+    cairn.run("consume names --key-format long", says="not in the format long: 4")
+    for line in ("int 2147483648", "long 1x", "hex f", f"uuid {uuid}00", "octal 7"):
+        cairn.run(f"erase key numbers --key-format {line}", 2, "not ")
+    cairn.run(f"erase key people {his}", says="1 record is not erased")
+    cairn.run("erase key names c-17 --key-format json")
+    check("not erased" not in cairn.attempt("erase key names c-17 --no-scan").stderr, "it has read the topic")
+    erase_now(cairn)
+    kept = {"people": ["hers", "json", "hers"], "shops": ["hers"], "names": [], "numbers": ["text"]}
+    equal({topic: values(cairn, topic) for topic in kept}, kept)
+
+
 def deadline(cairn):
     """It follows segments(), so there is a bucket."""
     cairn.run("topic create table -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=1h")
@@ -360,6 +428,7 @@ def results(cairn):
 def commands():
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         manual(Cairn(cluster))
+        encodings(Cairn(cluster))
         repeated_requests(Cairn(cluster))
         results(Cairn(cluster))
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:

@@ -10,6 +10,7 @@
 #include "client/cli/records/record_print.h"
 #include "client/cli/records/search.h"
 #include "client/cli/records/topic_choice.h"
+#include "client/cli/schedules/key_forms.h"
 
 #define FOLLOW_POLL_MS 200
 #define READ_POLL_MS 50          /* with an end: how often to check whether it is reached */
@@ -31,6 +32,7 @@ struct consume_args {
     uint64_t count;
     bool uncommitted;
     const char *format;
+    struct key_args key;
     bool schema;
     bool raw_avro;
     char *avro_bytes;
@@ -55,6 +57,8 @@ static const struct arg consume_table[] = {
     {"count", 'n', ARG_U64, offsetof(struct consume_args, count), "N", "stop after N records"},
     {"key", 0, ARG_LIST, offsetof(struct consume_args, search.keys), "KEY",
      "only records with this key; if repeated, with one of them"},
+    {"key-format", 0, ARG_TEXT, offsetof(struct consume_args, key.format), KEY_FORMAT_NAMES,
+     "how to show keys, and to read --key: " KEY_FORMAT_HELP},
     {"key-contains", 0, ARG_LIST, offsetof(struct consume_args, search.key_parts), "TEXT",
      "only records whose key contains this"},
     {"value-contains", 0, ARG_LIST, offsetof(struct consume_args, search.value_parts), "TEXT",
@@ -115,6 +119,9 @@ struct consume {
     uint64_t records;                   /* printed */
     struct record_out out;
     struct coded *coded;      /* NULL: records are shown as they are */
+    enum key_format key_format;
+    struct key_forms keys; /* the forms of all --key, with --key-format */
+    uint64_t n_unfit;      /* records without a key in that format */
     atomic_flag missing_told; /* clear: a topic of the group is missing */
     _Atomic bool missing;
 };
@@ -266,12 +273,20 @@ static bool print_one(void *data, int32_t partition, struct cairn_record *record
 {
     struct consume *c = data;
     const char *format = c->args->format != NULL ? c->args->format : "%v\\n";
+    char *key = c->key_format > KEY_JSON ? malloc(KEY_SHOWN_SIZE(record->key_size)) : NULL;
 
+    if (key != NULL && record->key != NULL && key_format_show(c->key_format, record->key, record->key_size, key)) {
+        record->key = key;
+        record->key_size = strlen(key);
+    } else {
+        c->n_unfit += c->key_format > KEY_JSON;
+    }
     if (c->cli->json) {
         record_print_json(c->out.stream, c->topic, partition, record);
     } else {
         record_print(c->out.stream, format, c->topic, partition, record);
     }
+    free(key);
     c->records++;
     return record_out_mark(&c->out, partition, record->offset);
 }
@@ -291,7 +306,7 @@ static bool records_print(struct consume *c, struct cairn_records *records)
             continue; /* it is newer than the end that was found */
         }
         if (c->coded != NULL) {
-            coded_read(c->coded, c->topic, partition, &record, (bool[]){false, false});
+            coded_read(c->coded, c->topic, partition, &record, (bool[]){c->key_format > KEY_JSON, false});
         }
         ok = print_one(c, partition, &record);
     }
@@ -559,15 +574,35 @@ static int search_topic(struct consume *c, size_t topic, int64_t from)
     s.request.schema = a->schema;
     s.request.raw_avro = a->raw_avro;
     s.request.avro_bytes = a->avro_bytes;
+    s.keys = c->keys.exact.items;
+    s.n_keys = c->keys.exact.n;
     s.names_topic = c->topics.count > 1;
     return search_run(&s);
+}
+
+static int read_keys(struct consume *c)
+{
+    const struct arg_list *texts = &c->args->search.keys;
+    struct key_forms *forms = NULL;
+
+    if (c->key_format == KEY_TEXT || texts->count == 0) {
+        return EXIT_OK;
+    }
+    int rv = key_forms_new(c->cli, &c->args->key, (char **)(uintptr_t)texts->items, (int)texts->count, &forms);
+    for (size_t i = 0; i < texts->count; i++) {
+        for (size_t k = 0; k < forms[i].exact.n; k++) {
+            key_forms_add(&c->keys, forms[i].exact.items[k].data, forms[i].exact.items[k].len);
+        }
+    }
+    key_forms_free(forms, (int)texts->count);
+    return rv;
 }
 
 /* Searches one topic after the other. */
 static int consume_search(struct consume *c, int64_t from)
 {
     const struct consume_args *a = c->args;
-    int rv = EXIT_OK;
+    int rv = read_keys(c);
 
     if (a->group != NULL) {
         return cli_usage(c->cli->command,
@@ -609,7 +644,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
         return EXIT_FAILED;
     }
     a.schema |= a.raw_avro || a.avro_bytes != NULL;
+    c.key_format = key_format_named(a.key.format);
     rv = parse_from(&a, command, &from);
+    rv = rv == EXIT_OK ? key_args_check(command, &a.key, NULL, 0) : rv;
     rv = rv == EXIT_OK ? coded_parse_avro_bytes(command, a.avro_bytes, &avro_bytes) : rv;
     rv = rv == EXIT_OK ? cli_open_in_rack(cli, &a.options) : rv;
     if (rv != EXIT_OK) {
@@ -635,6 +672,11 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (c.coded != NULL) {
         coded_report(c.coded, true);
     }
+    if (c.n_unfit > 0) {
+        fprintf(stderr, "cairn: warning: records that have no key, or not in the format %s: %llu\n", a.key.format,
+                (unsigned long long)c.n_unfit);
+    }
+    key_forms_close(&c.keys);
     (void)cairn_client_on_event(cli->client, NULL, NULL);
     cairn_consumer_close(c.consumer);
     record_out_close(&c.out);

@@ -8,8 +8,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_topics.h"
 #include "client/cli/output/json.h"
-#include "client/cli/records/range_reader.h"
-#include "client/cli/schedules/key_forms.h"
+#include "client/cli/topics/key_scan.h"
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"
 #include "proto/base/text.h"
@@ -29,6 +28,7 @@ struct erase_args {
     const char *file;
     struct key_args key;
     bool dry_run;
+    bool no_scan;
     bool yes;
 };
 
@@ -45,11 +45,11 @@ struct erasure {
     char *keys[KEYS_MAX];
     unsigned places[KEYS_MAX]; /* the line in the file, or the number among the keys */
     int n_keys;
-    struct form *forms; /* sorted */
+    struct key_forms *encoded; /* for each key */
+    struct form *forms;        /* sorted */
     size_t n_forms;
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
-    int64_t n_records;        /* in the topic that is being counted */
 };
 
 static const struct arg key_table[] = {
@@ -57,12 +57,13 @@ static const struct arg key_table[] = {
      "a topic, which may be repeated; all operands are then keys"},
     {"keys-file", 0, ARG_TEXT, offsetof(struct erase_args, file), "FILE",
      "read keys from this file, one on each line; - is standard input"},
-    {"key-format", 0, ARG_TEXT, offsetof(struct erase_args, key.format), "text|json|base64",
-     "json: as the HTTP API's format json stores it, where a string has its quotes; base64: any bytes (text)"},
+    {"key-format", 0, ARG_TEXT, offsetof(struct erase_args, key.format), KEY_FORMAT_NAMES, KEY_FORMAT_HELP},
     {"key-schema", 0, ARG_TEXT, offsetof(struct erase_args, key.schema), "SUBJECT",
      "the key is JSON, and was written with any version of this subject's schema (such as TOPIC-key)"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct erase_args, dry_run), NULL,
      "only read the topics, and count the records with these keys"},
+    {"no-scan", 0, ARG_FLAG, offsetof(struct erase_args, no_scan), NULL,
+     "do not read the topics first, and so miss other encodings of the keys"},
     {"yes", 'y', ARG_FLAG, offsetof(struct erase_args, yes), NULL, "erase them without asking"},
     {0},
 };
@@ -123,6 +124,9 @@ static int read_operands(struct erasure *e, char **words, int count)
         }
         topics->items[topics->count++] = strsep(&rest, ",");
     }
+    if (e->args.dry_run && e->args.no_scan) {
+        return cli_usage(command, "give either --dry-run or --no-scan");
+    }
     /* Otherwise the names of further topics would be erased as keys. */
     if (e->args.file != NULL && count > has_topic_operand) {
         return cli_usage(command, "give either keys or --keys-file; separate several topics with commas");
@@ -154,6 +158,8 @@ static int sort_forms(struct erasure *e, const struct key_forms *keys)
     for (int i = 0; i < e->n_keys; i++) {
         n += keys[i].exact.n;
     }
+    free(e->forms); /* those from before the scan */
+    e->n_forms = 0;
     e->forms = calloc(n, sizeof *e->forms);
     if (e->forms == NULL) {
         (void)fprintf(stderr, "cairn: out of memory\n");
@@ -255,68 +261,32 @@ static void warn_if_compacted(const struct erasure *e, const char *topic)
 
 /* ---- counting ---- */
 
-static bool count_record(void *data, const struct cairn_record *record, int64_t producer)
+/* The erasure itself needs no permission to read, so only a dry run fails without it. */
+static int scan_topics(struct erasure *e, json_t *document)
 {
-    struct erasure *e = data;
-    struct form wanted = {.bytes = {record->key_size, (uint8_t *)(uintptr_t)record->key}};
-    const struct form *found =
-        record->key != NULL ? bsearch(&wanted, e->forms, e->n_forms, sizeof wanted, by_bytes) : NULL;
-
-    if (found == NULL) {
-        return true;
-    }
-    e->n_records++;
-    while (found > e->forms && by_bytes(found - 1, &wanted) == 0) { /* a key may be listed twice */
-        found--;
-    }
-    for (; found < e->forms + e->n_forms && by_bytes(found, &wanted) == 0; found++) {
-        e->has_records[found->key] = true;
-    }
-    return true;
-}
-
-/* The records of aborted transactions count, because they are erased too. */
-static int count_topic(struct erasure *e, const char *topic)
-{
-    struct cairn_client *client = e->cli->client;
-    struct cairn_options *options = cairn_options_new();
-    struct cairn_consumer *consumer = NULL;
-    struct cairn_topic_info *info = NULL;
-    struct cairn_error error;
-    int rv = cli_options(e->cli->command, &(struct arg_list){{"isolation=uncommitted"}, 1}, options);
-
-    e->n_records = 0;
-    if (rv == EXIT_OK && (cairn_admin_describe_topic(client, topic, e->cli->timeout_ms, &info, &error) != 0 ||
-                          cairn_consumer_open(client, options, &consumer, &error) != 0)) {
-        rv = cli_fail(&error);
-    }
-    for (int32_t i = 0; rv == EXIT_OK && (uint32_t)i < info->partition_count; i++) {
-        struct cairn_offsets at;
-        rv = cairn_admin_offsets(client, topic, i, e->cli->timeout_ms, &at, &error) != 0
-                 ? cli_fail(&error)
-                 : range_read(e->cli, consumer,
-                              &(struct read_range){topic, i, at.log_start, at.high_watermark, e, count_record});
-    }
-    (void)cairn_consumer_close(consumer);
-    cairn_topic_info_free(info);
-    cairn_options_free(options);
-    return rv;
-}
-
-static int count_topics(struct erasure *e, json_t *document)
-{
-    json_t *records = json_object();
+    struct key_scan scan = {.cli = e->cli,
+                            .topics = &e->args.topics,
+                            .args = &e->args.key,
+                            .keys = e->encoded,
+                            .n_keys = e->n_keys,
+                            .has_records = e->has_records};
+    int rv = key_scan_run(&scan);
     int n_absent = 0;
-    int rv = EXIT_OK;
 
-    cli_limit(0);
-    json_object_set_new(document, "records", records);
-    for (size_t i = 0; i < e->args.topics.count && rv == EXIT_OK; i++) {
+    if (rv != EXIT_OK && !e->args.dry_run) {
+        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay\n");
+    }
+    if (rv != EXIT_OK) {
+        return e->args.dry_run ? rv : EXIT_OK;
+    }
+    json_object_set_new(document, "records", json_object());
+    json_object_set_new(document, "not_erased", json_object());
+    for (size_t i = 0; i < e->args.topics.count; i++) {
         const char *topic = e->args.topics.items[i];
-        rv = count_topic(e, topic);
-        json_object_set_new(records, topic, json_integer(e->n_records));
-        if (rv == EXIT_OK && !e->cli->json) {
-            printf("%s: %" PRId64 " record%s\n", topic, e->n_records, e->n_records == 1 ? "" : "s");
+        json_object_set_new(json_object_get(document, "records"), topic, json_integer(scan.n_records[i]));
+        json_object_set_new(json_object_get(document, "not_erased"), topic, json_integer(scan.n_left[i]));
+        if (e->args.dry_run && !e->cli->json) {
+            printf("%s: %" PRId64 " record%s\n", topic, scan.n_records[i], scan.n_records[i] == 1 ? "" : "s");
         }
     }
     for (int i = 0; i < e->n_keys; i++) {
@@ -324,32 +294,32 @@ static int count_topics(struct erasure *e, json_t *document)
         e->is_marked[i] = !e->has_records[i];
     }
     json_object_set_new(document, "keys_without_records", json_integer(n_absent));
-    if (rv == EXIT_OK && n_absent > 0) {
+    if (n_absent > 0) {
         (void)fprintf(stderr,
                       "cairn: warning: no record has %d of the %d keys. If the producers serialize keys, see "
                       "--key-format and --key-schema\n",
                       n_absent, e->n_keys);
         warn_of_marked(e, "no record has the key");
     }
-    return rv;
+    return EXIT_OK;
 }
 
 /* ---- erasing ---- */
 
 /* A dry run sends no keys. *@response is that of the last request. */
-static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
+static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse **response)
 {
     static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
     Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
     uint32_t timeout_ms = e->cli->timeout_given ? e->cli->timeout_ms : LISTEN_MS;
-    size_t next = e->args.dry_run ? e->n_forms : 0;
+    size_t next = dry_run ? e->n_forms : 0;
     struct cairn_error error;
 
     request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
     request.topics = (char **)(uintptr_t)e->args.topics.items;
     request.n_topics = e->args.topics.count;
     request.keys = keys;
-    request.dry_run = e->args.dry_run;
+    request.dry_run = dry_run;
     request.key_count = (uint32_t)e->n_keys;
     request.spelling_count = (uint32_t)e->n_forms;
     if (getrandom(&request.request, sizeof request.request, 0) != sizeof request.request) {
@@ -460,11 +430,17 @@ static int erase(struct erasure *e)
         warn_if_compacted(e, e->args.topics.items[i]);
     }
     int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
-    if (rv == EXIT_OK) {
-        rv = submit(e, &response);
+    if (rv == EXIT_OK && !e->args.no_scan) {
+        /* A refusal need not wait for the scan. */
+        rv = sort_forms(e, e->encoded) == EXIT_OK ? submit(e, true, &response) : EXIT_FAILED;
     }
-    if (rv == EXIT_OK && e->args.dry_run) {
-        rv = count_topics(e, document);
+    if (rv == EXIT_OK && !e->args.no_scan) {
+        rv = scan_topics(e, document);
+    }
+    if (rv == EXIT_OK && !e->args.dry_run) {
+        message_free(response);
+        response = NULL;
+        rv = sort_forms(e, e->encoded) == EXIT_OK ? submit(e, false, &response) : EXIT_FAILED;
     }
     if (rv == EXIT_OK) {
         report(e, response, document);
@@ -477,7 +453,6 @@ static int erase(struct erasure *e)
 static int run_key(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     static struct erasure e;
-    struct key_forms *keys = NULL;
     int operands;
     int rv = cli_parse(cli, command, argc, argv, &e.args, &operands);
 
@@ -490,15 +465,15 @@ static int run_key(struct cli *cli, const struct command *command, int argc, cha
         rv = cli_open(cli);
     }
     if (rv == EXIT_OK) {
-        rv = key_forms_new(cli, &e.args.key, e.keys, e.n_keys, &keys);
+        rv = key_forms_new(cli, &e.args.key, e.keys, e.n_keys, &e.encoded);
     }
-    if (rv == EXIT_OK) {
-        rv = sort_forms(&e, keys);
+    if (rv == EXIT_FAILED && e.args.key.schema != NULL) {
+        (void)fprintf(stderr, "cairn: --key-format json finds a key under any schema, also a soft-deleted one\n");
     }
     if (rv == EXIT_OK) {
         rv = erase(&e);
     }
-    key_forms_free(keys, keys != NULL ? e.n_keys : 0);
+    key_forms_free(e.encoded, e.encoded != NULL ? e.n_keys : 0);
     free(e.forms);
     free(e.file_text);
     return rv;
@@ -510,10 +485,13 @@ const struct command command_erase_key = {
     .summary = "Erase all records with certain keys from topics; the other records keep their offsets",
     .operands = "TOPIC[,TOPIC...] [KEY...]",
     .examples = "  cairn erase key orders c-17 --dry-run\n"
+                "  cairn erase key accounts 17 --key-format long\n"
                 "  cairn erase key orders,payments --keys-file customers.txt\n",
     .notes =
-        "The next round erases the records that exist now; later ones stay. The cluster keeps only a salted hash of "
-        "each key, until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
+        "The next round erases the records that exist now; later ones stay. The command first reads the topics. With "
+        "--key-schema or --key-format json, it erases the key under every schema that it finds. It warns of any other "
+        "record that \"cairn consume\" can show with that key. The cluster never stores a key: it keeps a salted hash "
+        "until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "
         "topics and those with deletion.protection are refused. A partition needs free space for a few "
         "segments, or below cluster version 12 for all that it "

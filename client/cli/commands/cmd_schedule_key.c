@@ -21,8 +21,7 @@ struct lookup_args {
 static const struct arg lookup_table[] = {
     {"dry-run", 0, ARG_FLAG, offsetof(struct lookup_args, dry_run), NULL,
      "only check whether each key has a pending record"},
-    {"key-format", 0, ARG_TEXT, offsetof(struct lookup_args, key.format), "text|json|base64",
-     "json: as the HTTP API's format json stores it, where a string has its quotes; base64: any bytes (text)"},
+    {"key-format", 0, ARG_TEXT, offsetof(struct lookup_args, key.format), KEY_FORMAT_NAMES, KEY_FORMAT_HELP},
     {"key-schema", 0, ARG_TEXT, offsetof(struct lookup_args, key.schema), "SUBJECT",
      "the key is JSON, and was written with any version of this subject's schema (such as TOPIC-key)"},
     {0},

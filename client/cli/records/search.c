@@ -319,6 +319,10 @@ int search_run(struct search *s)
         rv = coded_nodes_take_avro_bytes(s->cli);
     }
     m->key = lend(&a->keys, s->texts[0], &m->n_key);
+    if (s->n_keys > 0) {
+        m->key = s->keys;
+        m->n_key = s->n_keys;
+    }
     m->key_contains = lend(&a->key_parts, s->texts[1], &m->n_key_contains);
     m->value_contains = lend(&a->value_parts, s->texts[2], &m->n_value_contains);
     m->header = lend(&a->headers, s->texts[3], &m->n_header);

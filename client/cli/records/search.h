@@ -23,6 +23,8 @@ struct search {
     struct cli *cli;
     const struct search_args *args;
     Cairn__Native__SearchRequest request; /* with all that is not in @args */
+    ProtobufCBinaryData *keys;            /* in place of those in @args, with --key-format */
+    size_t n_keys;
     uint64_t count;                       /* records that are still wanted */
     bool names_topic;                     /* in warnings, because several are searched */
     struct record_out *out;

@@ -12,15 +12,11 @@
 #include "proto/base/utf8.h"
 #include "proto/schema/json_printer.h"
 
-static bool has_format(const struct key_args *a, const char *format)
-{
-    return strcmp(a->format != NULL ? a->format : "text", format) == 0;
-}
-
 int key_args_check(const struct command *command, const struct key_args *a, char **keys, int count)
 {
-    if (!has_format(a, "text") && !has_format(a, "json") && !has_format(a, "base64")) {
-        return cli_usage(command, "--key-format: \"%s\" is not allowed, only text, json or base64", a->format);
+    if (key_format_named(a->format) == KEY_FORMATS) {
+        return cli_usage(
+            command, "--key-format: \"%s\" is not allowed, only text, json, int, long, uuid, hex or base64", a->format);
     }
     if (a->format != NULL && a->schema != NULL) {
         return cli_usage(command, "give either --key-format or --key-schema");
@@ -70,22 +66,39 @@ static void list_free(struct key_list *list)
     *list = (struct key_list){0};
 }
 
-static void key_close(struct key_forms *key)
+void key_forms_close(struct key_forms *key)
 {
     list_free(&key->exact);
     list_free(&key->similar);
 }
 
-static void add_base64(struct key_forms *key)
+/* Kafka's UUIDSerializer writes the text in lower case. Others write it in upper case, or its 16 bytes. */
+static void add_parsed(struct key_forms *key, enum key_format format)
 {
     size_t length = strlen(key->text);
-    uint8_t *bytes = allocated(malloc(length + 1));
+    uint8_t *bytes = allocated(malloc(length + sizeof(int64_t)));
     size_t size;
 
-    if (base64_decode(BASE64_PADDED, key->text, length, bytes, length, &size)) {
+    bool is_valid = key_format_parse(format, key->text, bytes, &size);
+    if (is_valid && format == KEY_UUID) {
+        char spelling[KEY_SHOWN_SIZE(0)];
+        for (int is_upper = 0; is_upper < 2; is_upper++) {
+            for (size_t i = 0; i < length; i++) {
+                spelling[i] = (char)(is_upper ? toupper : tolower)(key->text[i]);
+            }
+            add(&key->exact, spelling, length);
+        }
+        add(&key->exact, key->text, length);
+    }
+    if (is_valid) {
         add(&key->exact, bytes, size);
     }
     free(bytes);
+}
+
+void key_forms_add(struct key_forms *key, const void *bytes, size_t size)
+{
+    add(&key->exact, bytes, size);
 }
 
 /* ---- JSON ---- */
@@ -258,8 +271,8 @@ static int add_versions(struct cli *cli, const char *subject, struct key_forms *
             rv = EXIT_FAILED;
         }
         list_free(&r->encoded_string);
-        key_close(&r->json);
-        key_close(&r->string);
+        key_forms_close(&r->json);
+        key_forms_close(&r->string);
     }
     free(readings);
     json_decref(versions);
@@ -285,18 +298,19 @@ static void remove_exact_from_similar(struct key_forms *key)
 int key_forms_new(struct cli *cli, const struct key_args *a, char **keys, int count, struct key_forms **out)
 {
     struct key_forms *forms = allocated(calloc((size_t)count, sizeof *forms));
+    enum key_format format = key_format_named(a->format);
 
     *out = forms;
     for (int i = 0; i < count; i++) {
         forms[i].text = keys[i];
-        forms[i].is_serialized = has_format(a, "json") || a->schema != NULL;
-        if (has_format(a, "json")) {
+        forms[i].is_serialized = format == KEY_JSON || a->schema != NULL;
+        if (format == KEY_JSON) {
             add_json(&forms[i], false);
             if (forms[i].exact.n == 0) {
                 add_json(&forms[i], true);
             }
-        } else if (has_format(a, "base64")) {
-            add_base64(&forms[i]);
+        } else if (format != KEY_TEXT) {
+            add_parsed(&forms[i], format);
         } else if (a->schema == NULL) {
             add(&forms[i].exact, keys[i], strlen(keys[i]));
         }
@@ -316,7 +330,7 @@ int key_forms_new(struct cli *cli, const struct key_args *a, char **keys, int co
 void key_forms_free(struct key_forms *forms, int count)
 {
     for (int i = 0; i < count; i++) {
-        key_close(&forms[i]);
+        key_forms_close(&forms[i]);
     }
     free(forms);
 }

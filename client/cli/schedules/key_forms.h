@@ -5,9 +5,10 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/records/key_format.h"
 
 struct key_args {
-    const char *format; /* text, json or base64; NULL: text */
+    const char *format; /* for key_format_named() */
     const char *schema; /* a subject; NULL: none */
 };
 
@@ -29,6 +30,8 @@ struct key_forms {
 int key_args_check(const struct command *command, const struct key_args *a, char **keys, int count);
 /* On success, each of the @count elements of *@out has an exact form. Free it with key_forms_free(), always. */
 int key_forms_new(struct cli *cli, const struct key_args *a, char **keys, int count, struct key_forms **out);
+void key_forms_add(struct key_forms *key, const void *bytes, size_t size); /* an exact one */
+void key_forms_close(struct key_forms *key);
 void key_forms_free(struct key_forms *forms, int count);
 
 /* The KEY and --key-format that name exactly these bytes, also when copied from a terminal. The caller frees the KEY.

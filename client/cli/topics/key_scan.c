@@ -1,0 +1,336 @@
+#include "client/cli/topics/key_scan.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/records/coded.h"
+#include "client/cli/records/range_reader.h"
+#include "proto/schema/schema_id.h"
+
+#define NUMBER_MAX_BYTES 16 /* of a key that is an int, a long or a UUID */
+#define UNSURE KEY_FORMATS  /* in place of the format that would erase a record */
+
+/* A key as it is shown, without the differences between spellings of the same JSON. */
+struct name {
+    enum name_kind {
+        NAME_PLAIN,  /* a number, or not JSON */
+        NAME_STRING, /* the content of a JSON string */
+        NAME_TREE,   /* an object or an array */
+        NAME_LOOSE   /* one with fractions, which may have been rounded */
+    } kind;
+    const char *text;
+    size_t size;
+    json_t *json; /* these two own @text */
+    char *dumped;
+};
+
+struct left {
+    int64_t n;
+    int32_t partition; /* of the first one */
+    int64_t offset;
+};
+
+/* The JSON objects are hash tables with any bytes as keys. */
+struct reader {
+    struct key_scan *scan;
+    struct coded *coded;
+    json_t *names[NAME_LOOSE + 1]; /* the number of the key with that name. The last one has those of all kinds */
+    json_t *forms;                 /* to be erased: whether a record has it */
+    json_t *found;                 /* those of them that only the records have told: the number of the key */
+    /* Found ones whose schema is in a header. The same bytes can be another key under another schema: then false. */
+    json_t *bare;
+    bool is_outdated; /* @bare has changed, so the records before must be read again */
+    size_t topic;
+    int32_t partition;
+    struct left left[ARG_LIST_MAX][UNSURE + 1];
+};
+
+/* ---- names ---- */
+
+static bool has_fraction(json_t *json) /* NOLINT(misc-no-recursion): Jansson limits the depth */
+{
+    bool found = json_is_real(json);
+
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        found = found || has_fraction(json_array_get(json, i));
+    }
+    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
+        found = found || has_fraction(json_object_iter_value(at));
+    }
+    return found;
+}
+
+static struct name name_open(const char *text, size_t size)
+{
+    struct name name = {.kind = NAME_PLAIN, .text = text, .size = size};
+
+    if (size > 0 && text[0] != '\0' && strchr("\"{[ \t\r\n", text[0]) != NULL) {
+        name.json = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);
+    }
+    if (json_is_string(name.json)) {
+        return (struct name){NAME_STRING, json_string_value(name.json), json_string_length(name.json), name.json, NULL};
+    }
+    name.dumped = json_dumps(name.json, JSON_COMPACT | JSON_SORT_KEYS);
+    if (name.dumped != NULL) {
+        name.kind = has_fraction(name.json) ? NAME_LOOSE : NAME_TREE;
+        name.text = name.dumped;
+        name.size = strlen(name.dumped);
+    }
+    return name;
+}
+
+static void name_close(struct name *name)
+{
+    json_decref(name->json);
+    free(name->dumped);
+}
+
+static void put(json_t *table, const void *key, size_t size, json_t *value)
+{
+    if (json_object_setn_new_nocheck(table, key, size, value) != 0) {
+        (void)fprintf(stderr, "cairn: out of memory\n");
+        exit(EXIT_FAILED);
+    }
+}
+
+static void add_name(struct reader *r, int key, const void *text, size_t size, bool erases)
+{
+    struct name name = name_open(text, size);
+
+    put(r->names[NAME_LOOSE], name.text, name.size, json_integer(key));
+    if (erases) {
+        put(r->names[name.kind], name.text, name.size, json_integer(key));
+    }
+    name_close(&name);
+}
+
+/* False: the key has no schema that can be read. */
+static bool decode(struct reader *r, struct cairn_record *record)
+{
+    const void *stored = record->key;
+
+    coded_read(r->coded, r->scan->topics->items[r->topic], r->partition, record, (bool[]){false, true});
+    return record->key != stored;
+}
+
+/* A schema may show a key differently from how it was typed, for example with the defaults of its fields. */
+static void add_key(struct reader *r, int i)
+{
+    const struct key_forms *key = &r->scan->keys[i];
+    json_t *json = key->is_serialized ? json_loads(key->text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL) : NULL;
+
+    add_name(r, i, key->text, strlen(key->text), json != NULL);
+    json_decref(json);
+    for (const ProtobufCBinaryData *form = key->exact.items; form < key->exact.items + key->exact.n; form++) {
+        struct cairn_record record = {.key = form->data, .key_size = form->len};
+        put(r->forms, form->data, form->len, json_false());
+        if (key->is_serialized && (r->scan->args->schema == NULL || decode(r, &record))) {
+            add_name(r, i, record.key, record.key_size, true);
+        }
+    }
+    for (size_t k = 0; k < key->similar.n; k++) {
+        add_name(r, i, key->similar.items[k].data, key->similar.items[k].len, false);
+    }
+}
+
+/* ---- records ---- */
+
+struct match {
+    const json_t *key;      /* NULL: the record shows none of them */
+    bool is_same;           /* the user has named it, only in another encoding */
+    enum key_format format; /* that names it */
+};
+
+static struct match match_text(const struct reader *r, const struct cairn_record *record, bool is_decoded)
+{
+    struct name name = name_open(record->key, record->key_size);
+    const json_t *same = name.kind != NAME_LOOSE ? json_object_getn(r->names[name.kind], name.text, name.size) : NULL;
+    struct match m = {.key = same != NULL ? same : json_object_getn(r->names[NAME_LOOSE], name.text, name.size),
+                      .is_same = same != NULL && (is_decoded || r->scan->args->schema == NULL),
+                      .format = is_decoded || name.kind != NAME_PLAIN ? KEY_JSON : KEY_TEXT};
+
+    name_close(&name);
+    return m;
+}
+
+static struct match match_record(struct reader *r, const struct cairn_record *record)
+{
+    struct cairn_record shown = *record;
+    bool is_decoded = decode(r, &shown);
+    struct match m = match_text(r, &shown, is_decoded);
+    char text[KEY_SHOWN_SIZE(NUMBER_MAX_BYTES)];
+
+    for (enum key_format format = KEY_INT; format <= KEY_UUID && m.key == NULL; format++) {
+        if (record->key_size <= NUMBER_MAX_BYTES && key_format_show(format, record->key, record->key_size, text)) {
+            m = (struct match){.key = json_object_get(r->names[NAME_LOOSE], text), .format = format};
+        }
+    }
+    return m;
+}
+
+/* Returns whether the record will be erased. */
+static bool examine(struct reader *r, const struct cairn_record *record)
+{
+    const json_t *bare = json_object_getn(r->bare, record->key, record->key_size);
+    struct match m = match_record(r, record);
+    struct schema_payload payload;
+
+    if (json_is_true(bare) && m.key == NULL) {
+        put(r->bare, record->key, record->key_size, json_false());
+        (void)json_object_deln(r->forms, record->key, record->key_size);
+        (void)json_object_deln(r->found, record->key, record->key_size);
+        r->is_outdated = true;
+    }
+    if (json_is_true(bare) || m.key == NULL) {
+        return m.key != NULL;
+    }
+    if (m.is_same && bare == NULL) {
+        put(r->found, record->key, record->key_size, json_integer(json_integer_value(m.key)));
+        if (coded_payload(*record, true, &payload) && payload.record.size == record->key_size) {
+            put(r->bare, record->key, record->key_size, json_true());
+            r->is_outdated = true;
+        }
+        return true;
+    }
+    bool is_unsure =
+        bare != NULL || (m.format == key_format_named(r->scan->args->format) && r->scan->args->schema == NULL);
+    struct left *left = &r->left[r->topic][is_unsure ? UNSURE : m.format];
+    if (left->n == 0) {
+        *left = (struct left){.partition = r->partition, .offset = record->offset};
+    }
+    left->n++;
+    return false;
+}
+
+static bool take_record(void *data, const struct cairn_record *record, int64_t producer)
+{
+    struct reader *r = data;
+
+    if (record->key == NULL) {
+        return true;
+    }
+    bool is_certain = json_object_getn(r->forms, record->key, record->key_size) != NULL &&
+                      json_object_getn(r->bare, record->key, record->key_size) == NULL;
+    if (is_certain || examine(r, record)) {
+        put(r->forms, record->key, record->key_size, json_true());
+        r->scan->n_records[r->topic]++;
+    }
+    return true;
+}
+
+static int read_topic(struct reader *r, struct cairn_consumer *consumer)
+{
+    const struct cli *cli = r->scan->cli;
+    const char *topic = r->scan->topics->items[r->topic];
+    struct cairn_topic_info *info = NULL;
+    struct cairn_error error;
+    int rv = EXIT_OK;
+
+    r->scan->n_records[r->topic] = 0;
+    memset(r->left[r->topic], 0, sizeof r->left[r->topic]);
+    if (cairn_admin_describe_topic(cli->client, topic, cli->timeout_ms, &info, &error) != 0) {
+        return cli_fail(&error);
+    }
+    for (r->partition = 0; rv == EXIT_OK && (uint32_t)r->partition < info->partition_count; r->partition++) {
+        struct cairn_offsets at;
+        rv = cairn_admin_offsets(cli->client, topic, r->partition, cli->timeout_ms, &at, &error) != 0
+                 ? cli_fail(&error)
+                 : range_read(
+                       cli, consumer,
+                       &(struct read_range){topic, r->partition, at.log_start, at.high_watermark, r, take_record});
+    }
+    cairn_topic_info_free(info);
+    return rv;
+}
+
+/* ---- the result ---- */
+
+static void warn_of_left(const struct reader *r, size_t topic)
+{
+    for (enum key_format format = KEY_TEXT; format <= UNSURE; format++) {
+        const struct left *left = &r->left[topic][format];
+        if (left->n == 0) {
+            continue;
+        }
+        r->scan->n_left[topic] += left->n;
+        (void)fprintf(stderr,
+                      "cairn: warning: %s: %" PRId64 " record%s not erased although \"cairn consume\" can show one of "
+                      "the keys, such as partition %d, offset %" PRId64 ". %s --key-format %s\n",
+                      escaped(r->scan->topics->items[topic]), left->n, left->n == 1 ? " is" : "s are", left->partition,
+                      left->offset,
+                      format != UNSURE ? "To erase them, repeat the command for this topic with"
+                                       : "Their bytes may mean another key. Check them, and show and erase them with",
+                      key_format_names[format != UNSURE ? format : KEY_HEX]);
+    }
+}
+
+static void report(struct reader *r)
+{
+    struct key_scan *s = r->scan;
+
+    for (void *at = json_object_iter(r->found); at != NULL; at = json_object_iter_next(r->found, at)) {
+        key_forms_add(&s->keys[json_integer_value(json_object_iter_value(at))], json_object_iter_key(at),
+                      json_object_iter_key_len(at));
+    }
+    for (int i = 0; i < s->n_keys; i++) {
+        const struct key_list *exact = &s->keys[i].exact;
+        for (size_t k = 0; k < exact->n && !s->has_records[i]; k++) {
+            s->has_records[i] =
+                json_is_true(json_object_getn(r->forms, (char *)exact->items[k].data, exact->items[k].len));
+        }
+    }
+    for (size_t i = 0; i < s->topics->count; i++) {
+        warn_of_left(r, i);
+    }
+    coded_report(r->coded, true);
+}
+
+static int read_topics(struct reader *r, struct cairn_consumer *consumer)
+{
+    int rv = EXIT_OK;
+
+    for (int i = 0; i < r->scan->n_keys; i++) {
+        add_key(r, i);
+    }
+    do {
+        r->is_outdated = false;
+        for (r->topic = 0; r->topic < r->scan->topics->count && rv == EXIT_OK; r->topic++) {
+            rv = read_topic(r, consumer);
+        }
+    } while (r->is_outdated && rv == EXIT_OK);
+    /* A record that was not read may have a bare form as another key. */
+    for (void *at = json_object_iter(r->bare); rv != EXIT_OK && at != NULL; at = json_object_iter_next(r->bare, at)) {
+        (void)json_object_deln(r->found, json_object_iter_key(at), json_object_iter_key_len(at));
+    }
+    report(r);
+    return rv;
+}
+
+int key_scan_run(struct key_scan *scan)
+{
+    struct reader r = {.scan = scan, .coded = coded_new(scan->cli, false, AVRO_BYTES_GUESS)};
+    json_t **tables[] = {&r.forms, &r.found, &r.bare, &r.names[0], &r.names[1], &r.names[2], &r.names[3]};
+    const struct arg_list settings = {{"isolation=uncommitted", "fetch_max_wait_ms=10"}, 2};
+    struct cairn_options *options = cairn_options_new();
+    struct cairn_consumer *consumer = NULL;
+    struct cairn_error error;
+    int rv = r.coded != NULL ? cli_options(scan->cli->command, &settings, options) : EXIT_FAILED;
+
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+        *tables[i] = json_object();
+    }
+    cli_limit(0);
+    if (rv == EXIT_OK) {
+        rv = cairn_consumer_open(scan->cli->client, options, &consumer, &error) == 0 ? read_topics(&r, consumer)
+                                                                                     : cli_fail(&error);
+    }
+    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
+        json_decref(*tables[i]);
+    }
+    (void)cairn_consumer_close(consumer);
+    cairn_options_free(options);
+    coded_free(r.coded);
+    return rv;
+}
