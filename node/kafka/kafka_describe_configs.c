@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/kafka/kafka_config.h"
 #include "node/kafka/kafka_names.h"
 #include "proto/kafka/messages/describe_configs.h"
@@ -206,6 +207,23 @@ static bool fill_topic(struct state *s, const struct kafka_describe_configs_requ
     return fill_configs(s, in, configs, n, out);
 }
 
+/* For a standby's mirror. */
+static bool fill_erased_keys(struct state *s, const struct metadata_topic *t,
+                             struct kafka_describe_configs_response_result *out)
+{
+    if (!s->m.with_erased_keys || metadata_fsm_version(service_metadata(s->r->service)) < ERASED_KEYS_VERSION) {
+        return true;
+    }
+    size_t size = t->erased_keys != NULL ? cairn__native__erased_keys__get_packed_size(t->erased_keys) : 0;
+    uint8_t *packed = kafka_alloc(s->r, size + 1, 1);
+
+    if (packed != NULL && size > 0) {
+        (void)cairn__native__erased_keys__pack(t->erased_keys, packed);
+    }
+    out->erased_keys = (struct kafka_bytes){packed, (int32_t)size};
+    return packed != NULL;
+}
+
 static bool fill_result(struct state *s, const struct kafka_describe_configs_request_resource *in,
                         struct kafka_describe_configs_response_result *out)
 {
@@ -229,7 +247,7 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
             refuse_missing(s, out);
             return true;
         }
-        return fill_topic(s, in, t, out);
+        return fill_topic(s, in, t, out) && fill_erased_keys(s, t, out);
     case KAFKA_RESOURCE_BROKER:
         return fill_broker(s, in, out);
     case KAFKA_RESOURCE_GROUP:

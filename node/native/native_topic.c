@@ -15,6 +15,7 @@ struct topic_request {
     struct metadata_setting *configs;
     struct cluster_log_ends ends; /* describe */
     struct service_schedules schedules;
+    bool with_erased_keys;
 };
 
 static void topic_request_free(struct native_request *request)
@@ -370,6 +371,10 @@ static void described(struct cluster_log_ends *ends)
         add_kept(s, info, ends, kept, tiered);
         info->schedule = r->schedules.response != NULL ? r->schedules.response->schedules[0] : NULL;
         response.topic = info;
+        if (r->with_erased_keys && (service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name) ||
+                                    service_may(s, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name))) {
+            response.erased_keys = t->erased_keys;
+        }
         native_answer(&r->request, 0, &response.base, NULL);
     }
     native_topic_info_free(info);
@@ -426,6 +431,7 @@ int native_describe_topic(struct native_session *session, struct native_call *ca
         return ERR_NOMEM;
     }
     r->request.long_answer = m->long_answer;
+    r->with_erased_keys = m->with_erased_keys;
     r->topic.name = m->name;
     r->topic.timeout_ms = READ_TIMEOUT_MS;
     r->topic.done = found;

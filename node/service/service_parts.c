@@ -38,6 +38,7 @@ static int begin_trim(const struct service *s, struct service_part *part)
     if (rv != 0) {
         return rv;
     }
+    part->op.trim.has_own_retention = t != NULL && topic_follows(&t->mirroring) && !metadata_retention_follows_source(t);
     return t != NULL && (!t->rules.deletes || t->rules.deletion_protected) ? ERR_REFUSED : 0;
 }
 

@@ -19,6 +19,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
 from disks import RottingCluster, rot, wait_logged
+from mirror_reverse import records, reverse_line, wait_equal, wait_state
 from monitoring import scrape
 from queues import ACCEPT, Member, equal
 
@@ -333,6 +334,59 @@ def encodings(cairn):
     equal({topic: values(cairn, topic) for topic in kept}, kept)
 
 
+def standby():
+    """Each cluster is told of the erasures that it lacks, through a failover and the way back."""
+
+    def missing(side, mirror):
+        notes = side.json(f"mirror check {mirror}")["readiness"]["notes"]
+        return [note["text"].split(", which")[0] for note in notes if note["code"].startswith("erasure")]
+
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as one, Cluster.started(BUILD, nodes=1, config=CONFIG) as other:
+        east, west = Cairn(one), Cairn(other)
+        for topic in ("orders", "clicks"):
+            east.run(f"topic create {topic} -p 1")
+            east.run(f"produce {topic} -K =", stdin="".join(f"c-{i}={i}\n" for i in range(5)))
+        east.run("erase key orders c-0")  # the standby never gets these records
+        erase_now(east)
+        west.run(f"mirror create east --from {one.kafka_bootstrap()}")
+        wait_state(west, "east", "following")
+        wait_equal(east, west, "orders", "clicks")
+        west.run("topic delete-records clicks --before-offset 2", 1, "read-only")
+        west.run("mirror alter east --local-configs retention.ms")
+        east.run("topic delete-records clicks --before-offset 2")
+        east.run("erase key orders c-1 c-2")
+        west.run("erase key orders c-2")
+        equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from orders"])
+        west.until("mirror check east", says="clicks-0 before offset 2")
+        west.run("topic delete-records clicks --before-offset 2")
+        east.run("produce clicks", stdin="later\n")
+        wait_equal(east, west, "clicks")
+        west.run("erase key orders c-1")
+        erase_now(east)
+
+        west.run("mirror promote east --force")
+        east.run("produce clicks -K =", stdin="c-3=his\nc-4=hers\n")
+        west.until("erase key orders,clicks c-3")
+        erase_now(west)
+        one.power_cut()
+        one.restart_all()
+        one.wait_formed()
+        wait_state(west, "east", "promoted")
+        lack = "the old primary lacks the erasure of 1 key from orders"
+        east.run(f"{reverse_line('west', west)} --save {one.dir}/saved", says=lack)
+        (replayed,) = json.loads(west.run(f"mirror replay {one.dir}/saved --json", 1, "can bring back"))["topics"]
+        equal(
+            (replayed["held_erased"], replayed["written"], values(west, "clicks")), (1, 1, ["2", "4", "later", "hers"])
+        )
+        wait_state(east, "west", "following")
+        back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()} --strict"
+        west.run(back, 1, "the standby lacks the erasure of 1 key from orders")
+        east.run("erase key orders,clicks c-3")
+        erase_now(east)
+        equal(missing(east, "west"), [])
+        equal(records(east, "orders"), [(0, 4, "4")])
+
+
 def deadline(cairn):
     """It follows segments(), so there is a bucket."""
     cairn.run("topic create table -p 1 -c cleanup.policy=compact -c max.compaction.lag.ms=1h")
@@ -506,5 +560,6 @@ def space():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        {"codecs": codecs, "loss": loss, "restarts": restarts, "commands": commands, "space": space}[name]()
+        scenarios = (codecs, loss, restarts, commands, space, standby)
+        {scenario.__name__: scenario for scenario in scenarios}[name]()
         say("ok " + name)

@@ -14,6 +14,7 @@
 #include "proto/base/text.h"
 #include "proto/base/utf8.h"
 #include "proto/native/erase.pb-c.h"
+#include "proto/native/erased_keys.h"
 
 #define FILE_MAX_BYTES (64U << 20)
 #define KEYS_MAX 200000 /* a partition keeps no more until a round has erased them */
@@ -306,11 +307,25 @@ static int scan_topics(struct erasure *e, json_t *document)
 
 /* ---- erasing ---- */
 
+/* Another cluster may store a serialized key in other forms, so its checksum is that of the text. */
+static void sample_keys(const struct erasure *e, Cairn__Native__KeyChecksums *checksums)
+{
+    for (const struct key_forms *key = e->encoded; key < e->encoded + e->n_keys; key++) {
+        if (key->is_serialized) {
+            erased_keys_sample(checksums, key->text, strlen(key->text));
+        } else {
+            erased_keys_sample(checksums, key->exact.items[0].data, key->exact.items[0].len);
+        }
+    }
+}
+
 /* A dry run sends no keys. *@response is that of the last request. */
 static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse **response)
 {
     static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
     Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    uint32_t values[ERASED_KEYS_COMPARED];
     uint32_t timeout_ms = e->cli->timeout_given ? e->cli->timeout_ms : LISTEN_MS;
     size_t next = dry_run ? e->n_forms : 0;
     struct cairn_error error;
@@ -327,6 +342,8 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
         return EXIT_FAILED;
     }
     request.request = request.dry_run ? 0 : (request.request >> (64 - (8 * NUMBER_BYTES))) + 1;
+    request.checksums = &checksums;
+    checksums.values = values;
     cli_limit(0);
     do {
         bool is_first = *response == NULL;
@@ -339,6 +356,9 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
             keys[request.n_keys++] = e->forms[next].bytes;
         }
         request.more = next < e->n_forms;
+        if (!request.more && !dry_run) {
+            sample_keys(e, &checksums);
+        }
         message_free(*response);
         if (admin_ask(e->cli->client, &request, timeout_ms, "erase key", (void *)response, &error) != 0) {
             (void)fputs(is_first ? "" : "cairn: only some of the keys were accepted: repeat the command\n", stderr);

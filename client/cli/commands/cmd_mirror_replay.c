@@ -39,9 +39,9 @@ static int lock_file(const char *path)
 
 static int print_result(const struct replay *r)
 {
-    static const char *const names[REPLAY_VERDICTS] = {"written",         "present",      "outdated",
-                                                       "moved",           "excluded",     "held_schema",
-                                                       "held_uncompared", "held_derived", "held_size"};
+    static const char *const names[REPLAY_VERDICTS] = {"written",   "present",     "outdated",        "moved",
+                                                       "excluded",  "held_schema", "held_uncompared", "held_derived",
+                                                       "held_size", "held_erased"};
     const char *const titles[] = {
         "TOPIC", r->dry_run ? "TO WRITE" : "WRITTEN", "PRESENT", "OUTDATED", "MOVED", "EXCLUDED", "HELD"};
     struct table *table = table_new(titles, "lrrrrrr");
@@ -121,7 +121,8 @@ const struct command command_mirror_replay = {
     .notes = "Run it on the promoted cluster, with a file of \"cairn mirror reverse\" or \"cairn mirror export "
              "--source\". It can be repeated, also after an interruption, but two replays must not run at a time. It "
              "holds the records that may be duplicates, such as the output of transactions, and those that lack their "
-             "schema or are too large. Then it writes the others, and exits with 1. It keeps the whole file in memory.",
+             "schema, are too large, or have a key that was erased here. Then it writes the others, and exits with 1. "
+             "It keeps the whole file in memory.",
     .args = replay_table,
     .run = run_replay,
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/src/admin_call.h"
 #include "proto/api/mirror_merge.h"
 #include "proto/base/text.h"
 #include "proto/native/merge.h"
@@ -147,4 +148,22 @@ int mirrors_act(struct cli *cli, const char *name, enum mirror_action action)
 
     message_free(request);
     return rv;
+}
+
+int mirrors_erased_keys(struct cli *cli, const char *topic, ErasedKeys **keys)
+{
+    Cairn__Native__DescribeTopicRequest request = CAIRN__NATIVE__DESCRIBE_TOPIC_REQUEST__INIT;
+    Cairn__Native__DescribeTopicResponse *response = NULL;
+    struct cairn_error error;
+
+    *keys = NULL;
+    request.name = (char *)(uintptr_t)topic;
+    request.long_answer = request.with_erased_keys = true;
+    if (admin_ask(cli->client, &request, cli->timeout_ms, "describe topic", (void *)&response, &error) != 0) {
+        return cli_fail(&error);
+    }
+    *keys = response->erased_keys;
+    response->erased_keys = NULL;
+    message_free(response);
+    return EXIT_OK;
 }

@@ -12,6 +12,7 @@
 #include "client/cli/schemas/registry.h"
 #include "client/src/admin/admin_answer.h"
 #include "client/src/producer_replay.h"
+#include "proto/native/merge.h"
 #include "proto/native/native.pb-c.h"
 #include "proto/record/record_builder.h"
 
@@ -31,6 +32,7 @@ struct replay_item {
     uint32_t limit_bytes;       /* of a batch in its topic */
     size_t alone_bytes;         /* of a batch with only this record and @codec; 0: it fits into an ordinary batch */
     uint8_t codec;
+    bool precedes_erasure; /* of any key in its topic */
 };
 
 static const char *text_of(const json_t *object, const char *name)
@@ -203,6 +205,37 @@ static int check_schemas(struct replay *r, const json_t *schemas, struct replay_
     return EXIT_OK;
 }
 
+/* The erasure of a key that was given as JSON or with a schema has the checksum of that text, which is not known here.
+ */
+static int check_erasures(struct replay *r, const struct record_read *record, const struct cairn_message *m,
+                          struct replay_item *item)
+{
+    json_t *times = json_object_get(r->erased, record->topic);
+    char name[NAME_SIZE];
+    int rv = EXIT_OK;
+
+    if (times == NULL) {
+        ErasedKeys *keys = NULL;
+        rv = mirrors_erased_keys(r->cli, record->topic, &keys);
+        times = json_object();
+        for (size_t i = 0; i < erased_keys_count(keys); i++) {
+            (void)snprintf(name, sizeof name, "%u", keys->checksums[i]);
+            (void)json_object_set_new(times, name, json_integer(keys->accepted_ms[i]));
+            (void)json_object_set_new(times, "", json_integer(keys->accepted_ms[i]));
+        }
+        message_free(keys);
+        r->erased = r->erased != NULL ? r->erased : json_object();
+        rv = json_object_set_new(r->erased, record->topic, times) == 0 ? rv : mirrors_fail("out of memory");
+    }
+    if (rv == EXIT_OK && m->key != NULL) {
+        int64_t written_ms = MAX(number_of(record->object, "timestamp_ms"), 1);
+        (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(m->key, m->key_size));
+        item->precedes_erasure = number_of(times, "") >= written_ms;
+        item->reason = number_of(times, name) >= written_ms ? REPLAY_HELD_ERASED : item->reason;
+    }
+    return rv;
+}
+
 /* A line without the field "diverged" has no known @since, so only its content can be compared. */
 static int read_diverged(struct replay *r, const struct record_read *record, const struct cairn_message *m,
                          struct replay_line *line, struct replay_item *item)
@@ -240,7 +273,10 @@ static int read_diverged(struct replay *r, const struct record_read *record, con
     if (json_object_size(configs) == 0 || (field != NULL ? offsets_differ : compacted || !timed)) {
         item->reason = REPLAY_HELD_UNCOMPARED;
     }
-    return check_schemas(r, schemas, item);
+    if (json_object_size(configs) > 0 || r->holds) {
+        rv = check_erasures(r, record, m, item);
+    }
+    return rv == EXIT_OK ? check_schemas(r, schemas, item) : rv;
 }
 
 /* Written one by one, an overdue record would be delivered before its cancellation arrives, and an old tombstone would
@@ -540,6 +576,20 @@ static void name_large_line(const struct replay_item *item)
                       : "allow compression (compression.type), or shorten, split or delete the line, and replay again");
 }
 
+static void warn_of_erasures(const struct replay *r, const char *topic)
+{
+    json_t *times = json_object_get(r->erased, topic);
+    char last[HUMAN_SIZE];
+
+    if (json_object_get(times, "") != NULL) {
+        (void)fprintf(stderr,
+                      "cairn: warning: %s: the replay can bring back keys that this cluster has erased, last at %s. "
+                      "Afterwards, repeat each \"cairn erase key\" since the failover, here and on the standby\n",
+                      escaped(topic), human_utc(number_of(times, ""), last));
+        (void)json_object_del(times, ""); /* once for each topic */
+    }
+}
+
 static void explain(const struct replay *r, const char *topic, enum replay_verdict verdict, long long n)
 {
     static const char *const reasons[REPLAY_VERDICTS] = {
@@ -555,6 +605,8 @@ static void explain(const struct replay *r, const char *topic, enum replay_verdi
                                 "again here, and they would be duplicates. If it does not, a transaction that was "
                                 "copied only in part stays incomplete without them",
         [REPLAY_HELD_SIZE] = "they are too large. Later records of their partitions go first, also with the same key",
+        [REPLAY_HELD_ERASED] = "this cluster has erased their keys since, judging by a 16-bit checksum. If another key "
+                               "is among them, use --include, and repeat the erasures afterwards",
     };
     const char *action = "skipped";
 
@@ -576,6 +628,7 @@ json_t *replay_report(const struct replay *r)
 {
     json_t *topics = json_object();
     unsigned n_named = 0;
+    unsigned n_erased = 0;
     const char *topic;
     json_t *counts;
 
@@ -585,8 +638,8 @@ json_t *replay_report(const struct replay *r)
 
         topic = text_of(r->items[i].range, "topic");
         if (json_object_get(topics, topic) == NULL) {
-            _Static_assert(REPLAY_VERDICTS == 9, "one count for each verdict");
-            (void)json_object_set_new(topics, topic, json_pack("[iiiiiiiii]", 0, 0, 0, 0, 0, 0, 0, 0, 0));
+            _Static_assert(REPLAY_VERDICTS == 10, "one count for each verdict");
+            (void)json_object_set_new(topics, topic, json_pack("[iiiiiiiiii]", 0, 0, 0, 0, 0, 0, 0, 0, 0, 0));
         }
         json_t *count = json_array_get(json_object_get(topics, topic), verdict);
         (void)json_integer_set(count, json_integer_value(count) + 1);
@@ -595,6 +648,12 @@ json_t *replay_report(const struct replay *r)
         }
         if (verdict == REPLAY_HELD_SIZE && r->items[i].alone_bytes > r->items[i].limit_bytes) {
             name_large_line(&r->items[i]);
+        }
+        if (verdict == REPLAY_HELD_ERASED && line->verdict == verdict && n_erased++ < NAMED_KEYS_MAX) {
+            (void)fprintf(stderr, "Line %llu has an erased key.\n", (unsigned long long)r->items[i].number);
+        }
+        if (line->verdict == REPLAY_WRITE && r->items[i].precedes_erasure) {
+            warn_of_erasures(r, topic);
         }
     }
     json_object_foreach (topics, topic, counts) {
@@ -613,6 +672,7 @@ void replay_close(struct replay *r)
     free(r->items);
     free(r->lines);
     json_decref(r->topics);
+    json_decref(r->erased);
     json_decref(r->ranges);
     json_decref(r->schemas);
 }

@@ -28,6 +28,7 @@ struct replay {
     size_t n;
     size_t capacity;
     json_t *topics;  /* the target's, by name: their configs */
+    json_t *erased;  /* by topic and checksum: when the target last accepted that key's erasure; "": any key's */
     json_t *ranges;  /* by partition: what must be read of it */
     json_t *schemas; /* for replay_schema_guid() */
 };

@@ -447,6 +447,27 @@ static int warn_of_offsets(struct reversal *r)
     return rv;
 }
 
+static int warn_of_erasures(struct reversal *r, const char *topic)
+{
+    ErasedKeys *keys[2] = {NULL, NULL};
+    char text[ERASED_KEYS_TEXT_SIZE];
+    int rv = mirrors_erased_keys(r->cli, topic, &keys[0]);
+
+    if (rv == EXIT_OK) {
+        rv = mirrors_erased_keys(&r->source, topic, &keys[1]);
+    }
+    const struct erased_keys_side sides[] = {{"the old primary", keys[0]}, {"the promoted cluster", keys[1]}};
+    for (size_t i = 0; rv == EXIT_OK && i < 2; i++) {
+        if (erased_keys_missing(topic, sides[i], sides[1 - i], text)) {
+            (void)fprintf(stderr, "warning: %s: repeat \"cairn erase key\" on %s with those keys\n", text,
+                          sides[1 - i].cluster);
+        }
+    }
+    message_free(keys[0]);
+    message_free(keys[1]);
+    return rv;
+}
+
 /* ---- the steps ---- */
 
 int reversal_finish(struct reversal *r)
@@ -544,6 +565,9 @@ int reversal_prepare(struct reversal *r, json_t *left_out)
 
     rv = rv == EXIT_OK ? list_topics(r) : rv;
     rv = rv == EXIT_OK ? ensure_mirror_and_keys(r, NULL) : rv;
+    for (size_t i = 0; i < r->n_topics && rv == EXIT_OK; i++) {
+        rv = warn_of_erasures(r, r->topics[i].copy->name);
+    }
     if (rv != EXIT_OK) {
         return rv;
     }

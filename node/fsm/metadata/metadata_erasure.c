@@ -7,6 +7,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/topic_erasures.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
@@ -287,7 +288,8 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
     } else if (c->step == STEP(BEGIN) || c->step == STEP(NOW)) {
         begin_round(m, c, index);
     } else if (c->step == STEP(KEYS)) {
-        return accept_keys(m, c, index);
+        int rv = accept_keys(m, c, index);
+        return rv != 0 ? rv : topic_erasures_update(m, c, index);
     } else if (c->step == STEP(RESULTS)) {
         erasure_results_advance(e, c);
     } else {
@@ -303,7 +305,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
         erasure_results_advance(e, c);
         release_topics(e);
     }
-    return 0;
+    return reply->error == 0 ? topic_erasures_update(m, c, index) : 0;
 }
 
 /* ---- snapshots ---- */

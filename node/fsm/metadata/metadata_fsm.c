@@ -8,6 +8,7 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/producer_ids.h"
+#include "node/fsm/metadata/topic_erasures.h"
 #include "proto/base/crc32c.h"
 
 struct metadata_fsm *metadata_fsm_new(void)
@@ -502,6 +503,7 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = crc32c(crc, &t->id, sizeof t->id);
     crc = digest_text(crc, t->name);
     crc = metadata_mirroring_digest(&t->mirroring, crc);
+    crc = topic_erasures_digest(t, crc);
     crc = t->restored_by == 0 ? crc : crc32c(crc, &t->restored_by, sizeof t->restored_by);
     crc = t->tiering.epoch == 0 ? crc : crc32c(crc, &t->tiering.epoch, sizeof t->tiering.epoch);
     crc = t->tiering.was_compacted ? ~crc : crc;

@@ -170,6 +170,7 @@ struct metadata_topic {
         bool was_compacted; /* before a change of its configs, since TIER_METADATA_VERSION */
     } tiering;
     struct topic_mirroring mirroring;
+    Cairn__Native__ErasedKeys *erased_keys; /* see topic_erasures.h; NULL: none */
     uint64_t restored_by; /* the id of the restore job that created it; 0: none */
     uint64_t created_index;
     int64_t deleted_ms; /* when it was deleted, if it is restorable; 0: it exists */

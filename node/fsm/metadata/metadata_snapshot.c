@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
+#include "proto/native/merge.h"
 #include "proto/native/state.pb-c.h"
 
 #define STATE_VERSION 1
@@ -132,6 +133,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.tier_epoch = t->tiering.epoch;
     topic.was_compacted = t->tiering.was_compacted;
     topic.deleted_ms = t->deleted_ms;
+    topic.erased_keys = t->erased_keys;
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;
@@ -465,7 +467,8 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     t = &item->topic;
     list_init(&t->link);
     t->partitions = calloc(from->partitions, sizeof *t->partitions);
-    if (t->partitions == NULL) {
+    t->erased_keys = from->erased_keys != NULL ? message_copy(from->erased_keys) : NULL;
+    if (t->partitions == NULL || (from->erased_keys != NULL && t->erased_keys == NULL)) {
         return ERR_NOMEM;
     }
     if (!get_uuid(&from->topic_id, &t->id) ||

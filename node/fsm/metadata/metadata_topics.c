@@ -8,6 +8,8 @@
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/topic_config.h"
+#include "node/fsm/metadata/topic_erasures.h"
+#include "proto/native/merge.h"
 
 void metadata_topic_free(struct topic_item *item)
 {
@@ -16,6 +18,7 @@ void metadata_topic_free(struct topic_item *item)
         free(item->topic.configs[i].value);
     }
     free(item->topic.partitions);
+    message_free(item->topic.erased_keys);
     free(item->likeness);
     free(item);
 }
@@ -396,7 +399,8 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
         metadata_mirror_topic_created(m, t, c->mirrored, index);
     }
     metadata_tier_topic_created(m, t);
-    if (name_history_note(m, t, NAME_CREATED, index) != 0) {
+    if ((c->mirrored != NULL && topic_erasures_begin(m, t, c->mirrored->created_ms) != 0) ||
+        name_history_note(m, t, NAME_CREATED, index) != 0) {
         metadata_topic_free(item);
         return ERR_NOMEM;
     }

@@ -1,6 +1,7 @@
 /* A topic that follows a source belongs to its mirror. These checks refuse the local changes that the mirror would undo
  * or cannot live with. They need current metadata, and write the reason and the way forward to @text (ERRMSG_SIZE).
- * Writes and deletions of records are refused by the partitions (node/fsm/partition/follow.h). */
+ * Writes and deletions of records are refused by the partitions (node/fsm/partition/follow.h). Only a topic with a
+ * local retention allows deletions. */
 #ifndef CAIRN_SERVICE_ADMIN_MIRROR_OWNERSHIP_H
 #define CAIRN_SERVICE_ADMIN_MIRROR_OWNERSHIP_H
 

@@ -9,6 +9,7 @@
 #include "node/fsm/partition/erase_keys.h"
 #include "node/service/admin/service_census.h"
 #include "node/service/erase/erase_internal.h"
+#include "proto/native/erased_keys.h"
 
 #define PARTITIONS_AT_ONCE 16
 #define STATUS_TIMEOUT_MS 1000
@@ -119,7 +120,24 @@ static void commit_change(struct task *t)
 {
     Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
     const struct erase_call *c = t->state;
+    const Cairn__Native__EraseRequest *request = c->call->request;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    uint32_t values[ERASED_KEYS_COMPARED];
 
+    checksums.values = values;
+    for (size_t i = 0; request->checksums == NULL && i < request->n_keys; i++) {
+        erased_keys_sample(&checksums, request->keys[i].data, request->keys[i].len);
+    }
+    if (request->checksums != NULL) {
+        checksums.values = request->checksums->values;
+        checksums.n_values = MIN(request->checksums->n_values, ERASED_KEYS_COMPARED);
+    }
+    checksums.topics = request->topics;
+    checksums.n_topics = request->n_topics;
+    if (request->action == ERASE_ACTION(KEYS) && c->error == 0 && checksums.n_values > 0 &&
+        metadata_fsm_version(service_metadata(t->service)) >= ERASED_KEYS_VERSION) {
+        change.checksums = &checksums;
+    }
     change.step = c->call->request->action == ERASE_ACTION(NOW) ? ERASURE_STEP(NOW) : ERASURE_STEP(KEYS);
     change.results = c->results;
     change.n_results = c->n_results;

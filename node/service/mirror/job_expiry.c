@@ -16,6 +16,7 @@
 
 #define PAUSE_MS 10000
 #define NOTES_MAX 1000
+#define KEPT_NOTES_MAX 20
 #define AHEAD_MS (RETENTION_STAY_MS + 1000) /* records that were copied just now count too */
 
 /* Only @job outlasts a round. */
@@ -127,8 +128,9 @@ static void check_previews(struct task *task)
             round_wait(round, p->topic->name, p->number, "it is not known which records of %s-%d will expire: %s",
                        p->topic->name, (int)p->number, err_text(e->ends.ends[i].error));
         }
+        const struct metadata_topic *t = topic_of(round, p);
         any = any || e->ends.ends[i].expired_records > 0 || e->ends.ends[i].log_start > 0 ||
-              p->topic->mirroring.state == MIRROR_PROMOTING;
+              p->topic->mirroring.state == MIRROR_PROMOTING || (t != NULL && !metadata_retention_follows_source(t));
     }
     if (!any) {
         job_end_round(task);
@@ -142,6 +144,7 @@ static void compare_starts(struct task *task)
     struct mirror_round *round = task->state;
     const struct expiry *e = round->state;
     const struct job_topic *reported = NULL;
+    unsigned n_kept = 0;
     bool any = false;
 
     for (uint32_t i = 0; i < e->ends.n; i++) {
@@ -162,6 +165,13 @@ static void compare_starts(struct task *task)
                    MIN(p->source_start, here->high_watermark) > here->log_start + here->expired_records) {
             round_block(round, "records_behind", t->name, p->number,
                         "the source has deleted records of %s-%d that this cluster still has", t->name, (int)p->number);
+        } else if (!follows && MIN(p->source_start, here->high_watermark) > here->log_start && p->topic != reported &&
+                   n_kept++ < KEPT_NOTES_MAX) {
+            reported = p->topic;
+            round_note(round, "records_kept", t->name, p->number,
+                       "the local retention keeps the records of %s-%d before offset %" PRId64 ", which the source has "
+                       "deleted. If they must be erased, run \"cairn topic delete-records\" here too",
+                       t->name, (int)p->number, MIN(p->source_start, here->high_watermark));
         }
     }
     if (!any) {

@@ -241,6 +241,7 @@ static void create_topic(struct mirror_discovery *d, const struct metadata_mirro
         return;
     }
     mirrored.mirror = mirror->id;
+    mirrored.created_ms = service_wall_ms(d->service);
     mirrored.source_topic_id = (ProtobufCBinaryData){sizeof source_id.bytes, source_id.bytes};
     create = *placed->create_topic;
     create.mirrored = &mirrored;

@@ -30,6 +30,7 @@ static const struct meaning {
     const char *remedy;
 } meanings[] = {
     {"records_behind", PASSES, ""},
+    {"records_kept", PASSES, ""},
     {"transaction_open", PASSES, "let the producer finish it, or wait for its timeout"},
     {"group_active", PASSES, ""},
     {"schedule_active", PASSES, ""},
@@ -58,6 +59,8 @@ static const struct meaning {
      "the group has moved here, let it read past the source's offsets"},
     {"groups_hidden", NEEDS_OPERATOR, "allow the mirror's user Describe on the cluster or on all groups at the source"},
     {"subjects_hidden", WARNS, "allow the mirror's user Read and DescribeConfigs on all subjects at the source"},
+    {"erasure_missing", WARNS, ""},
+    {"erasures_not_compared", PASSES, ""},
     {"security_hidden", WARNS, ""},
     {"security_differs", WARNS, "set it here as at the source, unless the difference is intended"},
     {"users_missing", WARNS, "passwords are not copied: run \"cairn user create\" here"},
@@ -393,6 +396,7 @@ static const struct job_step steps[] = {
     MIRROR_COMPARISON_STEPS,
     {"find_missing_offsets", find_missing_offsets},
     {"compare_security", job_compare_security},
+    {"compare_erasures", job_compare_erasures},
     {0},
 };
 

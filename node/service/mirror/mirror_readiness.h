@@ -19,6 +19,7 @@ task_hook job_check_visibility;    /* job_visibility.c: whether the source hides
 task_hook job_compare;             /* job_compare.c: records, transactions and group members */
 task_hook job_compare_local_state; /* job_local_state.c: offsets that were committed here */
 task_hook job_compare_security;    /* job_security.c: users and security settings; not for the promotion */
+task_hook job_compare_erasures;    /* job_erasures.c: erased keys; likewise */
 
 /* The job mirror_readiness runs them for all topics that follow, and the promotion for its own. */
 /* clang-format off */

@@ -239,6 +239,7 @@ struct partition_trim {
     struct shard_op op;
     uint64_t group;
     int64_t offset;
+    bool has_own_retention; /* although a mirror copies it, so it does not follow the source's log start */
     int error;
     struct partition_where where; /* .log_start is the new one */
     struct group_barrier barrier;

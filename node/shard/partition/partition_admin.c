@@ -78,7 +78,9 @@ static void trim_confirmed(struct group_barrier *barrier, int status)
         trim_finish(trim, p == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOT_LEADER);
         return;
     }
-    rv = follow_check_writer(p->fsm, p->settings.follow_goal);
+    /* Such a copy's retention commits the same command. */
+    bool is_own = trim->has_own_retention && p->settings.follow_goal == FOLLOW_GOAL_COPY;
+    rv = is_own ? 0 : follow_check_writer(p->fsm, p->settings.follow_goal);
     if (rv != 0) {
         trim_finish(trim, rv);
         return;

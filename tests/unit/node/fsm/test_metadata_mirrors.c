@@ -10,6 +10,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "proto/native/erased_keys.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
 #define TEXT(literal) ((char *)(uintptr_t)(literal))
@@ -294,6 +295,72 @@ static void removals_after_a_promotion_are_recorded_from_version_10(void **state
     assert_int_equal(set_muted(f, "true"), 0);
 }
 
+/* Erases the keys from @first to before @end. */
+static void erase(struct fixture *f, const char *topic, uint32_t first, uint32_t end)
+{
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Native__ChangeErasure step = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    uint32_t values[ERASED_KEYS_COMPARED];
+
+    checksums.values = values;
+    checksums.topics = (char *[]){TEXT(topic)};
+    checksums.n_topics = 1;
+    for (uint32_t key = first; key < end; key++) {
+        erased_keys_sample(&checksums, &key, sizeof key);
+    }
+    step.step = CAIRN__NATIVE__ERASURE_STEP__ERASURE_KEYS;
+    step.time_ms = (int64_t)f->index;
+    step.checksums = &checksums;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ERASURE;
+    command.change_erasure = &step;
+    assert_int_equal(propose(f, &command), 0);
+}
+
+/* The topics "east" and "west" stand for one topic in two clusters. */
+static void assert_lacking(const struct fixture *f, bool east, bool west)
+{
+    const struct erased_keys_side sides[] = {{"east", metadata_fsm_topic_named(f->fsm, "east")->erased_keys},
+                                             {"west", metadata_fsm_topic_named(f->fsm, "west")->erased_keys}};
+    char text[ERASED_KEYS_TEXT_SIZE];
+
+    assert_int_equal(erased_keys_missing("orders", sides[1], sides[0], text), east);
+    assert_int_equal(erased_keys_missing("orders", sides[0], sides[1], text), west);
+}
+
+static void erased_keys_are_compared_from_version_12(void **state)
+{
+    struct fixture *f = *state;
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__SetClusterVersion finalize = CAIRN__COMMAND__SET_CLUSTER_VERSION__INIT;
+
+    assert_int_equal(create_topic(f, "east", 0), 0);
+    assert_int_equal(create_topic(f, "west", f->mirror), 0);
+    erase(f, "east", 0, 1);
+    assert_lacking(f, false, false);
+    finalize.version = ERASED_KEYS_VERSION;
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CLUSTER_VERSION;
+    command.set_cluster_version = &finalize;
+    assert_int_equal(propose(f, &command), 0);
+    erase(f, "east", 0, 1);
+    erase(f, "east", 0, 1); /* one later command covers both */
+    erase(f, "west", 1, 2);
+    assert_lacking(f, true, true);
+    erase(f, "west", 0, 1);
+    erase(f, "east", 1, 2);
+    assert_lacking(f, false, false);
+    erase(f, "west", 1, 2); /* the customer has returned, and left again */
+    assert_lacking(f, true, false);
+    erase(f, "east", 1, 2);
+    for (uint32_t first = 0; first < 4 * ERASED_KEYS_KEPT; first += 1500) { /* old keys leave the lists */
+        erase(f, "east", first, first + 1500);
+        assert_lacking(f, false, true);
+        erase(f, "west", first, first + 1500);
+        assert_lacking(f, false, false);
+    }
+    assert_int_equal(erased_keys_count(metadata_fsm_topic_named(f->fsm, "east")->erased_keys), ERASED_KEYS_KEPT);
+}
+
 static void only_a_mirror_without_following_topics_is_deleted(void **state)
 {
     struct fixture *f = *state;
@@ -385,6 +452,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_topic_is_copied_again_unless_it_was_promoted, setup, teardown),
         cmocka_unit_test_setup_teardown(the_name_of_a_deleted_copy_is_reserved_from_version_9, setup, teardown),
         cmocka_unit_test_setup_teardown(removals_after_a_promotion_are_recorded_from_version_10, setup, teardown),
+        cmocka_unit_test_setup_teardown(erased_keys_are_compared_from_version_12, setup, teardown),
         cmocka_unit_test_setup_teardown(only_a_mirror_without_following_topics_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_reversed_topic_gets_a_new_id_and_new_groups_where_it_has_diverged, setup,
                                         teardown),

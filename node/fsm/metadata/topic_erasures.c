@@ -1,0 +1,89 @@
+#include "node/fsm/metadata/topic_erasures.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "proto/base/crc32c.h"
+#include "proto/native/erased_keys.h"
+#include "proto/native/merge.h"
+
+static int replace(struct metadata_topic *t, const ErasedKeys *keys)
+{
+    ErasedKeys *copy = message_copy(keys);
+
+    if (copy == NULL) {
+        return ERR_NOMEM;
+    }
+    message_free(t->erased_keys);
+    t->erased_keys = copy;
+    return 0;
+}
+
+int topic_erasures_begin(const struct metadata_fsm *m, struct metadata_topic *t, int64_t copied_ms)
+{
+    ErasedKeys keys = CAIRN__NATIVE__ERASED_KEYS__INIT;
+
+    keys.copied_ms = copied_ms;
+    return metadata_fsm_version(m) >= ERASED_KEYS_VERSION && copied_ms > 0 ? replace(t, &keys) : 0;
+}
+
+static int add_keys(struct metadata_topic *t, const Cairn__Native__ChangeErasure *c, uint64_t index)
+{
+    const ErasedKeys *old = t->erased_keys;
+    ErasedKeys keys = CAIRN__NATIVE__ERASED_KEYS__INIT;
+    uint32_t checksums[ERASED_KEYS_KEPT];
+    int64_t accepted_ms[ERASED_KEYS_KEPT];
+    int64_t erased_ms[ERASED_KEYS_KEPT];
+    size_t n_old = erased_keys_count(old);
+    size_t end = n_old + MIN(c->checksums->n_values, ERASED_KEYS_COMPARED);
+    size_t n = 0;
+
+    for (size_t i = end - MIN(end, ERASED_KEYS_KEPT); i < end; i++, n++) {
+        checksums[n] = i < n_old ? old->checksums[i] : (uint16_t)c->checksums->values[i - n_old];
+        accepted_ms[n] = i < n_old ? old->accepted_ms[i] : c->time_ms;
+        erased_ms[n] = i < n_old ? old->erased_ms[i] : 0;
+    }
+    keys.copied_ms = old != NULL ? old->copied_ms : 0;
+    keys.index = index;
+    keys.checksums = checksums;
+    keys.accepted_ms = accepted_ms;
+    keys.erased_ms = erased_ms;
+    keys.n_checksums = keys.n_accepted_ms = keys.n_erased_ms = n;
+    return replace(t, &keys);
+}
+
+int topic_erasures_update(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index)
+{
+    bool has_keys = c->checksums != NULL && metadata_fsm_version(m) >= ERASED_KEYS_VERSION;
+    int rv = 0;
+
+    list_for_each (pos, &m->topics) {
+        struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        ErasedKeys *keys = t->erased_keys;
+        bool is_erased = keys != NULL && keys->index < m->erasure.disks.id &&
+                         metadata_erasure_covers(&m->erasure, t->partitions[0].group, &m->erasure.disks);
+
+        for (size_t i = erased_keys_count(keys); is_erased && i > 0 && keys->erased_ms[i - 1] == 0; i--) {
+            keys->erased_ms[i - 1] = c->time_ms;
+        }
+        for (size_t i = 0; has_keys && rv == 0 && i < c->checksums->n_topics; i++) {
+            if (strcmp(c->checksums->topics[i], t->name) == 0) {
+                rv = add_keys(t, c, index);
+                break;
+            }
+        }
+    }
+    return rv;
+}
+
+uint32_t topic_erasures_digest(const struct metadata_topic *t, uint32_t crc)
+{
+    const ErasedKeys *keys = t->erased_keys;
+
+    for (size_t i = 0; i < erased_keys_count(keys); i++) {
+        int64_t words[] = {keys->checksums[i], keys->accepted_ms[i], keys->erased_ms[i], (int64_t)keys->index};
+        crc = crc32c(crc, words, sizeof words);
+    }
+    return keys != NULL ? crc32c(crc, &keys->copied_ms, sizeof keys->copied_ms) : crc;
+}
