@@ -19,7 +19,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
 from disks import RottingCluster, rot, wait_logged
-from mirror_reverse import records, reverse_line, wait_equal, wait_state
+from mirror_reverse import Producer, records, reverse_line, wait_equal, wait_state
 from monitoring import scrape
 from queues import ACCEPT, Member, equal
 
@@ -422,11 +422,21 @@ def manual(cairn):
     for topic, n in {"orders": 12, "invoices": 3}.items():
         cairn.run(f"topic create {topic} -p 2")
         cairn.run(f"produce {topic} -K =", stdin="c-17=his\nc-18=hers\n" * n)
-    setting, counting, status = re.findall(r"(?s)\$ cairn (.*?)\n(.*?)```", page)
+    cairn.run("topic create ledger -p 1")
+    for order, customer in (("o-1", "c-17"), ("o-2", "c-18")):
+        cairn.run(f"produce ledger --fixed-key {order}", stdin=json.dumps({"customer": customer}))
+    wire.Native(cairn.cluster.nodes[1]).ask("find_coordinator", groups="billing", transactional=1)
+    Producer(cairn, "billing", "o-3\n").send("ledger", 0, '{"customer": "c-17"}')
+    Producer(cairn, "billing")  # which aborts that transaction
+    setting, counting, ledger, status = re.findall(r"(?s)\$ cairn (.*?)\n(.*?)```", page)
     cairn.run(setting[0])
     check(counting[1] in cairn.run(counting[0]), "the counts are not those of the page")
     cairn.run(counting[0].replace("--dry-run", "--yes"))
+    search, file = ledger[0].split(" > ")
+    Path(cairn.cluster.dir, file).write_text(cairn.run(search))
+    equal(cairn.json(ledger[1].removeprefix("$ cairn "))["records"], {"ledger": 2})
     cairn.run("erase now --wait")
+    equal((cairn.run(search), cairn.run("consume ledger --uncommitted --format %k")), ("", "o-2"))
     check(re.search(r"Disks +complete for deletions before", cairn.run(status[0])), "another status than on the page")
     check(cairn.run("consume orders").count("hers") == 12 and "his" not in cairn.run("consume orders"), "not erased")
 
