@@ -429,6 +429,16 @@ static int64_t doubtful_bytes(const struct partition *p)
     return p != NULL && p->settings.message_max_bytes == 0 ? at_most(batch_index_bytes(&p->index), p->step_bytes) : 0;
 }
 
+static void keep_room(struct compactor *c)
+{
+    int64_t extract_bytes = (int64_t)extract_room_kept_bytes(shard_of(c));
+    int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition));
+
+    bytes = MAX(bytes, extract_bytes) - (c->pass != NULL ? c->written_bytes : 0);
+    wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
+    wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
+}
+
 void compactor_measure(struct partition *p)
 {
     struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
@@ -443,16 +453,9 @@ void compactor_measure(struct partition *p)
         c->largest_in_doubt = p;
     }
     extract_room_measure(p);
-}
-
-static void keep_room(struct compactor *c)
-{
-    int64_t extract_bytes = (int64_t)extract_room_kept_bytes(shard_of(c));
-    int64_t bytes = MAX(copy_bytes(c->largest), copy_bytes(c->partition));
-
-    bytes = MAX(bytes, extract_bytes) - (c->pass != NULL ? c->written_bytes : 0);
-    wal_keep_room(shard_of(c)->wal, bytes > 0 ? (uint64_t)bytes : 0);
-    wal_keep_room_in_doubt(shard_of(c)->wal, (uint64_t)doubtful_bytes(c->largest_in_doubt));
+    if (p->plain_end > 0) { /* its step grows with the log, and the round has counted on that room */
+        keep_room(c);
+    }
 }
 
 void compactor_turn(struct shard *shard)
@@ -510,7 +513,6 @@ void compactor_consider(struct partition *p)
     }
     if (p->plain_end > 0) {
         compactor_measure(p);
-        keep_room(&shard_partitions(shard)->compactor);
     }
 }
 
