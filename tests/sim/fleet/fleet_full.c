@@ -5,315 +5,40 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/partition/partition_check.h"
 #include "node/shard/partition/partition_internal.h"
-#include "proto/native/queue.pb-c.h"
-#include "proto/record/record_builder.h"
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_limits.h"
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/fleet/fleet_full_client.h"
 #include "tests/sim/world/bucket.h"
 
-#define TOPIC FLEET_FULL_TOPIC
-#define PARTITIONS_MAX 6
 #define FILE_BYTES (128 << 10)
 #define RESERVE_BYTES (1 << 20)
 #define ROOM_BYTES (3 << 20)                  /* for records, on a small node */
 #define READY_FILES (WAL_READY_FILES_MIN + 1) /* that a log has allocated, but not written */
 #define SNAPSHOT_BYTES (64 << 10)
-#define VALUE_BYTES 3000
-#define BATCH_RECORDS 4
-#define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
 #define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
 #define LIVE_PERCENT 50        /* of that room: the values of all keys of a large compacted topic */
 #define STEADY_PERCENT 64      /* of that room: what retention keeps at the end of a mix, ... */
 #define STEP_PERCENT 5         /* ... and what is written between two of its checks */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
-#define TICK_MS 10
-#define REQUEST_MS 1000
 #define LIMIT_NS (40 * SIM_S)
 #define WASTE_LIMIT_NS (10 * SIM_S)
 
-enum kind { DELETED, COMPACTED, TIERED, ONCE, QUEUE, KINDS };
-
-enum scene {
-    LAGS,          /* the small node lacks much, but what is left begins before its end, so it is offered no snapshot */
-    SHRINKS,       /* an operator sets the limit of all nodes below what they hold; for other kinds like TWO_SMALL */
-    TWO_SMALL,     /* of different sizes */
-    ALL_SMALL,     /* likewise */
-    AWAY,          /* the small node gets the records only after they were written */
-    ANY_LAG,       /* it may lack a few batches, or all that is left */
-    SMALL_CRASHES, /* like ANY_LAG, with power losses while the space is freed */
-    ANY_CRASHES,
-    SCENES
-};
-
-struct lane {
-    struct full *full;
-    bool busy;
-    bool refused;      /* for lack of space */
-    uint64_t acked_ns; /* when the last acknowledged batch was sent */
-    uint64_t sent_ns;
-    int64_t batch_bytes;
-    int64_t bytes; /* acknowledged */
-    int64_t held;  /* QUEUE: the offset that the member has to acknowledge; -1: none */
-};
-
-struct full {
-    struct fleet *fleet;
-    enum kind kind;
-    enum scene scene;
-    unsigned partitions;
-    int64_t room_bytes;
-    unsigned small;      /* the index of the smallest node */
-    unsigned n_small;    /* with those after it */
-    bool by_disk;        /* their file systems limit them, and not log.max.bytes */
-    uint32_t keys;       /* COMPACTED: of each partition */
-    unsigned cuts;       /* of the power, between two heads of an extract: so many are still to come */
-    int64_t compacted;   /* COMPACTED: the tombstones of partition 0 before this offset must expire */
-    int64_t lane_bytes;  /* the client writes until each partition has so much */
-    char setting[2][32]; /* the config that the client is to set next, and its value; empty: none */
-    /* the client */
-    struct sim_node *machine;
-    struct env *env;
-    struct client_net *net;
-    struct client_tick tick;
-    bool asking;
-    uint32_t next_key;
-    struct lane lanes[PARTITIONS_MAX];
-    uint8_t batch[BATCH_RECORDS * VALUE_BYTES + 1000];
-};
-
-/* In a mix, such a topic stays large while the other features act on it. */
-static bool is_steady(const struct full *f)
-{
-    return f->fleet->params->mixed && (f->kind == DELETED || f->kind == QUEUE);
-}
-
-/* As the small node knows it, or else the next one that runs. NULL: there is none yet. */
-static const struct metadata_topic *topic_of(const struct full *f)
-{
-    for (unsigned i = 0; i < f->fleet->n; i++) {
-        struct node *node = f->fleet->nodes[(f->small + i) % f->fleet->n].node;
-        if (node != NULL) {
-            return metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), TOPIC);
-        }
-    }
-    return NULL;
-}
+/* ---- the oracle -------------------------------------------------------------------------------------------------- */
 
 /* NULL: node @i is down, or has no such replica yet. */
 static struct partition *partition_on(const struct full *f, unsigned i, unsigned number)
 {
-    const struct metadata_topic *t = topic_of(f);
+    const struct metadata_topic *t = full_topic(f);
 
     return t == NULL ? NULL : fleet_partition_on(f->fleet, i, t->partitions[number].group);
 }
-
-/* From 1; 0: none. */
-static unsigned leader_of(const struct full *f, unsigned number)
-{
-    const struct metadata_topic *t = topic_of(f);
-
-    return t == NULL ? 0 : fleet_leader_of(f->fleet, t->partitions[number].group);
-}
-
-/* ---- the client -------------------------------------------------------------------------------------------------- */
-
-static void on_created(void *data, int status, const struct frame *frame)
-{
-    ((struct full *)data)->asking = false;
-}
-
-static void create_topic(struct full *f)
-{
-    static const char *const settings[KINDS][3][2] = {
-        [DELETED] = {{"retention.ms", "-1"}},
-        [COMPACTED] = {{"cleanup.policy", "compact"},
-                       {"min.compaction.lag.ms", "3600000"},
-                       {"delete.retention.ms", "1000"}},
-        [TIERED] = {{"remote.storage.enable", "true"}, {"segment.bytes", "200000"}, {"segment.ms", "1000"}},
-        [ONCE] = {{"once.by", "key"}},
-        [QUEUE] = {{"retention.ms", "-1"}},
-    };
-    size_t n = f->kind == COMPACTED || f->kind == TIERED ? 3 : 1;
-
-    f->asking = client_create_topic(f->net, TOPIC, f->partitions, settings[f->kind], n, on_created, f) == 0;
-}
-
-static void on_altered(void *data, int status, const struct frame *frame)
-{
-    struct full *f = data;
-
-    f->asking = false;
-    if (status == 0 && frame->header.status == 0) {
-        f->setting[0][0] = '\0';
-    }
-}
-
-static void alter(struct full *f)
-{
-    const char *const settings[1][2] = {{f->setting[0], f->setting[1]}};
-
-    f->asking = client_alter_topic(f->net, TOPIC, settings, 1, on_altered, f) == 0;
-}
-
-static void on_produced(void *data, int status, const struct frame *frame)
-{
-    struct lane *lane = data;
-
-    lane->busy = false;
-    if (status != 0 || frame->header.status != 0) {
-        return;
-    }
-    Cairn__Native__ProduceResponse *m =
-        cairn__native__produce_response__unpack(NULL, frame->header.message_length, frame->message);
-    assert(m != NULL && m->n_partitions == 1);
-    lane->refused = m->partitions[0]->error == ERR_NO_SPACE;
-    if (m->partitions[0]->error == 0) {
-        lane->acked_ns = lane->sent_ns;
-        lane->bytes += lane->batch_bytes;
-    }
-    cairn__native__produce_response__free_unpacked(m, NULL);
-}
-
-/* Compaction needs keys that repeat. once.by needs new ones, and so does a topic that is to stay large when some are
- * erased. */
-static size_t build_batch(struct full *f, uint8_t **bytes)
-{
-    static const uint8_t value[VALUE_BYTES];
-    struct record_builder b;
-    size_t size = 0;
-    int rv = 0;
-
-    record_builder_init(&b, f->batch, sizeof f->batch);
-    for (unsigned i = 0; i < (f->kind == ONCE ? ONCE_BATCH_RECORDS : BATCH_RECORDS) && rv == 0; i++) {
-        uint32_t key = f->next_key++;
-        uint16_t short_key = (uint16_t)client_random(f->net, f->keys);
-        int32_t value_size = f->kind == ONCE ? 0 : VALUE_BYTES;
-        rv = f->kind == ONCE || is_steady(f)
-                 ? record_builder_append(&b, &key, sizeof key, value, value_size, NULL, 0, env_wall_ms(f->env))
-                 : record_builder_append(&b, &short_key, sizeof short_key, value, value_size, NULL, 0,
-                                         env_wall_ms(f->env));
-    }
-    if (rv == 0 && f->kind == COMPACTED) {
-        uint16_t deleted_key = (uint16_t)client_random(f->net, f->keys);
-        rv = record_builder_append(&b, &deleted_key, sizeof deleted_key, NULL, -1, NULL, 0, env_wall_ms(f->env));
-    }
-    assert(rv == 0);
-    rv = record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, bytes, &size);
-    assert(rv == 0);
-    return size;
-}
-
-static void produce(struct lane *lane, unsigned number, unsigned leader, struct uuid id)
-{
-    Cairn__Native__ProduceRequest m = CAIRN__NATIVE__PRODUCE_REQUEST__INIT;
-    Cairn__Native__ProducePartition part = CAIRN__NATIVE__PRODUCE_PARTITION__INIT;
-    struct full *f = lane->full;
-    uint8_t *bytes;
-    size_t size = build_batch(f, &bytes);
-
-    part.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
-    part.partition = number;
-    part.size = (uint32_t)size;
-    m.partitions = &(Cairn__Native__ProducePartition *){&part};
-    m.n_partitions = 1;
-    m.timeout_ms = REQUEST_MS;
-    lane->batch_bytes = (int64_t)size;
-    lane->sent_ns = sim_world_now(f->fleet->world);
-    lane->busy =
-        client_request(f->net, leader, CALL_PRODUCE, &m.base, bytes, size, 2 * REQUEST_MS, on_produced, lane) == 0;
-}
-
-static void on_taken(void *data, int status, const struct frame *frame)
-{
-    struct lane *lane = data;
-    struct record_batch_header h;
-
-    lane->busy = false;
-    lane->held = -1;
-    if (status != 0 || frame->header.status != 0) {
-        return;
-    }
-    Cairn__Native__QueueFetchResponse *m =
-        cairn__native__queue_fetch_response__unpack(NULL, frame->header.message_length, frame->message);
-    assert(m != NULL);
-    const ProtobufCBinaryData *records = m->n_partitions == 1 ? &m->partitions[0]->records : NULL;
-    struct record_iter it;
-    struct record record;
-    if (records != NULL && record_batch_peek(records->data, records->len, &h) == 0 &&
-        record_iter_init(&it, records->data, records->len, NULL) == 0 && record_iter_next(&it, &record)) {
-        lane->held = record.offset;
-        oracle_counts(lane->full->fleet->oracle)->queue_attempts++;
-    }
-    cairn__native__queue_fetch_response__free_unpacked(m, NULL);
-}
-
-/* The member is slower than the producer, so retention deletes records that it has not finished. */
-static void take(struct lane *lane, unsigned number, unsigned leader, struct uuid id)
-{
-    Cairn__Native__QueueFetchRequest m = CAIRN__NATIVE__QUEUE_FETCH_REQUEST__INIT;
-    Cairn__Native__QueuePartition part = CAIRN__NATIVE__QUEUE_PARTITION__INIT;
-    Cairn__Native__QueueAck ack = CAIRN__NATIVE__QUEUE_ACK__INIT;
-
-    ack.offset = lane->held;
-    ack.type = 1;
-    part.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
-    part.partition = number;
-    part.acks = &(Cairn__Native__QueueAck *){&ack};
-    part.n_acks = lane->held >= 0;
-    m.group = (char[]){"workers"};
-    m.member = (char[]){"a"};
-    m.partitions = &(Cairn__Native__QueuePartition *){&part};
-    m.n_partitions = 1;
-    m.max_records = 1;
-    lane->busy = client_request(lane->full->net, leader, CALL_QUEUE_FETCH, &m.base, NULL, 0, 2 * REQUEST_MS, on_taken,
-                                lane) == 0;
-}
-
-static void tick(void *data)
-{
-    struct full *f = data;
-    const struct metadata_topic *t = topic_of(f);
-
-    if (!f->asking && t == NULL) {
-        create_topic(f);
-    } else if (!f->asking && f->setting[0][0] != '\0') {
-        alter(f);
-    }
-    for (unsigned i = 0; t != NULL && i < f->partitions; i++) {
-        struct lane *lane = &f->lanes[i];
-        unsigned leader = leader_of(f, i);
-        if (!lane->busy && leader != 0 && lane->bytes < f->lane_bytes) {
-            (f->kind == QUEUE && client_random(f->net, 2) == 0 ? take : produce)(lane, i, leader, t->id);
-        }
-    }
-}
-
-static void client_starts(struct env *env, void *data)
-{
-    struct full *f = data;
-
-    f->env = env;
-    f->net = client_net_new(env, &f->fleet->workload);
-    for (unsigned i = 0; i < f->partitions; i++) {
-        f->lanes[i] = (struct lane){.full = f, .held = -1};
-    }
-    client_tick_start(&f->tick, env, TICK_MS, tick, f);
-}
-
-static void client_ended(struct sim_node *machine, enum sim_end how, void *data)
-{
-    client_net_abandon(((struct full *)data)->net);
-}
-
-/* ---- the oracle -------------------------------------------------------------------------------------------------- */
 
 static struct shard *shard_on(const struct full *f, unsigned i, unsigned shard)
 {
@@ -338,7 +63,7 @@ static bool accepts_records(const struct full *f, unsigned i)
 static bool has_leaders(const struct full *f)
 {
     for (unsigned i = 0; i < f->partitions; i++) {
-        if (leader_of(f, i) == 0 || partition_on(f, f->small, i) == NULL) {
+        if (full_leader(f, i) == 0 || partition_on(f, f->small, i) == NULL) {
             return false;
         }
     }
@@ -394,7 +119,7 @@ static bool live_data_fits(const struct full *f)
     int64_t bytes = 0;
 
     for (unsigned i = 0; i < f->partitions; i++) {
-        unsigned leader = leader_of(f, i);
+        unsigned leader = full_leader(f, i);
         struct partition_size size = {0};
         if (leader == 0) {
             return false;
@@ -421,7 +146,7 @@ static void check_readable(const struct full *f, const struct partition *p, cons
 /* An operator may take replicas away, and renews them faster than all can catch up. verify() comes after that. */
 static bool is_operated(const struct full *f, unsigned i, unsigned number)
 {
-    const struct metadata_partition *p = topic_of(f) == NULL ? NULL : &topic_of(f)->partitions[number];
+    const struct metadata_partition *p = full_topic(f) == NULL ? NULL : &full_topic(f)->partitions[number];
 
     return p != NULL && (metadata_replica_on(p, i + 1) == NULL || (p->moves && f->fleet->workload.operating));
 }
@@ -493,7 +218,7 @@ static void describe_node(const struct full *f, unsigned i)
 /* Whether a node is full, although its extracts have a twentieth of its room in records before the log start. */
 static bool extracts_waste_room(const struct full *f)
 {
-    for (unsigned i = 0; is_steady(f) && i < f->fleet->n; i++) {
+    for (unsigned i = 0; full_is_steady(f) && i < f->fleet->n; i++) {
         int64_t bytes = 0;
         for (unsigned number = 0; number < f->partitions; number++) {
             const struct partition *p = partition_on(f, i, number);
@@ -653,7 +378,7 @@ static void free_space(struct full *f)
         sim_bucket_knobs(f->fleet->world)->full = false;
     }
     await(f, live_data_fits, "the leaders do not delete");
-    f->compacted = partition_on(f, leader_of(f, 0) - 1, 0)->index.extract.end;
+    f->compacted = partition_on(f, full_leader(f, 0) - 1, 0)->index.extract.end;
 }
 
 /* For their next starts: the small node, and the ones after it, which are up to a quarter larger. */
@@ -694,7 +419,7 @@ static void start(struct fleet *c)
     struct full *f = c->full;
 
     set_limits(f, f->by_disk || f->scene == SHRINKS ? f->n_small : 0);
-    sim_node_start(f->machine, &(struct sim_program){client_starts, client_ended, f});
+    full_client_start(f);
 }
 
 static void strike(struct fleet *c)
@@ -720,7 +445,7 @@ static void strike(struct fleet *c)
         await(f, tombstones_are_gone, "tombstones stay although every replica has caught up");
     }
     c->pinned = NULL;
-    if (is_steady(f)) {
+    if (full_is_steady(f)) {
         set(f, "retention.bytes", f->room_bytes / 100 * STEADY_PERCENT / f->partitions);
         write_steadily(f);
     }
@@ -730,7 +455,7 @@ static void verify(struct fleet *c)
 {
     struct full *f = c->full;
 
-    if (is_steady(f)) {
+    if (full_is_steady(f)) {
         write_steadily(f);
     }
     f->cuts = 0;
@@ -777,21 +502,21 @@ static void configure(struct fleet *c)
 
     assert(f != NULL);
     f->fleet = c;
-    c->pinned = TOPIC;
+    c->pinned = FLEET_FULL_TOPIC;
     choose_scene(f, c->params->seed);
     c->params->tier = c->params->tier || f->kind == TIERED;
     f->partitions = f->kind == ONCE ? 1 : (unsigned)fleet_draw(c, 1, PARTITIONS_MAX / 2);
-    f->partitions = is_steady(f) ? PARTITIONS_MAX : f->partitions;
+    f->partitions = full_is_steady(f) ? PARTITIONS_MAX : f->partitions;
     f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
     f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0 && !c->params->grow;
     fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
     c->config.one_directory = true;
     /* In small files, headers take so much room that the cleaner would never rest. */
-    f->room_bytes = (int64_t)ROOM_BYTES << is_steady(f);
-    c->config.log_file_bytes = (uint64_t)FILE_BYTES << is_steady(f);
+    f->room_bytes = (int64_t)ROOM_BYTES << full_is_steady(f);
+    c->config.log_file_bytes = (uint64_t)FILE_BYTES << full_is_steady(f);
     c->config.log_reserve_bytes = RESERVE_BYTES;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES / (c->params->mixed ? 8 : 1)};
-    c->config.snapshots.segment_bytes = is_steady(f) && c->params->seed % 3 == 0 ? UINT32_MAX : FILE_BYTES;
+    c->config.snapshots.segment_bytes = full_is_steady(f) && c->params->seed % 3 == 0 ? UINT32_MAX : FILE_BYTES;
     f->keys = fleet_draw(c, 0, 3) == 0 ? ORACLE_KEYS : ROOM_BYTES / 100 * LIVE_PERCENT / VALUE_BYTES / f->partitions;
     c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
     f->machine = sim_node_new(c->world, "filler");
