@@ -28,6 +28,7 @@
 #define STEP_PERCENT 5         /* ... and what is written between two of its checks */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
 #define LIMIT_NS (40 * SIM_S)
+#define FIRST_PASS_NS (10 * SIM_S)
 #define WASTE_LIMIT_NS (10 * SIM_S)
 
 /* ---- the oracle -------------------------------------------------------------------------------------------------- */
@@ -180,8 +181,9 @@ static bool all_have_caught_up(const struct full *f)
 static bool tombstones_are_gone(const struct full *f)
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {
-        const struct batch_extract *x = &partition_on(f, i, 0)->index.extract;
-        if (x->end == 0 || (x->passing_end > 0 && x->passing_begin < f->compacted)) {
+        const struct partition *p = partition_on(f, i, 0); /* NULL after a power cut */
+        const struct batch_extract *x = p == NULL ? NULL : &p->index.extract;
+        if (x == NULL || x->end == 0 || (x->passing_end > 0 && x->passing_begin < f->compacted)) {
             return false;
         }
     }
@@ -363,6 +365,20 @@ static void fill(struct full *f)
     sim_world_run_for(c->world, fleet_draw(c, 0, 3000) * SIM_MS);
 }
 
+/* The first pass leaves out the records that are too young. By default, they may then stay until they are as large as
+ * the compacted ones. */
+static void compact_remainder(struct full *f)
+{
+    uint64_t end_ns = sim_world_now(f->fleet->world) + FIRST_PASS_NS;
+
+    while (!live_data_fits(f) && sim_world_now(f->fleet->world) < end_ns) {
+        run_a_while(f);
+    }
+    if (!live_data_fits(f)) {
+        set(f, "min.cleanable.dirty.ratio", 0);
+    }
+}
+
 static void free_space(struct full *f)
 {
     static const char *const keys[KINDS] = {[DELETED] = "retention.bytes",
@@ -376,6 +392,9 @@ static void free_space(struct full *f)
         f->kind == COMPACTED || f->kind == ONCE ? 1000 : f->room_bytes / 100 * percent / f->partitions);
     if (f->kind == TIERED) {
         sim_bucket_knobs(f->fleet->world)->full = false;
+    }
+    if (f->kind == COMPACTED) {
+        compact_remainder(f);
     }
     await(f, live_data_fits, "the leaders do not delete");
     f->compacted = partition_on(f, full_leader(f, 0) - 1, 0)->index.extract.end;
