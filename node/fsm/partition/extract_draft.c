@@ -42,7 +42,9 @@ int extract_draft_open(struct extract_draft *d, const struct batch_index *b, con
     x->front = (struct batch_front){0};
     x->end = old->end;
     x->bytes_end = old->bytes_end;
-    while (old->front.end != 0 && d->rest_part < n && b->parts[d->rest_part].index >= old->base) {
+    /* A front that is replaced lies behind its rest in the ring. Without a rest, it is freed like any other extract. */
+    bool skips_front = old->front.end != 0 && (continues || old->front.end < old->end);
+    while (skips_front && d->rest_part < n && b->parts[d->rest_part].index >= old->base) {
         d->rest_part++;
     }
     if (d->rest_part < n) {

@@ -67,8 +67,8 @@ int extract_merge_open(struct extract_merger *m, const struct batch_index *b, co
         *position = theirs.parts[i].index - ENTRY_EXTRACT_INDEX;
     }
     batch_index_close(&theirs);
-    if (rv == 0 && own->note_size > 0) {
-        rv = add_aborted(d, own, m->source.compacted);
+    if (rv == 0 && own->note_size > 0) { /* the source names the later ones only if it has plainly copied records */
+        rv = add_aborted(d, own, m->source.compacted < m->source.end ? m->source.compacted : INT64_MAX);
     }
     if (rv == 0) {
         rv = add_aborted(d, source, INT64_MAX);

@@ -560,6 +560,56 @@ static void a_merge_never_puts_a_value_before_a_range_that_lacks_its_tombstone(v
     teardown((void **)&expired);
 }
 
+/* Otherwise a full follower would need room for a second copy of all that it had merged. */
+static void a_merge_frees_an_extract_whose_rest_is_used_up(void **state)
+{
+    struct log *half = half_compacted(3);
+    struct log *whole = half_compacted(0);
+    struct extract_merger m;
+    uint64_t position;
+
+    assert_int_equal(half->index.extract.front.end, half->index.extract.end);
+    assert_int_equal(extract_merge_open(&m, &half->index, half->fsm, &half->head, &whole->head, &position), 0);
+    const struct batch_part *part = extract_merge_next_cut(&m, half->index.extract.end, 1);
+    assert_non_null(part);
+    assert_int_equal(part->bytes_before - m.draft.rest_bytes, half->index.extract.bytes);
+    extract_draft_close(&m.draft);
+    teardown((void **)&half);
+    teardown((void **)&whole);
+}
+
+static struct log *with_aborted_transaction(void)
+{
+    struct log *log;
+
+    setup((void **)&log);
+    append(log, "a");
+    append_in_transaction(log, "b");
+    append(log, "c");
+    end_transaction(log, false);
+    return log;
+}
+
+/* The source has dropped the aborted records and forgotten their transaction, but the own rest still has them. */
+static void a_merge_remembers_an_aborted_transaction_that_ends_after_the_source(void **state)
+{
+    struct log *own = with_aborted_transaction();
+    struct log *source = with_aborted_transaction();
+    struct extract_merger m;
+    uint64_t position;
+
+    own->plain_end = 2;
+    one_pass(own, 0);
+    apply(source, partition_fsm_compact_entry(&(struct compaction_marks){.end = 3}));
+    one_pass(source, COMPACTION_KEYS_MAX);
+    assert_int_equal(extract_merge_open(&m, &own->index, own->fsm, &own->head, &source->head, &position), 0);
+    assert_int_equal(m.draft.n_aborted, 1);
+    assert_int_equal(m.draft.aborted[0].marker_offset, 3);
+    extract_draft_close(&m.draft);
+    teardown((void **)&own);
+    teardown((void **)&source);
+}
+
 static void the_index_of_a_very_large_extract_is_thinned(void **state)
 {
     struct batch_index b = {0};
@@ -597,6 +647,8 @@ int main(void)
         TEST(a_plain_extract_is_compacted_only_when_all_its_segments_are),
         cmocka_unit_test(an_extract_is_erased_only_when_all_its_segments_are),
         cmocka_unit_test(a_merge_never_puts_a_value_before_a_range_that_lacks_its_tombstone),
+        cmocka_unit_test(a_merge_frees_an_extract_whose_rest_is_used_up),
+        cmocka_unit_test(a_merge_remembers_an_aborted_transaction_that_ends_after_the_source),
         cmocka_unit_test(the_index_of_a_very_large_extract_is_thinned),
     };
 
