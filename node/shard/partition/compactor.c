@@ -258,6 +258,7 @@ static void begin(struct compactor *c, struct partition *p)
     uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
     c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
     if (c->pass == NULL) {
+        extract_room_release(shard_of(c), NULL);
         return;
     }
     c->paced = p->plain_end > 0 || p->index.extract.compacted < p->overdue_end;
@@ -366,6 +367,9 @@ static void go_on(struct compactor *c)
     if (c->status != 0 || c->partition == NULL) {
         end(c);
         return;
+    }
+    if (c->segment_bytes == 0) { /* if segments are allowed from now on, a head must still follow a batch that stays */
+        compaction_pass_draft(c->pass)->unsaved_bytes = 0;
     }
     c->segment_bytes = partition_segment_bytes(c->partition, compaction_pass_draft(c->pass)->front.bytes);
     if (c->awaits_head) {
