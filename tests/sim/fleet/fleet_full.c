@@ -22,10 +22,10 @@
 #define ROOM_BYTES (3 << 20)                  /* for records, on a small node */
 #define READY_FILES (WAL_READY_FILES_MIN + 1) /* that a log has allocated, but not written */
 #define SNAPSHOT_BYTES (64 << 10)
-#define FITS_PERCENT 65        /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
-#define LIVE_PERCENT 50        /* of that room: the values of all keys of a large compacted topic */
-#define STEADY_PERCENT 64      /* of that room: what retention keeps at the end of a mix, ... */
-#define STEP_PERCENT 5         /* ... and what is written between two of its checks */
+#define FITS_PERCENT 65   /* of a node's room; the rest is for snapshots, and for what the cleaner leaves */
+#define LIVE_PERCENT 50   /* of that room: the values of all keys of a large compacted topic */
+#define STEADY_PERCENT 64 /* of that room: what retention keeps at the end of a mix, ... */
+#define STEP_PERCENT 5    /* ... and what is written between two of its checks */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
 #define LIMIT_NS (40 * SIM_S)
 #define FIRST_PASS_NS (10 * SIM_S)
