@@ -417,9 +417,9 @@ static void cut(struct group *g)
         return;
     }
     /* After a start, only AppendEntries would tell the core that the restored state is committed. A follower that is
-     * offered a snapshot gets none, but may need the room. */
-    if (g->install != NULL && core_commit(g->core) < base->index && base->index <= g->applied &&
-        core_learn_commit(g->core, g->applied) != 0) {
+     * offered a snapshot gets none, but may need the room, even to begin the install. */
+    if (core_commit(g->core) < base->index && base->index <= g->applied &&
+        (g->install != NULL || wal_accepts(g->host->wal) != 0) && core_learn_commit(g->core, g->applied) != 0) {
         return;
     }
     if (base->index > core_stored(g->core) || base->index > core_commit(g->core) || core_installing(g->core) ||
