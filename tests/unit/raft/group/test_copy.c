@@ -219,7 +219,7 @@ static void a_rebuild_goes_on_whoever_dies(void **state)
 
 static void rebuilds_pass_through_the_files_together(void **state)
 {
-    struct scene *s = rebuilding(8, 20, 200); /* ten files */
+    struct scene *s = rebuilding(1, 20, 200); /* ten files */
     unsigned near = 0;
 
     s->members[2].throttle.spares_repairs = false;

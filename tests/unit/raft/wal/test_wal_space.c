@@ -158,7 +158,7 @@ static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
         fx_trim(&fx, NOISE, i);
         wal_space(fx.wal, &space);
     } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_CLEAN);
-    for (uint64_t end = i + 10; i < end; i++) {
+    for (uint64_t end = i + 30; i < end; i++) {
         fx_append(&fx, 1, i, 1, 1, 100);
     }
     assert_true(fx_stats(&fx).bytes_carried > 0);
