@@ -23,6 +23,7 @@ struct fixture {
     Cairn__Native__MirrorSource source;
     Cairn__Native__MirrorSpec spec;
     uint64_t mirror;
+    bool is_large; /* too large for check_snapshot(), which takes quadratic time */
 };
 
 /* Returns the error of the reply. */
@@ -34,7 +35,7 @@ static int propose(struct fixture *f, Cairn__Command__MetadataCommand *command)
     entry->index = ++f->index;
     assert_int_equal(metadata_fsm_apply(f->fsm, entry, &f->reply), 0);
     entry_release(entry);
-    if (f->reply.error == 0) {
+    if (f->reply.error == 0 && !f->is_large) {
         metadata_fsm_free(check_snapshot(&metadata_fsm_kind, f->fsm));
     }
     return f->reply.error;
@@ -352,6 +353,7 @@ static void erased_keys_are_compared_from_version_12(void **state)
     erase(f, "west", 1, 2); /* the customer has returned, and left again */
     assert_lacking(f, true, false);
     erase(f, "east", 1, 2);
+    f->is_large = true;
     for (uint32_t first = 0; first < 4 * ERASED_KEYS_KEPT; first += 1500) { /* old keys leave the lists */
         erase(f, "east", first, first + 1500);
         assert_lacking(f, false, true);

@@ -11,3 +11,4 @@ foreach(source ${tests})
         cairn_test(${name} SOURCES ${source} LIBS cairn_test_mirror TIMEOUT 600)
     endif()
 endforeach()
+set_tests_properties(test_mirror_erasure PROPERTIES LABELS "sim;heavy") # It simulates a year.
