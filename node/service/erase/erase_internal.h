@@ -145,8 +145,8 @@ task_cb erase_handle_fit;
 int erase_check_topic(const struct metadata_fsm *m, const char *name, char *text) MUST_USE;
 /* Whether the topic of @result has room for its request. Errors, with @text: ERR_REFUSED. */
 int erase_check_limits(const struct metadata_fsm *m, const ErasureResult *result, char *text) MUST_USE;
-/* Whether the cluster itself moves records from one of the request's topics to @t. */
-bool erase_gets_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+/* Whether one of the request's topics delivers scheduled records to @t. */
+bool erase_gets_timers(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        const struct metadata_topic *t);
 bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct metadata_topic *t);
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,

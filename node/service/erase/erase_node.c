@@ -125,20 +125,59 @@ void erase_handle_round(struct task *t, void *data)
 
 /* ---- keys ---- */
 
+#define MOVES_POLL_MS 20
+#define MOVES_POLLS_MAX 100 /* then the caller repeats its request */
+
 struct node_keys {
+    struct erase_moves moves;
+    unsigned n_polls;
     struct erase_submit submit;
     struct erase_keys keys;
     struct erase_hash hashes[];
 };
 
-static void keys_committed(struct task *t, void *data)
+static void respond_to_keys(struct task *t, int error, const char *text)
 {
     ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
-    const struct erase_submit *submit = data;
 
-    response.error = (uint32_t)submit->error;
-    response.text = (char *)(uintptr_t)(submit->text != NULL ? submit->text : "");
+    response.error = (uint32_t)error;
+    response.text = (char *)(uintptr_t)(text != NULL ? text : "");
     peer_respond(t, &response);
+}
+
+static task_cb poll_moves;
+
+static void moves_polled(struct task *t, void *data)
+{
+    struct node_keys *k = container_of(data, struct node_keys, moves);
+
+    if (k->moves.error != ERR_BUSY) {
+        respond_to_keys(t, k->moves.error, NULL);
+    } else if (++k->n_polls < MOVES_POLLS_MAX) {
+        task_sleep(t, MOVES_POLL_MS, poll_moves, data);
+    } else {
+        respond_to_keys(t, ERR_BUSY, "it is still moving timers, retries or dead letters to another of these topics");
+    }
+}
+
+static void poll_moves(struct task *t, void *data)
+{
+    struct erase_moves *moves = data;
+
+    moves->op = (struct shard_op){.run = erase_moves_run};
+    task_on_shard(t, moves->group, &moves->op, moves_polled);
+}
+
+/* The response waits for earlier moves, so that their targets get the keys again only after the records. */
+static void keys_committed(struct task *t, void *data)
+{
+    struct node_keys *k = container_of(data, struct node_keys, submit);
+
+    if (k->submit.error != 0 || k->moves.n_targets == 0) {
+        respond_to_keys(t, k->submit.error, k->submit.text);
+    } else {
+        poll_moves(t, &k->moves);
+    }
 }
 
 void erase_handle_keys(struct task *t, void *data)
@@ -161,6 +200,7 @@ void erase_handle_keys(struct task *t, void *data)
     k->keys.request = request->request;
     k->keys.since = request->since;
     erase_keys_sort(&k->keys);
+    k->moves = (struct erase_moves){.group = request->group, .targets = request->groups, .n_targets = request->n_groups};
     k->submit = (struct erase_submit){.op.run = erase_submit_run, .group = request->group, .keys = &k->keys};
     task_on_shard(t, request->group, &k->submit.op, keys_committed);
 }

@@ -74,7 +74,7 @@ bool erase_names_topic(const Cairn__Native__EraseRequest *request, const struct 
     return false;
 }
 
-bool erase_gets_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+bool erase_gets_timers(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        const struct metadata_topic *t)
 {
     for (size_t i = 0; i < request->n_topics; i++) {
@@ -83,7 +83,7 @@ bool erase_gets_copies(const struct metadata_fsm *m, const Cairn__Native__EraseR
             return true;
         }
     }
-    return queue_usable_topic(m, t->name) != NULL;
+    return false;
 }
 
 static bool ends_with(const char *name, const char *suffix)

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/partition/erase_keys.h"
 #include "node/service/admin/service_census.h"
 #include "node/service/erase/erase_internal.h"
@@ -14,6 +15,9 @@
 #define PARTITIONS_AT_ONCE 16
 #define STATUS_TIMEOUT_MS 1000
 #define NUMBER_BITS 40 /* of a request's number, so that people can type it and JSON readers keep it exact */
+
+/* Which of the request's topics get the keys. A delivered timer can become a dead letter, so the order matters. */
+enum submission { TO_ALL, TO_SCHEDULE_TARGETS, TO_QUEUE_TOPICS };
 
 struct erase_call {
     struct service_erase *call;
@@ -28,6 +32,9 @@ struct erase_call {
     struct erase_keys keys;
     ErasureResult **results; /* one for each topic; none before ERASURE_RESULTS_VERSION */
     size_t n_results;
+    enum submission submission;
+    uint64_t *targets; /* the groups of the later submissions */
+    size_t n_targets;
     uint64_t *groups;
     size_t n_groups;
     size_t next_group;
@@ -163,6 +170,8 @@ static void submit_next(struct task *t)
     request.group = *group;
     request.request = c->n_results > 0 ? c->keys.request : 0;
     request.since = c->keys.since;
+    request.groups = c->targets;
+    request.n_groups = c->n_targets;
     request.secret = (ProtobufCBinaryData){sizeof c->keys.secret, (uint8_t *)c->keys.secret};
     request.hashes = (ProtobufCBinaryData){c->keys.n * sizeof *c->keys.hashes, (uint8_t *)c->keys.hashes};
     task_call(
@@ -189,24 +198,34 @@ static void partition_responded(struct task *t, struct peer_response *r)
     submit_next(t);
 }
 
-/* With @again, only those of the topics that get copies. False: the task has no memory. */
-static bool list_groups(struct task *t, bool again)
+/* Those of the present submission. False: the task has no memory. */
+static bool list_groups(struct task *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     struct erase_call *c = t->state;
     const Cairn__Native__EraseRequest *request = c->call->request;
 
     c->groups = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->groups);
+    c->targets = task_alloc(t, 1 + (size_t)metadata_fsm_partition_count(m), sizeof *c->targets);
     c->keys.hashes = task_alloc(t, request->n_keys, sizeof *c->keys.hashes);
-    if (c->groups == NULL || c->keys.hashes == NULL) {
+    if (c->groups == NULL || c->targets == NULL || c->keys.hashes == NULL) {
         return false;
     }
-    c->n_groups = c->next_group = c->keys.n = 0;
+    c->n_groups = c->n_targets = c->next_group = c->keys.n = 0;
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
-        bool is_wanted = erase_names_topic(request, topic) && (!again || erase_gets_copies(m, request, topic));
-        for (uint32_t i = 0; is_wanted && i < topic->n_partitions; i++) {
-            c->groups[c->n_groups++] = topic->partitions[i].group;
+        if (!erase_names_topic(request, topic)) {
+            continue;
+        }
+        enum submission last = erase_gets_timers(m, request, topic) ? TO_SCHEDULE_TARGETS : TO_ALL;
+        last = queue_usable_topic(m, topic->name) != NULL ? TO_QUEUE_TOPICS : last;
+        for (uint32_t i = 0; i < topic->n_partitions; i++) {
+            if (c->submission == TO_ALL || c->submission == last) {
+                c->groups[c->n_groups++] = topic->partitions[i].group;
+            }
+            if (last > c->submission && c->n_results > 0) {
+                c->targets[c->n_targets++] = topic->partitions[i].group;
+            }
         }
     }
     return true;
@@ -228,18 +247,21 @@ static void submit_to_groups(struct task *t, task_hook *then)
     task_when_idle(t, then);
 }
 
-/* A partition stops moving the records when it has the keys. One that got them earlier may have received a timer or a
- * retry in between, so it gets them again. */
+/* A partition stops moving the records when it has the keys, and responds when its earlier moves have ended. Their
+ * targets may have got the keys before those records, so they get them again. */
 static void keys_submitted(struct task *t)
 {
-    const struct erase_call *c = t->state;
+    struct erase_call *c = t->state;
 
-    if (c->n_refused > 0 && c->n_refused == c->n_groups) {
+    if (c->submission == TO_ALL && c->n_refused > 0 && c->n_refused == c->n_groups) {
         end_call(t, ERR_TOO_BIG, c->text, NULL);
-    } else if (c->error != 0 || c->n_results == 0) {
+    } else if (c->error != 0 || c->n_targets == 0) {
         commit_change(t);
-    } else if (list_groups(t, true)) {
-        submit_to_groups(t, commit_change);
+    } else {
+        c->submission++;
+        if (list_groups(t)) {
+            submit_to_groups(t, keys_submitted);
+        }
     }
 }
 
@@ -322,7 +344,7 @@ static void check_topics(struct task *t, void *data)
         return;
     }
     erase_find_copies(m, request, &c->copies);
-    if (!list_groups(t, false)) {
+    if (!list_groups(t)) {
         return;
     }
     fit.groups_to_copy = c->groups;

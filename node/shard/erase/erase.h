@@ -98,6 +98,18 @@ struct erase_submit {
 };
 void erase_submit_run(struct shard *shard, struct shard_op *op);
 
+/* Whether a move from @group to one of @targets is under way that had begun when this op first ran. Its batch may have
+ * records whose keys the partition got only afterwards. */
+struct erase_moves {
+    struct shard_op op;
+    uint64_t group;
+    const uint64_t *targets; /* borrowed */
+    size_t n_targets;
+    uint64_t end; /* later moves have this number or a higher one. 0 at first */
+    int error;    /* ERR_BUSY: there is one; ERR_NOT_LEADER: the replica is gone */
+};
+void erase_moves_run(struct shard *shard, struct shard_op *op);
+
 /* Finds a replica of @groups whose copy does not fit, and prefers one that never will. Submit it to each shard. */
 struct erase_fit {
     struct shard_op op;

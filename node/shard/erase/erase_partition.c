@@ -6,6 +6,7 @@
 #include "node/fsm/partition/compaction_pass.h"
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
+#include "node/fsm/queue/queue.h"
 #include "node/shard/once/once.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
@@ -333,6 +334,24 @@ void erase_submit_run(struct shard *shard, struct shard_op *op)
         submit->error = rv;
         shard_op_complete(op);
     }
+}
+
+void erase_moves_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_moves *m = container_of(op, struct erase_moves, op);
+    struct partition *p = partition_find(shard, m->group);
+    const struct queues *queues = p != NULL ? partition_fsm_queues(p->fsm) : NULL;
+
+    m->error = p == NULL ? ERR_NOT_LEADER : 0;
+    m->end = m->end == 0 && p != NULL ? queues->serial + 1 : m->end;
+    for (size_t i = 0; p != NULL && i < m->n_targets; i++) {
+        queues_for_each (q, queues) {
+            /* A standby keeps a delivery from before a reversal, but never sends it. */
+            bool is_sent = q->kind != QUEUE_SCHEDULED || follow_check_writer(p->fsm, p->settings.follow_goal) == 0;
+            m->error = is_sent && q->move != 0 && q->move < m->end && q->target == m->targets[i] ? ERR_BUSY : m->error;
+        }
+    }
+    shard_op_complete(op);
 }
 
 /* ---- the results of requests ------------------------------------------------------------------------------------- */

@@ -236,10 +236,45 @@ static void a_record_that_is_being_erased_gets_no_dead_letter(void **state)
     assert_int_equal(partition_fsm_high_watermark(leader_partition(&letters)->fsm), 1);
 }
 
+/* The link from the timers' leader to the target's holds back a delivery while the request arrives at the third node. */
+static void a_delivery_under_way_is_erased_in_its_target(void **state)
+{
+    struct uuid ids[2];
+    unsigned leaders[2];
+
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(door_create_topic(&d, names[i == 0 ? TIMERS : REMINDERS], 1, 1, &ids[i]), 0);
+        leaders[i] = door_leader(&d, &ids[i], 0);
+    }
+    assert_int_not_equal(leaders[0], leaders[1]);
+    set_topic_config("timers", "cleanup.policy", "compact");
+    set_topic_config("timers", "schedule.target", "reminders");
+    (void)write_step(TIMERS, 0, false);
+    door_run(&d, (TIMER_STEPS * DAY_MS / 2) - 100);
+    sim_net_block(d.world, d.nodes[leaders[0] - 1].machine, d.nodes[leaders[1] - 1].machine, true);
+    door_run(&d, 300);
+    struct door_conn *c = door_connect(&d, 6 - leaders[0] - leaders[1]);
+    Cairn__Native__EraseRequest m = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    m.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    m.topics = (char *[]){TEXT("timers"), TEXT("reminders")};
+    m.n_topics = 2;
+    m.keys = &(ProtobufCBinaryData){4, (uint8_t *)&(uint32_t){KEY_BASE}};
+    m.n_keys = 1;
+    uint32_t call = door_send(c, CALL_ERASE, &m.base, NULL, 0);
+    door_run(&d, 300);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&ids[1])->fsm), 0);
+    sim_net_heal(d.world);
+    assert_int_equal(access_wait(c, call), 0);
+    door_run(&d, 20000);
+    assert_int_equal(partition_fsm_high_watermark(leader_partition(&ids[1])->fsm), 2);
+    expect_only_the_other_customer(REMINDERS, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_record_that_is_being_erased_gets_no_dead_letter, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_delivery_under_way_is_erased_in_its_target, setup, teardown),
         cmocka_unit_test(a_year_of_requests_meets_every_deadline),
     };
 
