@@ -262,7 +262,7 @@ static void warn_if_compacted(const struct erasure *e, const char *topic)
 
 /* ---- counting ---- */
 
-/* The erasure itself needs no permission to read, so only a dry run fails without it. */
+/* The erasure itself needs neither the permission nor the time to read, so only a dry run insists on all records. */
 static int scan_topics(struct erasure *e, json_t *document)
 {
     struct key_scan scan = {.cli = e->cli,
@@ -270,12 +270,14 @@ static int scan_topics(struct erasure *e, json_t *document)
                             .args = &e->args.key,
                             .keys = e->encoded,
                             .n_keys = e->n_keys,
+                            .deadline_ns = e->args.dry_run ? 0 : clock_ns() + (e->cli->timeout_ms * 1000000ULL),
                             .has_records = e->has_records};
     int rv = key_scan_run(&scan);
     int n_absent = 0;
 
     if (rv != EXIT_OK && !e->args.dry_run) {
-        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay\n");
+        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay. "
+                              "To find them, run the command with --dry-run\n");
     }
     if (rv != EXIT_OK) {
         return e->args.dry_run ? rv : EXIT_OK;
@@ -319,7 +321,8 @@ static void sample_keys(const struct erasure *e, Cairn__Native__KeyChecksums *ch
     }
 }
 
-/* A dry run sends no keys. *@response is that of the last request. */
+/* A dry run sends no keys. Beyond a limit it is refused if it has a number, and else warns.
+ * *@response is that of the last request. */
 static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse **response)
 {
     static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
@@ -341,7 +344,7 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
         perror("cairn: getrandom");
         return EXIT_FAILED;
     }
-    request.request = request.dry_run ? 0 : (request.request >> (64 - (8 * NUMBER_BYTES))) + 1;
+    request.request = e->args.dry_run ? 0 : (request.request >> (64 - (8 * NUMBER_BYTES))) + 1;
     request.checksums = &checksums;
     checksums.values = values;
     cli_limit(0);
@@ -508,8 +511,8 @@ const struct command command_erase_key = {
                 "  cairn erase key accounts 17 --key-format long\n"
                 "  cairn erase key orders,payments --keys-file customers.txt\n",
     .notes =
-        "The next round erases the records that exist now; later ones stay. The command first reads the topics. With "
-        "--key-schema or --key-format json, it erases the key under every schema that it finds. It warns of any other "
+        "The next round erases the records that exist now; later ones stay. The command first reads the topics, "
+        "for at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key under every schema that it finds. It warns of any other "
         "record that \"cairn consume\" can show with that key. The cluster never stores a key: it keeps a salted hash "
         "until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "

@@ -42,6 +42,7 @@ struct reader {
     /* Found ones whose schema is in a header. The same bytes can be another key under another schema: then false. */
     json_t *bare;
     bool is_outdated; /* @bare has changed, so the records before must be read again */
+    bool is_late;     /* the deadline has ended the reading */
     size_t topic;
     int32_t partition;
     struct left left[ARG_LIST_MAX][UNSURE + 1];
@@ -208,8 +209,9 @@ static bool take_record(void *data, const struct cairn_record *record, int64_t p
 {
     struct reader *r = data;
 
-    if (record->key == NULL) {
-        return true;
+    r->is_late = r->scan->deadline_ns != 0 && clock_ns() > r->scan->deadline_ns;
+    if (record->key == NULL || r->is_late) {
+        return !r->is_late;
     }
     bool is_certain = json_object_getn(r->forms, record->key, record->key_size) != NULL &&
                       json_object_getn(r->bare, record->key, record->key_size) == NULL;
@@ -240,6 +242,10 @@ static int read_topic(struct reader *r, struct cairn_consumer *consumer)
                  : range_read(
                        cli, consumer,
                        &(struct read_range){topic, r->partition, at.log_start, at.high_watermark, r, take_record});
+        if (rv == EXIT_OK && r->is_late) {
+            (void)fprintf(stderr, "cairn: warning: reading %s takes longer than --timeout\n", escaped(topic));
+            rv = EXIT_FAILED;
+        }
     }
     cairn_topic_info_free(info);
     return rv;

@@ -11,13 +11,14 @@ struct key_scan {
     const struct key_args *args;
     struct key_forms *keys; /* they get the forms that are found */
     int n_keys;
+    uint64_t deadline_ns; /* by clock_ns(); 0: none */
     /* Results. Aborted records count, because they are erased too. */
     bool *has_records; /* the caller's, for each key */
     int64_t n_records[ARG_LIST_MAX];
     int64_t n_left[ARG_LIST_MAX]; /* by topic too: those of the warnings */
 };
 
-/* Returns EXIT_OK, or the exit code after it has printed why a partition could not be read. */
+/* Returns EXIT_OK, or the exit code after it has printed why not all records were read. */
 int key_scan_run(struct key_scan *scan);
 
 #endif

@@ -87,7 +87,7 @@ static void leader_responded(struct task *t, struct peer_response *r)
         erase_list_requests(t->service, c->keys.request, list, &status);
         status.keys_index = UINT64_MAX; /* newer requests may exist */
     }
-    status.request = c->n_results > 0 ? c->keys.request : 0;
+    status.request = c->n_results > 0 && !c->call->request->dry_run ? c->keys.request : 0;
     status.copies = c->copies.list;
     status.n_copies = c->copies.n;
     status.copies_omitted = c->copies.omitted;
@@ -278,7 +278,7 @@ static bool prepare_results(struct task *t)
     if (results == NULL || ids == NULL || c->results == NULL) {
         return false;
     }
-    if (c->keys.request == 0) {
+    if (c->keys.request == 0 && !request->dry_run) {
         c->keys.request = (env_random(t->service->env) >> (64 - NUMBER_BITS)) + 1;
     }
     c->keys.since = metadata_fsm_index(m);
@@ -335,9 +335,12 @@ static void check_topics(struct task *t, void *data)
     for (size_t i = 0; i < request->n_topics && c->error == 0; i++) {
         c->error = erase_check_topic(m, request->topics[i], c->text);
     }
-    if (c->error == 0 && !request->dry_run && metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION &&
-        !prepare_results(t)) {
+    if (c->error == 0 && metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION && !prepare_results(t)) {
         return;
+    }
+    if (request->dry_run && request->request == 0 && c->n_results > 0 && c->error != 0) { /* it can still count */
+        (void)snprintf(c->warning, sizeof c->warning, "%s", c->text);
+        c->error = 0;
     }
     if (c->error != 0) {
         end_call(t, c->error, c->text, NULL);
