@@ -356,8 +356,13 @@ def standby():
         east.run("topic delete-records clicks --before-offset 2")
         east.run("erase key orders c-1 c-2")
         west.run("erase key orders c-2")
+        west.run("mirror pause east")
+        west.run("erase key orders c-1", says="orders has not caught up")
+        west.run("mirror resume east")
+        wait_state(west, "east", "following")
         equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from orders"])
         west.until("mirror check east", says="clicks-0 before offset 2")
+        west.until("erase describe", says="mirror east: the local retention keeps the records of clicks-0")
         west.run("topic delete-records clicks --before-offset 2")
         east.run("produce clicks", stdin="later\n")
         wait_equal(east, west, "clicks")
@@ -385,6 +390,8 @@ def standby():
         erase_now(east)
         equal(missing(east, "west"), [])
         equal(records(east, "orders"), [(0, 4, "4")])
+        west.run("erase key clicks --keys-file -", stdin="".join(f"absent-{i}\n" for i in range(1500)))
+        east.until("erase describe --json", says="only the newest 1000 keys of a topic are, and clicks")
 
 
 def deadline(cairn):

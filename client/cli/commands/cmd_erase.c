@@ -184,6 +184,10 @@ static void print_status(const struct cli *cli, const Status *s)
     if (s->holds_omitted > 0) {
         printf("  and %" PRIu32 " more\n", s->holds_omitted);
     }
+    for (size_t i = 0; i < s->n_copies; i++) {
+        (void)fputs(i == 0 ? "\nThese times cover only what was deleted in this cluster:\n" : "", stdout);
+        print_hold(stdout, "  mirror ", s->copies[i], i + 1 == s->n_copies ? s->copies_omitted : 0);
+    }
     if (s->n_requests > 0) {
         print_requests(cli, s);
     }

@@ -7,6 +7,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_topics.h"
+#include "client/cli/mirror/mirrors.h"
 #include "client/cli/output/json.h"
 #include "client/cli/topics/key_scan.h"
 #include "client/src/admin_call.h"
@@ -22,6 +23,7 @@
 #define REQUEST_MAX_BYTES (768U << 10)
 #define NUMBER_BYTES 5 /* of a request's number */
 #define PLACES_SHOWN 20
+#define MIRROR_POLL_US 250000
 #define LISTEN_MS 30000 /* a node gives the partitions' leaders time for an election */
 
 struct erase_args {
@@ -49,6 +51,7 @@ struct erasure {
     struct key_forms *encoded; /* for each key */
     struct form *forms;        /* sorted */
     size_t n_forms;
+    const char *lagging;       /* a topic that its mirror has not caught up */
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
 };
@@ -307,6 +310,52 @@ static int scan_topics(struct erasure *e, json_t *document)
     return EXIT_OK;
 }
 
+/* ---- a standby ---- */
+
+/* A named topic that has not had all of its source's records at any time in the last @ms. NULL: there is none. */
+static const char *find_lagging(const struct erasure *e, const MirrorStatus *m, int64_t ms)
+{
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const MirrorTopic *t = m->topics[i];
+        bool has_caught_up = true;
+        for (size_t k = 0; k < t->n_partitions; k++) {
+            const MirrorPartition *p = t->partitions[k];
+            has_caught_up = has_caught_up && strcmp(p->state, "following") == 0 && p->lag_ms >= 0 && p->lag_ms <= ms;
+        }
+        bool follows = strcmp(t->promotion, "none") == 0 || strcmp(t->promotion, "waiting") == 0;
+        for (size_t k = 0; follows && !has_caught_up && k < e->args.topics.count; k++) {
+            if (strcmp(t->name, e->args.topics.items[k]) == 0) {
+                return e->args.topics.items[k];
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Records that a mirror copies after the request would stay, so wait for it, for at most --timeout. */
+static void await_mirrors(struct erasure *e, const Cairn__Native__EraseResponse *r)
+{
+    uint64_t began_ns = clock_ns();
+
+    for (size_t i = 0; i < r->n_copies && e->lagging == NULL; i++) {
+        for (bool waits = strcmp(r->copies[i]->kind, "mirror") == 0; waits;) {
+            Cairn__Native__DescribeMirrorsResponse *all;
+            int64_t ms = (int64_t)((clock_ns() - began_ns) / 1000000);
+            bool is_known = mirrors_describe(e->cli, r->copies[i]->name, &all) == EXIT_OK;
+            e->lagging = is_known ? find_lagging(e, all->mirrors[0], ms) : "a topic";
+            waits = is_known && e->lagging != NULL && !all->mirrors[0]->paused && ms < e->cli->timeout_ms;
+            message_free(all);
+            (void)usleep(waits ? MIRROR_POLL_US : 0);
+        }
+    }
+    if (e->lagging != NULL) {
+        (void)fprintf(stderr,
+                      "cairn: warning: %s has not caught up with its mirror's source, and records that are copied "
+                      "later will stay. Repeat the command when it has caught up or is promoted\n",
+                      escaped(e->lagging));
+    }
+}
+
 /* ---- erasing ---- */
 
 /* Another cluster may store a serialized key in other forms, so its checksum is that of the text. */
@@ -359,7 +408,7 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
             keys[request.n_keys++] = e->forms[next].bytes;
         }
         request.more = next < e->n_forms;
-        if (!request.more && !dry_run) {
+        if (!request.more && !dry_run && e->lagging == NULL) { /* else the standby still lacks the erasure */
             sample_keys(e, &checksums);
         }
         message_free(*response);
@@ -453,9 +502,12 @@ static int erase(struct erasure *e)
         warn_if_compacted(e, e->args.topics.items[i]);
     }
     int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
-    if (rv == EXIT_OK && !e->args.no_scan) {
-        /* A refusal need not wait for the scan. */
+    if (rv == EXIT_OK) { /* a refusal need not wait for a mirror or the scan */
         rv = sort_forms(e, e->encoded) == EXIT_OK ? submit(e, true, &response) : EXIT_FAILED;
+    }
+    if (rv == EXIT_OK && !e->args.dry_run) {
+        await_mirrors(e, response);
+        json_object_set_new(document, "mirror_behind", json_boolean(e->lagging != NULL));
     }
     if (rv == EXIT_OK && !e->args.no_scan) {
         rv = scan_topics(e, document);

@@ -463,6 +463,10 @@ static int warn_of_erasures(struct reversal *r, const char *topic)
                           sides[1 - i].cluster);
         }
     }
+    if (erased_keys_count(keys[0]) >= ERASED_KEYS_COMPARED || erased_keys_count(keys[1]) >= ERASED_KEYS_COMPARED) {
+        (void)fprintf(stderr, "warning: only the newest %d erased keys of %s were compared\n", ERASED_KEYS_COMPARED,
+                      topic);
+    }
     message_free(keys[0]);
     message_free(keys[1]);
     return rv;

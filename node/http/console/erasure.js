@@ -32,6 +32,8 @@ function details(e) {
     <div class="apart">${e.holds.length > 0 && html`<h2>Waiting for</h2>${table('Waiting for', [['Node', '', hold => hold.node || ''],
     column('Partition', '', 'name'), column('Reason', 'rest', 'text')], e.holds)}`}
     ${e.holds_omitted > 0 && html`<p class="soft apart">And ${count(e.holds_omitted)} more.</p>`}</div>
+    <div class="apart">${e.not_covered?.length > 0 && html`<h2>Not covered by these times</h2>${table('Not covered by these times',
+    [column('Mirror', '', 'name'), column('Reason', 'rest', 'text')], e.not_covered)}`}</div>
     <div class="apart">${e.requests?.length > 0 && requests(e)}</div>`
 }
 

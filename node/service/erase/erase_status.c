@@ -2,10 +2,13 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/service/backup/backup_bucket.h"
 #include "node/service/erase/erase_internal.h"
+#include "node/service/mirror/mirror_readiness.h"
+#include "proto/native/merge.h"
 
 #define MARGIN_PART 20 /* an erasure is late if less than this part of the deadline would be left */
 
@@ -161,6 +164,33 @@ void erase_list_requests(const struct service *s, uint64_t request, ErasureResul
     status->n_requests = ERASE_LISTED_MAX - first;
 }
 
+/* A round covers only what was deleted in this cluster. These notes of its mirrors tell what else may be there. */
+static int list_not_covered(struct service *s, struct erase_items *items)
+{
+    static const char *const codes[] = {"records_kept", "erasure_missing", "erasures_not_compared", "mirror_paused",
+                                        "source_unreachable"};
+    const struct metadata_fsm *m = service_metadata(s);
+    int rv = 0;
+
+    for (uint32_t i = 0; rv == 0 && i < metadata_fsm_mirrors(m); i++) {
+        const struct metadata_mirror *mirror = metadata_fsm_mirror_at(m, i);
+        Cairn__Native__MirrorReadiness *report;
+        rv = mirror_readiness_report(s, mirror, &report);
+        for (size_t k = 0; rv == 0 && report != NULL && k < report->n_notes; k++) {
+            for (size_t c = 0; c < sizeof codes / sizeof *codes; c++) {
+                if (strcmp(report->notes[k]->code, codes[c]) == 0) {
+                    erase_items_add(items, codes[c], 0, mirror->spec->name, "%s", report->notes[k]->text);
+                }
+            }
+        }
+        if (rv == 0 && report != NULL && report->age_ms < 0) {
+            erase_items_add(items, "not_compared", 0, mirror->spec->name, "the clusters have not been compared yet");
+        }
+        message_free(report);
+    }
+    return rv;
+}
+
 static void respond_with_status(struct task *t, uint64_t request)
 {
     ErasureResult *list[ERASE_LISTED_MAX];
@@ -173,6 +203,17 @@ static void respond_with_status(struct task *t, uint64_t request)
         peer_respond_error(t, ERR_NOT_LEADER);
         return;
     }
+    struct erase_items *not_covered = task_alloc(t, 1, sizeof *not_covered);
+    if (not_covered == NULL) {
+        return;
+    }
+    if (list_not_covered(t->service, not_covered) != 0) {
+        peer_respond_error(t, ERR_NOMEM);
+        return;
+    }
+    status.copies = not_covered->list;
+    status.n_copies = not_covered->n;
+    status.copies_omitted = not_covered->omitted;
     erase_name_held(t->service, &status, names);
     if (report != NULL) {
         const struct erase_items *holds = &report->holds;

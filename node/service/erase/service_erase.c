@@ -88,9 +88,11 @@ static void leader_responded(struct task *t, struct peer_response *r)
         status.keys_index = UINT64_MAX; /* newer requests may exist */
     }
     status.request = c->n_results > 0 && !c->call->request->dry_run ? c->keys.request : 0;
-    status.copies = c->copies.list;
-    status.n_copies = c->copies.n;
-    status.copies_omitted = c->copies.omitted;
+    if (c->call->request->action == ERASE_ACTION(KEYS)) { /* otherwise they are what the status does not cover */
+        status.copies = c->copies.list;
+        status.n_copies = c->copies.n;
+        status.copies_omitted = c->copies.omitted;
+    }
     end_call(t, 0, "", &status);
 }
 

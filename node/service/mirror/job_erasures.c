@@ -1,4 +1,5 @@
 /* The step of the readiness report that finds the keys which only one of two Cairn clusters has erased. */
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
@@ -32,6 +33,7 @@ static void keys_received(struct task *task, struct mirror_request *request)
     struct mirror_round *round = task->state;
     const struct metadata_fsm *metadata = service_metadata(round->service);
     const char *obstacle = request->error != 0 ? request->text : NULL;
+    char limit[ERRMSG_SIZE];
 
     for (int32_t i = 0; request->error == 0 && i < m->results_count; i++) {
         const struct kafka_describe_configs_response_result *r = &m->results[i];
@@ -48,6 +50,11 @@ static void keys_received(struct task *task, struct mirror_request *request)
             obstacle = "both clusters need cluster version 12";
         } else if (t != NULL && known->source != JOB_SOURCE_GONE) {
             compare_topic(round, t, source);
+            if (MAX(erased_keys_count(source), erased_keys_count(t->erased_keys)) >= ERASED_KEYS_COMPARED) {
+                obstacle = obstacle != NULL ? obstacle : limit;
+                (void)snprintf(limit, sizeof limit, "only the newest %d keys of a topic are, and %.100s has reached that",
+                               ERASED_KEYS_COMPARED, t->name);
+            }
         }
         message_free(source);
     }
