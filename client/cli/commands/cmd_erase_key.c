@@ -51,6 +51,7 @@ struct erasure {
     struct key_forms *encoded; /* for each key */
     struct form *forms;        /* sorted */
     size_t n_forms;
+    uint64_t random;           /* gives the request its number, which the audit log also has for the check before it */
     const char *lagging;       /* a topic that its mirror has not caught up */
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
@@ -317,7 +318,7 @@ static const char *find_lagging(const struct erasure *e, const MirrorStatus *m, 
 {
     for (size_t i = 0; i < m->n_topics; i++) {
         const MirrorTopic *t = m->topics[i];
-        bool has_caught_up = true;
+        bool has_caught_up = !m->paused;
         for (size_t k = 0; k < t->n_partitions; k++) {
             const MirrorPartition *p = t->partitions[k];
             has_caught_up = has_caught_up && strcmp(p->state, "following") == 0 && p->lag_ms >= 0 && p->lag_ms <= ms;
@@ -389,11 +390,11 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
     request.dry_run = dry_run;
     request.key_count = (uint32_t)e->n_keys;
     request.spelling_count = (uint32_t)e->n_forms;
-    if (getrandom(&request.request, sizeof request.request, 0) != sizeof request.request) {
+    if (e->random == 0 && getrandom(&e->random, sizeof e->random, 0) != sizeof e->random) {
         perror("cairn: getrandom");
         return EXIT_FAILED;
     }
-    request.request = e->args.dry_run ? 0 : (request.request >> (64 - (8 * NUMBER_BYTES))) + 1;
+    request.request = e->args.dry_run ? 0 : (e->random >> (64 - (8 * NUMBER_BYTES))) + 1;
     request.checksums = &checksums;
     checksums.values = values;
     cli_limit(0);

@@ -49,6 +49,21 @@ static void erase(uint64_t request, const char *const *topics, size_t n, const v
     protobuf_c_message_free_unpacked(ask_node(1, CALL_ERASE, &m, &cairn__native__erase_response__descriptor), NULL);
 }
 
+static void create_topic(int which, uint32_t replication)
+{
+    Cairn__Native__CreateTopicRequest create = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
+    Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
+
+    config.key = TEXT(which == TIMERS ? "schedule.target" : "cleanup.policy");
+    config.value = TEXT(which == TIMERS ? "reminders" : "compact");
+    create.name = TEXT(names[which]);
+    create.configs = &(Cairn__Native__KeyValue *){&config};
+    create.n_configs = which >= PROFILES;
+    create.partitions = 1;
+    create.replication = replication;
+    assert_int_equal(access_call(admin, CALL_CREATE_TOPIC, &create.base), 0);
+}
+
 /* One batch with both customers of @step, or the tombstone of the first. Returns its offset. */
 static int64_t write_step(int which, uint32_t step, bool is_tombstone)
 {
@@ -161,19 +176,10 @@ static void judge(void)
 /* For two months, "erase now" follows each request. For the next two, only the deadline begins rounds. */
 static void a_year_of_requests_meets_every_deadline(void **state)
 {
-    Cairn__Native__CreateTopicRequest create = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
-    Cairn__Native__KeyValue config = CAIRN__NATIVE__KEY_VALUE__INIT;
-
     scene_open(7, 0);
     admin = door_connect_admin(&d, 1);
     for (int which = 0; which < IN; which++) {
-        config.key = TEXT(which == TIMERS ? "schedule.target" : "cleanup.policy");
-        config.value = TEXT(which == TIMERS ? "reminders" : "compact");
-        create.name = TEXT(names[which]);
-        create.configs = &(Cairn__Native__KeyValue *){&config};
-        create.n_configs = which >= PROFILES;
-        create.partitions = 1;
-        assert_int_equal(access_call(admin, CALL_CREATE_TOPIC, &create.base), 0);
+        create_topic(which, 0);
     }
     set_mirror(false);
     set_topic_config("profiles", "delete.retention.ms", "2000");
@@ -239,16 +245,12 @@ static void a_record_that_is_being_erased_gets_no_dead_letter(void **state)
 /* The link from the timers' leader to the target's holds back a delivery while the request arrives at the third node. */
 static void a_delivery_under_way_is_erased_in_its_target(void **state)
 {
-    struct uuid ids[2];
-    unsigned leaders[2];
-
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(door_create_topic(&d, names[i == 0 ? TIMERS : REMINDERS], 1, 1, &ids[i]), 0);
-        leaders[i] = door_leader(&d, &ids[i], 0);
-    }
+    create_topic(REMINDERS, 1);
+    create_topic(TIMERS, 1);
+    const struct uuid ids[] = {topic_here("timers")->id, topic_here("reminders")->id};
+    const unsigned leaders[] = {door_leader(&d, &ids[0], 0), door_leader(&d, &ids[1], 0)};
     assert_int_not_equal(leaders[0], leaders[1]);
-    set_topic_config("timers", "cleanup.policy", "compact");
-    set_topic_config("timers", "schedule.target", "reminders");
+    door_run(&d, 5000);
     (void)write_step(TIMERS, 0, false);
     door_run(&d, (TIMER_STEPS * DAY_MS / 2) - 100);
     sim_net_block(d.world, d.nodes[leaders[0] - 1].machine, d.nodes[leaders[1] - 1].machine, true);
