@@ -51,8 +51,8 @@ struct erasure {
     struct key_forms *encoded; /* for each key */
     struct form *forms;        /* sorted */
     size_t n_forms;
-    uint64_t random;           /* gives the request its number, which the audit log also has for the check before it */
-    const char *lagging;       /* a topic that its mirror has not caught up */
+    uint64_t random;     /* the request and the check before it get their number from this */
+    const char *lagging; /* a topic that is behind its mirror's source */
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
 };
@@ -565,7 +565,8 @@ const struct command command_erase_key = {
                 "  cairn erase key orders,payments --keys-file customers.txt\n",
     .notes =
         "The next round erases the records that exist now; later ones stay. The command first reads the topics, "
-        "for at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key under every schema that it finds. It warns of any other "
+        "for at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key "
+        "under every schema that it finds. It warns of any other "
         "record that \"cairn consume\" can show with that key. The cluster never stores a key: it keeps a salted hash "
         "until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
         "Tiered "

@@ -200,7 +200,8 @@ void erase_handle_keys(struct task *t, void *data)
     k->keys.request = request->request;
     k->keys.since = request->since;
     erase_keys_sort(&k->keys);
-    k->moves = (struct erase_moves){.group = request->group, .targets = request->groups, .n_targets = request->n_groups};
+    k->moves =
+        (struct erase_moves){.group = request->group, .targets = request->groups, .n_targets = request->n_groups};
     k->submit = (struct erase_submit){.op.run = erase_submit_run, .group = request->group, .keys = &k->keys};
     task_on_shard(t, request->group, &k->submit.op, keys_committed);
 }

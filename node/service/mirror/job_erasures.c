@@ -52,7 +52,8 @@ static void keys_received(struct task *task, struct mirror_request *request)
             compare_topic(round, t, source);
             if (MAX(erased_keys_count(source), erased_keys_count(t->erased_keys)) >= ERASED_KEYS_COMPARED) {
                 obstacle = obstacle != NULL ? obstacle : limit;
-                (void)snprintf(limit, sizeof limit, "only the newest %d keys of a topic are, and %.100s has reached that",
+                (void)snprintf(limit, sizeof limit,
+                               "only the newest %d keys of a topic are, and %.100s has reached that",
                                ERASED_KEYS_COMPARED, t->name);
             }
         }

@@ -242,7 +242,7 @@ static void a_record_that_is_being_erased_gets_no_dead_letter(void **state)
     assert_int_equal(partition_fsm_high_watermark(leader_partition(&letters)->fsm), 1);
 }
 
-/* The link from the timers' leader to the target's holds back a delivery while the request arrives at the third node. */
+/* A blocked link between the two leaders holds back a delivery while the third node gets the request. */
 static void a_delivery_under_way_is_erased_in_its_target(void **state)
 {
     create_topic(REMINDERS, 1);
