@@ -141,11 +141,13 @@ void erase_list_requests(const struct service *s, uint64_t request, ErasureResul
                          Cairn__Native__EraseResponse *status)
 {
     const struct metadata_erasure *e = erase_state(s);
+    /* A held topic may have keys from before version 12, which have no result. */
+    uint64_t index_max = request == 0 && e->n_held > 0 ? e->whole_disks.id : UINT64_MAX;
     size_t first = ERASE_LISTED_MAX;
 
     status->keys_index = request == 0 ? e->keys_index : 0;
-    status->unreadable_index = e->n_results > 0 ? e->keys_index : e->disks.id;
-    status->disks_index = e->disks.id;
+    status->unreadable_index = MIN(index_max, e->n_results > 0 ? e->keys_index : e->disks.id);
+    status->disks_index = MIN(index_max, e->disks.id);
     for (uint32_t i = e->n_results; i > 0; i--) {
         ErasureResult *r = e->results[i - 1];
         if (request != 0 && r->request != request) {
