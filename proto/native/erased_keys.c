@@ -45,11 +45,23 @@ static bool concerns(const ErasedKeys *keys, size_t i, const ErasedKeys *other)
 static bool has_since(const ErasedKeys *keys, uint32_t checksum, int64_t since_ms)
 {
     for (size_t i = erased_keys_count(keys); i > 0; i--) {
-        if (keys->checksums[i - 1] == checksum && keys->accepted_ms[i - 1] >= since_ms) {
+        if ((uint16_t)keys->checksums[i - 1] == checksum && keys->accepted_ms[i - 1] >= since_ms) {
             return true;
         }
     }
     return false;
+}
+
+/* Whether @other has erased the key only before a reversal, which has copied its records from @keys' cluster again. */
+static bool is_undone(const ErasedKeys *keys, size_t i, struct erased_keys_side other)
+{
+    size_t k = erased_keys_count(other.keys);
+
+    while (k > 0 && (uint16_t)other.keys->checksums[k - 1] != (uint16_t)keys->checksums[i]) {
+        k--;
+    }
+    return k > 0 && (other.keys->checksums[k - 1] & ERASED_KEYS_UNDONE) != 0 && other.reversed_ms != 0 &&
+           (keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other.reversed_ms);
 }
 
 /* Either cluster may get a command first, and a key may be erased again. So an erasure is missing if the other cluster
@@ -74,11 +86,12 @@ bool erased_keys_missing(const char *topic, struct erased_keys_side one, struct 
     }
     for (size_t i = n; i-- > n - MIN(n, ERASED_KEYS_COMPARED);) {
         uint16_t checksum = (uint16_t)keys->checksums[i];
-        if (surplus[checksum] > 0 && !has_since(other.keys, checksum, keys->accepted_ms[i])) {
+        if ((surplus[checksum] > 0 && !has_since(other.keys, checksum, keys->accepted_ms[i])) ||
+            (surplus[checksum] != INT16_MIN && is_undone(keys, i, other))) {
             n_missing++;
             first = keys->accepted_ms[i] / 1000;
         }
-        surplus[checksum] = 0;
+        surplus[checksum] = INT16_MIN; /* each key counts once */
     }
     char since[32] = "";
     struct tm utc = {0};

@@ -10,6 +10,8 @@
 #define ERASED_KEYS_COMPARED 1000 /* the newest ones of a topic; also the most that one command adds */
 /* The other cluster may have got the same keys in another order. */
 #define ERASED_KEYS_KEPT (2 * (size_t)ERASED_KEYS_COMPARED)
+/* Added to a checksum: a reversal has since replaced partitions, which copy the key's records again. */
+#define ERASED_KEYS_UNDONE 0x10000U
 #define ERASED_KEYS_TEXT_SIZE 512
 
 typedef Cairn__Native__ErasedKeys ErasedKeys;
@@ -24,6 +26,7 @@ size_t erased_keys_count(const ErasedKeys *keys); /* NULL has none */
 struct erased_keys_side {
     const char *cluster;    /* for people, such as "the standby" */
     const ErasedKeys *keys; /* may be NULL */
+    int64_t reversed_ms;    /* it was reversed, and copies what the other cluster has had since then; 0: not known */
 };
 /* Whether @other lacks erasures that @one has. Then @text says which. */
 bool erased_keys_missing(const char *topic, struct erased_keys_side one, struct erased_keys_side other,

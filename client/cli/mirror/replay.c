@@ -219,7 +219,7 @@ static int check_erasures(struct replay *r, const struct record_read *record, co
         rv = mirrors_erased_keys(r->cli, record->topic, &keys);
         times = json_object();
         for (size_t i = 0; i < erased_keys_count(keys); i++) {
-            (void)snprintf(name, sizeof name, "%u", keys->checksums[i]);
+            (void)snprintf(name, sizeof name, "%u", (uint16_t)keys->checksums[i]);
             (void)json_object_set_new(times, name, json_integer(keys->accepted_ms[i]));
             (void)json_object_set_new(times, "", json_integer(keys->accepted_ms[i]));
         }

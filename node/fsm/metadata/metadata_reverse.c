@@ -11,6 +11,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
+#include "proto/native/erased_keys.h"
 
 static void begin_reversal(struct metadata_fsm *m, struct metadata_topic *t, const struct topic_mirroring *to,
                            struct metadata_reply *reply)
@@ -67,6 +68,9 @@ static int finish_reversal(struct metadata_fsm *m, struct topic_item *item, cons
         if (metadata_renew_partition(m, &t->partitions[c->diverged[i]]) != 0) {
             return ERR_NOMEM;
         }
+    }
+    for (size_t i = 0; c->n_diverged > 0 && i < erased_keys_count(t->erased_keys); i++) {
+        t->erased_keys->checksums[i] |= ERASED_KEYS_UNDONE;
     }
     t->id = *id;
     t->created_index = index;

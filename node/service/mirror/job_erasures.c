@@ -16,7 +16,8 @@
 
 static void compare_topic(struct mirror_round *round, const struct metadata_topic *t, const ErasedKeys *source)
 {
-    const struct erased_keys_side sides[] = {{"the primary", source}, {"the standby", t->erased_keys}};
+    const struct erased_keys_side sides[] = {{"the primary", source, 0},
+                                             {"the standby", t->erased_keys, t->mirroring.complete_ms}};
     char text[ERASED_KEYS_TEXT_SIZE];
 
     for (size_t i = 0; i < 2; i++) {

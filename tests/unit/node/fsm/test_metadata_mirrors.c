@@ -321,13 +321,15 @@ static void erase(struct fixture *f, const char *topic, uint32_t first, uint32_t
 /* The topics "east" and "west" stand for one topic in two clusters. */
 static void assert_lacking(const struct fixture *f, bool east, bool west)
 {
-    const struct erased_keys_side sides[] = {{"east", metadata_fsm_topic_named(f->fsm, "east")->erased_keys},
-                                             {"west", metadata_fsm_topic_named(f->fsm, "west")->erased_keys}};
+    const struct erased_keys_side sides[] = {{"east", metadata_fsm_topic_named(f->fsm, "east")->erased_keys, 1},
+                                             {"west", metadata_fsm_topic_named(f->fsm, "west")->erased_keys, 0}};
     char text[ERASED_KEYS_TEXT_SIZE];
 
     assert_int_equal(erased_keys_missing("orders", sides[1], sides[0], text), east);
     assert_int_equal(erased_keys_missing("orders", sides[0], sides[1], text), west);
 }
+
+static int reverse(struct fixture *f, const char *name, bool finish, int diverged);
 
 static void erased_keys_are_compared_from_version_12(void **state)
 {
@@ -361,6 +363,12 @@ static void erased_keys_are_compared_from_version_12(void **state)
         assert_lacking(f, false, false);
     }
     assert_int_equal(erased_keys_count(metadata_fsm_topic_named(f->fsm, "east")->erased_keys), ERASED_KEYS_KEPT);
+    assert_int_equal(reverse(f, "east", false, -1), 0);
+    assert_int_equal(reverse(f, "east", true, 0), 0); /* it copies the records that west has not erased yet */
+    assert_lacking(f, true, false);
+    erase(f, "west", 0, 1500);
+    erase(f, "east", 0, 1500);
+    assert_lacking(f, false, false);
 }
 
 static void only_a_mirror_without_following_topics_is_deleted(void **state)
