@@ -228,7 +228,9 @@ static int check_erasures(struct replay *r, const struct record_read *record, co
         rv = json_object_set_new(r->erased, record->topic, times) == 0 ? rv : mirrors_fail("out of memory");
     }
     if (rv == EXIT_OK && m->key != NULL) {
-        int64_t written_ms = MAX(number_of(record->object, "timestamp_ms"), 1);
+        const char *timers = text_of(json_object_get(record->object, "schedule"), "topic");
+        bool is_delivered = timers[0] != '\0' && strcmp(timers, record->topic) != 0; /* its timer is older than it */
+        int64_t written_ms = is_delivered ? 1 : MAX(number_of(record->object, "timestamp_ms"), 1);
         (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(m->key, m->key_size));
         item->precedes_erasure = number_of(times, "") >= written_ms;
         item->reason = number_of(times, name) >= written_ms ? REPLAY_HELD_ERASED : item->reason;
