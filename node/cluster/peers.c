@@ -388,6 +388,7 @@ static void drop(struct cluster *c, struct cluster_peer *p)
 {
     transport_peer_remove(c->transport, p->node);
     cluster_peers_link(c, p->node, false);
+    (void)cluster_leaders_restarted(c, p->node); /* if it returns on a new disk, nothing tells that it has restarted */
     if (p->presence.under_way) {
         cluster_ask_cancel(&p->presence.ask);
     }
