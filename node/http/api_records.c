@@ -178,6 +178,10 @@ json_t *api_produced(struct api_call *c)
         return api_fail(c, ERR_UNKNOWN_OUTCOME, "the leader's response is malformed");
     }
     result = response->partitions[0];
+    const char *topic = ((const Cairn__Native__NewRecord *)c->request)->topic;
+    if (result->error == ERR_UNKNOWN_TOPIC && metadata_fsm_topic_named(service_metadata(c->service), topic) != NULL) {
+        return api_fail(c, ERR_LEADER_NOT_READY, "the partition's leader does not know the topic yet");
+    }
     if (result->error != 0) {
         return api_fail(c, (int)result->error, "%s", result->error_text);
     }
