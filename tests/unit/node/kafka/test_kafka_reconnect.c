@@ -99,7 +99,8 @@ static void only_librdkafka_is_disconnected_after_a_power_loss(void **state)
     p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
     kafka_socket_send(&clients[6], KAFKA_API_PRODUCE, 9,
                       &(struct kafka_produce_request){kafka_string(NULL), 0, 1000, &t, 1}); /* acks 0 */
-    kafka_socket_send_fetch(k, kafka_socket_fetch(60000), "t", 1);                          /* a long poll */
+    door_run(&d, 100);
+    kafka_socket_send_fetch(k, kafka_socket_fetch(60000), "t", 1); /* a long poll */
     cut_power();
     door_run(&d, NOTICE_MS);
     assert_int_equal(kafka_socket_fetched(k, NULL), 0);
