@@ -10,7 +10,7 @@ import wire
 from cluster import check, wait_until
 from locked import Http, Locked
 from monitoring import scrape
-from queues import ACCEPT, LIMIT_S, REJECT, RELEASE, Member, Scene, equal
+from queues import ACCEPT, LIMIT_S, REJECT, RELEASE, Member, Scene, equal, redrives
 
 STATES = {
     "unread": "unread_records",
@@ -365,24 +365,41 @@ def everything_at_once(g):
     g.cairn("topic delete-records @ --all -y")
 
 
+def share_group_letters(g):
+    g.cairn("group retries @ on")
+    g.join("@", share=1)
+    g.write("k")
+    (member := Member(g)).gets({0: 1})
+    member.says(0, REJECT)
+    g.await_count("dead", 1)
+    for n in 2, 3:  # equal records in two topics with one name
+        g.cairn("topic delete @.in --purge -y", None)
+        g.cairn("topic create @.in --partitions 1")
+        g.write("k", "@.in")
+        g.write("k", "@.failed", failed_at=f"{g.name}.in/0/0", failure_final="1", attempts=str(n))
+        g.await_count("dead", n)
+
+
 def group_account_moves(env):
-    """A restored cluster and a promoted standby have the accounts and the warnings of the original."""
+    """A restored cluster, a promoted standby and a reversed primary have the accounts and warnings of the original."""
     with Locked(env.build_dir) as primary, Locked(env.build_dir) as standby, Locked(env.build_dir) as restored:
-        cases = [everything_at_once, share_group_drops]
+        cases = [everything_at_once, share_group_drops, share_group_letters]
         for cluster in primary, standby, restored:
             cluster.begin()
         groups = [Group(env, primary, case.__name__) for case in cases]
         for case, g in zip(cases, groups, strict=True):
             case(g)
-        groups[1].native.ask("consumer_heartbeat", group=groups[1].name, member="m", epoch=-1, share=1)
+        for g in groups[1:]:
+            g.native.ask("consumer_heartbeat", group=g.name, member="m", epoch=-1, share=1)
 
         def expect_accounts(cluster):
-            consumer, share = map(copy.copy, groups)
-            for g in consumer, share:
-                g.cluster, g.node = cluster, cluster.nodes[1]
+            consumer, share, rejecting = moved = list(map(copy.copy, groups))
+            for g in moved:
+                g.cluster, g.node, g.native = cluster, cluster.nodes[1], wire.Native(cluster.nodes[1])
             consumer.await_account("group_lost_records", "group_dead_letters_lost", lost=4, dead_letter=1, retrying=1)
             share.await_account("group_dropped_records", dropped=2)
-            return consumer
+            rejecting.await_account(dead_letter=3)
+            return moved
 
         expect_accounts(primary)
         url = f"file://{primary.dir}/bucket"
@@ -397,9 +414,14 @@ def group_account_moves(env):
         standby.cairn(f"mirror create east --from {primary.kafka_bootstrap()}")
         line = f"mirror switchover west --source {standby.bootstrap()} --from {standby.kafka_bootstrap()}"
         wait_until("the clusters have switched", lambda: "Switched over" in primary.cairn(line, None), 3 * LIMIT_S, 1)
-        consumer = expect_accounts(standby)
-        consumer.cairn("group lag @ --acknowledge", says="loss of 4 records")
-        consumer.await_account(dead_letter=1, retrying=1)
+        promoted = expect_accounts(standby)
+        primary.cairn("mirror promote west")
+        for _, _, rejecting in promoted, expect_accounts(primary):
+            rejecting.write("k", "@.failed", failed_at=f"{rejecting.name}/0/0", failure_final="1")
+            rejecting.await_account(dead_letter=4)
+            redrives(rejecting, ["0/0", "0/1", "0/2"], 1, says="Cairn cannot tell")
+        promoted[0].cairn("group lag @ --acknowledge", says="loss of 4 records")
+        promoted[0].await_account(dead_letter=1, retrying=1)
 
 
 TESTS = {"group_account": group_account, "group_account_moves": group_account_moves}

@@ -67,6 +67,35 @@ const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const c
     return item == NULL ? NULL : &item->change.topic;
 }
 
+static const struct name_change *entry_before(const struct metadata_fsm *m, const struct uuid *topic,
+                                              const struct name_change *later)
+{
+    do {
+        later = name_history_before(m, later);
+    } while (later != NULL && !uuid_equal(&later->topic, topic));
+    return later;
+}
+
+/* An undelete that replaces a topic has two entries too, but the history has its topic already. */
+const struct name_change *name_history_reversal(const struct metadata_fsm *m, const struct uuid *topic)
+{
+    const struct name_change *c = entry_before(m, topic, NULL);
+    const struct name_change *next = c != NULL && c->released ? name_history_after(m, c) : NULL;
+
+    return next != NULL && next->index == c->index && entry_before(m, &next->topic, c) == NULL ? c : NULL;
+}
+
+bool name_history_is_reused(const struct metadata_fsm *m, const struct metadata_topic *t)
+{
+    uint64_t index = name_history_replaced_index(m, t);
+
+    for (const struct name_change *c = name_history_before(m, NULL); c != NULL && index != 0 && c->index >= index;
+         c = name_history_before(m, c)) {
+        index = c->index == index && name_history_reversal(m, &c->topic) == c ? c->replaced_index : index;
+    }
+    return index != 0;
+}
+
 static void drop_oldest(struct metadata_fsm *m)
 {
     struct name_item *item = list_entry(list_pop_front(&m->names.changes), struct name_item, link);

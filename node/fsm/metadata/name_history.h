@@ -30,6 +30,10 @@ uint64_t name_history_last_replacement(const struct metadata_fsm *m);
 uint64_t name_history_replaced_index(const struct metadata_fsm *m, const struct metadata_topic *t);
 /* The id of the topic that had @name last. NULL: the history does not have the name. */
 const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const char *name);
+/* The entry with which a reversal (metadata_reverse.c) released the id @topic. NULL: none did. Scans the history. */
+const struct name_change *name_history_reversal(const struct metadata_fsm *m, const struct uuid *topic);
+/* Whether the existing topic @t took its name over from another topic, not counting reversals. Scans too. */
+bool name_history_is_reused(const struct metadata_fsm *m, const struct metadata_topic *t);
 
 /* ---- for the state machine. Errors: ERR_NOMEM -------------------------------------------------------------------- */
 

@@ -100,6 +100,13 @@ static bool is_on_standby(const struct service_lag_group *group)
     return standby;
 }
 
+/* The topic goes on under another id, and the mirror brings its records and counts. */
+static bool is_reversed(const struct metadata_fsm *m, const struct consumer_loss *entry)
+{
+    return (entry->counted_to & (LOSS_IN_USE | LOSS_PURGED)) == LOSS_IN_USE &&
+           metadata_fsm_topic_deleted(m, &entry->topic) && name_history_reversal(m, &entry->topic) != NULL;
+}
+
 /* After "retries off", deleting a topic is cleaning up. */
 struct consumer_loss lag_observe_topic(const struct service_lag *l, struct service_lag_group *group,
                                        struct service_lag_part *p, struct consumer_loss stored)
@@ -112,7 +119,7 @@ struct consumer_loss lag_observe_topic(const struct service_lag *l, struct servi
     struct consumer_loss entry = stored;
 
     entry.counted_to = stored.counted_to != 0 ? stored.counted_to : LOSS_IN_USE;
-    if (p->standby || (!lag_keeps_failures(rules) && !was_purged)) {
+    if (p->standby || (!lag_keeps_failures(rules) && !was_purged) || is_reversed(m, &entry)) {
         return unused;
     }
     if (t == NULL && (was_purged || metadata_fsm_topic_deleted(m, &p->topic))) {
@@ -144,7 +151,7 @@ bool lag_acknowledges_topics(const struct service_lag *l, const struct service_l
 /* The other cluster cannot undelete this one's topics, and counts the records in its own ones itself. */
 struct consumer_loss lag_export_loss(const struct metadata_fsm *m, struct consumer_loss loss)
 {
-    if (consumer_loss_is_of_topic(&loss) && metadata_fsm_topic(m, &loss.topic) != NULL) {
+    if (consumer_loss_is_of_topic(&loss) && (metadata_fsm_topic(m, &loss.topic) != NULL || is_reversed(m, &loss))) {
         return (struct consumer_loss){loss.topic, loss.partition, .counted_to = LOSS_EXACT};
     }
     loss.counted_to |= consumer_loss_is_of_topic(&loss) ? LOSS_PURGED : 0;

@@ -225,9 +225,14 @@ void queue_find_since(struct task *t, const struct metadata_topic *topic, uint32
                       uint64_t deadline_ms, int64_t *since_ms)
 {
     Cairn__Native__QueueCountRequest flag = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
-    uint64_t replaced = topic != NULL ? name_history_replaced_index(service_metadata(t->service), topic) : 0;
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *dead = metadata_fsm_topic_named(m, service_queue_rules(t->service, group)->dead.name);
     Cairn__Native__QueueAsk request;
 
+    /* A mirror's copy has the source's records (I14). Letters that were not copied may be about diverged ones. */
+    flag.reads = topic != NULL && topic->mirroring.state != MIRROR_NONE && dead != NULL &&
+                 dead->mirroring.state != MIRROR_NONE && !name_history_is_reused(m, topic);
+    uint64_t replaced = topic != NULL && !flag.reads ? name_history_replaced_index(m, topic) : 0;
     /* The records of an undeleted or restored topic are older than its claim to the name. */
     if (topic == NULL || partition >= topic->n_partitions ||
         (replaced != 0 && (replaced != topic->created_index || topic->restored_by != 0))) {

@@ -176,7 +176,7 @@ bool queue_can_admit(const struct queue_desk *d);
 int64_t queue_readable_end(const struct queue_desk *d); /* the last stable offset, or the high watermark */
 void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64_t ms); /* lock or delay an item */
 int queue_start_share(struct queue_office *o, struct queue_op *op) MUST_USE; /* a QUEUE_TAKE finds no queue */
-int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
+int queue_tell_began(struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 int queue_take(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_ack(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
