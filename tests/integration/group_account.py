@@ -419,6 +419,7 @@ def group_account_moves(env):
         for _, _, rejecting in promoted, expect_accounts(primary):
             rejecting.write("k", "@.failed", failed_at=f"{rejecting.name}/0/0", failure_final="1")
             rejecting.await_account(dead_letter=4)
+            rejecting.cairn("dead redrive @ --letter 0/0 --dry-run", says="came from a mirror")
             redrives(rejecting, ["0/0", "0/1", "0/2"], 1, says="Cairn cannot tell")
         promoted[0].cairn("group lag @ --acknowledge", says="loss of 4 records")
         promoted[0].await_account(dead_letter=1, retrying=1)

@@ -17,6 +17,9 @@
 #define OTHERS_STAY_OPEN                                                                                               \
     "other letters with the same origin, key and value were open. A redrive delivers those records unless these "      \
     "letters are discarded too: see \"cairn dead list\""
+#define MERGED_IN_COPY                                                                                                 \
+    "letters with the same origin, key and value count as one record. Their topic came from a mirror, so they can be " \
+    "different ones if the source had an earlier topic of that name, or a forced promotion lost records"
 
 /* A page of a redrive delivers each record once, in these steps:
  * 1. Describe the group's queues, and list the page in a dry run.
@@ -28,6 +31,7 @@ struct searching {
     const struct service_context *ctx;
     uint32_t next_partition; /* 0: this is the last one */
     bool changes;
+    bool has_mirrored_origin;
     service_letters_cb done;
     void *data;
     Cairn__Native__QueueAsk *ask;
@@ -162,7 +166,13 @@ static void match_received(struct task *t, struct peer_response *response)
 
 static void page_done(struct task *t)
 {
-    respond_with_letters(t, 0, ((struct searching *)t->state)->taken);
+    struct searching *search = t->state;
+    const Cairn__Native__DeadLettersResponse *page = search->taken->letters;
+
+    if (search->has_mirrored_origin && page->duplicates > 0 && search->warning == NULL && page->warning[0] == '\0') {
+        search->warning = MERGED_IN_COPY;
+    }
+    respond_with_letters(t, 0, search->taken);
 }
 
 static void close_other_letters(struct task *t, struct peer_response *response)
@@ -270,6 +280,7 @@ static void page_listed(struct task *t, struct peer_response *response)
     for (size_t i = 0; i < search->listed->letters->n_letters; i++) {
         const Cairn__Native__DeadLetter *l = search->listed->letters->letters[i];
         const struct metadata_topic *topic = metadata_fsm_topic_named(m, l->original_topic);
+        search->has_mirrored_origin |= topic != NULL && topic->mirroring.state != MIRROR_NONE;
         if (since_of(search, l) == &search->since_ms[i] &&
             !is_older(m, topic, metadata_fsm_topic_named(m, search->ask->topic))) {
             queue_find_since(t, topic, (uint32_t)l->original_partition, search->ask->group, search->deadline_ms,
