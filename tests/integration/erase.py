@@ -555,6 +555,7 @@ def too_large_to_copy(cairn):
     began_ms = cairn.json("erase status")["now_ms"]
     cairn.run("erase key small,large gone", says="warning: large/0")
     cairn.until("cluster check", None, "cannot proceed in large/0 on node 1: the log has no room")
+    cairn.until("cluster check", None, "raise log.max.bytes on that node")
     wait_until("the other topics", lambda: cairn.json("erase status")["other_disks_ms"] >= began_ms, LIMIT_S, 0.2)
     expect(cairn.cluster.dir, ["large", "small"], ["large"])
     cairn.cluster.power_cut()
