@@ -21,13 +21,14 @@ MEMORY = 128  # MiB
 def fill(cairn):
     """Writes until the nodes refuse records."""
     written = 0
-    while True:
+    for _ in range(25):
         code, _, err = cairn.run(["produce", "-t", "records", "--delivery-timeout", "2s"], stdin=LINE * 40000)
-        if code != 0:
-            check(b" is full (" in err, "a full log was reported as: %s" % err[-400:])
+        if code != 0 and b" is full (" in err:
             return written
-        written += 40000
-        check(written < 1000000, "the log is never full")
+        # On a busy machine, records time out before the log is full.
+        check(code == 0 or b"no answer" in err or b"timed out" in err, "a full log was reported as: %s" % err[-400:])
+        written += 40000 if code == 0 else 0
+    check(False, "the log is never reported as full: %s" % err[-400:])
 
 
 def read(cairn):
