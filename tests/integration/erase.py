@@ -328,7 +328,7 @@ def encodings(cairn):
         cairn.run(f"erase key numbers --key-format {line}", 2, "not ")
     cairn.run(f"erase key people {his}", says="1 record is not erased")
     cairn.run("erase key names c-17 --key-format json")
-    check("not erased" not in cairn.attempt("erase key names c-17 --no-scan").stderr, "it has read the topic")
+    check("not erased" not in cairn.attempt("erase key names c-17 --skip-scan").stderr, "it has read the topic")
     erase_now(cairn)
     kept = {"people": ["hers", "json", "hers"], "shops": ["hers"], "names": [], "numbers": ["text"]}
     equal({topic: values(cairn, topic) for topic in kept}, kept)

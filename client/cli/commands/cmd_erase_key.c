@@ -31,7 +31,7 @@ struct erase_args {
     const char *file;
     struct key_args key;
     bool dry_run;
-    bool no_scan;
+    bool skip_scan;
     bool yes;
 };
 
@@ -67,8 +67,8 @@ static const struct arg key_table[] = {
      "the key is JSON, and was written with any version of this subject's schema (such as TOPIC-key)"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct erase_args, dry_run), NULL,
      "only read the topics, and count the records with these keys"},
-    {"no-scan", 0, ARG_FLAG, offsetof(struct erase_args, no_scan), NULL,
-     "do not read the topics first, and so miss other encodings of the keys"},
+    {"skip-scan", 0, ARG_FLAG, offsetof(struct erase_args, skip_scan), NULL,
+     "do not read the topics first, and so miss other encodings of the keys", ARG_DANGEROUS},
     {"yes", 'y', ARG_FLAG, offsetof(struct erase_args, yes), NULL, "erase them without asking"},
     {0},
 };
@@ -129,8 +129,8 @@ static int read_operands(struct erasure *e, char **words, int count)
         }
         topics->items[topics->count++] = strsep(&rest, ",");
     }
-    if (e->args.dry_run && e->args.no_scan) {
-        return cli_usage(command, "give either --dry-run or --no-scan");
+    if (e->args.dry_run && e->args.skip_scan) {
+        return cli_usage(command, "give either --dry-run or --skip-scan");
     }
     /* Otherwise the names of further topics would be erased as keys. */
     if (e->args.file != NULL && count > has_topic_operand) {
@@ -510,7 +510,7 @@ static int erase(struct erasure *e)
         await_mirrors(e, response);
         json_object_set_new(document, "mirror_behind", json_boolean(e->lagging != NULL));
     }
-    if (rv == EXIT_OK && !e->args.no_scan) {
+    if (rv == EXIT_OK && !e->args.skip_scan) {
         rv = scan_topics(e, document);
     }
     if (rv == EXIT_OK && !e->args.dry_run) {

@@ -90,6 +90,8 @@ static const struct {
     {"cluster check", 5, " no-probes require-listener "},
     {"mirror switchover", 5, " max-pause strict "},
     {"partition move", 5, " dir from-dir node shard "},
+    {"consume", 6, " key-format "},
+    {"erase", 6, " fail-if-none request skip-scan until "},
 };
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)
