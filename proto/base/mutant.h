@@ -459,6 +459,8 @@
     X(PROBE_ACCEPTS_ANY_NODE, "a listener counts as reachable although another node answers at its address")           \
     X(PROBE_WITHOUT_COMPARISON, "a listener counts as faulty although it is unreachable on all nodes")                 \
     X(LISTENER_IGNORES_CLIENTS, "new clients that succeed do not refute the failed probes of a listener")              \
+    X(REMEDY_IGNORES_DISK, "the check advises to raise log.max.bytes for a log that its disk limits")                  \
+    X(REMEDY_KEEPS_THROTTLE, "the throttle that the check advises ignores the rate of new records")                    \
     X(UNUSED_LISTENER_RESIGNS, "a node resigns for a listener that no client uses")                                    \
     X(EXPIRED_CERTIFICATE_LEADS, "a node keeps leading although its certificate has expired")                          \
     X(CUT_LINK_KEEPS_CLIENTS, "a node keeps clients to which it cannot name a leader behind a cut link")               \
