@@ -38,6 +38,14 @@ struct kafka_settings {
     struct coordinator_config groups;
 };
 
+/* The offsets [begin, end) of a partition, at which a fetch has found only empty batches. */
+struct kafka_empty_run {
+    struct uuid topic_id;
+    uint32_t partition;
+    int64_t begin;
+    int64_t end;
+};
+
 struct kafka_session {
     struct service *service;
     const struct kafka_settings *settings;
@@ -84,6 +92,7 @@ struct kafka_session {
     uint32_t failed_fetches; /* responses in a row that had an error and no records */
     uint32_t fetch_session_id;          /* of the last response */
     struct fetch_session *fetch_session; /* that one, while the connection changes threads */
+    struct kafka_empty_run empty_run;    /* WORKAROUND_SKIP_EMPTY_BATCHES */
     uint64_t opened_ms;
     bool carries_records; /* it has had a request that produces or fetches */
     bool must_stay;       /* closing it would lose records (acks 0) or release those of a share consumer */
