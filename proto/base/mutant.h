@@ -437,6 +437,9 @@
     X(ERASE_COUNTS_AS_LOST, "a queue counts erased records as lost")                                                   \
     X(ERASE_MOVES_TIMERS, "a scheduled record is delivered although its key is being erased")                          \
     X(ERASE_MOVES_RETRIES, "a retry or a dead letter is moved although its key is being erased")                       \
+    X(ERASE_ALLOWS_LATE_MOVE, "a move without records ends although an earlier attempt can still arrive")              \
+    X(ERASE_RESET_DROPS_MOVE, "a queue is reset or removed although its batch can still arrive")                       \
+    X(ERASE_MISSES_SECOND_MOVE, "a request is accepted although a copy of its record has moved on")                    \
     X(ERASE_BEFORE_COUNT, "a pass erases records before they are counted")                                             \
     X(ERASE_UNREADABLE_EARLY, "records count as unreadable before a pass has erased them")                             \
     X(ERASURE_KEYS_REPLACE_ROUND, "each request after new keys replaces the round that is under way")                  \

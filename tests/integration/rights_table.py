@@ -164,6 +164,7 @@ NATIVE = [
     *(Case("backup:describe_backup", "describe cluster", action=action) for action in (0, 4)),
     *(Case("backup", "alter cluster", action=action) for action in (1, 2)),
     Case("erase:describe_erasure", "describe cluster", action=0),
+    Case("erase:check_erasure", "alter cluster", action=0, key_count=1),
     Case("erase", "alter cluster", action=2, dry_run=1),
     Case("describe_mirrors", "describe cluster"),
     Case("change_mirror check_mirror", "alter cluster", action="pause"),

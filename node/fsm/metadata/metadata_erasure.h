@@ -32,6 +32,7 @@ struct metadata_erasure {
     ErasureRound whole_disks;
     ErasureRound whole_bucket;
     uint64_t due_index;
+    uint64_t unnumbered_index;
     ErasureResult **results; /* oldest first */
     uint32_t n_results;
 };

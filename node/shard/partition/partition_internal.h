@@ -63,6 +63,7 @@ struct partition {
     bool recovered;                /* since this start, an operator has let it go on without the other replicas */
     bool salvages;                 /* an operator has accepted that the next pass leaves out what has rotted */
     int64_t overdue_end;           /* a round of erasure waits for compaction or uploads up to this offset */
+    int64_t moved_keys_end;        /* a leader: no record from here on was moved while a request had its key */
     int compaction_error;          /* of the last pass */
     int logged_error;              /* the last failure of a pass, until one succeeds */
     bool keeps_room;               /* for a copy of its extract: extract_room.h */
