@@ -318,6 +318,9 @@
     X(LATE_IMPORT_WINS, "a copied group offset replaces one that was copied later")                                    \
     X(IMPORT_AHEAD_OF_OUTPUT, "group offsets are copied before the records that were written before them")             \
     X(PROMOTE_WITH_LAG, "a promotion does not wait for the last records")                                              \
+    X(ERASED_KEYS_NOT_COUNTED, "an earlier erasure of a key stands for one that the other cluster got later")          \
+    X(ERASED_KEYS_SURVIVE_REVERSAL, "an erasure counts although a reversal has copied the records again")              \
+    X(ERASED_KEYS_PENDING_IGNORED, "a new copy needs no erasure that was accepted before it, but not finished")        \
     X(PROMOTE_WITHOUT_OFFSETS, "a promotion does not copy the group offsets once more")                                \
     X(UNFINISHED_IMPORT_RESUMED, "a replica whose import was interrupted starts with what it has")                     \
     X(IMPORT_KEEPS_MEMBERS, "a restored log keeps the source's changes of members")                                    \

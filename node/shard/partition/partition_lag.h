@@ -33,6 +33,7 @@ struct partition_lag {
     int64_t expired_records; /* the answer to @preview */
     struct unread_answer unread; /* the answer to @question */
     int64_t log_start;
+    int64_t tombstones_start; /* compaction may have removed those before this offset */
     int64_t high_watermark;
     int64_t bytes;   /* of the record batches that are kept */
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
