@@ -298,6 +298,7 @@ struct cluster_log_end {
     struct unread_answer unread; /* the answer to @question */
     int64_t log_start;
     int64_t tombstones_start; /* compaction may have removed those before this offset */
+    int64_t unstable_records; /* the high watermark minus the last stable offset */
     int64_t high_watermark;
     /* the leader's wall clock when it appended the first record at or after @offset; -1: there is no such record */
     int64_t time_ms;

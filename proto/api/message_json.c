@@ -77,6 +77,7 @@ static const struct shape shapes[] = {
     {OF(partition_info), "preferred_node", "preferred", PLAIN},
     {OF(partition_info), "kept", NULL, INLINE},
     {OF(kept_records), "tombstones_start", NULL, HIDDEN},
+    {OF(kept_records), "unstable_records", NULL, HIDDEN},
     {OF(partition_info), "group", NULL, HIDDEN},
     {OF(partition_info), "adding", NULL, HIDDEN},
     {OF(partition_info), "removing", NULL, HIDDEN},

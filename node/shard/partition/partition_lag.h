@@ -34,6 +34,7 @@ struct partition_lag {
     struct unread_answer unread; /* the answer to @question */
     int64_t log_start;
     int64_t tombstones_start; /* compaction may have removed those before this offset */
+    int64_t unstable_records; /* the high watermark minus the last stable offset */
     int64_t high_watermark;
     int64_t bytes;   /* of the record batches that are kept */
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
