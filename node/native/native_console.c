@@ -55,6 +55,11 @@ int native_scan(struct native_session *session, struct native_call *call)
     return ask(session, call, service_scan);
 }
 
+int native_trace(struct native_session *session, struct native_call *call)
+{
+    return ERR_UNKNOWN_CALL;
+}
+
 int native_activity(struct native_session *session, struct native_call *call)
 {
     return ask(session, call, service_activity);

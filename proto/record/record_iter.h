@@ -49,5 +49,7 @@ int record_iter_error(const struct record_iter *it);
 
 /* Take the next header from @record, which came from record_iter_next(). False: there are no more. */
 bool record_header_next(struct record *record, struct record_header *header) MUST_USE;
+/* Whether @record has the header @text, which is NAME or NAME=VALUE. With @is_prefix, the value only begins so. */
+bool record_has_header(struct record record, const uint8_t *text, size_t size, bool is_prefix);
 
 #endif

@@ -48,6 +48,7 @@ struct service_question {
 };
 void service_search(struct service_question *q);
 void service_scan(struct service_question *q);
+void service_trace(struct service_question *q);
 void service_activity(struct service_question *q);
 void service_history(struct service_question *q);
 
