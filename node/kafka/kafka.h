@@ -98,6 +98,7 @@ struct kafka_session {
     bool must_stay;       /* closing it would lose records (acks 0) or release those of a share consumer */
     const char *leaving;  /* not NULL: no request begins, and the connection ends after the last answer, for this reason */
     struct share_client shares;
+    bool asked_versions;   /* it has sent ApiVersions */
     bool names_software;   /* in ApiVersions 3 or later */
     struct txn_client txn; /* see kafka_txn_note() */
     /* See has_abandoned_member() in kafka_group_join.c. */

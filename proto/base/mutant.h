@@ -124,6 +124,11 @@
     X(OLD_CONNECTION_HEARD, "a late request from an abandoned connection changes the next transaction")                \
     X(CONNECTION_OLDER_THAN_LEADER, "a new coordinator listens to connections that were made before")                  \
     X(OLD_OFFSETS_HEARD, "late offsets from an abandoned connection count in the next transaction")                    \
+    X(ABORT_IGNORES_EPOCH, "after an abort, offsets need a new connection even if they have a new epoch")              \
+    X(CLOSES_WITHOUT_RETRY, "a coordinator closes the connections of clients that cannot retry")                       \
+    X(MARKERS_NEVER_DEFERRED, "a transaction waits for an offline partition that only an earlier one had")             \
+    X(DEFERRED_MARKER_DROPPED, "the next entry of a transactional id drops its deferred markers")                      \
+    X(ADD_BEFORE_DEFERRED_MARKER, "a partition joins a transaction while it lacks the marker of an earlier one")       \
     X(TRANSACTION_BEFORE_BARRIER, "a coordinator that was deposed answers what was done before")                       \
     /* consumer groups */                                                                                              \
     X(COMMIT_OF_OLDER_GENERATION, "members of an earlier generation can commit offsets")                               \

@@ -16,6 +16,7 @@
 #define TXN_PARTITIONS_MAX 20000u              /* per transaction */
 #define TXN_GROUPS_MAX 1000u                   /* consumer groups per transaction */
 #define TXN_RESERVED_MAX 256u                  /* partitions and groups that an id reserves */
+#define TXN_DEFERRED_MAX 20000u                /* markers that an id defers */
 #define TXNS_MAX 100000u                       /* ids per coordinator */
 #define TXN_EPOCH_MAX 32766                    /* 32767 is left for fencing */
 #define TXNS_EVICT_FROM 99000u                 /* with so many ids, finished ones are evicted ... */
@@ -38,6 +39,15 @@ struct txn_parts {
     uint32_t n_groups;
     uint64_t *partitions;
     char **groups;
+};
+
+/* A marker that its partition still lacks, although the producer may go on (README.md). Stored as five numbers. */
+struct txn_deferred {
+    int64_t partition;
+    int64_t number;
+    int64_t producer_id;
+    int64_t epoch;
+    int64_t commit;
 };
 
 struct txn {
@@ -66,6 +76,8 @@ struct txn {
     /* The leader may have added these parts to the open transaction, or begun the next one with them, without storing
      * that (README.md). Either none, or they include the parts above. Only while it is ongoing or prepares a commit. */
     struct txn_parts reserved;
+    uint32_t n_deferred;
+    struct txn_deferred *deferred; /* in the order of their numbers */
 };
 static inline bool txn_has_reserved(const struct txn *t)
 {
@@ -80,6 +92,11 @@ static inline bool txn_has_rolled(const struct txn *t)
 {
     return t->epoch == 0 && t->last_epoch == TXN_EPOCH_MAX;
 }
+/* The marker of the decided transaction @t for @partition. */
+struct txn_deferred txn_marker(const struct txn *t, uint64_t partition);
+/* The first deferred marker of transaction @number, or for @partition. NULL: none. */
+const struct txn_deferred *txn_deferred_of(const struct txn *t, int64_t number);
+const struct txn_deferred *txn_deferred_for(const struct txn *t, uint64_t partition);
 /* The state that follows a decided transaction when its markers are written. Borrows from @t. */
 struct txn txn_after_markers(const struct txn *t);
 /* The most that an earlier leader can have made of @t, which is not decided: an open transaction with all reserved
@@ -96,12 +113,12 @@ void txns_free(struct txns *t);
 const struct txn *txns_find(const struct txns *t, const char *id); /* NULL: not known. Valid until the next change */
 const struct txn *txns_next(const struct txns *t, const struct txn *before); /* NULL begins and ends */
 const struct txn *txns_next_open(const struct txns *t, const struct txn *before); /* the same, without idle ids */
-/* The id that has @producer_id, or had it before its epochs were used up. NULL: none. */
+/* The id that has @producer_id, had it before its epochs were used up, or defers its markers. NULL: none. */
 const struct txn *txns_find_producer(const struct txns *t, int64_t producer_id);
 /* Until this age, an id that is not known may have been evicted instead of having expired. 0: none was ever evicted. */
 int64_t txns_evicted_until(const struct txns *t);
 uint32_t txns_count(const struct txns *t);
-uint32_t txns_open(const struct txns *t);   /* how many are ongoing or decided */
+uint32_t txns_open(const struct txns *t);   /* how many are ongoing or decided, or defer markers */
 uint32_t txns_digest(const struct txns *t); /* does not depend on the order */
 
 /* Apply. Errors: ERR_NOMEM; ERR_MALFORMED. */

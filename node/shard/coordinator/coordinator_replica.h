@@ -7,6 +7,7 @@
 #define CAIRN_SHARD_COORDINATOR_REPLICA_H
 
 #include "node/fsm/coordinator/coordinator.h"
+#include "node/fsm/txn/txn_connections.h"
 #include "node/shard/shard.h"
 
 /* One call to a coordinator. The hub submits it with shards_submit(@group). The caller fills in @u as coordinator.h
@@ -34,6 +35,8 @@ struct coordinator_op {
     } u;
     uint64_t age; /* with COMMIT for a transaction: of the client's connection. ERR_CLOSED: it is too old; close it */
     bool renew;   /* with SETTLE: older connections may not commit offsets for this producer any more */
+    enum txn_retries retries; /* with @age */
+    int16_t epoch;            /* with @age or @renew: the producer's */
     /* the coordinator's replica's */
     struct group_barrier barrier;
 };
