@@ -70,6 +70,7 @@ struct cluster_params {
     uint32_t shards; /* for a new data directory; an existing one must have the same count */
     uint64_t log_file_bytes;
     uint64_t log_max_bytes; /* for all shards together */
+    bool log_max_is_auto;   /* instead, each directory gets a part of its file system (log_limits.h) */
     uint64_t log_reserve_bytes;
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;
@@ -303,6 +304,8 @@ struct cluster_log_end {
     /* the leader's wall clock when it appended the first record at or after @offset; -1: there is no such record */
     int64_t time_ms;
     int64_t bytes; /* of the record batches that are kept */
+    int64_t disk_bytes; /* these two: struct replica_size. 0 from an older program */
+    int64_t spare_bytes;
     struct once_figures once;
     struct tier_figures tier;
     Cairn__Native__PartitionTraffic *traffic; /* if it was asked for, and the leader knows the question; else NULL */

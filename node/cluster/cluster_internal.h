@@ -8,6 +8,7 @@
 #include "node/cluster/cluster_limits.h"
 #include "node/cluster/condition_internal.h"
 #include "node/cluster/identity.h"
+#include "node/cluster/log_limits.h"
 #include "node/cluster/mismatch.h"
 #include "node/shard/partition/partition.h"
 #include "node/shard/shard_caller.h"
@@ -52,6 +53,7 @@ struct cluster_peer {
     uint32_t shards;      /* 0: not known, so a full log counts for all groups */
     bool starting;     /* it has said that its metadata is not current */
     bool link_cut;     /* it has said that its link to a living node is cut */
+    bool has_still_log; /* it has said that one of @full_shards stands still */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
     bool refuses_us;   /* it will always refuse this node, because of a wiped disk */
     bool tells_progress; /* its start counts from its first ping with a progress; false: an older program */
@@ -359,6 +361,7 @@ struct leader {
     struct list announce; /* link in leaders.announce */
     struct list led;      /* link in leaders.led */
     uint64_t gain;        /* leaders.gains when it was added there */
+    uint64_t copied_below; /* see cluster_copied_below() */
     UT_hash_handle hh;
 };
 
@@ -454,6 +457,7 @@ struct cluster {
     uint32_t n_listeners;
 
     struct identity id;
+    struct log_limits log_limits;
     struct shards *shards;
     struct transport *transport;
     struct cluster_peer *peers;

@@ -12,6 +12,15 @@ void cluster_leader_deny(struct cluster *c, uint64_t group);
  * there was any such group. */
 bool cluster_leaders_restarted(struct cluster *c, uint32_t node);
 
+/* The listed replicas of @group with lower ids have finished their first copy. Only a leader knows this, and tells all
+ * nodes. The value never falls. 0: nobody has told. */
+uint64_t cluster_copied_below(const struct cluster *c, uint64_t group);
+void cluster_note_copied(struct cluster *c, uint64_t group, uint64_t below);
+
+/* Why cluster_log_full() is true: a write or read of @node does not end, and its logs may have room. */
+bool cluster_node_has_still_log(const struct cluster *c, uint32_t node);
+bool cluster_node_has_log_with_room(const struct cluster *c, uint32_t node);
+
 /* How many leaderships this node has gained since its start. */
 uint64_t cluster_led_gains(const struct cluster *c);
 /* The position from which cluster_led_next() returns the leaderships after the first @gains. */

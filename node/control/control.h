@@ -62,6 +62,11 @@ void control_change_node(struct control *c, uint32_t node, enum metadata_node_ch
 bool control_node_dead(const struct control *c, const struct metadata_node *n);
 /* Whether @node is healthy and will stay: it is not drained, starting, stopping or degraded. Its logs may be full. */
 bool control_node_steady(const struct control *c, uint32_t node);
+/* Whether @r, which is listed for @p, is new and has not caught up with the others yet. */
+bool control_replica_is_copying(const struct control *c, const struct metadata_partition *p,
+                                const struct metadata_replica *r);
+/* A bit for the shard that held the predecessor of this node's replica of @group. 0: not known. */
+uint32_t control_former_shards(const struct control *c, uint64_t group);
 /* Whether @n leaves or is dead, and something keeps the cluster from emptying it. @why says what, and @help is the
  * command that helps; both have ERRMSG_SIZE. */
 bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help);

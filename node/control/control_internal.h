@@ -71,6 +71,7 @@ struct local {
     bool blocked;               /* ... but that gets no further, so it keeps no other group waiting */
     bool preferred;             /* this node is its preferred leader; counted in control.preferred_leaders */
     uint32_t shard;
+    uint32_t former_shards;     /* a bit for the shard of the replica that it succeeds; 0: not known */
     struct list failed_link;    /* in reconcile.failed */
     UT_hash_handle hh;
 };

@@ -70,6 +70,7 @@ struct shards_params {
     uint32_t node;
     struct buf_pool *pool;
     uint64_t log_file_bytes;
+    bool log_max_is_auto;
     uint64_t log_reserve_bytes;
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;       /* for each shard */

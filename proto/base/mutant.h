@@ -189,6 +189,9 @@
     X(MOVE_REMOVES_LIVING, "a living replica is removed while a dead one stays")                                       \
     X(MOVE_LEAVES_TWO, "a dead voter of three is removed before its successor votes")                                  \
     X(RENEW_TWO_TOGETHER, "a voter leaves for another disk while the successor of another one has no vote yet")        \
+    X(COPY_COUNTS_IN_SYNC, "a replica is in the ISR while it is being copied")                                         \
+    X(PLAN_IGNORES_SPARE_ROOM, "a move between disks does not count the room that compaction needs")                   \
+    X(PLAN_IGNORES_COPIES, "a move between disks does not count what copies under way still need")                     \
     X(RENEW_KEEPS_ID, "a replica that has left for another disk comes back with its old id")                           \
     X(RENEW_UNPACED, "voters leave for other disks without regard to moves.paused and moves.concurrency")              \
     X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
@@ -399,6 +402,7 @@
     X(GROWTH_FORGETS_LOST_LOG, "a start that adds a log forgets that another one has lost its replicas")               \
     X(GROWTH_HIDES_OLD_COPY, "the history of starts is ignored if the number of logs has changed")                     \
     X(LOG_DIR_NOT_SYNCED, "a log is recorded before its name in one of log.dirs is durable")                           \
+    X(LIMIT_IGNORES_ENLARGED_DISK, "log.max.bytes = auto keeps the size that a file system had at the start")          \
     X(SPACE_HAS_FIXED_PARTS, "each log of a directory may use only an equal part of its limit")                        \
     X(SPACE_IGNORES_OTHER_LOGS, "each log of a directory uses the whole limit")                                        \
     X(SPACE_HELD_BY_READY_FILES, "a log keeps its ready files while another one needs their space")                    \

@@ -151,6 +151,11 @@ struct env_segments {
     uint32_t lost; /* retransmissions, without those that the receiver has reported as needless */
 };
 
+struct env_file_system {
+    uint64_t id; /* the same for all paths on it */
+    uint64_t size_bytes;
+};
+
 struct env_ops {
     /* clock: monotonic nanoseconds (never goes back), wall clock in ms since 1970 (may jump) */
     uint64_t (*now_ns)(struct env *env);
@@ -196,6 +201,7 @@ struct env_ops {
     int (*path_rename)(struct env *env, const char *from, const char *to);
     int (*path_unlink)(struct env *env, const char *path);
     int (*disk_free)(struct env *env, const char *path, uint64_t *bytes);
+    int (*file_system)(struct env *env, const char *path, struct env_file_system *out);
     int (*lock_acquire)(struct env *env, const char *path, struct env_lock **out);
     void (*lock_release)(struct env_lock *lock);
 
@@ -387,6 +393,7 @@ MUST_USE static inline int env_listen(struct env *env, const char *address, env_
 #define env_path_rename(env, from, to) ((env)->ops->path_rename(env, from, to))
 #define env_path_unlink(env, path) ((env)->ops->path_unlink(env, path)) /* a file or an empty directory */
 #define env_disk_free(env, path, bytes) ((env)->ops->disk_free(env, path, bytes))
+#define env_file_system_of(env, path, out) ((env)->ops->file_system(env, path, out))
 /* ERR_BUSY: another process holds it. */
 #define env_lock_acquire(env, path, out) ((env)->ops->lock_acquire(env, path, out))
 #define env_lock_release(env, lock) ((env)->ops->lock_release(lock))

@@ -161,6 +161,7 @@ int env_uv_dir_sync(struct env *env, const char *path) MUST_USE;
 int env_uv_path_rename(struct env *env, const char *from, const char *to) MUST_USE;
 int env_uv_path_unlink(struct env *env, const char *path) MUST_USE;
 int env_uv_disk_free(struct env *env, const char *path, uint64_t *bytes) MUST_USE;
+int env_uv_file_system(struct env *env, const char *path, struct env_file_system *out) MUST_USE;
 int env_uv_lock_acquire(struct env *env, const char *path, struct env_lock **out) MUST_USE;
 void env_uv_lock_release(struct env_lock *lock);
 

@@ -226,6 +226,8 @@ int group_state_part(struct group *g, const uint8_t *bytes, size_t size, bool la
 int group_outline_part(struct group *g, const uint8_t *bytes, size_t size) MUST_USE;
 #define GROUP_OUTLINE_BYTES (16u << 10)
 
+/* What it takes of the log beside the payloads of its entries: their headers, and a snapshot. */
+uint64_t group_overhead_bytes(const struct group *g);
 uint32_t group_snapshot_bytes(const struct group *g); /* group_snapshot_limits.min_bytes, never 0 */
 
 /* Inside apply(): the entry was as much work as one with @bytes more. The work of a turn is limited. */

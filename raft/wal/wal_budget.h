@@ -11,6 +11,8 @@ struct wal;
 /* The owner zeroes it and sets @n_logs before the first log opens, and keeps it until the last one is freed. */
 struct wal_budget {
     uint32_t n_logs;
+    _Atomic uint64_t max_bytes;  /* the owner may change it at any time. 0: wal_params.size_max_bytes */
+    _Atomic uint64_t disk_bytes; /* the size of the file system when a log last looked; 0: not known */
     _Atomic uint64_t used_bytes; /* these four are the sums of struct wal_usage */
     _Atomic uint64_t live_bytes;
     _Atomic uint64_t total_bytes;
@@ -30,6 +32,7 @@ struct wal_usage {
     uint64_t kept_bytes;  /* wal_keep_room() */
 };
 
+uint64_t wal_budget_max_bytes(const struct wal *wal); /* 0: no limit */
 uint64_t wal_unwritten_bytes(const struct wal *wal); /* what is free in the current file and the next */
 struct wal_usage wal_own_usage(const struct wal *wal);
 /* Of all logs of the directory. The own part is exact; that of another log may be off by one step. */

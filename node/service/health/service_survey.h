@@ -20,7 +20,8 @@
     X(NO_ROOM, "no_room")                                                                                              \
     X(NO_QUORUM, "no_quorum")                                                                                          \
     X(THROTTLED, "throttled")                                                                                          \
-    X(SLOW, "slow")
+    X(SLOW, "slow")                                                                                                    \
+    X(DISK_HANGS, "disk_hangs")
 
 enum survey_move {
 #define X(NAME, word) SURVEY_MOVE_##NAME,
@@ -72,6 +73,7 @@ struct service_survey {
     uint32_t n_shards;
     struct survey_shard shards[SHARDS_MAX];
     struct cluster_log_ends traffic;
+    struct cluster_log_ends copies; /* with @fresh: see disk_plan_list_copies() */
     /* used by the service */
     const struct service_context *ctx;
     struct service *service;

@@ -68,6 +68,7 @@ bool compactor_admits(struct partition *p, uint32_t size);
  * in a log that is too full for that, no pass could ever free space again. */
 void compactor_measure(struct partition *p);
 int64_t compactor_copy_bytes(const struct partition *p, int64_t end); /* that, for a pass up to this offset */
+int64_t compactor_spare_bytes(const struct partition *p); /* that its log keeps free for it */
 void compactor_consider(struct partition *p); /* frees what was deleted; it gets a pass, if one is due */
 void compactor_forget(struct partition *p);   /* it is being freed */
 

@@ -286,7 +286,7 @@ struct replica_size *replica_sizes(struct shard *shard, uint32_t *n)
     *n = 0;
     if (sizes != NULL) {
         partitions_for_each (p, shard) {
-            sizes[(*n)++] = (struct replica_size){p->replica.id, batch_index_bytes(&p->index)};
+            sizes[(*n)++] = (struct replica_size){.group = p->replica.id, .bytes = batch_index_bytes(&p->index)};
         }
     }
     return sizes;

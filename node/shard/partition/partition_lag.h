@@ -37,6 +37,8 @@ struct partition_lag {
     int64_t unstable_records; /* the high watermark minus the last stable offset */
     int64_t high_watermark;
     int64_t bytes;   /* of the record batches that are kept */
+    int64_t disk_bytes; /* these two: struct replica_size */
+    int64_t spare_bytes;
     int64_t time_ms; /* when the batch with the first record at or after @offset was appended; -1: there is none */
     struct once_figures once;
     struct tier_figures tier;
@@ -86,7 +88,9 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n);
 /* The size of each replica of a partition on the shard, whether it leads or not. The result is like that above. */
 struct replica_size {
     uint64_t group;
-    int64_t bytes;
+    int64_t bytes;       /* of the record batches */
+    int64_t disk_bytes;  /* of all that it has in the log */
+    int64_t spare_bytes; /* that its log keeps free, to compact it */
 };
 struct replica_size *replica_sizes(struct shard *shard, uint32_t *n);
 

@@ -310,6 +310,7 @@ int sim_dir_sync(struct env *env, const char *path);
 int sim_path_rename(struct env *env, const char *from, const char *to);
 int sim_path_unlink(struct env *env, const char *path);
 int sim_disk_free_bytes(struct env *env, const char *path, uint64_t *bytes);
+int sim_file_system(struct env *env, const char *path, struct env_file_system *out);
 int sim_lock_acquire(struct env *env, const char *path, struct env_lock **out);
 void sim_lock_release(struct env_lock *lock);
 void sim_files_close_all(struct sim_node *node);
