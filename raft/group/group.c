@@ -82,7 +82,7 @@ static int group_create(struct group_host *host, const struct group_params *para
         w->write.entries[0] = entry_acquire(first);
         w->write.n_entries = 1;
     }
-    rv = table_add(&host->table, g->id, g);
+    rv = group_table_add(&host->table, g->id, g);
     if (rv != 0) {
         goto err_after_write;
     }
@@ -96,7 +96,7 @@ static int group_create(struct group_host *host, const struct group_params *para
     return 0;
 
 err_after_table:
-    table_remove(&host->table, g->id);
+    group_table_remove(&host->table, g->id);
 err_after_write:
     write_free(w);
 err_after_new:
@@ -155,7 +155,7 @@ int group_resume(struct group_host *host, const struct group_params *params, str
     g->replica = info.replica;
     g->founding_tries = 0;
     g->wal = wal;
-    if (table_add(&host->table, g->id, g) != 0) {
+    if (group_table_add(&host->table, g->id, g) != 0) {
         free(g);
         return ERR_NOMEM;
     }
@@ -189,7 +189,7 @@ void group_close(struct group *g)
     /* No callback has handed the group to the host again. */
     assert(list_empty(&g->dirty_link) && list_empty(&g->wheel_link) && list_empty(&g->kept_link));
     assert(list_empty(&g->writes) && list_empty(&g->ios) && host->encoding != g);
-    table_remove(&host->table, g->id);
+    group_table_remove(&host->table, g->id);
     list_remove(&g->link);
     if (list_empty(&host->groups)) {
         wheel_stop(host);

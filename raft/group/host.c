@@ -68,7 +68,7 @@ static void host_free(struct group_host *host)
 {
     struct list *node;
 
-    table_free(&host->table);
+    group_table_free(&host->table);
     windows_free(host);
     while ((node = list_pop_front(&host->write_pool)) != NULL) {
         struct group_write *w = list_entry(node, struct group_write, link);
@@ -271,7 +271,7 @@ void group_host_abandon(struct group_host *host)
 
 struct group *group_host_find(struct group_host *host, uint64_t group)
 {
-    return table_find(&host->table, group);
+    return group_table_find(&host->table, group);
 }
 
 void group_host_each(struct group_host *host, void (*each)(void *data, struct group *g), void *data)

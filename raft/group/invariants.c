@@ -121,7 +121,7 @@ void group_host_check(const struct group_host *host)
 
     list_for_each (node, &host->groups) {
         const struct group *g = list_entry(node, struct group, link);
-        assert(table_find(&host->table, g->id) == g && wal_group_find(host->wal, g->id) == g->wal);
+        assert(group_table_find(&host->table, g->id) == g && wal_group_find(host->wal, g->id) == g->wal);
         group_check(g);
         reads += issued_reads(&g->ios);
         n++;

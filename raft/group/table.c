@@ -11,7 +11,7 @@ static uint32_t home(const struct group_table *table, uint64_t id)
     return (uint32_t)((id * UINT64_C(0x9E3779B97F4A7C15)) >> 32) & (table->capacity - 1);
 }
 
-void table_free(struct group_table *table)
+void group_table_free(struct group_table *table)
 {
     free(table->slots);
     table->slots = NULL;
@@ -29,7 +29,7 @@ static struct group_slot *probe(const struct group_table *table, uint64_t id)
     return &table->slots[i];
 }
 
-struct group *table_find(const struct group_table *table, uint64_t id)
+struct group *group_table_find(const struct group_table *table, uint64_t id)
 {
     return table->capacity == 0 ? NULL : probe(table, id)->group;
 }
@@ -52,7 +52,7 @@ static int grow(struct group_table *table)
     return 0;
 }
 
-int table_add(struct group_table *table, uint64_t id, struct group *group)
+int group_table_add(struct group_table *table, uint64_t id, struct group *group)
 {
     struct group_slot *slot;
 
@@ -70,7 +70,7 @@ int table_add(struct group_table *table, uint64_t id, struct group *group)
     return 0;
 }
 
-void table_remove(struct group_table *table, uint64_t id)
+void group_table_remove(struct group_table *table, uint64_t id)
 {
     struct group_slot *slot = probe(table, id);
     uint32_t i = (uint32_t)(slot - table->slots);

@@ -18,10 +18,10 @@ struct group_table {
     uint32_t n;
 };
 
-void table_free(struct group_table *table);
-struct group *table_find(const struct group_table *table, uint64_t id);
+void group_table_free(struct group_table *table);
+struct group *group_table_find(const struct group_table *table, uint64_t id);
 /* @id must not be there. Errors: ERR_NOMEM. */
-int table_add(struct group_table *table, uint64_t id, struct group *group) MUST_USE;
-void table_remove(struct group_table *table, uint64_t id);
+int group_table_add(struct group_table *table, uint64_t id, struct group *group) MUST_USE;
+void group_table_remove(struct group_table *table, uint64_t id);
 
 #endif

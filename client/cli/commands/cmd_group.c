@@ -45,7 +45,7 @@ static void list_text(struct cli *cli, const struct cairn_group_list *list, cons
         }
         snprintf(node, sizeof node, "%u", g->coordinator_node);
         table_add(t, g->name, g->state, g->protocol_type[0] != '\0' ? g->protocol_type : "-", node,
-                  protocol_name(g->managed, g->protocol_type), lag, lag_status_words(status, words));
+                  protocol_name(g->managed, g->protocol_type), lag, lag_status_text(status, words));
     }
     table_print(t, cli);
     table_free(t);

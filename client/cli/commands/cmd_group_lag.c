@@ -53,7 +53,7 @@ static void print_partitions(struct cli *cli, const struct cairn_group_lag *lag,
             (void)snprintf(lost, sizeof lost, "%lld", (long long)status->lost_records);
         }
         table_add(t, p->topic, cells.partition, cells.committed, cells.end, cells.lag, cells.behind,
-                  lag_status_words(status != NULL ? status->status : NULL, words),
+                  lag_status_text(status != NULL ? status->status : NULL, words),
                   lag_duration(status != NULL ? status->loss_in_ms : -1, loss_in), lost);
     }
     table_print(t, cli);

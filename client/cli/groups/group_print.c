@@ -59,7 +59,7 @@ const char *lag_duration(int64_t ms, char out[HUMAN_SIZE])
     return out;
 }
 
-const char *lag_status_words(const char *status, char out[HUMAN_SIZE])
+const char *lag_status_text(const char *status, char out[HUMAN_SIZE])
 {
     (void)snprintf(out, HUMAN_SIZE, "%s", escaped(status != NULL && status[0] != '\0' ? status : "unknown"));
     for (char *at = strchr(out, '_'); at != NULL; at = strchr(at, '_')) {
@@ -183,7 +183,7 @@ void lag_status_print(const struct cairn_group_lag *lag)
     if (status == NULL) { /* an older node */
         return;
     }
-    printf("Status: %s", lag_status_words(status->status, text));
+    printf("Status: %s", lag_status_text(status->status, text));
     if (status->catch_up_ms >= 0) {
         printf(", expected to take %s", lag_duration(status->catch_up_ms, text));
     }

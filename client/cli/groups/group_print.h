@@ -19,7 +19,7 @@ void lag_cells_fill(const struct cairn_partition_lag *p, struct lag_cells *cells
 int lag_end(const struct cairn_group_lag *lag);
 
 const char *lag_duration(int64_t ms, char out[HUMAN_SIZE]);             /* rounded; a dash if it is negative */
-const char *lag_status_words(const char *status, char out[HUMAN_SIZE]); /* @status NULL: it is unknown */
+const char *lag_status_text(const char *status, char out[HUMAN_SIZE]); /* @status NULL: it is unknown */
 /* The status of the whole group, with its stalls, losses and warnings. */
 void lag_status_print(const struct cairn_group_lag *lag);
 

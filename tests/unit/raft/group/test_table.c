@@ -18,7 +18,7 @@ static void it_holds_what_an_array_would(void **state)
     struct group_table table = {0};
     uint64_t seed = 42;
 
-    assert_null(table_find(&table, 7));
+    assert_null(group_table_find(&table, 7));
     for (int step = 0; step < 200000; step++) {
         uint64_t i;
         uint64_t id;
@@ -26,21 +26,21 @@ static void it_holds_what_an_array_would(void **state)
         i = (seed >> 33) % (step % 2 == 0 ? IDS : 40);
         id = i % 3 == 0 ? i : i << 40;
         if (expected[i] != 0 && seed >> 63 != 0) {
-            table_remove(&table, id);
+            group_table_remove(&table, id);
             expected[i] = 0;
         } else if (expected[i] == 0) {
             expected[i] = (uintptr_t)step + 1;
-            assert_int_equal(table_add(&table, id, (struct group *)expected[i]), 0);
+            assert_int_equal(group_table_add(&table, id, (struct group *)expected[i]), 0);
         }
         i = (seed >> 20) % IDS;
         id = i % 3 == 0 ? i : i << 40;
-        assert_ptr_equal(table_find(&table, id), (struct group *)expected[i]);
+        assert_ptr_equal(group_table_find(&table, id), (struct group *)expected[i]);
         assert_true(2 * table.n <= table.capacity);
     }
     for (uint64_t i = 0; i < IDS; i++) {
-        assert_ptr_equal(table_find(&table, i % 3 == 0 ? i : i << 40), (struct group *)expected[i]);
+        assert_ptr_equal(group_table_find(&table, i % 3 == 0 ? i : i << 40), (struct group *)expected[i]);
     }
-    table_free(&table);
+    group_table_free(&table);
 }
 
 int main(void)
