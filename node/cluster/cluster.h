@@ -152,6 +152,8 @@ bool cluster_shard_full(const struct cluster *c, uint32_t shard); /* of this nod
 bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group);
 /* The metadata of @node is not current (cluster_is_current()), so it refuses clients. Older programs do not tell it. */
 bool cluster_node_starting(const struct cluster *c, uint32_t node);
+/* @node is running with empty logs in place of lost ones, and waits for "cairn node replace". */
+bool cluster_node_awaits_disk(const struct cluster *c, uint32_t node);
 /* The other nodes that have been connected and not starting for at least @ms. Needs no metadata. Returns how many. */
 uint32_t cluster_serving_peers(const struct cluster *c, uint32_t ms, uint32_t nodes[METADATA_MEMBERS_MAX]);
 /* The node that leads @group, as far as this node has heard. 0: none is known. @term may be NULL. */
@@ -167,7 +169,7 @@ uint32_t cluster_led(const struct cluster *c); /* how many */
 
 const struct metadata_fsm *cluster_metadata(const struct cluster *c); /* this node's copy; may be old */
 /* Whether the leader has confirmed this node's metadata since this start. Before that, the node may be replaying
- * changes that were undone long ago, so it must not found or delete anything. */
+ * changes that were undone long ago, so it must not found or delete anything. Nor may a node that awaits a disk. */
 bool cluster_metadata_confirmed(const struct cluster *c);
 /* Whether the metadata is confirmed and contains this node with its present addresses. Only then can clients be
  * answered: before that, a topic that is missing here may exist nevertheless. Once true, it stays true. */

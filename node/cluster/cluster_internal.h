@@ -52,6 +52,7 @@ struct cluster_peer {
     } presence;
     uint32_t shards;      /* 0: not known, so a full log counts for all groups */
     bool starting;     /* it has said that its metadata is not current */
+    bool awaits_disk;  /* it has said that it waits for "cairn node replace" */
     bool link_cut;     /* it has said that its link to a living node is cut */
     bool has_still_log; /* it has said that one of @full_shards stands still */
     bool formed;       /* it has said that it is part of our cluster (or of the cluster that this node joins) */
@@ -296,6 +297,8 @@ static inline const struct metadata_fsm *metadata_applied(const struct metadata_
 int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
 /* Shard logs are not those of the identity. True: they are empty, and this node asks whether it may go on with them. */
 bool renew_missing_logs(struct cluster *c, struct shards *set);
+/* With confirmed metadata, in which @n is this node: accept the empty logs, wait, or end. True: register them now. */
+bool renew_follows_logs(struct cluster *c, const struct metadata_node *n);
 /* Give up this node's replica, and get an empty one with a new id. @why is for the log. */
 void metadata_renew(struct cluster *c, const char *why);
 /* True: the log has an earlier replica. It is being deleted, and the new one is opened after that. */
@@ -450,6 +453,8 @@ struct cluster {
     uint32_t version_max;
     uint64_t new_logs; /* not 0: shard logs are missing, and the cluster has not allowed the empty ones yet */
     char new_logs_text[ERRMSG_SIZE]; /* which ones, if it refuses */
+    bool new_logs_told;              /* it has logged that it waits */
+    bool new_logs_shared;            /* another node has waited for the same reason, so this one does not end */
     uint64_t growth_retry_ms;        /* growth.c does not write the identity again before this time */
     char rack[64];
     char advertised[ENV_ADDRESS_MAX];

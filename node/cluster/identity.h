@@ -97,6 +97,7 @@ void identity_allow_wals(struct identity *id);
 /* The others have refused this start, because the disk is an old copy. The next start gets the same number, so peers
  * that only compare the numbers refuse it, too. */
 int identity_uncount_start(struct identity *id) MUST_USE;
+int identity_write(struct identity *id) MUST_USE; /* as it is in memory */
 int identity_write_history(struct identity *id, const struct start_history *history) MUST_USE;
 int identity_write_may_grow(struct identity *id) MUST_USE;
 int identity_write_contested(struct identity *id) MUST_USE;

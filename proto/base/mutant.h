@@ -397,6 +397,11 @@
     X(RESTART_ENDS_PROBATION, "a node that has just bootstrapped counts as established after a restart")               \
     X(SECOND_CLUSTER_SERVES, "a node that has just bootstrapped ignores calls from its old cluster")                   \
     X(BOOTSTRAP_SERVES_AT_ONCE, "a lone seed on an empty disk serves before its old cluster can call it")              \
+    X(LOST_LOG_KEEPS_VOTE, "a node that has lost the log with the metadata keeps its replica id")                      \
+    X(NEW_LOG_LOSES_VOTE, "a node that has lost another log gives up its intact metadata replica")                     \
+    X(NEW_LOG_USED_EARLY, "replicas are opened in an empty log before the metadata has accepted it")                   \
+    X(LOST_VOTER_COUNTS, "a leader counts a lost replica as in sync while its node is running")                        \
+    X(SUCCESSOR_COUNTS_AS_VOTER, "the check takes an empty successor for the voter that was lost")                     \
     X(LOST_LOG_BY_GROUP_ID, "a replica that was on a lost disk starts empty under its old id")                         \
     X(COORDINATOR_BY_FORMULA, "a node with more shards looks for a coordinator by its group id")                       \
     X(GROWTH_FORGETS_LOST_LOG, "a start that adds a log forgets that another one has lost its replicas")               \

@@ -53,6 +53,7 @@ struct group_peer {
     bool reading_state; /* parts of a snapshot, from disk */
     uint8_t repair_reads; /* of entries that have rotted there, or are relayed to it */
     bool asleep;   /* it has answered that it sleeps */
+    bool lost;     /* its node has sent WORD_LOST */
     bool again;    /* nothing was acknowledged since it is fed from @acked on: refusals may answer earlier messages */
     uint8_t version;      /* of the core's messages */
     uint64_t term;        /* in which the core asked for this; 0: not fed */
@@ -349,7 +350,8 @@ enum word_type {
     WORD_NO_ROOM, /* this follower's log is full. The leader answers with these three: */
     WORD_START,   /* @last is its group_ops.start() */
     WORD_EXTRACT, /* its extract stands for the entries up to @last */
-    WORD_FLOOR    /* no sealed file below the number @last is needed */
+    WORD_FLOOR,   /* no sealed file below the number @last is needed */
+    WORD_LOST     /* the node of @from says that this replica never answers again. Older programs ignore it */
 };
 struct word {
     uint8_t type;
@@ -503,6 +505,7 @@ void space_word(struct group *g, const struct word *word);
 const struct transport_life *nodes_life(const struct group_host *host, uint32_t node); /* NULL: not known */
 bool nodes_lives(const struct group_host *host, uint32_t node);
 bool nodes_majority_lives(const struct group *g); /* of the voters' nodes */
+bool nodes_replica_lost(const struct group *g, uint64_t replica);
 bool nodes_confirm(const struct group *g);        /* most voters' nodes have answered of late */
 /* Whether a message that comes from @node now may have been under way for longer than TRANSPORT_SILENT_MS. */
 bool nodes_may_be_late(const struct group_host *host, uint32_t node);

@@ -33,6 +33,8 @@ void group_examine(struct group_host *host, struct group_remains *r, enum entry_
 /* The term in which a group goes on after @term. It is out of the old members' reach: they drop all messages of this
  * term, and so they can never win an election against it. 0: the terms are used up. */
 uint64_t group_forced_term(uint64_t term);
+/* Tell the leader of @group on @node that @replica, which was on this node, never answers again. */
+void group_host_say_lost(struct group_host *host, uint32_t node, uint64_t group, uint64_t replica);
 /* Whether a leader in @term goes on without the replica @g, by force. */
 bool group_left_behind(const struct group *g, uint64_t term);
 
