@@ -9,6 +9,7 @@ struct cluster;
 
 struct log_limits {
     uint64_t max_bytes; /* log.max.bytes */
+    uint64_t reserve_bytes;
     bool is_auto;
     uint32_t n;
     struct {

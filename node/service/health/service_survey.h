@@ -74,7 +74,6 @@ struct service_survey {
     struct survey_shard shards[SHARDS_MAX];
     struct cluster_log_ends traffic;
     struct control_losses *losses; /* with @fresh and @skew: of partitions without a leader; may be NULL */
-    struct cluster_log_ends copies; /* with @fresh: see disk_plan_list_copies() */
     /* used by the service */
     const struct service_context *ctx;
     struct service *service;
