@@ -68,7 +68,7 @@ const struct partition_erasure *partition_fsm_erasure(const struct partition_fsm
 /* NULL: no request with the secret of @keys is pending. */
 const struct erase_request *erasure_find(const struct partition_erasure *e, const struct erase_keys *keys);
 bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys *keys); /* else the command is void */
-/* Whether the record with this offset and key is to be erased. */
+/* Whether the record with this offset and key is to be erased. With the offset -1: whether a request has the key. */
 bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size);
 /* Whether a pass removes it. */
 bool erasure_removes(const struct partition_erasure *e, const struct record *record);

@@ -94,6 +94,9 @@ struct erase_submit {
     int error;
     const char *text;               /* static */
     int64_t end;                    /* records from this offset on stay */
+    /* This is the call's first submission here, or a record with one of the keys has come after the previous one, and
+     * may have been moved to another topic since. */
+    bool moved_on;
     struct group_proposal proposal; /* the shard's */
 };
 void erase_submit_run(struct shard *shard, struct shard_op *op);

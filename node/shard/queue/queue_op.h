@@ -170,7 +170,7 @@ struct queue_parcel {
     uint64_t number;
     bool scheduled;
     int error; /* ERR_NOT_FOUND: the target was deleted */
-    size_t size;
+    size_t size; /* 0: the target only notes the number, so that no earlier attempt can arrive any more */
     uint8_t batch[];
 };
 
