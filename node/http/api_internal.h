@@ -24,6 +24,7 @@ struct api_route {
     const char *takes;   /* the only fields that the client may set, with blanks between them */
     const char *fixed;   /* further fields, as in an address */
     const char *command; /* prints the same with --json */
+    const char *reads;   /* it returns records, and the audit log has this name for it */
     bool paged;          /* it also takes skip and limit */
     bool lines;          /* records */
     bool needs_no_login; /* its path has no {field} */
@@ -45,6 +46,7 @@ struct api_call {
     int error;
     char text[ERRMSG_SIZE];
     json_t *details; /* further keys for the answer with the error, set by the route's answer(); may be NULL */
+    bool audited;    /* a search has many steps, and one event */
     unsigned stalls; /* steps of a search in a row */
     struct service *service;
     const struct service_context *ctx;
@@ -110,6 +112,7 @@ json_t *api_mirror(struct api_call *c);
 
 /* api_records.c */
 void api_ask_produce(struct api_call *c);
+void api_ask_trace(struct api_call *c);
 void api_ask_delete_records(struct api_call *c);
 json_t *api_produced(struct api_call *c);
 json_t *api_records_deleted(struct api_call *c);

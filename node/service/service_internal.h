@@ -59,7 +59,7 @@ struct service {
     struct list clients; /* struct service_client */
     const char *version;
     struct service_guard *guard; /* service_guard.h */
-    struct audited_reads *audited_reads; /* service_audit.c; NULL: this thread has served none */
+    struct audited_reads *audited_reads; /* service_audit_reads.c; NULL: this thread has served none */
     uint64_t started_ms;
     ROUTING_VALUE(struct service_meter, meter); /* the hub collects those of the threads */
     struct list producing; /* struct service_produce, not answered yet */

@@ -55,6 +55,7 @@ extern const struct command command_restore_cancel;
 extern const struct command command_restore;
 extern const struct command command_produce;
 extern const struct command command_consume;
+extern const struct command command_trace;
 extern const struct command command_group_list;
 extern const struct command command_group_describe;
 extern const struct command command_group_lag;

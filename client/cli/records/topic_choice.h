@@ -14,6 +14,7 @@ struct topic_choice {
  * @regex (NULL: none). It is an error if a name or pattern finds no topic. Returns EXIT_OK, or the exit code after it
  * has printed the error. Always call topic_choice_close(). */
 int topic_choice_open(struct topic_choice *choice, struct cli *cli, const struct arg_list *names, const char *regex);
+int topic_choice_add(struct topic_choice *choice, struct cli *cli, const char *name); /* one more, likewise */
 void topic_choice_close(struct topic_choice *choice);
 
 #endif

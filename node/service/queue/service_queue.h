@@ -115,5 +115,6 @@ typedef void (*service_letters_cb)(void *data, int error, const char *text,
                                    const Cairn__Native__DeadLettersResponse *response);
 void service_dead_letters(struct service *s, const struct service_context *ctx,
                           const Cairn__Native__DeadLettersRequest *request, service_letters_cb done, void *data);
+const char *service_letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m); /* that @m reads */
 
 #endif

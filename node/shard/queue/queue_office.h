@@ -196,6 +196,8 @@ int queue_classify_report(struct queue_desk *d, const struct letter *letter, con
                           struct queue_item *item) MUST_USE;
 int queue_resumed(struct queue_desk *d, const struct queue_op *op) MUST_USE;
 int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
+int64_t queue_next_unfinished(const struct queue *q, int64_t at); /* the first offset from @at on that may be */
+int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* for queue_count() */
 ptrdiff_t queue_find_id(const Cairn__Native__QueueCountRequest *m, uint64_t id); /* -1: no such row, or @m is NULL */
 bool queue_has_whole_rows(const Cairn__Native__QueueCountRequest *m);
 int queue_match(struct queue_desk *d, struct queue_op *op) MUST_USE;
