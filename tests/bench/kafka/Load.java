@@ -281,6 +281,7 @@ public class Load
         throws Exception
     {
         settings.put("batch.size", "1200");
+        settings.put("delivery.timeout.ms", "1800000"); // a cold broker needs minutes for what the buffer holds
         settings.put("linger.ms", "0");
         Callable<Void> producer = () -> {
             try (Writer writer = new Writer(settings, topic, 1024);
