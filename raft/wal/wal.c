@@ -298,7 +298,8 @@ static uint64_t writable_bytes(const struct wal *wal)
 {
     uint64_t ready = wal->n_ready > WAL_READY_FILES_MIN ? wal->n_ready - WAL_READY_FILES_MIN : 0;
     uint64_t usable = wal_unwritten_bytes(wal) + ready * wal->params.file_size_bytes;
-    uint64_t on_disk = wal->disk_free < wal->params.file_size_bytes ? 0 : wal->disk_free;
+    uint64_t disk_free = wal_disk_free(wal);
+    uint64_t on_disk = disk_free < wal->params.file_size_bytes ? 0 : disk_free;
 
     return on_disk < UINT64_MAX - usable ? on_disk + usable : UINT64_MAX;
 }
@@ -375,20 +376,20 @@ static uint64_t reserve_beyond(const struct wal *wal, enum wal_share share)
 
 int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share)
 {
-    return accepts(wal, reserve_beyond(wal, share), wal->queue_bytes, false);
+    return accepts(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes, false);
 }
 
 uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share)
 {
     struct wal_space space;
 
-    space_of(wal, reserve_beyond(wal, share), wal->queue_bytes, false, &space);
+    space_of(wal, reserve_beyond(wal, share), wal_budget_usage(wal).queued_bytes, false, &space);
     return space.limit_bytes - MIN(space.limit_bytes, space.used_bytes - space.dead_bytes);
 }
 
 bool wal_has_kept_room(const struct wal *wal)
 {
-    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal->queue_bytes;
+    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes;
 
     return accepts(wal, reserve_beyond(wal, WAL_SHARE_EXTRACT), bytes, true) == 0;
 }
@@ -466,6 +467,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     wal->flush.wal = wal;
     wal->inline_max_bytes = params->inline_max_bytes == 0 ? WAL_INLINE_MAX_BYTES : params->inline_max_bytes;
     wal->disk_free = UINT64_MAX;
+    wal->others_total_bytes = UINT64_MAX; /* they may not have been opened yet */
     wal_paging_init(wal);
     wal_coalesce_init(wal);
     list_init(&wal->streamed);

@@ -1,6 +1,7 @@
 #include "raft/wal/wal_budget.h"
 
 #include <stdatomic.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
@@ -20,7 +21,8 @@ struct wal_usage wal_own_usage(const struct wal *wal)
     return (struct wal_usage){.used_bytes = used,
                               .live_bytes = wal->stats.bytes_live < used ? wal->stats.bytes_live : used,
                               .total_bytes = wal->stats.bytes_total,
-                              .kept_bytes = wal->kept_bytes};
+                              .kept_bytes = wal->kept_bytes,
+                              .queued_bytes = wal->queue_bytes};
 }
 
 /* Each sum contains what this log has published, so the difference is what the others have. */
@@ -38,6 +40,7 @@ struct wal_usage wal_budget_usage(const struct wal *wal)
     all.live_bytes += of_others(&budget->live_bytes, wal->published.live_bytes);
     all.total_bytes += of_others(&budget->total_bytes, wal->published.total_bytes);
     all.kept_bytes += of_others(&budget->kept_bytes, wal->published.kept_bytes);
+    all.queued_bytes += of_others(&budget->queued_bytes, wal->published.queued_bytes);
     if (all.live_bytes > all.used_bytes) { /* another log is between the two updates */
         all.live_bytes = all.used_bytes;
     }
@@ -63,6 +66,21 @@ void wal_budget_publish(struct wal *wal, bool exactly)
     publish(&budget->live_bytes, &wal->published.live_bytes, own.live_bytes, step);
     publish(&budget->total_bytes, &wal->published.total_bytes, own.total_bytes, step);
     publish(&budget->kept_bytes, &wal->published.kept_bytes, own.kept_bytes, step);
+    publish(&budget->queued_bytes, &wal->published.queued_bytes, own.queued_bytes, step);
+}
+
+void wal_set_disk_free(struct wal *wal, uint64_t bytes)
+{
+    wal->disk_free = bytes;
+    wal->others_total_bytes = of_others(&wal->params.budget->total_bytes, wal->published.total_bytes);
+}
+
+uint64_t wal_disk_free(const struct wal *wal)
+{
+    uint64_t others = of_others(&wal->params.budget->total_bytes, wal->published.total_bytes);
+    uint64_t allocated = others - MIN(others, wal->others_total_bytes);
+
+    return wal->disk_free == UINT64_MAX ? UINT64_MAX : wal->disk_free - MIN(wal->disk_free, allocated);
 }
 
 bool wal_budget_is_allocated(const struct wal *wal, uint64_t more_bytes)

@@ -13,10 +13,11 @@ struct wal_budget {
     uint32_t n_logs;
     _Atomic uint64_t max_bytes;  /* the owner may change it at any time. 0: wal_params.size_max_bytes */
     _Atomic uint64_t disk_bytes; /* the size of the file system when a log last looked; 0: not known */
-    _Atomic uint64_t used_bytes; /* these four are the sums of struct wal_usage */
+    _Atomic uint64_t used_bytes; /* these five are the sums of struct wal_usage */
     _Atomic uint64_t live_bytes;
     _Atomic uint64_t total_bytes;
     _Atomic uint64_t kept_bytes;
+    _Atomic uint64_t queued_bytes;
     _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
     _Atomic uint64_t flushed_bytes;     /* by all logs, since the start */
     _Atomic uint64_t round_begin_ns;    /* each log flushes once in a round (wal_pace.c) */
@@ -26,10 +27,11 @@ struct wal_budget {
 /* The rest is private to raft/wal. */
 
 struct wal_usage {
-    uint64_t used_bytes;  /* of the files, without what is not written yet */
-    uint64_t live_bytes;  /* of these: still needed */
-    uint64_t total_bytes; /* all files, including those that are kept for reuse */
-    uint64_t kept_bytes;  /* wal_keep_room() */
+    uint64_t used_bytes;   /* of the files, without what is not written yet */
+    uint64_t live_bytes;   /* of these: still needed */
+    uint64_t total_bytes;  /* all files, including those that are kept for reuse */
+    uint64_t kept_bytes;   /* wal_keep_room() */
+    uint64_t queued_bytes; /* accepted, but in no file yet */
 };
 
 uint64_t wal_budget_max_bytes(const struct wal *wal); /* 0: no limit */
@@ -39,6 +41,9 @@ struct wal_usage wal_own_usage(const struct wal *wal);
 struct wal_usage wal_budget_usage(const struct wal *wal);
 /* Add the log's changes to the sums. Unless @exactly, only if they amount to a step: see WAL_BUDGET_STEP_SHARE. */
 void wal_budget_publish(struct wal *wal, bool exactly);
+/* Note the disk's free space, and read it again without what the other logs have allocated since. UINT64_MAX: unknown. */
+void wal_set_disk_free(struct wal *wal, uint64_t bytes);
+uint64_t wal_disk_free(const struct wal *wal);
 /* Whether the files of all logs, with @more_bytes, reach into the reserves. */
 bool wal_budget_is_allocated(const struct wal *wal, uint64_t more_bytes);
 

@@ -337,6 +337,7 @@ struct wal {
     uint32_t n_ready;
     uint32_t ready_coming; /* files being renamed or filled */
     uint64_t disk_free; /* at the last check */
+    uint64_t others_total_bytes; /* of the directory's other logs, at that time */
     struct wal_start_needs start_needs; /* only if it is read-only */
     uint64_t kept_bytes; /* beside the reserve: wal_keep_room() */
     uint64_t announced_bytes; /* its whole write */

@@ -212,7 +212,7 @@ static void prepare_complete(struct wal_job *base)
 
     assert(wal->preparing && wal->next == NULL);
     wal->preparing = false;
-    wal->disk_free = job->disk_free;
+    wal_set_disk_free(wal, job->disk_free);
     if (job->status != 0) {
         failed(wal, job);
         if (!job->make) {
@@ -365,7 +365,7 @@ void wal_retire(struct wal *wal, struct wal_file *file)
 static void sample_complete(struct wal_job *base)
 {
     base->wal->sampling = false;
-    base->wal->disk_free = pool_job_of(base)->disk_free;
+    wal_set_disk_free(base->wal, pool_job_of(base)->disk_free);
 }
 
 static void sample_start(struct wal *wal)
@@ -385,7 +385,7 @@ static void top_up_complete(struct wal_job *base)
 
     assert(wal->ready_coming > 0 && wal->n_ready < WAL_READY_FILES_MAX);
     wal->ready_coming--;
-    wal->disk_free = job->disk_free;
+    wal_set_disk_free(wal, job->disk_free);
     if (job->status != 0) {
         failed(wal, job);
         return;

@@ -312,6 +312,29 @@ static void a_full_disk_refuses_and_recovers(void **state)
     fx_free(&fx);
 }
 
+/* Followers that catch up on several shards can fill a disk between two looks at its free space. */
+static void what_another_log_takes_of_the_disk_counts_at_once(void **state)
+{
+    struct wal_budget budget = {.n_logs = 2};
+    struct fx fx;
+
+    fx_init(&fx, 36);
+    fx.params.budget = &budget;
+    sim_node_set_disk_size(fx.node, 4u << 20);
+    fx_open(&fx);
+    fx_settle(&fx);
+    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), 0);
+    budget.queued_bytes += 4u << 20;
+    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), ERR_NO_SPACE);
+    budget.queued_bytes -= 4u << 20;
+    budget.total_bytes += 4u << 20;
+    assert_int_equal(wal_accepts_in_reserve(fx.wal, WAL_SHARE_REPLICATED), ERR_NO_SPACE);
+    assert_int_equal(wal_accepts(fx.wal), ERR_NO_SPACE);
+    fx_settle(&fx); /* the next look finds that the disk has room after all */
+    assert_int_equal(wal_accepts(fx.wal), 0);
+    fx_free(&fx);
+}
+
 /* Files of other programs may fill the disk. The node can still start, vote and free space. */
 static void neither_starting_nor_freeing_needs_new_space(void **state)
 {
@@ -524,6 +547,7 @@ int main(void)
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
+        cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
