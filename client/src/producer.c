@@ -275,6 +275,9 @@ static int send_error(const struct cairn_producer *p, const struct cairn_message
                          "cluster accepts them; try again, or raise buffer_max_bytes",
                          m->topic, (unsigned long long)p->config.accum.buffer_max_bytes);
     case ERR_UNKNOWN_TOPIC:
+        if (strcmp(m->topic, "__consumer_offsets") == 0) {
+            return error_set(error, rv, "send to %s: this topic is internal, and clients cannot write to it", m->topic);
+        }
         return error_set(error, rv, "send to %.100s: there is no such topic: create it first", m->topic);
     case ERR_REFUSED:
         return error_set(error, rv, "send to %.100s: it is not a schedule topic, so the record would arrive at once",

@@ -395,6 +395,10 @@ static void a_deleted_topic_takes_no_records(void **state)
     assert_int_equal(cairn_producer_flush(producer, 5000, &error), CAIRN_ERR_UNKNOWN_TOPIC);
     assert_true(taken > 0);
     assert_int_equal(ends.of[CAIRN_ERR_UNKNOWN_TOPIC], taken); /* it is certain that none of them is in a log */
+    message.topic = "__consumer_offsets";
+    assert_int_equal(cairn_producer_send(producer, &message, &error), CAIRN_ERR_UNKNOWN_TOPIC);
+    assert_non_null(strstr(error.text, "is internal"));
+    message.topic = WORLD_TOPIC;
     pthread_mutex_lock(&s.mutex);
     s.world.topic_missing = false;
     pthread_mutex_unlock(&s.mutex);
