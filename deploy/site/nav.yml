@@ -18,6 +18,9 @@
   - Retries, dead letters and queues: build/queues.md
   - Deduplication: build/once.md
   - Scheduled delivery: build/schedule.md
+  - Replay after a bug: build/replay.md
+  - The transactional outbox: build/outbox.md
+  - A saga with timeouts: build/saga.md
   - Schema registry: build/schemas.md
   - Kafka Connect and Apache Iceberg: build/warehouse.md
   - Retention and compaction: build/retention.md

@@ -36,7 +36,7 @@ TASKS = {
 }
 # The first result must be the section that is written for the task.
 SECTIONS = {
-    "replay from yesterday": "build/groups.html#replay-records-from-a-point-in-time",
+    "replay from yesterday": "build/replay.html#replay-records-from-a-point-in-time",
     "find one customer's payment": "start/console.html#search-records",
     "skip a poison message": "build/groups.html#skip-a-poison-message",
     "add partitions": "start/command.html#add-partitions-to-a-topic",

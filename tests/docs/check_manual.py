@@ -13,7 +13,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "deploy/site"
-WORDS_MAX = 43100
+WORDS_MAX = 46000
 NOT_IN_BUDGET = ("reference", "findings", "alerts")
 NOT_IN_MENU = ("c/", "findings/", "alerts/", "404")
 # Addresses in the sources that are not meant to be pages.
