@@ -35,13 +35,13 @@ struct wal_usage {
 };
 
 uint64_t wal_budget_max_bytes(const struct wal *wal); /* 0: no limit */
-uint64_t wal_unwritten_bytes(const struct wal *wal); /* what is free in the current file and the next */
+uint64_t wal_unwritten_bytes(const struct wal *wal);  /* what is free in the current file and the next */
 struct wal_usage wal_own_usage(const struct wal *wal);
 /* Of all logs of the directory. The own part is exact; that of another log may be off by one step. */
 struct wal_usage wal_budget_usage(const struct wal *wal);
 /* Add the log's changes to the sums. Unless @exactly, only if they amount to a step: see WAL_BUDGET_STEP_SHARE. */
 void wal_budget_publish(struct wal *wal, bool exactly);
-/* Note the disk's free space, and read it again without what the other logs have allocated since. UINT64_MAX: unknown. */
+/* The disk's free space, less what the other logs have allocated since it was set. UINT64_MAX: unknown. */
 void wal_set_disk_free(struct wal *wal, uint64_t bytes);
 uint64_t wal_disk_free(const struct wal *wal);
 /* Whether the files of all logs, with @more_bytes, reach into the reserves. */
