@@ -16,6 +16,7 @@
 static const struct command *const commands[] = {
     &command_produce,
     &command_consume,
+    &command_trace,
     &command_try,
     &command_cluster_describe,
     &command_cluster_check,

@@ -5,6 +5,8 @@
 #include <microhttpd.h>
 
 #include "node/http/api_internal.h"
+#include "node/service/queue/service_queue.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_joined.h"
 #include "proto/api/search_outcome.h"
 #include "node/service/service_rights.h"
@@ -278,6 +280,19 @@ void api_free(struct api_call *c)
 
 /* ---- on the hub ---- */
 
+/* The event names the topic, and never the terms of the search, which may be personal data themselves. */
+static void audit_read(struct api_call *c)
+{
+    const struct service_call call = {.name = c->route->reads};
+    struct service_context ctx = *c->ctx;
+    const char *topic = c->route->call == CALL_DEAD_LETTERS ? service_letters_topic(c->service, c->request)
+                                                            : call_key(c->request);
+
+    ctx.call = &call;
+    service_audit_read(c->service, &ctx, topic);
+    c->audited = true;
+}
+
 void api_release(struct api_call *c)
 {
     while (c->pending == 1 && c->then != NULL) {
@@ -287,6 +302,9 @@ void api_release(struct api_call *c)
         then(c);
     }
     if (--c->pending == 0) {
+        if (c->error == 0 && c->route->reads != NULL && c->parts[0].error == 0 && !c->audited) {
+            audit_read(c);
+        }
         c->done(c->data);
     }
 }

@@ -1,4 +1,4 @@
-/* The routes that produce a record and delete records. Both become native calls to the partitions' leaders. */
+/* The routes that produce, trace and delete records. They become native calls. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -188,6 +188,17 @@ json_t *api_produced(struct api_call *c)
     position.partition = result->partition;
     position.offset = result->base_offset;
     return message_json(&position);
+}
+
+/* ---- trace ---- */
+
+void api_ask_trace(struct api_call *c)
+{
+    Cairn__Native__TraceRequest *m = c->request;
+
+    if (decode(c, "key", &m->key, m->key_base64)) {
+        api_ask(c, m);
+    }
 }
 
 /* ---- delete ---- */

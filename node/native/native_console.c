@@ -1,4 +1,4 @@
-/* Search, activity and history. Their verbs work on the messages themselves. */
+/* Search, trace, activity and history. Their verbs work on the messages themselves. */
 #include <stdlib.h>
 
 #include "node/native/native_internal.h"
@@ -57,7 +57,7 @@ int native_scan(struct native_session *session, struct native_call *call)
 
 int native_trace(struct native_session *session, struct native_call *call)
 {
-    return ERR_UNKNOWN_CALL;
+    return ask(session, call, service_trace);
 }
 
 int native_activity(struct native_session *session, struct native_call *call)

@@ -118,6 +118,7 @@ void service_free(struct service *s)
     }
     service_free_produce(s);
     read_replica_free(s);
+    free(s->audited_reads);
     if (s->hub == NULL) {
         service_guard_free(s->guard);
     }

@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/service/service_answer.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_fetch_limits.h"
 #include "node/service/service_fetch_offsets.h"
 #include "node/service/service_internal.h"
@@ -77,6 +78,11 @@ static void trim(struct service_fetch *f)
         service_fetch_drop_records(f);
     } else {
         bytes = service_fetch_apply_limits(f);
+    }
+    for (uint32_t i = 0; i < f->n; i++) {
+        if (f->parts[i].audited && fetch_cursor_bytes(&f->parts[i].cursor) > 0) {
+            service_audit_fetch(f->service, f->ctx, metadata_fsm_topic(service_metadata(f->service), &f->parts[i].topic_id));
+        }
     }
     service_quota_use(f->service, f->ctx, QUOTA_FETCH, bytes);
     meter_rack_bytes(f->service, METER_FETCH, f->rack, strlen(f->rack), bytes);
@@ -333,6 +339,7 @@ int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_pa
         return ERR_UNKNOWN_TOPIC;
     }
     part->topic_id = last->topic->id;
+    part->audited = last->topic->rules.audits_reads;
     *group = last->topic->partitions[part->partition].group;
     if (!metadata_is_coordinator(*group)) {
         read_replica_choose(f->service, f->ctx, f->any_replica ? NULL : f->rack,

@@ -150,6 +150,8 @@ static const struct shape shapes[] = {
     {OF(group_activity), "lag_ms", "lag_seconds", SECONDS},
     {OF(group_activity), "partial_lag_ms", "partial_lag_seconds", SECONDS},
     {OF(group_activity), "of_topic", NULL, HIDDEN},
+    {OF(traced_group), "state", "state", WORD},
+    {OF(traced_group), "finished", NULL, HIDDEN},
 };
 
 static struct shape shape_of(const ProtobufCMessageDescriptor *kind, const ProtobufCFieldDescriptor *f)

@@ -17,5 +17,6 @@ foreach(proto ${protos})
 endforeach()
 
 cairn_room(cairn_native_proto
-    SOURCES calls.c erased_keys.c frame.c frame_reader.c key_text.c listener_probe.c merge.c mirror_enums.c ${generated}
+    SOURCES calls.c erased_keys.c frame.c frame_reader.c key_text.c listener_probe.c merge.c mirror_enums.c trace.c
+        ${generated}
     LIBS cairn_base PkgConfig::PROTOBUF_C)

@@ -1,6 +1,7 @@
 #include "proto/record/record_iter.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "proto/record/record_wire.h"
 
@@ -100,4 +101,24 @@ bool record_header_next(struct record *record, struct record_header *header)
     record->headers = p;
     record->header_count--;
     return true;
+}
+
+static bool begins_with(const uint8_t *bytes, int32_t length, const uint8_t *wanted, size_t size, bool is_prefix)
+{
+    return (is_prefix ? length >= (int64_t)size : length == (int64_t)size) && (size == 0 || memcmp(bytes, wanted, size) == 0);
+}
+
+bool record_has_header(struct record record, const uint8_t *text, size_t size, bool is_prefix)
+{
+    const uint8_t *sign = size > 0 ? memchr(text, '=', size) : NULL;
+    size_t name = sign != NULL ? (size_t)(sign - text) : size;
+    struct record_header h;
+
+    while (record_header_next(&record, &h)) {
+        if (begins_with(h.key, h.key_length, text, name, false) &&
+            (sign == NULL || begins_with(h.value, h.value_length, sign + 1, size - name - 1, is_prefix))) {
+            return true;
+        }
+    }
+    return false;
 }

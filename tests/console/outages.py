@@ -18,6 +18,7 @@ NO_SOURCE = "connection refused"  # {down} is the address of node 3
 COMMANDS = {
     "produce spare": "1 of 1 records",
     "consume orders": "^x\nx\nx\n",
+    "trace orders key": "0 records, 0 pending timers",
     "cluster describe": "3 nodes, .*DOWN",
     "cluster check": "Node 3 is down",
     "cluster report --output report.tar.gz": "lacks node-3",

@@ -732,6 +732,15 @@ class Tour:
         self.s.run("produce gone.failed -H failed_at=orders/0/0 -H failure_final=1", stdin="v")
         b.visit("groups/gone")
         b.shows("does not exist", "Open dead letters 1")
+        self.s.run("topic create traced --partitions 1")
+        self.s.run("produce traced", stdin="v")
+        self.s.run("produce gone.failed -H failed_at=traced/0/0 -H failure_final=1 -H failure_reason=<b>jam", stdin="v")
+        wait_until("it is dead", lambda: "traced/0/0" in self.s.run("dead list gone"), 90, 0.5)
+        b.visit("topics/traced")
+        b.shows("1 found")
+        b.js("document.querySelector('tbody button').click()")
+        b.shows("gone Dead letter", "1 failed attempt, last reason: <b>jam", where="section")
+        self.judge("trace")
 
     def login(self):
         self.s.cairn("user create root --admin")

@@ -62,7 +62,7 @@ function(scripts labels)
 endfunction()
 
 scenarios(default kill_leader power_cut rolling_restart cluster_configs backup_directory recreate)
-scenarios("default;sanitized" group_failover queues exactly_once)
+scenarios("default;sanitized" group_failover queues trace exactly_once)
 scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors examples certificates bombs wiped_disk
           client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated
           io_threads_delegated_two_shards shards_auto roles)

@@ -155,6 +155,7 @@ NATIVE = [
     Case("list_transactions", "describe transactional-id, describe topic", TOPIC, transactional_id=None),
     Case("list_transactions:describe_transaction", "describe transactional-id, describe group", GROUP),
     Case("search scan", "read topic", limit=1, end=1),
+    Case("trace", "read topic"),
     Case("activity", "describe topic", TOPIC),
     Case("activity", "describe group | describe cluster", GROUP, name=GROUP, of_groups=1),
     Case("history", "describe topic, describe group"),

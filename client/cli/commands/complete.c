@@ -124,7 +124,8 @@ static const char *operand_kind(const struct line *l)
         {"topic ", "topic"}, {"group ", "group"}, {"dead ", "group"}, {"profile ", "profile"}, {"schedule ", "topic"}};
     const struct command *c = l->command;
 
-    if (begins(c->operands, "[TOPIC...]") || (l->operands == 0 && begins(c->operands, "[TOPIC]"))) {
+    if (begins(c->operands, "[TOPIC...]") || begins(c->operands, "TOPIC...") ||
+        (l->operands == 0 && begins(c->operands, "[TOPIC]"))) {
         return "topic";
     }
     if (c->operands == NULL || (l->operands > 0 && strcmp(c->operands, "NAME...") != 0) ||

@@ -16,7 +16,7 @@
 /* `cairn --help`. It names the first word of every command, and fits on 24 lines of 80 columns. */
 static const char *const overview[][2] = {
     {NULL, "Write and read records"},
-    {"produce, consume", "Write records; print, follow or search them"},
+    {"produce, consume, trace", "Write records; print, search or trace them"},
     {NULL, "Build applications"},
     {"try", "Run a temporary cluster on this machine"},
     {"topic, schedule, erase", "Manage topics, delay records, erase a customer"},

@@ -68,6 +68,11 @@ static int add_matching(struct topic_choice *choice, struct cli *cli, const char
     return rv;
 }
 
+int topic_choice_add(struct topic_choice *choice, struct cli *cli, const char *name)
+{
+    return strpbrk(name, "*?[") != NULL ? add_matching(choice, cli, name, NULL) : add_named(choice, cli, name);
+}
+
 int topic_choice_open(struct topic_choice *choice, struct cli *cli, const struct arg_list *names, const char *regex)
 {
     struct name_pattern compiled;
@@ -84,8 +89,7 @@ int topic_choice_open(struct topic_choice *choice, struct cli *cli, const struct
         name_pattern_close(&compiled);
     }
     for (size_t i = 0; i < names->count && rv == EXIT_OK; i++) {
-        const char *name = names->items[i];
-        rv = strpbrk(name, "*?[") != NULL ? add_matching(choice, cli, name, NULL) : add_named(choice, cli, name);
+        rv = topic_choice_add(choice, cli, names->items[i]);
     }
     return rv;
 }

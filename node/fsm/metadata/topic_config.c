@@ -196,8 +196,8 @@ static bool value_allowed(const struct topic_config_key *k, const char *value)
 
 bool topic_config_is_cairns(const char *key)
 {
-    static const char *const prefixes[] = {"backup.", "confluent.",      "deletion.", "managed.",
-                                           "once.",   "retention.hold.", "schedule.", "schema."};
+    static const char *const prefixes[] = {"audit.", "backup.",         "confluent.", "deletion.", "managed.",
+                                           "once.",  "retention.hold.", "schedule.",  "schema."};
 
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0) {

@@ -1,6 +1,6 @@
 // One record: its readable form, and beside it the bytes as they are.
-import {bones, button, bytes, bytesOf, count, exactTime, facts, go, hex, html, keep, none, note, pretty, redraw, search, textOf, toast, toggle, zone}
-  from './common.js'
+import {bones, button, bytes, bytesOf, count, exactTime, facts, go, hex, html, keep, many, none, note, post, pretty, redraw, search, sentences, textOf,
+  time, toast, toggle, zone} from './common.js'
 import {FORMATS} from './decode.js'
 import {resend} from './produce.js'
 import {save} from './search.js'
@@ -83,6 +83,33 @@ async function copy(row) {
 const again = async row => resend(await read(row), await read(row, {schema: true}))
 const download = async row => save(`${row.topic}-${row.partition}-${row.offset}.bin`, [bytesOf(await read(row), 'value') ?? ''])
 
+const STATES = {not_committed: 'Not committed yet', committed_past: 'Committed past', retrying: 'Retrying', dead_letter: 'Dead letter',
+  lost: 'Lost, because its retry or dead letter was deleted'}
+
+const outcome = g => html`<span class="${g.state in {retrying: 1, dead_letter: 1, lost: 1} && 'tag warning'}">${STATES[g.state]}</span> ${[
+  g.letter && `${g.state === 'dead_letter' ? '' : 'with a dead letter '}at ${g.letter}`,
+  g.attempts > 0 && many(g.attempts, 'failed attempt'),
+  g.next_attempt_ms != null && `next attempt due ${time(g.next_attempt_ms)}`,
+  textOf(g, 'reason') && `last reason: ${textOf(g, 'reason')}`].filter(Boolean).join(', ')}`
+
+// What `cairn trace` shows. Each request is audited, so it is not repeated by itself.
+function loadTrace({topic, partition, offset, timestamp_ms, key, key_base64}) {
+  const state = {}
+  post(`topics/:${encodeURIComponent(topic)}/trace`, {key, key_base64, records: [{partition, offset, timestamp_ms, key}]})
+    .then(data => ({data}), error => ({error})).then(result => redraw(Object.assign(state, result)))
+  return state
+}
+
+function trace(raw) {
+  const {data, error} = keep(`trace ${raw.topic} ${raw.partition} ${raw.offset}`, () => loadTrace(raw))
+  if (!data) return error ? note(`The groups are unknown. ${error.message}.`, 'bad') : bones
+  const {groups} = data.records.find(r => !r.missing)
+  return html`<h3>Groups</h3>${groups.length ? facts(groups.map(g => [textOf(g, 'group'), outcome(g)])) : none('No group was found for this topic.')}
+    ${data.timers.length > 0 && html`<h3>Pending timers of this key</h3>${
+      facts(data.timers.map(t => [t.topic, `Due ${time(t.due_ms)}${t.paused ? ', but delivery is paused' : ''}`]))}`}
+    ${note(sentences([...data.not_searched.map(text => 'could not search ' + text), ...data.warnings]))}`
+}
+
 function load(row) {
   const state = {loading: true}
   Promise.all([false, true].map(schema => read(row, {schema, cut_bytes: TEXT_BYTES})))
@@ -99,6 +126,6 @@ export function record(row, q, close) {
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', needs('write', 'topic', '', attempt(again)))}${button('Close', close, 'sp')}</div>
     ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}
-    ${state.raw ? [side('Key', 'key', state, q.key_format), headers(state.raw), side('Value', 'value', state, q.value_format)]
+    ${state.raw ? [trace(state.raw), side('Key', 'key', state, q.key_format), headers(state.raw), side('Value', 'value', state, q.value_format)]
       : state.loading && bones}</section>`
 }

@@ -19,29 +19,14 @@ static bool equals(const uint8_t *bytes, int32_t length, const uint8_t *wanted, 
     return (size_t)length == size && (size == 0 || memcmp(bytes, wanted, size) == 0);
 }
 
-static bool has_header(struct record r, ProtobufCBinaryData wanted)
-{
-    const uint8_t *sign = wanted.len > 0 ? memchr(wanted.data, '=', wanted.len) : NULL;
-    size_t name = sign != NULL ? (size_t)(sign - wanted.data) : wanted.len;
-    struct record_header h;
-
-    while (record_header_next(&r, &h)) {
-        if (equals(h.key, h.key_length, wanted.data, name) &&
-            (sign == NULL || equals(h.value, h.value_length, sign + 1, wanted.len - name - 1))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool search_matches_frame(const SearchRequest *s, const struct record *r)
 {
     bool ok = (s->since_ms == 0 || r->timestamp >= s->since_ms) && (s->until_ms == 0 || r->timestamp <= s->until_ms);
 
     for (size_t i = 0; ok && i < s->n_header; i++) {
-        ok = has_header(*r, s->header[i]);
+        ok = record_has_header(*r, s->header[i].data, s->header[i].len, false);
     }
-    return ok;
+    return ok && (s->header_prefix.len == 0 || record_has_header(*r, s->header_prefix.data, s->header_prefix.len, true));
 }
 
 bool search_matches_key(const SearchRequest *s, const uint8_t *key, int32_t length, bool decoded)

@@ -7,6 +7,7 @@
 
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/console/console_internal.h"
+#include "node/service/service_audit.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define FIRST_READ_BYTES (16u << 10) /* where a few records may be enough */
@@ -385,6 +386,9 @@ void service_scan(struct service_question *q)
     rv = m->topic_id.len == sizeof *topic ? service_authorize_id(q->service, q->ctx, topic) : ERR_INVALID;
     if (rv == 0 && (m->search == NULL || search_fault(m->search) != NULL || m->n_locate > METADATA_PARTITIONS_MAX)) {
         rv = ERR_INVALID;
+    }
+    if (rv == 0 && m->range != NULL) {
+        service_audit_fetch(q->service, q->ctx, metadata_fsm_topic(service_metadata(q->service), topic));
     }
     rv = rv != 0 ? rv : m->range != NULL ? queue(q, topic) : locate(q, topic);
     if (rv != 0) {

@@ -6,6 +6,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/service/queue/service_queue_internal.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_view.h"
 #include "proto/native/merge.h"
 
@@ -367,7 +368,7 @@ static int check_topic(struct service *s, const struct service_context *ctx, con
     return ERR_NOT_FOUND;
 }
 
-static const char *letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m)
+const char *service_letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m)
 {
     return m->dead_topic[0] != '\0' ? m->dead_topic : service_queue_rules(s, m->group)->dead.name;
 }
@@ -376,14 +377,14 @@ static int check_letters(struct service *s, const struct service_context *ctx,
                          const Cairn__Native__DeadLettersRequest *m, char *text)
 {
     const struct queue_rules *rules = service_queue_rules(s, m->group);
-    const struct metadata_topic *dead = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, m));
+    const struct metadata_topic *dead = metadata_fsm_topic_named(service_metadata(s), service_letters_topic(s, m));
     int rv;
 
-    if (letters_topic(s, m)[0] == '\0' || (m->action == LETTERS_REDRIVE && rules->group[0] == '\0')) {
+    if (service_letters_topic(s, m)[0] == '\0' || (m->action == LETTERS_REDRIVE && rules->group[0] == '\0')) {
         snprintf(text, ERRMSG_SIZE, "the group keeps no dead letters: run \"cairn group retries %.128s on\"", m->group);
         return ERR_NOT_FOUND;
     }
-    rv = check_topic(s, ctx, letters_topic(s, m), ACL_READ, text);
+    rv = check_topic(s, ctx, service_letters_topic(s, m), ACL_READ, text);
     rv = rv == 0 && m->action == LETTERS_REDRIVE ? check_topic(s, ctx, rules->retry.name, ACL_WRITE, text) : rv;
     const struct metadata_topic *retry = metadata_fsm_topic_named(service_metadata(s), rules->retry.name);
     if (rv == 0 && m->action == LETTERS_REDRIVE && !m->dry_run && retry != NULL &&
@@ -420,7 +421,8 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
         done(data, rv, text[0] != '\0' ? text : service_queue_error_text(rv), NULL);
         return;
     }
-    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), letters_topic(s, &m));
+    const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), service_letters_topic(s, &m));
+    service_audit_fetch(s, ctx, topic);
     queue_request_init(&to_leader, QUEUE_LETTERS, m.group, &topic->partitions[m.from->partition]);
     to_leader.letters = &m;
     struct searching *search = t->state;

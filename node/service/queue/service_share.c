@@ -7,6 +7,7 @@
 
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/queue/share_window.h"
+#include "node/service/service_audit.h"
 #include "node/service/service_fetch.h"
 #include "node/service/service_view.h"
 
@@ -180,6 +181,10 @@ static void finish(struct share_run *run)
         for (uint32_t i = 0; i < run->n; i++) {
             records += run->parts[i].op.n_taken;
             bytes += run->parts[i].op.size;
+            if (run->parts[i].op.n_taken > 0 && !run->service->ending) {
+                service_audit_fetch(run->service, run->ctx,
+                                    metadata_fsm_topic(service_metadata(run->service), &run->parts[i].topic_id));
+            }
         }
         note_delivery(run, records);
         service_quota_use(run->service, run->ctx, QUOTA_FETCH, bytes);

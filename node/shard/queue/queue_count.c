@@ -13,8 +13,7 @@ static bool is_unfinished(const struct queue *q, uint32_t i)
     return q->states[i] != QUEUE_DONE && q->states[i] != QUEUE_REMEMBERED;
 }
 
-/* The first offset from @at on that may be unfinished. */
-static int64_t next_unfinished(const struct queue *q, int64_t at)
+int64_t queue_next_unfinished(const struct queue *q, int64_t at)
 {
     uint32_t i = queue_seek(q, at);
 
@@ -98,6 +97,9 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     (void)snprintf(unopened.topic, sizeof unopened.topic, "%s", op->topic);
     const struct queue *q = queues_find(o->queues, op->group, unopened.kind);
     q = q != NULL ? q : &unopened;
+    if (m->trace != NULL) {
+        return queue_trace(o, q, op);
+    }
 
     int64_t from = MAX(op->ask->offset, log_start);
     if (m->reset_to >= 0) {
@@ -105,9 +107,9 @@ int queue_count(struct queue_office *o, struct queue_op *op)
         count_reset(q, log_start, to, &out);
         from = MAX(from, to);
     }
-    int64_t begin = m->reads ? next_unfinished(q, from) : end;
+    int64_t begin = m->reads ? queue_next_unfinished(q, from) : end;
     int64_t at = begin;
-    for (; at < end && queue_read(&reader, at); at = next_unfinished(q, reader.next)) {
+    for (; at < end && queue_read(&reader, at); at = queue_next_unfinished(q, reader.next)) {
         out.records += reader.found && !reader.aborted && counts(m, q, &reader.record);
     }
     if (at < end && at == begin) {

@@ -128,6 +128,42 @@ static void each_refusal_is_audited_and_counted_once(void **state)
     assert_int_equal(missing, 3);
 }
 
+/* Fetches the first record again, in the session of @m. */
+static void fetch_again(struct kafka_socket *client, struct kafka_fetch_request *m)
+{
+    struct kafka_fetch_response r;
+
+    kafka_socket_send_fetch(client, *m, "t", 0);
+    assert_int_equal(kafka_socket_fetched(client, &r), 0);
+    m->session_id = r.session_id;
+    m->session_epoch += m->session_epoch >= 0;
+    door_run(&d, 10);
+}
+
+static void a_reader_is_audited_once_an_hour(void **state)
+{
+    struct kafka_fetch_request session = kafka_socket_fetch(0);
+    struct kafka_fetch_request plain = kafka_socket_fetch(0);
+
+    open_cluster(1, 1);
+    open_delegated(k);
+    assert_int_equal(produce_on_thread(k, NULL), 0);
+    session.session_epoch = 0;
+    fetch_again(k, &session);
+    assert_int_equal(d.audited_reads, 0);
+    set_topic_config("audit.reads", "true");
+    for (unsigned hour = 1; hour <= 2; hour++) {
+        fetch_again(k, &session);
+        assert_true(kafka_socket_is_delegated(k));
+        assert_int_equal(d.audited_reads, hour);
+        fetch_again(k, &session);
+        kafka_socket_open(&clients[hour], &d, 1); /* the hub serves this one */
+        fetch_again(&clients[hour], &plain);
+        assert_int_equal(d.audited_reads, hour);
+        sim_node_set_clock(d.nodes[0].machine, hour * 3600000LL, 0);
+    }
+}
+
 static void open_logged_in(void)
 {
     access_offer_logins(&d);
@@ -359,6 +395,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_revoked_right_ends_with_the_acknowledgement),
         TEST(each_refusal_is_audited_and_counted_once),
+        TEST(a_reader_is_audited_once_an_hour),
         TEST(a_removed_user_ends_with_the_acknowledgement),
         TEST(a_role_begins_and_ends_with_the_acknowledgement),
         TEST(a_login_expires_unless_it_is_renewed),

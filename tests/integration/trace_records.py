@@ -1,0 +1,263 @@
+"""cairn trace and its route, and the reads in the audit log. test_delegate_rights.c counts the events of fetches."""
+
+import json
+
+from cluster import check, say, wait_until
+from locked import PASSWORD, Http, Locked
+from queues import ACCEPT, LIMIT_S, REJECT, RELEASE, Member, Scene, equal
+
+SLOW = "group retries @ on --first-delay 60m --longest-delay 60m"
+HOUR_MS = 3600000
+SUPPORT = {"user": "support", "password": PASSWORD}
+
+
+def trace(s, operands, **options):
+    """On a busy machine, a leader may miss the trace's time limit. The trace then says so."""
+
+    def complete():
+        found = json.loads(s.cairn("trace --json " + operands, None, **options))
+        return not any("answered" in text or "too slow" in text for text in found["not_searched"]) and found
+
+    return wait_until("the nodes answer the trace", complete, LIMIT_S)
+
+
+def states(s, operands, *fields):
+    return [
+        (r["offset"], g["group"].replace(s.name, "@"), g["state"], *(g[f] for f in fields))
+        for r in trace(s, operands)["records"]
+        for g in r["groups"]
+    ]
+
+
+def commit(s, offset, topic="@", group="@"):
+    s.cairn(f"group reset-offsets {group} --topic {topic} --to-offset {offset} --no-dry-run --yes")
+
+
+def fail(s, offset, key="k", **headers):
+    s.write([key], "@.failed", failed_at=f"{s.name}/0/{offset}", **headers)
+
+
+def consumer_group(s):
+    s.cairn(SLOW)
+    s.write("kkkxk")
+    commit(s, 4)
+    commit(s, 1, group="@-late")
+    fail(s, 1, failure_reason="timeout\x1b[2J")
+    fail(s, 2, failure_reason="no currency", failure_final="1")
+    fail(s, 0, key="x")  # it names the place of another key's record
+    s.await_count("delayed", 2)
+    s.await_count("dead", 1)
+    equal(
+        [row for row in states(s, "@ k", "attempts", "reason", "letter") if row[1] == "@"],
+        [
+            (0, "@", "committed_past", 0, "", ""),
+            (1, "@", "retrying", 1, "timeout\x1b[2J", ""),
+            (2, "@", "dead_letter", 1, "no currency", f"dlq.{s.name}/0/0"),
+            (4, "@", "not_committed", 0, "", ""),
+        ],
+    )
+    equal([row[2] for row in states(s, "@ k") if row[1] == "@-late"], ["committed_past"] + ["not_committed"] * 3)
+    retry = trace(s, "@ k")["records"][1]["groups"][0]
+    equal(retry["next_attempt_ms"] - retry["last_failure_ms"], HOUR_MS)
+    text = s.cairn("trace @ k", None, "retrying, 1 failed attempt, next attempt at")
+    check("\x1b" not in text and "committed past" in text and "processed" not in text, text)
+
+    body = json.dumps({"key_base64": "aw==", "records": [{"partition": 0, "offset": 2}]})
+    web = Http(s.node)
+    web.headers["Content-Type"] = "application/json"
+    wanted = [trace(s, "@ k")["records"][2]["groups"]]
+
+    def shown():
+        answer = web.ask("", method="POST", target=f"/api/v1/topics/{s.name}/trace", body=body)
+        return [r["groups"] for r in json.loads(answer.all("body")[0])["records"] if not r["missing"]]
+
+    wait_until("the HTTP API shows the same", lambda: shown() == wanted, LIMIT_S)
+
+    s.cairn("dead redrive @")
+    check((2, "@", "retrying", 0) in states(s, "@ k", "attempts"), "the redriven record does not wait")
+    commit(s, 1, "@.retry")
+    check((2, "@", "committed_past") in states(s, "@ k"), "the retry is not finished")
+
+
+def share_group(s):
+    s.cairn(SLOW)
+    s.set("errors.deadletterqueue.copy.record.enable=false")  # so the letter has no key
+    s.write("kkkk")
+    m = Member(s)
+    m.gets({0: 1, 1: 1, 2: 1, 3: 1})
+    wait_until("it joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
+    m.says(0, RELEASE, ACCEPT, REJECT)
+    s.await_count("dead", 1)
+    equal(
+        [row[2:] for row in states(s, "@ k", "attempts")],
+        [("retrying", 1), ("committed_past", 0), ("dead_letter", 1), ("not_committed", 0)],
+    )
+
+
+def deleted_and_lost(s):
+    s.cairn("group retries @ on --first-delay 1ms")
+    s.write("kkkk")
+    commit(s, 4)
+    for offset in 1, 0:
+        fail(s, offset, failure_final="1")
+    s.await_count("dead", 2)
+    s.await_count("unfinished", 2)
+    for offset in 2, 3:
+        fail(s, offset)
+    s.read("@.retry", 2)
+    s.await_count("unfinished", 2)  # only the letters
+    commit(s, 0, "@.retry")
+    for topic, offset in ("@", 1), ("dlq.@", 1), ("@.retry", 1):
+        equal(s.ask("delete_records", name=topic.replace("@", s.name), offset=offset, timeout_ms=60000).errors(), [])
+    s.await_count("lost", 1)
+    equal([row[2] for row in states(s, "@ k")], ["dead_letter", "lost", "lost", "retrying"])
+    equal([r["missing"] for r in trace(s, "@ k")["records"]], [True, False, False, False])
+    trace(s, "@ k", says="has lost records (2)")
+
+
+def recreated_topic(s):
+    s.cairn(SLOW)
+    fail(s, 0, failure_final="1")
+    s.await_count("dead", 1)
+    equal(states(s, "@ k"), [(0, "@", "dead_letter")])  # although neither the record nor the group exists
+    failed_ms = trace(s, "@ k")["records"][0]["groups"][0]["last_failure_ms"]
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic create @ --partitions 1")
+    s.cairn("produce --json --topic @", stdin=json.dumps({"key": "k", "value": "v", "timestamp_ms": failed_ms + 1}))
+    equal(states(s, "@ k"), [])
+
+
+def timeline(s):
+    s.cairn("topic create @.next --partitions 4")
+    s.cairn("schedule create @.timers --target @ --partitions 2")
+    s.cairn("produce --topic @.timers --key-delimiter : --deliver-after 1h", stdin="k:late\nx:late")
+    for topic, key, time_ms, parent in ("@", "k", 3000, "ab"), ("@.next -p 3", "k", 2000, "ac"), ("@", "j", 1000, "ad"):
+        header = {"key": "traceparent", "value": f"00-{parent[0] * 32}-{parent[1] * 16}-01"}
+        record = {"key": key, "value": "v", "timestamp_ms": time_ms, "headers": [header]}
+        s.cairn("produce --json --topic " + topic, stdin=json.dumps(record))
+    s.write("z", traceparent=f"00-{'b' * 32}-{'b' * 16}-01", order="7")
+    for operands, times in (
+        ("k", [2000, 3000]),
+        (f"--header traceparent=00-{'a' * 32}-{'b' * 16}-01", [1000, 2000, 3000]),
+    ):
+        found = trace(s, "@ @.next " + operands)
+        equal([r["timestamp_ms"] for r in found["records"]], times)
+        equal([(t["topic"], t["key"]) for t in found["timers"]], [(s.name + ".timers", "k")])
+    equal([r["key"] for r in trace(s, "@ --header order=7")["records"]], ["z"])
+    check("1 record," in s.cairn("trace @ none k", 1, "could not search the topic none"), "the other topic is left out")
+    for operands in "@", "@ ''", "@ --header order", "@ x --key-format long":
+        s.cairn("trace " + operands, 2)
+
+
+def only_the_keys_partition(s):
+    s.cairn("topic create @.once --partitions 4 --once-by key")
+    s.write("abcdefghijk", "@.once")
+    records = [json.loads(line) for line in s.cairn("consume --json --topic @.once").splitlines()]
+    (partition,) = {r["partition"] for r in records if r["key"] == "k"}
+    size = sum(r["partition"] == partition for r in records)
+    check(size < len(records), "all records are in one partition")
+    for option, looked in ("", size), ("--all-partitions", len(records)):
+        trace(s, "@.once k " + option, says=f"of {looked} records")
+
+
+def many_records(s):
+    """More than one request takes, and more dead letters than one answer."""
+    s.cairn(SLOW)
+    s.write("k" * 2500)
+    commit(s, 2500)
+    reports = (
+        {
+            "key": "k",
+            "value": "v",
+            "headers": [{"key": "failed_at", "value": f"{s.name}/0/{o}"}, {"key": "failure_final"}],
+        }
+        for o in range(0, 2500, 10)
+    )
+    s.cairn("produce --json --topic @.failed", stdin="\n".join(map(json.dumps, reports)))
+    s.await_count("dead", 250)
+    equal(states(s, "@ k"), [(o, "@", "committed_past" if o % 10 else "dead_letter") for o in range(2500)])
+
+
+def audited(s):
+    lines = s.cairn("consume --topic __cairn_audit", None).splitlines()
+    check(not any("card-7" in line for line in lines), "a search term is in the audit log")
+    events = (json.loads(line) for line in lines)
+    return [
+        (e["user"], e["call"], e["detail"])
+        for e in events
+        if e["outcome"] == "done" and e["detail"].startswith("read ")
+    ]
+
+
+def fetches(s):
+    s.write("k")
+    s.cairn("topic alter @ -c audit.reads=true")
+    Member(s).gets({0: 1})
+    wait_until(
+        "it is logged", lambda: f'call=share_fetch outcome=done count=1 detail="read topic {s.name}"' in s.node.log()
+    )
+
+
+def rights_and_audit(s):
+    s.cairn(SLOW)
+    s.write(["card-7"])
+    commit(s, 1)
+    commit(s, 1, group="hidden")
+    fail(s, 0, "card-7", failure_reason="secret", failure_final="1")
+    s.await_count("dead", 1)
+    s.cairn("user create boss --admin")
+    s.cairn("user create support")
+    s.cairn("acl allow support --read @ --describe group:@")
+    s.cairn("config set --force authentication=required authorization=enforce")
+    found = trace(s, "@ card-7", profile=SUPPORT, says=f'could not search the dead letters of group "{s.name}"')
+    check("secret" not in repr(found) and "hidden" not in repr(found), found)
+    equal(found["warnings"], ["groups that you may not describe are not shown"])
+    s.cairn("acl allow support --read dlq.@ --read @.failed --read @.retry")
+    equal(trace(s, "@ card-7", profile=SUPPORT, says="secret")["not_searched"], [])
+
+    web = Http(s.node)
+    web.plain("support", PASSWORD)
+    web.headers["Content-Type"] = "application/json"
+    reads = [("search", s.name, f"topics/{s.name}/search")] * 2 + [
+        ("trace", s.name, f"topics/{s.name}/trace"),
+        ("list_dead_letters", "dlq." + s.name, f"groups/{s.name}/dead/list"),
+    ]
+    for _, _, path in reads:
+        equal(web.ask("", method="POST", target="/api/v1/" + path, body='{"key": "card-7"}').all("status"), [200])
+    wanted = [("support", call, "read topic " + topic) for call, topic, _ in reads]
+    wait_until("the reads are audited", lambda: wanted[-1] in audited(s), LIMIT_S)
+    equal(set(audited(s)), set(wanted))  # and not the commands above, because the topic has not opted in
+    wait_until("they are logged", lambda: "call=list_dead_letters outcome=done" in s.node.log(), LIMIT_S)
+    equal(s.node.log().count("call=search outcome=done"), 2)
+
+    for topic, command, call in (
+        ("@", "consume -t @", "fetch"),
+        ("@.failed", "consume -t @.failed --key card-7", "scan"),
+    ):
+        s.cairn(f"topic alter {topic} -c audit.reads=true")
+        s.cairn(command, profile=SUPPORT)
+        event = ("support", call, "read topic " + topic.replace("@", s.name))
+        wait_until(f"{command} is audited", lambda event=event: event in audited(s), LIMIT_S)
+
+
+def trace_records(env):
+    with Locked(env.build_dir) as cluster:
+        cluster.shards = 2
+        cluster.begin()
+        for case in (
+            consumer_group,
+            share_group,
+            deleted_and_lost,
+            recreated_topic,
+            timeline,
+            only_the_keys_partition,
+            many_records,
+            fetches,
+            rights_and_audit,
+        ):
+            case(Scene(env, cluster, case.__name__))
+            say("ok " + case.__name__)
+        equal(cluster.nodes[1].term(), 0)
+
+
+TESTS = {"trace": trace_records}
