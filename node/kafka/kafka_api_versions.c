@@ -136,6 +136,7 @@ int kafka_api_versions(struct kafka_request *r)
     }
     /* The client sends nothing else before this answer. So whatever an abandoned connection still delivers is older. */
     r->session->ctx.age = service_next_age(r->service);
+    r->session->asked_versions = true;
     r->session->names_software = m.client_software_name.length > 0;
     kafka_answer(r, &response);
     return 0;

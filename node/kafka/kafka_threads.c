@@ -43,6 +43,7 @@ void kafka_session_init_like(struct kafka_session *session, const struct kafka_s
     session->ctx.age = from->ctx.age;
     service_identity_copy(&session->who, &from->who);
     session->who.n_counted = 0; /* @from keeps counting as the connection */
+    session->asked_versions = from->asked_versions;
     session->names_software = from->names_software;
     memcpy(session->peer, from->peer, sizeof session->peer);
     memcpy(session->client, from->client, sizeof session->client);

@@ -5,6 +5,7 @@
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/txn/service_txn.h"
 
+enum txn_retries kafka_txn_retries(const struct kafka_request *r);
 /* Ask the coordinator on this node. @done answers the request with kafka_txn_error(), or not at all if
  * kafka_txn_hangs_up() is true. @t is in the request's memory, with its op.request filled in. */
 void kafka_txn_ask(struct kafka_request *r, struct service_txn *t, void (*done)(struct service_txn *t));

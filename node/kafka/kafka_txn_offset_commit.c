@@ -135,6 +135,8 @@ int kafka_txn_offset_commit(struct kafka_request *r)
     r->state = s;
     r->cleanup = free_state;
     s->calls->calls[0].op.age = r->ctx.age;
+    s->calls->calls[0].op.retries = kafka_txn_retries(r);
+    s->calls->calls[0].op.epoch = s->m.producer_epoch;
     commit = &s->calls->calls[0].op.u.commit;
     commit->group = kafka_group_text(r, s->m.group_id, &ok);
     commit->member = kafka_group_text(r, s->m.member_id, &ok);

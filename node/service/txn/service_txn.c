@@ -108,7 +108,7 @@ void service_txn(struct service *s, const struct service_context *ctx, struct se
     r->reserves = metadata_fsm_version(service_metadata(s)) >= TXN_RESERVED_VERSION;
     t->service = s;
     /* The epoch tells whether an end of version 2 is late, and whoever describes is not the producer. */
-    t->op.age = (r->verb == TXN_END && r->version_2) || r->verb == TXN_DESCRIBE ? 0 : ctx->age;
+    t->op.from.age = (r->verb == TXN_END && r->version_2) || r->verb == TXN_DESCRIBE ? 0 : ctx->age;
     t->op.txn = NULL;
     t->op.op.run = txn_op_run;
     t->op.op.done = op_done;

@@ -35,8 +35,8 @@ uint64_t service_next_age(struct service *s);
 
 /* ---- clients ---------------------------------------------------------------------------------------------------- */
 
-/* A request to the coordinator on this node. Set op.request and @done. The service takes op.age from the context,
- * and provides request.fresh_id. Errors: those of struct txn_op and of service_init_producer(). */
+/* A request to the coordinator on this node. Set op.request, op.from.retries and @done. The service takes op.from.age
+ * from the context, and provides request.fresh_id. Errors: those of struct txn_op and of service_init_producer(). */
 struct service_txn {
     struct txn_op op;
     void (*done)(struct service_txn *t); /* the request then belongs to the caller */

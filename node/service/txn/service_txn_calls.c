@@ -145,6 +145,7 @@ static void execute(struct task *t, struct execution *e, uint64_t group)
         e->settle.group = group;
         e->settle.verb = COORDINATOR_SETTLE;
         e->settle.renew = q->renew;
+        e->settle.epoch = q->epoch;
         e->settle.u.settle.group = q->group;
         e->settle.u.settle.producer_id = q->producer_id;
         e->settle.u.settle.number = q->number;

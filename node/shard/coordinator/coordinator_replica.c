@@ -281,8 +281,7 @@ static void feed(struct coordinator_replica *r, struct coordinator_op *op)
         coordinator_leave(c, now, &op->u.leave);
         break;
     case COORDINATOR_COMMIT:
-        if (op->u.commit.pends &&
-            !txn_coordinator_admits(r->txns, op->u.commit.group, op->u.commit.producer_id, op->age)) {
+        if (op->u.commit.pends && !txn_coordinator_admits(r->txns, op)) {
             refuse(op, ERR_CLOSED);
             return;
         }
@@ -304,8 +303,8 @@ static void feed(struct coordinator_replica *r, struct coordinator_op *op)
         coordinator_list(c, now, &op->u.list);
         break;
     case COORDINATOR_SETTLE:
-        if (op->renew && !MUTANT(OFFSETS_OUTLIVE_ABORT)) {
-            txn_coordinator_renew(r->txns, op->u.settle.group, op->u.settle.producer_id);
+        if (op->renew) {
+            txn_coordinator_renew(r->txns, op);
         }
         coordinator_settle(c, now, &op->u.settle);
         break;

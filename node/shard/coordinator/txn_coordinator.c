@@ -99,45 +99,45 @@ static struct txn state_for(const struct txn_coordinator *c, const struct txn *s
 
 /* ---- old connections --------------------------------------------------------------------------------------------- */
 
-/* Compare the ages at the moment of acting: a request may have waited anywhere before. @age 0: no connection. */
-static bool is_newest(const struct txn_coordinator *c, struct live *l, uint64_t age)
+/* Compare the ages at the moment of acting: a request may have waited anywhere before. */
+static bool is_newest(const struct txn_coordinator *c, struct live *l, struct txn_connection from)
 {
-    if (age == 0) {
-        return true;
-    }
-    if ((age < l->age && !MUTANT(OLD_CONNECTION_HEARD)) ||
-        (age < c->age_min && !MUTANT(CONNECTION_OLDER_THAN_LEADER))) {
+    if (!txn_connection_admit(&l->age, c->age_min, from)) {
         return false;
     }
-    l->age = age > l->age ? age : l->age;
-    l->used_ms = now_ms(c);
+    l->used_ms = from.age != 0 ? now_ms(c) : l->used_ms;
     return true;
 }
 
-static void offsets_key(char out[static CONSUMER_NAME_MAX + 32], const char *group, int64_t producer_id)
+/* NULL: out of memory. */
+static struct txn_offsets_guard *guard_of(struct txn_coordinator *c, const char *group, int64_t producer_id)
 {
+    char key[CONSUMER_NAME_MAX + 32];
+
     /* Ids have no such byte at their beginning: a request with one is refused. */
-    snprintf(out, CONSUMER_NAME_MAX + 32, "\n%lld %s", (long long)producer_id, group);
+    snprintf(key, sizeof key, "\n%lld %s", (long long)producer_id, group);
+    struct live *l = txn_live_of(c, key);
+    if (l == NULL) {
+        return NULL;
+    }
+    l->used_ms = now_ms(c);
+    return &l->offsets;
 }
 
-bool txn_coordinator_admits(struct txn_coordinator *c, const char *group, int64_t producer_id, uint64_t age)
+bool txn_coordinator_admits(struct txn_coordinator *c, const struct coordinator_op *op)
 {
-    char key[CONSUMER_NAME_MAX + 32];
-    struct live *l;
-    offsets_key(key, group, producer_id);
-    l = txn_live_of(c, key);
-    return l != NULL && (is_newest(c, l, age) || MUTANT(OLD_OFFSETS_HEARD));
+    struct txn_offsets_guard *g = guard_of(c, op->u.commit.group, op->u.commit.producer_id);
+    struct txn_connection from = {op->age, op->retries};
+
+    return g != NULL && txn_offsets_admit(g, c->age_min, from, op->epoch, op->u.commit.number);
 }
 
-void txn_coordinator_renew(struct txn_coordinator *c, const char *group, int64_t producer_id)
+void txn_coordinator_renew(struct txn_coordinator *c, const struct coordinator_op *op)
 {
-    char key[CONSUMER_NAME_MAX + 32];
-    struct live *l;
-    offsets_key(key, group, producer_id);
-    l = txn_live_of(c, key);
-    if (l != NULL) {
-        l->age = shards_next_age(c->replica->shard->set);
-        l->used_ms = now_ms(c);
+    struct txn_offsets_guard *g = guard_of(c, op->u.settle.group, op->u.settle.producer_id);
+
+    if (g != NULL) {
+        txn_offsets_abort(g, shards_next_age(c->replica->shard->set), op->epoch, op->u.settle.number);
     }
 }
 
@@ -328,7 +328,10 @@ static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct
     if (l == NULL || txn_is_strange(v->error)) {
         return false;
     }
-    if (!is_newest(c, l, op->age)) {
+    if (op->request.verb == TXN_INIT && op->from.retries == TXN_RETRIES_NEVER) {
+        l->age = 0; /* a successor's connection may be older than its predecessor's */
+    }
+    if (!is_newest(c, l, op->from)) {
         op->error = ERR_CLOSED;
     } else if (op->request.verb == TXN_DESCRIBE) {
         op->txn = txn == NULL ? NULL : txn_copy(txn);

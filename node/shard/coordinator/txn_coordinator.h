@@ -1,12 +1,6 @@
 /* The coordinators of transactions on their shard. A transactional id belongs to an internal Raft group, like a
  * consumer group, and that group's leader is its coordinator. txn_judge.h says what it answers.
  *
- * Old connections. Clients like librdkafka keep their epoch from transaction to transaction. So a request that a broken
- * connection delivers late could change the next transaction. Each connection has an age: a counter of the node, taken
- * when it answers ApiVersions there. A request from an older connection than the newest one that was heard of is not
- * carried out, and its connection is closed. A new leader knows no connections, so it refuses all that
- * are older than its leadership.
- *
  * Shard's thread, except where a comment says hub. */
 #ifndef CAIRN_SHARD_TXN_COORDINATOR_H
 #define CAIRN_SHARD_TXN_COORDINATOR_H
@@ -24,7 +18,7 @@ struct txn_op {
     struct shard_op op;
     uint64_t group;
     struct txn_request request;
-    uint64_t age; /* of the client's connection; 0: the node itself asks */
+    struct txn_connection from;
     /* answer */
     int error;
     int64_t producer_id;
@@ -74,10 +68,9 @@ void txn_coordinator_abandon(struct txn_coordinator *c);
 /* The state of an id as this leader knows it. If it cannot know whether the next transaction has begun, @presumes
  * decides. The result borrows from @stored, and is valid until the next request. */
 struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes);
-/* Whether offsets for a transaction may be committed through a connection of this @age. */
-bool txn_coordinator_admits(struct txn_coordinator *c, const char *group, int64_t producer_id, uint64_t age);
-/* From now on, only newer connections may commit offsets for this producer's transactions. */
-void txn_coordinator_renew(struct txn_coordinator *c, const char *group, int64_t producer_id);
+/* Rule 6 (txn_connections.h): whether the offsets of a COMMIT count, and a SETTLE that has op->renew. */
+bool txn_coordinator_admits(struct txn_coordinator *c, const struct coordinator_op *op);
+void txn_coordinator_renew(struct txn_coordinator *c, const struct coordinator_op *op);
 
 /* 0, or why the replica cannot serve now. @r may be NULL. */
 int coordinator_replica_check(struct coordinator_replica *r) MUST_USE;

@@ -23,6 +23,7 @@ struct live {
     uint64_t decided_ms;  /* when this leader last stored a decision */
     bool prompt;          /* the next transaction began within TXN_LINGER_MS of that */
     uint64_t probe_at_ms; /* when to look again for a transaction that is only presumed */
+    struct txn_offsets_guard offsets;
     UT_hash_handle hh;
     char key[];
 };

@@ -43,6 +43,7 @@ struct producer {
 };
 
 static int16_t produce_version;
+static int16_t offsets_version;
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
@@ -240,6 +241,7 @@ static int setup_txn(void **state)
     setup(state);
     find(&k);
     produce_version = 7;
+    offsets_version = 3;
     return 0;
 }
 
@@ -510,7 +512,7 @@ static int16_t commit_offset(struct kafka_door *at, const struct producer *p, in
     struct kafka_txn_offset_commit_request m;
     struct kafka_txn_offset_commit_response r;
     fill_commit(&m, p, offset);
-    kafka_door_ask(at, KAFKA_API_TXN_OFFSET_COMMIT, 3, &m, &r);
+    kafka_door_ask(at, KAFKA_API_TXN_OFFSET_COMMIT, offsets_version, &m, &r);
     return r.topics[0].partitions[0].error_code;
 }
 
@@ -865,6 +867,83 @@ static void late_offsets_of_an_older_connection_do_not_count(void **state)
     assert_int_equal(add_group(&k, &p), 0);
     fill_commit(&late, &p, 20);
     assert_closed(&new, KAFKA_API_TXN_OFFSET_COMMIT, 3, &late);
+}
+
+/* Like brod, which has one connection for each broker, and begins each transaction with InitProducerId. */
+static void a_new_epoch_needs_no_new_connection(void **state)
+{
+    enum { ABORT, CRASH, TIMEOUT, COMMIT };
+
+    for (int ending = ABORT; ending <= COMMIT; ending++) {
+        struct producer p = {-1, -1, {0, 0}};
+
+        assert_int_equal(init(&k, 0, &p), 0);
+        assert_int_equal(add_group(&k, &p), 0);
+        assert_int_equal(commit_offset(&k, &p, ending), 0);
+        if (ending == TIMEOUT) {
+            door_run(&d, TIMEOUT_MS + 2000);
+        } else if (ending != CRASH) {
+            assert_int_equal(end(&k, 0, &p, ending == COMMIT), 0);
+        }
+    }
+    await_offset(COMMIT);
+}
+
+/* Like ruby-kafka. With ApiVersions it could be any old client, so its offsets must have arrived before the abort. */
+static void a_client_that_never_retries_keeps_its_connection(void **state)
+{
+    struct kafka_txn_offset_commit_request late;
+    struct producer p;
+    struct kafka_door at;
+
+    offsets_version = 2;
+    for (int asks = 0; asks < 2; asks++) {
+        p = (struct producer){-1, -1, {0, 0}};
+        kafka_door_open(&at, &d, 1);
+        at.session.asked_versions = asks;
+        at.session.ctx.age = asks ? at.session.ctx.age : 1; /* older than the coordinator */
+        assert_int_equal(init(&at, 0, &p), 0);
+        for (int i = 0; i < 3; i++) {
+            door_run(&d, 2000);
+            assert_int_equal(add_group(&at, &p), 0);
+            assert_int_equal(commit_offset(&at, &p, 10 * asks + i), 0);
+            assert_int_equal(end(&at, 0, &p, i == 2), 0);
+        }
+        await_offset(10 * asks + 2);
+        if (!asks) {
+            kafka_door_close(&at);
+        }
+    }
+    assert_int_equal(add_group(&at, &p), 0);
+    assert_int_equal(end(&at, 0, &p, false), 0);
+    assert_int_equal(add_group(&at, &p), 0);
+    fill_commit(&late, &p, 20);
+    assert_closed(&at, KAFKA_API_TXN_OFFSET_COMMIT, 2, &late);
+}
+
+/* It keeps its epoch, and its one connection is always older than the abort that it has sent on it. */
+static void a_client_that_aborts_after_each_refusal_gets_through(void **state)
+{
+    struct producer p = {-1, -1, {0, 0}};
+    struct kafka_txn_offset_commit_request m;
+    struct kafka_door at;
+
+    assert_int_equal(init(&k, 3, &p), 0);
+    assert_int_equal(add_group(&k, &p), 0);
+    fill_commit(&m, &p, 5);
+    for (int refusals = 0; refusals <= TXN_REFUSALS_MAX; refusals++) {
+        kafka_door_open(&at, &d, 1);
+        greet(&at);
+        assert_int_equal(end(&at, 3, &p, false), 0);
+        assert_int_equal(add_group(&at, &p), 0);
+        if (refusals < TXN_REFUSALS_MAX) {
+            assert_closed(&at, KAFKA_API_TXN_OFFSET_COMMIT, 3, &m);
+        }
+    }
+    assert_int_equal(commit_offset(&at, &p, 6), 0);
+    assert_int_equal(end(&at, 3, &p, true), 0);
+    await_offset(6);
+    kafka_door_close(&at);
 }
 
 /* kafkajs retries after these errors, but not after a disconnect. */
@@ -1289,7 +1368,6 @@ static void a_new_coordinator_finds_out_whether_the_next_transaction_has_begun(v
         int64_t stable;
 
         assert_int_equal(init(&k, 5, &p), 0);
-        greet(&k); /* after an abort, offsets need a new connection */
         transact(&p, 5);
         struct producer late = {p.id, (int16_t)(p.epoch - 1), {0, 0}};
         assert_true(!rows[i].sends_offsets || commit_offset_2(&p, 9) == 0);
@@ -1572,6 +1650,9 @@ int main(void)
         TEST(a_marker_that_comes_twice_does_not_end_the_next_transaction),
         TEST(a_transaction_whose_marker_was_lost_ends_as_it_was_decided),
         TEST(late_offsets_of_an_older_connection_do_not_count),
+        TEST(a_new_epoch_needs_no_new_connection),
+        TEST(a_client_that_never_retries_keeps_its_connection),
+        TEST(a_client_that_aborts_after_each_refusal_gets_through),
         TEST(old_versions_get_an_error_before_the_connection_is_closed),
         TEST(a_coordinator_closes_the_idle_connections_that_it_would_refuse),
         cmocka_unit_test_teardown(a_deposed_coordinator_confirms_no_commit, teardown),
