@@ -517,6 +517,10 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
     if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_EXPIRE && command->expire->n_kept > 0) {
         command->version = 11;
     }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION &&
+        command->save_transaction->n_deferred > 0) {
+        command->version = 12;
+    }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;

@@ -61,6 +61,12 @@ static const char *check_txn(const struct txn *t, bool open)
     if (t->marked) {
         return "a stored transaction claims that its markers are written";
     }
+    for (uint32_t i = 0; i < t->n_deferred; i++) {
+        int64_t number = t->deferred[i].number;
+        if (number > t->number - (t->state == TXN_ONGOING) || (i > 0 && number < t->deferred[i - 1].number)) {
+            return "a deferred marker is out of order, or its transaction is not decided";
+        }
+    }
     const char *broken = txn_has_reserved(t) ? check_reserved(t) : NULL;
     return broken != NULL ? broken : check_parts(t);
 }
@@ -86,7 +92,7 @@ const char *txns_check(const struct txns *txns)
         if (txn_has_rolled(t) && txns_find_producer(txns, t->previous_id) != t) {
             return "a transactional id cannot be found by its previous producer id";
         }
-        n_open += open;
+        n_open += open || t->n_deferred > 0;
     }
     for (const struct txn *t = txns_next_open(txns, NULL); t != NULL; t = txns_next_open(txns, t)) {
         n_listed++;

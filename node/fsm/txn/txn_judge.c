@@ -8,10 +8,14 @@
 
 void txn_verdict_close(struct txn_verdict *v)
 {
-    free(v->next.partitions);
-    free(v->next.groups);
-    free(v->next.reserved.partitions);
-    free(v->next.reserved.groups);
+    if (v->deferred == NULL) {
+        free(v->next.partitions);
+        free(v->next.groups);
+        free(v->next.reserved.partitions);
+        free(v->next.reserved.groups);
+    }
+    free(v->deferred);
+    v->deferred = NULL;
     v->next.partitions = NULL;
     v->next.groups = NULL;
     v->next.reserved = (struct txn_parts){0};
@@ -29,6 +33,7 @@ static void go_to(struct txn_verdict *v, const struct txn *now, enum txn_state s
     v->next.groups = NULL;
     v->next.n_partitions = 0;
     v->next.n_groups = 0;
+    v->next.n_deferred = MUTANT(DEFERRED_MARKER_DROPPED) ? 0 : now->n_deferred;
     v->next.reserved = (struct txn_parts){0};
 }
 
@@ -144,6 +149,8 @@ static void judge_init(const struct txn *now, const struct txn_request *r, struc
     if (now->epoch >= TXN_EPOCH_MAX) {
         init_new(r, v);
         v->next.number = now->number;
+        v->next.deferred = now->deferred;
+        v->next.n_deferred = now->n_deferred;
         if (names_epoch && r->version_2) {
             roll(v, r);
         }
@@ -166,13 +173,24 @@ static int check_producer(const struct txn *now, const struct txn_request *r)
     return r->epoch == now->epoch && r->epoch <= TXN_EPOCH_MAX ? 0 : ERR_PRODUCER_FENCED;
 }
 
+/* In version 1, a batch for such a partition would join the earlier transaction. */
+static bool lacks_marker(const struct txn *now, const struct txn_request *r)
+{
+    for (uint32_t i = 0; i < r->n_partitions; i++) {
+        if (txn_deferred_for(now, r->partitions[i]) != NULL && !MUTANT(ADD_BEFORE_DEFERRED_MARKER)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void judge_add(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
     static const struct txn nothing;
     bool is_open = now->state == TXN_ONGOING;
     bool has_news = !is_open || (r->group != NULL && !txn_has_group(now, r->group));
 
-    if (txn_is_decided(now)) {
+    if (txn_is_decided(now) || lacks_marker(now, r)) {
         v->error = ERR_TRANSACTION_BUSY;
         return;
     }
@@ -209,7 +227,7 @@ void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r)
 
     if (!v->save || next->state != TXN_ONGOING || next->n_partitions >= TXN_PARTITIONS_MAX || r->verb != TXN_VERIFY ||
         !r->version_2 || r->n_partitions != 1 || !has_present_epoch(next, r) || strcmp(next->id, r->id) != 0 ||
-        txn_has_partition(next, r->partitions[0])) {
+        txn_has_partition(next, r->partitions[0]) || lacks_marker(next, r)) {
         return;
     }
     partitions = realloc(next->partitions, (next->n_partitions + 1) * sizeof *partitions);
@@ -244,7 +262,7 @@ static bool is_full(const struct txn_parts *p)
     return p->n_partitions + p->n_groups == TXN_RESERVED_MAX;
 }
 
-/* Add the parts of @from that @own lacks, while there is room. */
+/* Add the parts of @from that @own lacks, while there is room. A partition with a deferred marker is likely offline. */
 static void reserve_more(struct txn_parts *to, const struct txn *from, const struct txn *own)
 {
     for (uint32_t i = 0; i < from->n_groups && !is_full(to); i++) {
@@ -253,7 +271,7 @@ static void reserve_more(struct txn_parts *to, const struct txn *from, const str
         }
     }
     for (uint32_t i = 0; i < from->n_partitions && !is_full(to); i++) {
-        if (!txn_has_partition(own, from->partitions[i])) {
+        if (!txn_has_partition(own, from->partitions[i]) && txn_deferred_for(own, from->partitions[i]) == NULL) {
             to->partitions[to->n_partitions++] = from->partitions[i];
         }
     }
@@ -270,7 +288,7 @@ void txn_verdict_reserve(struct txn_verdict *v, const struct txn *now, const str
     bool for_this =
         next->state == TXN_ONGOING && (txn_has_reserved(now) || (r->reserves && now->state == TXN_PREPARE_COMMIT));
 
-    if (!(for_next || for_this) || next->n_partitions + next->n_groups > TXN_RESERVED_MAX) {
+    if (!(for_next || for_this) || v->deferred != NULL || next->n_partitions + next->n_groups > TXN_RESERVED_MAX) {
         return;
     }
     struct txn earlier = txn_has_reserved(now) ? as_own(&now->reserved) : *now;
@@ -358,6 +376,39 @@ static void judge_verify(const struct txn *now, const struct txn_request *r, str
     }
 }
 
+/* Drop the deferred markers that are written now, or defer the missing ones of the decided transaction. The markers of
+ * a chain are never deferred, because they prove to their partitions that the next transaction is open. */
+static void judge_marked(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
+{
+    const struct txn missing = {.n_partitions = r->n_partitions, .partitions = (uint64_t *)(uintptr_t)r->partitions};
+    bool has_deferred = now != NULL && txn_deferred_of(now, r->number) != NULL;
+    bool defers = now != NULL && !has_deferred && r->defers && r->n_partitions > 0 && txn_is_decided(now) &&
+                  now->number == r->number && !now->chained && now->n_deferred + r->n_partitions <= TXN_DEFERRED_MAX &&
+                  !MUTANT(MARKERS_NEVER_DEFERRED);
+    uint32_t n = 0;
+
+    if (!has_deferred && !defers) {
+        return;
+    }
+    v->deferred = malloc((now->n_deferred + r->n_partitions) * sizeof *v->deferred);
+    if (v->deferred == NULL) {
+        v->error = ERR_NOMEM;
+        return;
+    }
+    for (uint32_t i = 0; i < now->n_deferred; i++) {
+        if (now->deferred[i].number != r->number || txn_has_partition(&missing, (uint64_t)now->deferred[i].partition)) {
+            v->deferred[n++] = now->deferred[i];
+        }
+    }
+    for (uint32_t i = 0; defers && i < r->n_partitions; i++) {
+        v->deferred[n++] = txn_marker(now, r->partitions[i]);
+    }
+    v->save = n != now->n_deferred;
+    v->next = *now;
+    v->next.deferred = v->deferred;
+    v->next.n_deferred = n;
+}
+
 static void judge_completed(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
     if (now != NULL && txn_is_decided(now) && now->number == r->number) {
@@ -391,6 +442,7 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
         judge_init(now, r, v);
         return;
     case TXN_MARKED:
+        judge_marked(now, r, v);
         return;
     case TXN_COMPLETED:
         judge_completed(now, r, v);
@@ -399,7 +451,7 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
         judge_expired(now, r, v);
         return;
     case TXN_FORGET: /* unless it was used after the sweep */
-        v->forget = now != NULL && now->state != TXN_ONGOING && !txn_is_decided(now) &&
+        v->forget = now != NULL && now->state != TXN_ONGOING && !txn_is_decided(now) && now->n_deferred == 0 &&
                     ((has_present_epoch(now, r) && now->number == r->number) || MUTANT(TXN_ID_FORGOTTEN_EARLY));
         return;
     case TXN_DESCRIBE:

@@ -14,7 +14,7 @@ enum txn_verb {
     TXN_END,       /* EndTxn */
     TXN_VERIFY,    /* a partition's leader, or a consumer group's coordinator: is the transaction open, and has it this
                       part? In version 2, a missing part is added */
-    TXN_MARKED,    /* all markers of transaction @number are written. The leader only remembers it */
+    TXN_MARKED,    /* the markers of transaction @number are written, except those for @partitions */
     TXN_COMPLETED, /* store this, because no other change has followed */
     TXN_EXPIRED,   /* transaction @number has been open for too long, or an operator aborts it */
     TXN_FORGET,    /* the id has expired, or is evicted */
@@ -35,7 +35,9 @@ struct txn_request {
     bool maybe_evicted; /* see txns_evicted_until(); the coordinator sets it */
     /* FORGET, of the id in the state that @producer_id, @epoch and @number describe */
     int64_t early_ms; /* see TransactionForget */
-    /* ADD; VERIFY with one partition or the group */
+    /* MARKED */
+    bool defers; /* the cluster has TXN_DEFERRED_VERSION, and the producer need not wait for the missing markers */
+    /* ADD, MARKED; VERIFY with one partition or the group */
     const uint64_t *partitions;
     uint32_t n_partitions;
     const char *group; /* NULL: none */
@@ -57,12 +59,14 @@ struct txn_verdict {
     int64_t number;  /* VERIFY: of the open transaction */
     bool save;       /* @next is to be stored */
     bool forget;     /* the id is to be forgotten */
-    struct txn next; /* borrows from the present state and the request, except for the arrays */
+    struct txn next; /* borrows from the present state and the request, except for the arrays of parts */
+    /* MARKED: @next differs from the stored state only in these markers, and borrows its parts too. Else NULL. */
+    struct txn_deferred *deferred;
 };
 
-/* @now NULL: the id is not known. Errors of the answer: ERR_PRODUCER_MAPPING, ERR_PRODUCER_FENCED,
- * ERR_TRANSACTION_BUSY, ERR_TRANSACTION_STATE, ERR_UNKNOWN_PRODUCER, ERR_TOO_BIG, ERR_NOT_FOUND (DESCRIBE), ERR_NOMEM.
- */
+/* @now NULL: the id is not known. For MARKED it is the stored state. Errors of the answer: ERR_PRODUCER_MAPPING,
+ * ERR_PRODUCER_FENCED, ERR_TRANSACTION_BUSY, ERR_TRANSACTION_STATE, ERR_UNKNOWN_PRODUCER, ERR_TOO_BIG, ERR_NOT_FOUND
+ * (DESCRIBE), ERR_NOMEM. */
 void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_verdict *v);
 /* If @v saves an open transaction, and @r waits to add its partition to the same one, @v saves that partition too. */
 void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r);

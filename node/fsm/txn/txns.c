@@ -10,6 +10,8 @@
 #include "proto/base/crc32c.h"
 #include "proto/base/list.h"
 
+#define DEFERRED_NUMBERS (sizeof(struct txn_deferred) / sizeof(int64_t))
+
 struct item {
     struct txn txn;
     struct list link; /* in txns.opened or txns.rolled, or in neither */
@@ -20,7 +22,7 @@ struct item {
 struct txns {
     struct item *table;
     struct item *by_producer;
-    struct list opened; /* ongoing or decided */
+    struct list opened; /* ongoing or decided, or with deferred markers */
     struct list rolled; /* the others with txn_has_rolled() */
     uint32_t open;
     int64_t evicted_until_ms;
@@ -61,6 +63,36 @@ bool txn_has_group(const struct txn *t, const char *group)
     return false;
 }
 
+struct txn_deferred txn_marker(const struct txn *t, uint64_t partition)
+{
+    assert(txn_is_decided(t));
+    return (struct txn_deferred){.partition = (int64_t)partition,
+                                 .number = t->number,
+                                 .producer_id = txn_has_rolled(t) ? t->previous_id : t->producer_id,
+                                 .epoch = txn_has_rolled(t) ? INT16_MAX : t->epoch,
+                                 .commit = t->state == TXN_PREPARE_COMMIT};
+}
+
+const struct txn_deferred *txn_deferred_of(const struct txn *t, int64_t number)
+{
+    for (uint32_t i = 0; i < t->n_deferred; i++) {
+        if (t->deferred[i].number == number) {
+            return &t->deferred[i];
+        }
+    }
+    return NULL;
+}
+
+const struct txn_deferred *txn_deferred_for(const struct txn *t, uint64_t partition)
+{
+    for (uint32_t i = 0; i < t->n_deferred; i++) {
+        if ((uint64_t)t->deferred[i].partition == partition) {
+            return &t->deferred[i];
+        }
+    }
+    return NULL;
+}
+
 struct txn txn_after_markers(const struct txn *t)
 {
     struct txn next = *t;
@@ -94,7 +126,7 @@ struct txn txn_with_reserved(const struct txn *t)
 
 static bool is_open(const struct txn *t)
 {
-    return t->state == TXN_ONGOING || txn_is_decided(t);
+    return t->state == TXN_ONGOING || txn_is_decided(t) || t->n_deferred > 0;
 }
 
 static void free_parts(struct txn_parts parts)
@@ -115,6 +147,7 @@ static void clear_parts(const struct txn *t)
 {
     free_parts(own_parts(t));
     free_parts(t->reserved);
+    free(t->deferred);
 }
 
 /* False: out of memory. Call free_parts() in either case. */
@@ -141,13 +174,19 @@ static bool copy_parts(struct txn_parts from, struct txn_parts *to)
     return true;
 }
 
-/* Replace the parts that @t borrows with copies. Errors: ERR_NOMEM, and it has none. */
+/* Replace the parts that @t borrows with copies. Errors: ERR_NOMEM. Call clear_parts() in either case. */
 static int take_parts(struct txn *t)
 {
     struct txn_parts own;
     struct txn_parts reserved = {0};
-    bool copied = copy_parts(own_parts(t), &own) && copy_parts(t->reserved, &reserved);
+    struct txn_deferred *deferred = t->n_deferred > 0 ? malloc(t->n_deferred * sizeof *deferred) : NULL;
+    bool copied = copy_parts(own_parts(t), &own) && copy_parts(t->reserved, &reserved) &&
+                  (deferred != NULL || t->n_deferred == 0);
 
+    if (deferred != NULL) {
+        memcpy(deferred, t->deferred, t->n_deferred * sizeof *deferred);
+    }
+    t->deferred = deferred;
     if (!copied) {
         free_parts(own);
         free_parts(reserved);
@@ -206,6 +245,8 @@ void txn_command(const struct txn *t, Cairn__Command__TransactionSave *c)
     c->n_reserved_partitions = t->reserved.n_partitions;
     c->reserved_groups = t->reserved.groups;
     c->n_reserved_groups = t->reserved.n_groups;
+    c->deferred = (int64_t *)t->deferred;
+    c->n_deferred = t->n_deferred * DEFERRED_NUMBERS;
 }
 
 /* ---- all of them ------------------------------------------------------------------------------------------------- */
@@ -296,6 +337,11 @@ static const struct txn *find_previous(const struct list *items, int64_t produce
         if (txn_has_rolled(txn) && txn->previous_id == producer_id) {
             return txn;
         }
+        for (uint32_t i = 0; i < txn->n_deferred; i++) {
+            if (txn->deferred[i].producer_id == producer_id) {
+                return txn;
+            }
+        }
     }
     return NULL;
 }
@@ -347,6 +393,9 @@ static uint32_t digest_one(const struct txn *t)
     uint32_t crc = crc32c(0, words, sizeof words);
     crc = crc32c(crc, t->id, strlen(t->id) + 1);
     crc += (uint32_t)t->previous_id + t->chained;
+    if (t->n_deferred > 0) {
+        crc = crc32c(crc, t->deferred, t->n_deferred * sizeof *t->deferred);
+    }
     return digest_parts(digest_parts(crc, own_parts(t)), t->reserved);
 }
 
@@ -388,13 +437,15 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
                         .n_groups = (uint32_t)c->n_groups,
                         .groups = c->groups,
                         .reserved = {(uint32_t)c->n_reserved_partitions, (uint32_t)c->n_reserved_groups,
-                                     c->reserved_partitions, c->reserved_groups}};
+                                     c->reserved_partitions, c->reserved_groups},
+                        .n_deferred = (uint32_t)(c->n_deferred / DEFERRED_NUMBERS),
+                        .deferred = (struct txn_deferred *)c->deferred};
     struct item *item = find(t, c->id);
     struct txn *txn;
     int rv;
 
     if (c->id[0] == '\0' || c->state >= TXN_STATES || c->epoch < 0 || c->epoch > INT16_MAX || c->last_epoch < -1 ||
-        c->last_epoch > INT16_MAX) {
+        c->last_epoch > INT16_MAX || c->n_deferred % DEFERRED_NUMBERS != 0) {
         return ERR_MALFORMED;
     }
     rv = take_parts(&parts);
@@ -426,6 +477,8 @@ int txns_restore(struct txns *t, const Cairn__Command__TransactionSave *c, int64
         .n_groups = parts.n_groups,
         .groups = parts.groups,
         .reserved = parts.reserved,
+        .n_deferred = parts.n_deferred,
+        .deferred = parts.deferred,
     };
     return index_item(t, item);
 }

@@ -85,6 +85,7 @@ struct txn_question {
     int32_t coordinator_epoch;
     bool renew;
     bool chained; /* see struct partition_marker */
+    uint32_t part; /* the caller's; the result repeats it */
     bool probes;  /* a marker that writes nothing: the result has the number of the open transaction there, or 0 */
     uint64_t coordinator; /* not 0: only ask this internal group for the fate of @producer_id and @number */
     bool aborts;          /* ... and have it abort the transaction; the answer then waits for the markers */
@@ -94,6 +95,7 @@ struct txn_result {
     int error;
     int64_t number; /* of the verified transaction, or an enum txn_fate */
     bool commits_previous; /* see struct txn_op */
+    uint32_t part;
 };
 /* Sends @request until there is a definite result, or for @timeout_ms (0: for ever). Its texts must be in the memory of
  * @parent. @done (may be NULL) gets a struct txn_result. */

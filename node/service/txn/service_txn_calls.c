@@ -60,7 +60,7 @@ static void verify_done(struct task *t, void *op)
         service_txn_mark_after(t->service, &e->verify, false);
     }
     service_txn_release_markers(t->service, &e->verify.request, true);
-    e->done(t, (struct txn_result){e->verify.error, e->verify.number, e->verify.commits_previous});
+    e->done(t, (struct txn_result){e->verify.error, e->verify.number, e->verify.commits_previous, 0});
 }
 
 static void marker_done(struct task *t, void *op)
@@ -243,6 +243,7 @@ static void attempt_done(struct task *t, struct txn_result result)
         return;
     }
     call->result = result;
+    call->result.part = call->execution.request.part;
     call->result.error = is_final ? result.error : ERR_TRANSACTION_UNVERIFIED;
     task_finish(t);
 }
@@ -251,7 +252,9 @@ static void response_received(struct task *t, struct peer_response *response)
 {
     const Cairn__Cluster__TransactionAnswer *m = response->message;
 
-    attempt_done(t, (struct txn_result){response->error, m != NULL ? m->number : 0, m != NULL && m->commits_previous});
+    attempt_done(t, (struct txn_result){.error = response->error,
+                                        .number = m != NULL ? m->number : 0,
+                                        .commits_previous = m != NULL && m->commits_previous});
 }
 
 static char *borrow(const char *text)

@@ -9,6 +9,14 @@
 #include "node/service/txn/service_txn_client.h"
 #include "proto/base/mutant.h"
 
+#define OVERDUE_MS 1000 /* then the coordinator learns which markers are missing, and may defer them */
+
+enum marker_state {
+    MARKER_UNSENT, /* it waits for the producer's next write */
+    MARKER_SENT,   /* and is sent again until it is written */
+    MARKER_WRITTEN
+};
+
 /* A task for one decided transaction. If it is cancelled, a later sweep or the next coordinator begins anew. */
 struct marking {
     struct list link;
@@ -16,7 +24,9 @@ struct marking {
     struct txn *txn;
     uint64_t term;
     bool renew;
-    bool *sent; /* for each part */
+    enum marker_state *markers; /* for each part */
+    uint64_t *missing;          /* room for all partitions */
+    uint64_t report_ms;         /* when the next report is due; UINT64_MAX: one is under way */
     struct task *task;
     struct task *linger; /* NULL: no marker waits */
     struct txn_op marked;
@@ -42,14 +52,42 @@ static void marking_check(const struct task *t)
 static const struct task_kind marking_kind = {
     .size = sizeof(struct marking), .stop = marking_stop, .free = marking_free, .check = marking_check};
 
+/* Tell the coordinator which partitions still lack their markers. Those of groups are never deferred, because a
+ * consumer of an old client could then fetch offsets that a committed transaction has replaced. */
+static void report(struct marking *m, task_cb *done)
+{
+    struct service *s = m->task->service;
+    struct txn_request r = {.verb = TXN_MARKED, .id = m->txn->id, .number = m->txn->number, .partitions = m->missing};
+
+    for (uint32_t i = 0; i < m->txn->n_partitions + m->txn->n_groups; i++) {
+        if (m->markers[i] != MARKER_WRITTEN && i >= m->txn->n_partitions) {
+            return;
+        }
+        if (m->markers[i] != MARKER_WRITTEN) {
+            m->missing[r.n_partitions++] = m->txn->partitions[i];
+        }
+    }
+    r.defers = metadata_fsm_version(service_metadata(s)) >= TXN_DEFERRED_VERSION;
+    m->report_ms = UINT64_MAX;
+    m->marked = (struct txn_op){.op.run = txn_op_run, .group = m->internal, .request = r};
+    task_on_shard(m->task, m->internal, &m->marked.op, done);
+}
+
+static void overdue_reported(struct task *t, void *op)
+{
+    ((struct marking *)t->state)->report_ms = env_now_ms(t->service->env) + OVERDUE_MS;
+}
+
+static void marker_written(struct task *t, void *data)
+{
+    const struct txn_result *result = data;
+
+    ((struct marking *)t->state)->markers[result->part] = MARKER_WRITTEN;
+}
+
 static void all_markers_done(struct task *t)
 {
-    struct marking *m = t->state;
-
-    m->marked.op.run = txn_op_run;
-    m->marked.group = m->internal;
-    m->marked.request = (struct txn_request){.verb = TXN_MARKED, .id = m->txn->id, .number = m->txn->number};
-    task_on_shard(t, m->internal, &m->marked.op, NULL);
+    report(t->state, NULL);
     task_when_idle(t, task_finish);
 }
 
@@ -77,6 +115,7 @@ static struct txn_question marker_for(const struct txn *txn, uint32_t part)
         .is_marker = true,
         .partition = part < txn->n_partitions ? txn->partitions[part] : 0,
         .group = part < txn->n_partitions ? NULL : txn->groups[part - txn->n_partitions],
+        .part = part,
         .producer_id = txn_has_rolled(txn) ? txn->previous_id : txn->producer_id,
         .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
         .number = txn->number,
@@ -101,13 +140,13 @@ static void send_markers(struct task *t, const struct txn_request *only)
 
     for (uint32_t i = 0; i < m->txn->n_partitions + m->txn->n_groups; i++) {
         struct txn_question marker = marker_for(m->txn, i);
-        if (!m->sent[i] && (only == NULL || is_for(&marker, only))) {
+        if (m->markers[i] == MARKER_UNSENT && (only == NULL || is_for(&marker, only))) {
             marker.coordinator_epoch = (int32_t)m->term;
             marker.renew = m->renew;
-            m->sent[i] = true;
-            txn_call_leader(t, &marker, 0, NULL);
+            m->markers[i] = MARKER_SENT;
+            txn_call_leader(t, &marker, 0, marker_written);
         }
-        waits = waits || !m->sent[i];
+        waits = waits || m->markers[i] == MARKER_UNSENT;
     }
     if (!waits && m->linger != NULL) {
         task_finish(m->linger);
@@ -133,8 +172,10 @@ static void mark(struct service *s, struct marking with, bool lingers)
     *m = with;
     m->task = t;
     list_push_back(&s->txns->markings, &m->link);
-    m->sent = task_alloc(t, m->txn->n_partitions + m->txn->n_groups + 1, sizeof *m->sent);
-    if (m->sent == NULL) {
+    m->report_ms = env_now_ms(s->env) + OVERDUE_MS;
+    m->markers = task_alloc(t, m->txn->n_partitions + m->txn->n_groups + 1, sizeof *m->markers);
+    m->missing = m->markers != NULL ? task_alloc(t, m->txn->n_partitions + 1, sizeof *m->missing) : NULL;
+    if (m->missing == NULL) {
         return;
     }
     m->linger = lingers ? task_spawn(t, &linger_kind, NULL) : NULL;
@@ -303,6 +344,12 @@ void service_txns_tick(struct service *s)
 
     if (t == NULL) {
         return;
+    }
+    list_for_each_safe (pos, &s->txns->markings) {
+        struct marking *m = list_entry(pos, struct marking, link);
+        if (env_now_ms(s->env) >= m->report_ms) {
+            report(m, overdue_reported);
+        }
     }
     for (uint32_t i = 0; i < all->n_partitions; i++) {
         if (cluster_leader_of(service_cluster(s), all->partitions[i].group, NULL) == service_self(s)) {

@@ -89,23 +89,35 @@ static bool has_queues(const struct replica *replica)
     return replica->kind->id == REPLICA_PARTITION && partition_fsm_queues(replica->fsm)->n > 0;
 }
 
-static void list_commits(struct backup_rounds *r, const struct replica *replica)
+static void list_commit(struct backup_rounds *r, int64_t producer_id, int64_t number)
 {
-    const struct txns *txns = consumer_groups_txns(replica->fsm);
-    struct point_commit *commits;
+    struct point_commit *commits = realloc(r->commits, (r->n_commits + 1) * sizeof *commits);
 
-    if (txns_open(txns) == 0 || MUTANT(POINT_WITHOUT_DECIDED_COMMITS)) {
-        return;
-    }
-    commits = realloc(r->commits, (r->n_commits + txns_open(txns)) * sizeof *commits);
     if (commits == NULL) {
         make_void(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
     r->commits = commits;
+    commits[r->n_commits++] = (struct point_commit){producer_id, number};
+}
+
+/* The transactions that are committed, and may lack markers. */
+static void list_commits(struct backup_rounds *r, const struct replica *replica)
+{
+    const struct txns *txns = consumer_groups_txns(replica->fsm);
+
+    if (txns_open(txns) == 0 || MUTANT(POINT_WITHOUT_DECIDED_COMMITS)) {
+        return;
+    }
     for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
         if (txn->state == TXN_PREPARE_COMMIT) {
-            commits[r->n_commits++] = (struct point_commit){txn->producer_id, txn->number};
+            list_commit(r, txn->producer_id, txn->number);
+        }
+        for (uint32_t i = 0; i < txn->n_deferred; i++) {
+            const struct txn_deferred *d = &txn->deferred[i];
+            if (d->commit != 0 && (i == 0 || d[-1].number != d->number)) {
+                list_commit(r, d->producer_id, d->number);
+            }
         }
     }
 }

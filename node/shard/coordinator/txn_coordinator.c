@@ -63,7 +63,10 @@ struct txn txn_state_after(const struct txn_coordinator *c, const struct txn *st
     const struct live *l = find_live(c, stored->id);
 
     if (l != NULL && l->unsaved != NULL) {
-        return *l->unsaved;
+        struct txn open = *l->unsaved;
+        open.deferred = stored->deferred;
+        open.n_deferred = stored->n_deferred;
+        return open;
     }
     struct txn txn = txn_is_decided(stored) ? txn_after_markers(stored) : *stored;
     return is_inherited(c, stored) && (presumes || txn.state == TXN_ONGOING) ? txn_with_reserved(&txn) : txn;
@@ -88,6 +91,9 @@ static struct txn state_for(const struct txn_coordinator *c, const struct txn *s
     /* Only these can change the state. An older epoch repeats a request, and must get the same answer. */
     bool may_change = r->verb != TXN_DESCRIBE && (r->epoch == stored->epoch || r->producer_id < 0);
 
+    if (r->verb == TXN_MARKED) {
+        return *stored;
+    }
     if (r->verb == TXN_COMPLETED && !is_inherited(c, stored) && (l == NULL || l->unsaved == NULL)) {
         return *stored;
     }
@@ -225,6 +231,8 @@ static void saved(struct group_proposal *proposal, int status)
     free(saving);
     if (l != NULL) {
         l->busy = false;
+    }
+    if (l != NULL && op->request.verb != TXN_MARKED) {
         l->exact = status == 0;
         txn_free(l->unsaved);
         l->unsaved = NULL;
@@ -235,7 +243,7 @@ static void saved(struct group_proposal *proposal, int status)
         finish(op, status == ERR_BUSY ? ERR_BUSY : ERR_NOT_COORDINATOR);
         return;
     }
-    txn = txns_find(txns_of(c), op->request.id);
+    txn = op->request.verb == TXN_MARKED ? NULL : txns_find(txns_of(c), op->request.id);
     fill(c, op, txn);
     if (l != NULL && txn != NULL && txn_is_decided(txn)) {
         op->lingers = l->prompt && txn_has_reserved(txn);
@@ -244,7 +252,7 @@ static void saved(struct group_proposal *proposal, int status)
     }
     if (txn != NULL && txn_is_decided(txn)) {
         (void)give_markers(c, op, txn);
-    } else if (l != NULL) {
+    } else if (l != NULL && op->request.verb != TXN_MARKED) {
         l->writing_ms = 0;
     }
     snprintf(id, sizeof id, "%s", op->request.id); /* @op may be gone after its answer */
@@ -328,6 +336,11 @@ static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct
     if (l == NULL || txn_is_strange(v->error)) {
         return false;
     }
+    if (v->save && v->next.state == TXN_ONGOING && v->next.number != txn->number && l->first_own == 0) {
+        l->first_own = v->next.number;
+    } else if (v->save && txn != NULL && txn->chained) {
+        l->first_own = 0;
+    }
     if (op->request.verb == TXN_INIT && op->from.retries == TXN_RETRIES_NEVER) {
         l->age = 0; /* a successor's connection may be older than its predecessor's */
     }
@@ -336,7 +349,7 @@ static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct
     } else if (op->request.verb == TXN_DESCRIBE) {
         op->txn = txn == NULL ? NULL : txn_copy(txn);
         op->error = txn != NULL && op->txn == NULL ? ERR_NOMEM : v->error;
-    } else if (v->error == ERR_TRANSACTION_BUSY && !v->save && !l->busy && l->writing_ms == 0) {
+    } else if (v->error == ERR_TRANSACTION_BUSY && !v->save && !l->busy && l->writing_ms == 0 && txn_is_decided(txn)) {
         (void)give_markers(c, op, txn); /* the last leader has left them, and a client waits */
     } else if ((l->busy && !only_reads) || (v->error == ERR_TRANSACTION_BUSY && !v->save)) {
         hold(c, op);
@@ -399,14 +412,20 @@ static void act(struct txn_coordinator *c, struct txn_op *op, const struct list 
 static void note_marked(struct txn_coordinator *c, struct txn_op *op)
 {
     const struct txn *txn = txns_find(txns_of(c), op->request.id);
-    struct live *l = txn != NULL && txn->number == op->request.number ? txn_live_of(c, txn->id) : NULL;
+    struct txn_request *r = &op->request;
+    struct live *l = txn != NULL ? txn_live_of(c, txn->id) : NULL;
 
-    if (l != NULL) {
+    if (l != NULL && txn->number == r->number && (r->n_partitions == 0 || txn_deferred_of(txn, r->number) != NULL)) {
         l->marked = txn->number;
         l->writing_ms = 0;
-        release_held(c, op->request.id);
+        release_held(c, r->id);
     }
-    finish(op, 0);
+    if (l == NULL || l->busy || c->replica->shard->paused) {
+        finish(op, 0); /* it comes again */
+        return;
+    }
+    r->defers = r->defers && (l->first_own == 0 || r->number < l->first_own);
+    act(c, op, &c->held);
 }
 
 static void confirmed(struct group_barrier *barrier, int status)

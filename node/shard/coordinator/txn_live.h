@@ -16,6 +16,7 @@ struct live {
     uint64_t seen_ms;    /* ... since then; its timeout begins here */
     uint64_t writing_ms; /* when the markers were given to somebody; 0: not yet */
     int64_t marked;      /* the number of the last transaction whose markers are all written */
+    int64_t first_own;   /* the first transaction that this leader saw begin; 0: none */
     uint64_t used_ms;    /* when its producer was last heard of */
     /* Reserved parts (node/fsm/txn/README.md) */
     bool exact;           /* no earlier leader can have added parts that this one does not know */
@@ -62,7 +63,7 @@ static inline struct live *find_live(const struct txn_coordinator *c, const char
 static inline bool is_marked(const struct txn_coordinator *c, const struct txn *txn)
 {
     const struct live *l = txn != NULL && txn_is_decided(txn) ? find_live(c, txn->id) : NULL;
-    return l != NULL && l->marked == txn->number;
+    return l != NULL && (l->marked == txn->number || txn_deferred_of(txn, txn->number) != NULL);
 }
 
 /* Whether an earlier leader may have used the reserved parts without this one's knowledge. */

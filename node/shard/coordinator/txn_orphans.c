@@ -66,6 +66,10 @@ static enum txn_fate fate_of(const struct txn *t, const struct txn_inquiry *q)
     if (t == NULL) {
         return TXN_FATE_UNKNOWN;
     }
+    const struct txn_deferred *deferred = txn_deferred_of(t, q->number);
+    if (deferred != NULL) {
+        return deferred->commit != 0 && q->aborts ? TXN_FATE_COMMITTED : TXN_FATE_PENDING;
+    }
     if (t->number == q->number && (t->state == TXN_COMPLETE_COMMIT || (t->state == TXN_PREPARE_COMMIT && q->aborts))) {
         return TXN_FATE_COMMITTED;
     }

@@ -66,6 +66,27 @@ static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, con
     add(sweep, &most, false, 0);
 }
 
+/* Each transaction with deferred markers, as if it had only their partitions. The hub ignores those that it is writing. */
+static void add_deferred(struct txn_sweep *sweep, const struct txn *stored)
+{
+    uint64_t *partitions = malloc(stored->n_deferred * sizeof *partitions);
+    struct txn txn = {.id = stored->id, .last_epoch = -1, .partitions = partitions};
+
+    for (uint32_t i = 0; partitions != NULL && i < stored->n_deferred; i++) {
+        const struct txn_deferred *d = &stored->deferred[i];
+        partitions[txn.n_partitions++] = (uint64_t)d->partition;
+        if (i + 1 == stored->n_deferred || d[1].number != d->number) {
+            txn.producer_id = d->producer_id;
+            txn.epoch = (int16_t)d->epoch;
+            txn.number = d->number;
+            txn.state = d->commit != 0 ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
+            add(sweep, &txn, false, 0);
+            txn.n_partitions = 0;
+        }
+    }
+    free(partitions);
+}
+
 static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
 {
     const struct live *l = find_live(c, stored->id);
@@ -78,7 +99,7 @@ static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const
         if (is_due(c, stored)) {
             add(sweep, stored, true, 0);
         }
-    } else if (is_due(c, &txn)) {
+    } else if ((txn.state == TXN_ONGOING || txn_is_decided(&txn)) && is_due(c, &txn)) {
         add(sweep, &txn, false, 0);
     }
 }
@@ -125,7 +146,7 @@ static void add_unused(struct txn_coordinator *c, struct txn_sweep *sweep, bool 
         return;
     }
     for (const struct txn *txn = txns_next(txns_of(c), NULL); txn != NULL; txn = txns_next(txns_of(c), txn)) {
-        int64_t ms = txn->state == TXN_ONGOING || txn_is_decided(txn) ? 0 : unused_ms(c, txn);
+        int64_t ms = txn->state == TXN_ONGOING || txn_is_decided(txn) || txn->n_deferred > 0 ? 0 : unused_ms(c, txn);
         if (ms > sweep->expiry_ms) {
             all[n++] = (struct unused){txn, ms, 0};
         } else if (crowded && ms > sweep->evict_after_ms) {
@@ -167,12 +188,25 @@ static void add_due(struct txn_coordinator *c, struct txn_sweep *sweep)
 
     for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
         add_if_due(c, sweep, txn);
+        if (txn->n_deferred > 0) {
+            add_deferred(sweep, txn);
+        }
     }
     if (c->scans_again || now_ms(c) - c->scanned_ms >= pause_ms) {
         c->scanned_ms = now_ms(c);
         add_unused(c, sweep, crowded);
         forget_old_offsets_keys(c);
     }
+}
+
+static size_t due_max(const struct txns *txns)
+{
+    size_t n = 0;
+
+    for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
+        n += 1 + txn->n_deferred;
+    }
+    return n;
 }
 
 void txn_sweep_run(struct shard *shard, struct shard_op *op)
@@ -193,7 +227,7 @@ void txn_sweep_run(struct shard *shard, struct shard_op *op)
     sweep->term = c->replica->term;
     sweep->age_min = c->age_min;
     txn_coordinator_end_holds(c);
-    size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : txns_open(txns_of(c)) + FORGET_MAX;
+    size_t n_max = sweep->all ? txns_count(txns_of(c)) + 1 : due_max(txns_of(c)) + FORGET_MAX;
     sweep->txns = (struct txn **)malloc(n_max * sizeof *sweep->txns);
     if (sweep->txns == NULL) {
         sweep->error = ERR_NOMEM;

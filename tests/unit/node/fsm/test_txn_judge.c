@@ -202,6 +202,32 @@ static void an_id_that_was_used_after_the_sweep_is_not_forgotten(void **state)
     }
 }
 
+/* Whoever resolves the partition's open transaction must find its outcome, even by a producer id that is used up. */
+static void a_deferred_marker_outlives_its_producer_id(void **state)
+{
+    struct txn_request r = {.verb = TXN_MARKED, .id = "a", .number = 1, .defers = true, .partitions = &partition};
+    struct txn_request forget = {.verb = TXN_FORGET, .id = "a", .producer_id = NEW_ID, .number = 1};
+    struct txn_verdict v;
+
+    given(TXN_PREPARE_COMMIT, TXN_EPOCH_MAX);
+    for (int missing = 1; missing >= 0; missing--) {
+        r.n_partitions = (uint32_t)missing;
+        txn_judge(now(), &r, &v);
+        assert_true(v.save);
+        save(&v.next);
+        txn_verdict_close(&v);
+        if (missing > 0) {
+            assert_int_equal(ask(TXN_COMPLETED, -1, -1, false, 0), 0);
+            assert_int_equal(ask(TXN_INIT, -1, -1, false, 0), 0);
+            assert_int_equal(ask(TXN_VERIFY, NEW_ID, 0, false, 0), ERR_TRANSACTION_BUSY);
+            assert_true(txn_deferred_of(now(), 1)->commit);
+        }
+        assert_ptr_equal(txns_find_producer(txns, OLD_ID), missing > 0 ? now() : NULL);
+        txn_judge(now(), &forget, &v);
+        assert_int_equal(v.forget, missing == 0);
+    }
+}
+
 #define EXPECT_BROKEN(field, value, words) EXPECT_BROKEN_IN(txns_check(txns), field, value, words)
 
 static void broken_transactions_are_found(void **state)
@@ -239,6 +265,7 @@ int main(void)
         cmocka_unit_test(a_producer_goes_on_after_a_timeout),
         cmocka_unit_test(a_producer_that_timed_out_is_fenced_by_its_successor),
         cmocka_unit_test(an_id_that_was_used_after_the_sweep_is_not_forgotten),
+        cmocka_unit_test(a_deferred_marker_outlives_its_producer_id),
         cmocka_unit_test(broken_transactions_are_found),
     };
     int failed;

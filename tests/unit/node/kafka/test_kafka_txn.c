@@ -1398,6 +1398,112 @@ static void a_new_coordinator_finds_out_whether_the_next_transaction_has_begun(v
     }
 }
 
+static void reconnect(unsigned node)
+{
+    kafka_door_close(&k);
+    kafka_door_open(&k, &d, node);
+    greet(&k);
+}
+
+static int16_t add_one(const struct producer *p, int32_t partition)
+{
+    struct kafka_add_partitions_to_txn_request m;
+    struct kafka_add_partitions_to_txn_response r;
+
+    fill_add(&m, p);
+    m.topics[0].partitions += partition;
+    m.topics[0].partitions_count = 1;
+    kafka_door_ask(&k, KAFKA_API_ADD_PARTITIONS_TO_TXN, 0, &m, &r);
+    return r.topics[0].partitions[0].error_code;
+}
+
+/* Writes to partition 1, and with @both to partition 0. Ends at the coordinator, which it finds through @leaders[1]. */
+static void write_to(struct producer *p, const unsigned leaders[2], bool both)
+{
+    unsigned coordinator = coordinator_by(leaders[1]);
+
+    for (int32_t partition = 1; partition >= !both; partition--) {
+        reconnect(coordinator);
+        for (int tries = 0; produce_version < 12 && add_one(p, partition) != 0; tries++) {
+            assert_in_range(tries, 0, 3);
+        }
+        reconnect(leaders[partition]);
+        assert_int_equal(write_in(&k, p, partition), 0);
+    }
+    reconnect(coordinator);
+}
+
+static void commit_soon(struct producer *p)
+{
+    for (int tries = 0; (produce_version < 12 ? end(&k, 3, p, true) : end_2(p, true)) != 0; tries++) {
+        assert_in_range(tries, 0, 3);
+    }
+}
+
+/* Stops @down too, unless that is 0. @k is connected to the next coordinator then. */
+static void restart_coordinator(unsigned up, unsigned down)
+{
+    unsigned old = coordinator_by(up);
+
+    kafka_door_close(&k);
+    door_kill(&d, old);
+    if (down != 0 && down != old) {
+        door_kill(&d, down);
+    }
+    if (old != down) {
+        door_start(&d, old);
+    }
+    door_run(&d, 5000);
+    kafka_door_open(&k, &d, coordinator_by(up));
+    greet(&k);
+}
+
+/* A new coordinator cannot know whether the second transaction has written to partition 0, which is offline. */
+static void an_offline_partition_of_an_earlier_transaction_stops_no_later_one(void **state)
+{
+    for (int row = 0; row < 4; row++) {
+        struct producer p = {-1, -1, {0, 0}};
+        bool has_written = row % 2 != 0;
+        int64_t stable;
+
+        if (row > 0) {
+            teardown(state);
+        }
+        produce_version = row < 2 ? 7 : 12;
+        door_defaults(&d);
+        door_open(&d, 3);
+        assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
+        unsigned leaders[2] = {door_leader(&d, &topic, 0), door_leader(&d, &topic, 1)};
+        assert_int_not_equal(leaders[0], leaders[1]);
+        kafka_door_open(&k, &d, coordinator_by(1));
+        greet(&k);
+        assert_int_equal(init(&k, 5, &p), 0);
+        write_to(&p, leaders, true);
+        commit_soon(&p);
+        write_to(&p, leaders, has_written);
+        restart_coordinator(leaders[1], leaders[0]);
+        for (int i = 0; i < 3; i++) {
+            commit_soon(&p);
+            write_to(&p, leaders, false);
+        }
+        assert_true(row >= 2 || add_one(&p, 0) == KAFKA_ERROR_CONCURRENT_TRANSACTIONS);
+        assert_int_equal(init(&k, 5, &p), 0);
+        restart_coordinator(leaders[1], 0); /* only the stored state has the missing markers now */
+        door_start(&d, leaders[0]);
+        door_run(&d, 5000);
+        reconnect(leaders[0]);
+        await_markers();
+        assert_true(read_committed(0, &stable) > 0);
+        assert_int_equal(stable, 2 + 2 * has_written); /* with the markers */
+        assert_int_equal(read_committed(2, &stable), has_written);
+        write_to(&p, leaders, true);
+        commit_soon(&p);
+        reconnect(leaders[0]);
+        await_markers();
+        assert_int_equal(read_committed(stable, &stable), 1);
+    }
+}
+
 static void an_abort_and_a_list_can_be_cancelled_at_any_point(void **state)
 {
     int32_t listed = -1;
@@ -1664,6 +1770,7 @@ int main(void)
         TEST(an_operator_aborts_the_whole_transaction_from_one_partition),
         TEST(a_transaction_like_the_last_waits_for_three_syncs),
         TEST(a_new_coordinator_finds_out_whether_the_next_transaction_has_begun),
+        cmocka_unit_test_teardown(an_offline_partition_of_an_earlier_transaction_stops_no_later_one, teardown),
         TEST(an_abort_and_a_list_can_be_cancelled_at_any_point),
         TEST(an_operator_cannot_abort_what_is_committed),
         TEST(partitions_are_added_and_verified_in_batches),
