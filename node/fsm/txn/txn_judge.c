@@ -225,9 +225,9 @@ void txn_verdict_include(struct txn_verdict *v, const struct txn_request *r)
     struct txn *next = &v->next;
     uint64_t *partitions;
 
-    if (!v->save || next->state != TXN_ONGOING || next->n_partitions >= TXN_PARTITIONS_MAX || r->verb != TXN_VERIFY ||
-        !r->version_2 || r->n_partitions != 1 || !has_present_epoch(next, r) || strcmp(next->id, r->id) != 0 ||
-        txn_has_partition(next, r->partitions[0]) || lacks_marker(next, r)) {
+    if (!v->save || v->deferred != NULL || next->state != TXN_ONGOING || next->n_partitions >= TXN_PARTITIONS_MAX ||
+        r->verb != TXN_VERIFY || !r->version_2 || r->n_partitions != 1 || !has_present_epoch(next, r) ||
+        strcmp(next->id, r->id) != 0 || txn_has_partition(next, r->partitions[0]) || lacks_marker(next, r)) {
         return;
     }
     partitions = realloc(next->partitions, (next->n_partitions + 1) * sizeof *partitions);

@@ -1,5 +1,5 @@
 /* What the coordinator of a transactional id answers, and what it stores before. Pure: from the present state and a
- * request follow the next state and the answer. The caller replicates the next state, and answers when it is applied.
+ * request follow the next state and the answer. txn_step.h chooses the present state, and decides when they count.
  *
  * The protocols are Kafka's two. In version 2 every end raises the epoch. Version 1 has the rules that make it safe
  * without that (README.md). */

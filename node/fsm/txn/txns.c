@@ -65,7 +65,6 @@ bool txn_has_group(const struct txn *t, const char *group)
 
 struct txn_deferred txn_marker(const struct txn *t, uint64_t partition)
 {
-    assert(txn_is_decided(t));
     return (struct txn_deferred){.partition = (int64_t)partition,
                                  .number = t->number,
                                  .producer_id = txn_has_rolled(t) ? t->previous_id : t->producer_id,

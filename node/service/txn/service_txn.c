@@ -61,20 +61,12 @@ static void submit(struct service_txn *t)
     shards_submit(cluster_shards(service_cluster(s)), t->op.group, &t->op.op);
 }
 
-/* If the client does not ask for a new epoch after an abort, offsets that it sent before may still come through an
- * older connection, and would count in its next transaction. */
-static bool may_send_late(const struct txn *decided, const struct txn_request *r)
-{
-    return decided->state == TXN_PREPARE_ABORT &&
-           (r->verb != TXN_END || !(r->version_2 || (r->is_old && decided->asks_again)));
-}
-
 static void op_done(struct shard_op *op)
 {
     struct service_txn *t = container_of(op, struct service_txn, op.op);
 
     if (t->op.txn != NULL && t->op.request.verb != TXN_DESCRIBE) {
-        service_txn_mark_after(t->service, &t->op, may_send_late(t->op.txn, &t->op.request));
+        service_txn_mark_after(t->service, &t->op);
         if (t->op.error == ERR_TRANSACTION_BUSY) {
             submit(t); /* the request continues after the markers */
             return;

@@ -135,10 +135,9 @@ struct service_txns {
     struct list markings; /* struct marking: decided transactions */
     struct list clients;  /* struct txn_client */
 };
-/* Write the markers of a decided transaction. Takes over @txn. */
-void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew);
-/* The same for @op->txn. If @op->lingers, each marker waits for the producer's next write to the same place. */
-void service_txn_mark_after(struct service *s, struct txn_op *op, bool renew);
+/* Write the markers of the decided transaction @op->txn, and take it over. If @op->lingers, each marker waits for the
+ * producer's next write to the same place. */
+void service_txn_mark_after(struct service *s, struct txn_op *op);
 /* Send the waiting markers that @r needs: before the coordinator gets it, and again when it is @verified. */
 void service_txn_release_markers(struct service *s, const struct txn_request *r, bool verified);
 /* Abort an ongoing transaction, complete a marked one, or forget an unused id. Takes over @txn. */

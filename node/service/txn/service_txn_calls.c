@@ -57,7 +57,7 @@ static void verify_done(struct task *t, void *op)
     struct execution *e = container_of(op, struct execution, verify.op);
 
     if (e->verify.txn != NULL) { /* it is decided, and its markers must be written before the next one can begin */
-        service_txn_mark_after(t->service, &e->verify, false);
+        service_txn_mark_after(t->service, &e->verify);
     }
     service_txn_release_markers(t->service, &e->verify.request, true);
     e->done(t, (struct txn_result){e->verify.error, e->verify.number, e->verify.commits_previous, 0});

@@ -111,15 +111,17 @@ static bool is_chained(const struct txn *txn)
 /* Parts are numbered: first the partitions, then the groups. */
 static struct txn_question marker_for(const struct txn *txn, uint32_t part)
 {
+    struct txn_deferred marker = txn_marker(txn, 0);
+
     return (struct txn_question){
         .is_marker = true,
         .partition = part < txn->n_partitions ? txn->partitions[part] : 0,
         .group = part < txn->n_partitions ? NULL : txn->groups[part - txn->n_partitions],
         .part = part,
-        .producer_id = txn_has_rolled(txn) ? txn->previous_id : txn->producer_id,
-        .epoch = txn_has_rolled(txn) ? INT16_MAX : txn->epoch,
-        .number = txn->number,
-        .commit = txn->state == TXN_PREPARE_COMMIT,
+        .producer_id = marker.producer_id,
+        .epoch = (int16_t)marker.epoch,
+        .number = marker.number,
+        .commit = marker.commit != 0,
         .chained = is_chained(txn),
     };
 }
@@ -187,14 +189,10 @@ static void mark(struct service *s, struct marking with, bool lingers)
     task_when_idle(t, all_markers_done);
 }
 
-void service_txn_mark(struct service *s, uint64_t internal, struct txn *txn, uint64_t term, bool renew)
-{
-    mark(s, (struct marking){.internal = internal, .txn = txn, .term = term, .renew = renew}, false);
-}
-
-void service_txn_mark_after(struct service *s, struct txn_op *op, bool renew)
+void service_txn_mark_after(struct service *s, struct txn_op *op)
 {
     struct txn *txn = op->txn;
+    bool renew = txn_may_send_late(txn, &op->request);
 
     op->txn = NULL;
     /* The markers of a chain wait in their partitions, which do not ask the coordinator. */
@@ -327,7 +325,9 @@ static void swept(struct task *t, void *op)
         if (txn->presumed) {
             probe(t, txn);
         } else if (txn_is_decided(txn) && !txn->marked) {
-            service_txn_mark(t->service, sweep->group, txn, sweep->term, txn->state == TXN_PREPARE_ABORT);
+            struct marking with = {
+                .internal = sweep->group, .txn = txn, .term = sweep->term, .renew = txn_may_send_late(txn, NULL)};
+            mark(t->service, with, false);
         } else {
             service_txn_end_due(t->service, txn);
         }

@@ -43,7 +43,7 @@ static void forget_live(struct txn_coordinator *c)
     struct live *next;
     HASH_ITER (hh, c->table, l, next) {
         HASH_DEL(c->table, l);
-        txn_free(l->unsaved);
+        txn_free(l->leader.unsaved);
         free(l);
     }
 }
@@ -52,68 +52,21 @@ static void forget_live(struct txn_coordinator *c)
 static void forget_unknown(struct txn_coordinator *c, const char *id)
 {
     struct live *l = txns_find(txns_of(c), id) == NULL ? find_live(c, id) : NULL;
-    if (l != NULL && !l->busy) {
+    if (l != NULL && !l->leader.is_storing) {
         HASH_DEL(c->table, l);
         free(l);
     }
 }
 
-struct txn txn_state_after(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
-{
-    const struct live *l = find_live(c, stored->id);
-
-    if (l != NULL && l->unsaved != NULL) {
-        struct txn open = *l->unsaved;
-        open.deferred = stored->deferred;
-        open.n_deferred = stored->n_deferred;
-        return open;
-    }
-    struct txn txn = txn_is_decided(stored) ? txn_after_markers(stored) : *stored;
-    return is_inherited(c, stored) && (presumes || txn.state == TXN_ONGOING) ? txn_with_reserved(&txn) : txn;
-}
-
 struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes)
 {
-    return txn_is_decided(stored) && !is_marked(c, stored) ? *stored : txn_state_after(c, stored, presumes);
-}
-
-/* Whether @r may go on with the next transaction while the markers of @stored are being written. Only an end that
- * raises the epoch reserves parts, so no partition takes a new batch for one of the old transaction. */
-static bool overtakes_markers(const struct txn_coordinator *c, const struct txn *stored, const struct txn_request *r)
-{
-    return txn_is_decided(stored) && txn_reserves(stored, r) && !is_marked(c, stored) && !is_inherited(c, stored);
-}
-
-/* The state against which @r is judged. */
-static struct txn state_for(const struct txn_coordinator *c, const struct txn *stored, const struct txn_request *r)
-{
+    static const struct txn_leader nothing;
     const struct live *l = find_live(c, stored->id);
-    /* Only these can change the state. An older epoch repeats a request, and must get the same answer. */
-    bool may_change = r->verb != TXN_DESCRIBE && (r->epoch == stored->epoch || r->producer_id < 0);
 
-    if (r->verb == TXN_MARKED) {
-        return *stored;
-    }
-    if (r->verb == TXN_COMPLETED && !is_inherited(c, stored) && (l == NULL || l->unsaved == NULL)) {
-        return *stored;
-    }
-    if (r->verb == TXN_COMPLETED || overtakes_markers(c, stored, r)) {
-        return txn_state_after(c, stored, false);
-    }
-    return txn_coordinator_state(c, stored, may_change);
+    return txn_leader_state(l != NULL ? &l->leader : &nothing, stored, presumes);
 }
 
 /* ---- old connections --------------------------------------------------------------------------------------------- */
-
-/* Compare the ages at the moment of acting: a request may have waited anywhere before. */
-static bool is_newest(const struct txn_coordinator *c, struct live *l, struct txn_connection from)
-{
-    if (!txn_connection_admit(&l->age, c->age_min, from)) {
-        return false;
-    }
-    l->used_ms = from.age != 0 ? now_ms(c) : l->used_ms;
-    return true;
-}
 
 /* NULL: out of memory. */
 static struct txn_offsets_guard *guard_of(struct txn_coordinator *c, const char *group, int64_t producer_id)
@@ -203,17 +156,12 @@ static void hold(struct txn_coordinator *c, struct txn_op *op)
     list_push_back(&c->held, &op->link);
 }
 
-/* The markers of a decided transaction are to be written now. */
-static int give_markers(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn)
+/* The markers of a decided transaction are to be written now. Without memory, a later sweep finds it. */
+static void give_markers(struct txn_coordinator *c, struct live *l, struct txn_op *op, const struct txn *txn)
 {
-    struct live *l = txn_live_of(c, txn->id);
     assert(txn_is_decided(txn));
-    op->txn = l == NULL ? NULL : txn_copy(txn);
-    if (op->txn == NULL) {
-        return ERR_NOMEM; /* the next sweep finds it */
-    }
-    l->writing_ms = now_ms(c);
-    return 0;
+    op->txn = txn_copy(txn);
+    l->writing_ms = op->txn != NULL ? now_ms(c) : 0;
 }
 
 static void saved(struct group_proposal *proposal, int status)
@@ -223,38 +171,28 @@ static void saved(struct group_proposal *proposal, int status)
     struct coordinator_replica *r = coordinator_replica_find(op->op.shard, op->group);
     struct txn_coordinator *c = r == NULL ? NULL : coordinator_replica_txns(r);
     struct live *l = c == NULL ? NULL : find_live(c, op->request.id);
-    const struct txn *txn;
+    const struct txn *txn = c == NULL || status != 0 ? NULL : txns_find(txns_of(c), op->request.id);
     char id[TXN_ID_MAX + 1];
 
     assert(!list_empty(&saving->link));
     list_remove(&saving->link);
     free(saving);
     if (l != NULL) {
-        l->busy = false;
-    }
-    if (l != NULL && op->request.verb != TXN_MARKED) {
-        l->exact = status == 0;
-        txn_free(l->unsaved);
-        l->unsaved = NULL;
         l->used_ms = now_ms(c);
+        if (txn_step_stored(&l->leader, txn, &op->request, status == 0)) {
+            assert(txn != NULL);
+            op->lingers = l->prompt && txn_has_reserved(txn);
+            l->decided_ms = now_ms(c);
+            l->prompt = false;
+            give_markers(c, l, op, txn);
+        }
     }
     if (status != 0 || c == NULL) {
         /* It may have been saved nevertheless. The client asks the next coordinator, and gets the true answer. */
         finish(op, status == ERR_BUSY ? ERR_BUSY : ERR_NOT_COORDINATOR);
         return;
     }
-    txn = op->request.verb == TXN_MARKED ? NULL : txns_find(txns_of(c), op->request.id);
     fill(c, op, txn);
-    if (l != NULL && txn != NULL && txn_is_decided(txn)) {
-        op->lingers = l->prompt && txn_has_reserved(txn);
-        l->decided_ms = now_ms(c);
-        l->prompt = false;
-    }
-    if (txn != NULL && txn_is_decided(txn)) {
-        (void)give_markers(c, op, txn);
-    } else if (l != NULL && op->request.verb != TXN_MARKED) {
-        l->writing_ms = 0;
-    }
     snprintf(id, sizeof id, "%s", op->request.id); /* @op may be gone after its answer */
     forget_unknown(c, id);
     finish(op, op->error);
@@ -302,130 +240,80 @@ static int propose(struct txn_coordinator *c, struct txn_op *op, struct txn_verd
     return 0;
 }
 
-/* The reserved parts are durable, and a new leader presumes that all of them were added. So @open needs no entry. */
-static int keep_unsaved(struct txn_coordinator *c, struct live *l, const struct txn *before, const struct txn *open)
+/* True: @op waits, for its own change or for another one. False: op->error is its answer. The partitions that requests
+ * @behind it add are saved with its change. */
+static bool carry_out(struct txn_coordinator *c, struct live *l, struct txn_op *op, struct txn_step_result *step,
+                      const struct list *behind)
 {
-    bool begins = open->number != before->number || (!l->exact && txn_is_decided(txns_find(txns_of(c), open->id)));
-    struct txn copy = *open;
-
-    assert(open->state == TXN_ONGOING && !l->busy);
-    copy.reserved = before->reserved;
-    copy.start_ms = begins ? group_entry_time(c->replica->group) : before->start_ms;
-    struct txn *unsaved = txn_copy(&copy); /* @before may borrow from l->unsaved */
-    if (unsaved == NULL) {
-        return ERR_NOMEM;
-    }
-    txn_free(l->unsaved);
-    l->unsaved = unsaved;
-    l->exact = true;
-    l->prompt = l->prompt || now_ms(c) - l->decided_ms < TXN_LINGER_MS;
-    return 0;
-}
-
-/* True: @op waits, for its own change or for another one. False: op->error is its answer. */
-static bool carry_out(struct txn_coordinator *c, struct txn_op *op, const struct txn *txn, struct txn_verdict *v)
-{
-    struct live *l = txn_live_of(c, op->request.id);
-    /* It adds reserved parts, or shows that a presumed transaction has begun. */
-    bool uses_reserved =
-        txn != NULL && v->error == 0 && !txn_is_decided(txn) && txn_reserves(txn, &op->request) &&
-        (v->save || is_inherited(c, txn));
-    bool only_reads = op->request.verb == TXN_VERIFY && !v->save && !uses_reserved;
-
-    op->error = l == NULL ? ERR_NOMEM : v->error;
-    if (l == NULL || txn_is_strange(v->error)) {
+    op->error = step->verdict.error;
+    switch (step->action) {
+    case TXN_ANSWER:
+        if (op->request.verb == TXN_DESCRIBE && op->error == 0) {
+            op->txn = txn_copy(&step->txn);
+            op->error = op->txn == NULL ? ERR_NOMEM : 0;
+        }
         return false;
-    }
-    if (v->save && v->next.state == TXN_ONGOING && v->next.number != txn->number && l->first_own == 0) {
-        l->first_own = v->next.number;
-    } else if (v->save && txn != NULL && txn->chained) {
-        l->first_own = 0;
-    }
-    if (op->request.verb == TXN_INIT && op->from.retries == TXN_RETRIES_NEVER) {
-        l->age = 0; /* a successor's connection may be older than its predecessor's */
-    }
-    if (!is_newest(c, l, op->from)) {
+    case TXN_CLOSE:
         op->error = ERR_CLOSED;
-    } else if (op->request.verb == TXN_DESCRIBE) {
-        op->txn = txn == NULL ? NULL : txn_copy(txn);
-        op->error = txn != NULL && op->txn == NULL ? ERR_NOMEM : v->error;
-    } else if (v->error == ERR_TRANSACTION_BUSY && !v->save && !l->busy && l->writing_ms == 0 && txn_is_decided(txn)) {
-        (void)give_markers(c, op, txn); /* the last leader has left them, and a client waits */
-    } else if ((l->busy && !only_reads) || (v->error == ERR_TRANSACTION_BUSY && !v->save)) {
-        hold(c, op);
-        return true;
-    } else if (uses_reserved) {
-        op->error = keep_unsaved(c, l, txn, v->save ? &v->next : txn);
-    } else if (v->save && txn == NULL && txns_count(txns_of(c)) >= TXNS_MAX) {
-        op->error = ERR_BUSY;
-    } else if (v->save && v->next.state == TXN_PREPARE_COMMIT && c->replica->shard->paused &&
-               !MUTANT(POINT_COMMITS_NOT_PAUSED)) {
+        return false;
+    case TXN_MARK:
+        give_markers(c, l, op, &step->txn);
+        return false;
+    case TXN_WAIT_FOR_RESUME:
         c->holds_commits = c->replica->awaits_resume = true;
         hold(c, op);
         return true;
-    } else if (v->next.state == TXN_PREPARE_COMMIT && l->marked != v->next.number && MUTANT(MARKER_BEFORE_DECISION)) {
-        if (l->writing_ms != 0) {
-            hold(c, op);
-            return true;
-        }
-        (void)give_markers(c, op, &v->next);
-        op->error = ERR_TRANSACTION_BUSY;
-    } else if (v->save || v->forget) {
-        int rv = propose(c, op, v);
-        assert(!l->busy); /* each change of an id is judged against the one before it */
-        l->busy = rv == 0;
-        op->error = rv == 0 ? v->error : rv;
-        return rv == 0;
+    case TXN_WAIT:
+        hold(c, op);
+        return true;
+    case TXN_STORE:
+        break;
     }
-    return false;
+    list_for_each (pos, behind) {
+        txn_verdict_include(&step->verdict, &list_entry(pos, struct txn_op, link)->request);
+    }
+    int rv = propose(c, op, &step->verdict);
+    if (rv != 0) {
+        l->leader.is_storing = false; /* nothing was proposed, so what the leader knows is still true */
+        op->error = rv;
+    }
+    return rv == 0;
 }
 
-/* This replica leads, and has confirmed that. The partitions that requests @behind it add are saved with its change. */
+/* This replica leads, and has confirmed that. */
 static void act(struct txn_coordinator *c, struct txn_op *op, const struct list *behind)
 {
-    const struct txn *txn = txns_find(txns_of(c), op->request.id);
-    const struct live *l = find_live(c, op->request.id);
-    struct txn_verdict v;
-    struct txn room;
+    const struct txn *stored = txns_find(txns_of(c), op->request.id);
+    struct live *l = txn_live_of(c, op->request.id);
+    const struct txn_input in = {.request = &op->request,
+                                 .from = op->from,
+                                 .age_min = c->age_min,
+                                 .time_ms = group_entry_time(c->replica->group),
+                                 .is_paused = c->replica->shard->paused,
+                                 .is_full = txns_count(txns_of(c)) >= TXNS_MAX};
+    struct txn_step_result step;
 
-    op->commits_previous = txn != NULL && overtakes_markers(c, txn, &op->request);
-    if (txn != NULL) {
-        room = state_for(c, txn, &op->request);
-        txn = &room;
-    }
-    op->request.maybe_evicted = txns_evicted_until(txns_of(c)) > consumer_groups_time(c->replica->fsm);
-    txn_judge(txn, &op->request, &v);
-    if (v.save && txn != NULL && l != NULL && !l->busy && !txn_reserves(txn, &op->request)) {
-        list_for_each (pos, behind) {
-            txn_verdict_include(&v, &list_entry(pos, struct txn_op, link)->request);
-        }
-    }
-    fill(c, op, txn);
-    op->number = v.number;
-    if (!carry_out(c, op, txn, &v)) {
-        forget_unknown(c, op->request.id);
-        finish(op, op->error);
-    }
-    txn_verdict_close(&v);
-}
-
-static void note_marked(struct txn_coordinator *c, struct txn_op *op)
-{
-    const struct txn *txn = txns_find(txns_of(c), op->request.id);
-    struct txn_request *r = &op->request;
-    struct live *l = txn != NULL ? txn_live_of(c, txn->id) : NULL;
-
-    if (l != NULL && txn->number == r->number && (r->n_partitions == 0 || txn_deferred_of(txn, r->number) != NULL)) {
-        l->marked = txn->number;
-        l->writing_ms = 0;
-        release_held(c, r->id);
-    }
-    if (l == NULL || l->busy || c->replica->shard->paused) {
-        finish(op, 0); /* it comes again */
+    if (l == NULL) {
+        finish(op, ERR_NOMEM);
         return;
     }
-    r->defers = r->defers && (l->first_own == 0 || r->number < l->first_own);
-    act(c, op, &c->held);
+    op->request.maybe_evicted = txns_evicted_until(txns_of(c)) > consumer_groups_time(c->replica->fsm);
+    txn_step(&l->leader, stored, &in, &step);
+    fill(c, op, stored != NULL ? &step.txn : NULL);
+    op->number = step.verdict.number;
+    op->commits_previous = step.commits_previous;
+    if (op->from.age != 0 && step.action != TXN_CLOSE && !txn_is_strange(step.verdict.error)) {
+        l->used_ms = now_ms(c);
+    }
+    l->prompt = l->prompt || (step.used_reserved && now_ms(c) - l->decided_ms < TXN_LINGER_MS);
+    if (!carry_out(c, l, op, &step, behind)) {
+        forget_unknown(c, op->request.id);
+        if (op->request.verb == TXN_MARKED) {
+            release_held(c, op->request.id);
+        }
+        finish(op, op->error);
+    }
+    txn_verdict_close(&step.verdict);
 }
 
 static void confirmed(struct group_barrier *barrier, int status)
@@ -454,12 +342,9 @@ void txn_op_run(struct shard *shard, struct shard_op *shard_op)
         finish(op, rv);
         return;
     }
-    if (op->request.verb == TXN_MARKED) {
-        note_marked(coordinator_replica_txns(r), op);
-        return;
-    }
     /* A leader that was deposed and does not know it must answer nothing, not even "this was done before". */
-    if (!group_confirmed(coordinator_replica_txns(r)->replica->group) && !MUTANT(TRANSACTION_BEFORE_BARRIER)) {
+    if (op->request.verb != TXN_MARKED && !group_confirmed(coordinator_replica_txns(r)->replica->group) &&
+        !MUTANT(TRANSACTION_BEFORE_BARRIER)) {
         op->barrier.done = confirmed;
         rv = group_barrier(coordinator_replica_txns(r)->replica->group, &op->barrier);
         if (rv != 0) {

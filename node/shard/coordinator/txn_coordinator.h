@@ -1,11 +1,11 @@
 /* The coordinators of transactions on their shard. A transactional id belongs to an internal Raft group, like a
- * consumer group, and that group's leader is its coordinator. txn_judge.h says what it answers.
+ * consumer group, and that group's leader is its coordinator. txn_step.h decides, and this carries it out.
  *
  * Shard's thread, except where a comment says hub. */
 #ifndef CAIRN_SHARD_TXN_COORDINATOR_H
 #define CAIRN_SHARD_TXN_COORDINATOR_H
 
-#include "node/fsm/txn/txn_judge.h"
+#include "node/fsm/txn/txn_step.h"
 #include "node/shard/coordinator/coordinator_replica.h"
 
 #define TXN_HOLD_MS 1000 /* a request that comes too early waits so long for the change before it */
@@ -65,8 +65,7 @@ void txn_coordinator_lead(struct txn_coordinator *c);
 void txn_coordinator_step_down(struct txn_coordinator *c); /* answers what waits */
 void txn_coordinator_wake(struct txn_coordinator *c);      /* commits go on after the pause of a restore point */
 void txn_coordinator_abandon(struct txn_coordinator *c);
-/* The state of an id as this leader knows it. If it cannot know whether the next transaction has begun, @presumes
- * decides. The result borrows from @stored, and is valid until the next request. */
+/* See txn_leader_state(). The result is valid until the next request. */
 struct txn txn_coordinator_state(const struct txn_coordinator *c, const struct txn *stored, bool presumes);
 /* Rule 6 (txn_connections.h): whether the offsets of a COMMIT count, and a SETTLE that has op->renew. */
 bool txn_coordinator_admits(struct txn_coordinator *c, const struct coordinator_op *op);

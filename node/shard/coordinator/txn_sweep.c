@@ -22,23 +22,6 @@ static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struc
     return now_ms(c) - l->seen_ms > (uint64_t)txn->timeout_ms;
 }
 
-static bool is_due(struct txn_coordinator *c, const struct txn *txn)
-{
-    struct live *l = txn_live_of(c, txn->id);
-
-    if (l == NULL || l->busy) {
-        return false;
-    }
-    if (txn->state == TXN_ONGOING) {
-        return has_timed_out(c, l, txn);
-    }
-    if (!is_marked(c, txn) && l->writing_ms != 0 && now_ms(c) - l->writing_ms < MARKERS_AGAIN_MS) {
-        return false;
-    }
-    l->writing_ms = now_ms(c);
-    return true;
-}
-
 static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int64_t early_ms)
 {
     sweep->txns[sweep->n] = txn_copy(txn);
@@ -50,23 +33,20 @@ static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int
     sweep->txns[sweep->n++]->marked = marked;
 }
 
-/* Only the parts can tell whether a presumed transaction has begun, and an abort would fence an idle producer. They are
- * asked again at doubling intervals, because an answer of the last leader may still be on its way to them. */
-static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
+/* The parts are asked again at doubling intervals, because an answer of the last leader may still be on its way. */
+static void add_presumed(struct txn_coordinator *c, struct txn_sweep *sweep, struct live *l, struct txn *most)
 {
-    struct live *l = find_live(c, stored->id);
-    struct txn most = txn_state_after(c, stored, true);
-
-    most.presumed =
-        consumer_groups_time(c->replica->fsm) - stored->changed_ms <= MAX(sweep->expiry_ms, most.timeout_ms);
-    if (l->busy || (most.presumed && (now_ms(c) < l->probe_at_ms || MUTANT(RESERVED_NOT_PROBED)))) {
+    most->presumed =
+        consumer_groups_time(c->replica->fsm) - most->changed_ms <= MAX(sweep->expiry_ms, most->timeout_ms);
+    if (most->presumed && now_ms(c) < l->probe_at_ms) {
         return;
     }
     l->probe_at_ms = now_ms(c) + (now_ms(c) - c->lead_ms);
-    add(sweep, &most, false, 0);
+    add(sweep, most, false, 0);
 }
 
-/* Each transaction with deferred markers, as if it had only their partitions. The hub ignores those that it is writing. */
+/* Each transaction with deferred markers, as if it had only their partitions. The hub ignores those that it is writing.
+ */
 static void add_deferred(struct txn_sweep *sweep, const struct txn *stored)
 {
     uint64_t *partitions = malloc(stored->n_deferred * sizeof *partitions);
@@ -89,18 +69,18 @@ static void add_deferred(struct txn_sweep *sweep, const struct txn *stored)
 
 static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
 {
-    const struct live *l = find_live(c, stored->id);
-    struct txn txn = txn_coordinator_state(c, stored, false);
-    bool marked = is_marked(c, stored) && l->unsaved == NULL;
+    struct live *l = txn_live_of(c, stored->id);
+    struct txn txn;
+    enum txn_due due = l != NULL ? txn_step_idle(&l->leader, stored, &txn) : TXN_DUE_NOTHING;
 
-    if (marked && is_inherited(c, stored) && txn.state != TXN_ONGOING) {
-        add_presumed(c, sweep, stored);
-    } else if (marked && !is_inherited(c, stored)) {
-        if (is_due(c, stored)) {
-            add(sweep, stored, true, 0);
-        }
-    } else if ((txn.state == TXN_ONGOING || txn_is_decided(&txn)) && is_due(c, &txn)) {
+    if (due == TXN_DUE_PROBE) {
+        add_presumed(c, sweep, l, &txn);
+    } else if (due == TXN_DUE_MARKERS || (due == TXN_DUE_MARKERS_AGAIN &&
+                                          (l->writing_ms == 0 || now_ms(c) - l->writing_ms >= MARKERS_AGAIN_MS))) {
+        l->writing_ms = now_ms(c);
         add(sweep, &txn, false, 0);
+    } else if (due == TXN_DUE_COMPLETION || (due == TXN_DUE_TIMEOUT && has_timed_out(c, l, &txn))) {
+        add(sweep, &txn, due == TXN_DUE_COMPLETION, 0);
     }
 }
 
