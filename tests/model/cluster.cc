@@ -1,121 +1,61 @@
-// What the coordinator and the leaders of the parts can do next, and what can happen to them.
-#include <cstring>
+// What the nodes can do next, and what can happen to them.
+#include <initializer_list>
 
 #include "model.h"
 
-static void close_before(State &s, int target, int end)
+// Ends the first request of a connection.
+static void answer(State s, int list, int i, Answer a, u8 epoch = 0)
 {
-    for (int i = 0; i < end; i++) {
-        Connection &c = s.connections[target][i];
-        if (c.node == s.leader[target] && options.kafkajs && c.alive) {
-            c.old = true;
-        } else if (c.node == s.leader[target]) {
-            c = {};
-        }
+    static const char *const names[] = {"ok", "try again", "ask for a new epoch", "refused", "not on this node",
+                                        "CLOSES the connection", "try again, and CLOSES the connection"};
+    Connection &c = s.connections[list][i];
+    const Connection before = c;
+    const Request r = c.queue[0];
+
+    if (a == CLOSED || a == AGAIN_AND_CLOSED || (a == MOVED && !shares_connections())) {
+        c = {};
+    } else {
+        c.queue[0] = c.queue[1];
+        c.queue[1] = {};
     }
-}
-
-// Ends the first request of connection @i.
-static void answer(State s, int target, int i, Answer a)
-{
-    static const char *const names[] = {"ok", "try again", "ask for a new epoch", "refused"};
-    Connection &c = s.connections[target][i];
-    Request r = c.queue[0];
-
-    c.queue[0] = c.queue[1];
-    c.queue[1] = {};
     if (c.alive && s.faults[BREAK] > 0) {
         State lost = s;
         lost.faults[BREAK]--;
-        lost.connections[target][i].alive = false;
-        step(lost, "%s on node %d: %s: %s, but the ANSWER IS LOST", name(target), c.node, name(r), names[a]);
+        lost.connections[list][i].alive = false;
+        client_hears(lost, r, MOVED, 0);
+        step(lost, "%s on node %d: %s: %s, but the ANSWER IS LOST", name(r.target), c.node, name(r), names[a]);
     }
-    if (c.alive) {
-        client_hears(s, target, r, a);
+    if (before.alive) {
+        client_hears(s, r, a, epoch);
     }
-    step(s, "%s on node %d: %s%s: %s", name(target), c.node, c.alive ? "" : "LATE ", name(r), names[a]);
-}
-
-// The connection is too old, so the request is not carried out.
-static void hang_up(State s, int target, int i)
-{
-    Connection c = s.connections[target][i];
-    bool answers = is_group(target) && has(ANSWER_FIRST);
-
-    s.connections[target][i] = {};
-    if (c.alive && !answers) {
-        client_is_hung_up_on(s, target, c.queue[0]);
-    }
-    step(s, "%s: %s: %s", name(target), name(c.queue[0]), answers ? "try again, and closes" : "CLOSES the connection");
-}
-
-// ---- the coordinator: node/fsm/txn/txn_judge.c ----
-
-static bool is_decided(const Coordinator &c)
-{
-    return c.stage != ONGOING && c.parts != 0;
-}
-
-static Answer judge_init(Coordinator &c, Request r)
-{
-    if (r.epoch != c.epoch) {
-        return c.stage == ONGOING ? REFUSED : OK;
-    }
-    c.last_epoch = c.epoch++;
-    c.stage = c.stage == ONGOING ? ABORTED : EMPTY;
-    return is_decided(c) ? AGAIN : OK;
-}
-
-static Answer judge(Coordinator &c, Request r)
-{
-    if (r.epoch != c.epoch && (r.kind != INIT || r.epoch != c.last_epoch)) {
-        return REFUSED;
-    }
-    if (is_decided(c)) {
-        return AGAIN;
-    }
-    if (r.kind == INIT) {
-        return judge_init(c, r);
-    }
-    if (r.kind == ADD) {
-        c.number += c.stage != ONGOING;
-        c.stage = ONGOING;
-        c.parts |= r.value;
-        return OK;
-    }
-    if (c.stage == ONGOING) {
-        c.stage = r.kind == COMMIT ? COMMITTED : ABORTED;
-    }
-    if (r.kind == COMMIT) {
-        return c.stage == COMMITTED ? OK : REFUSED;
-    }
-    if (!options.java && has(NEW_EPOCH)) {
-        return ASK_FOR_EPOCH;
-    }
-    return c.stage == ABORTED || !options.java ? OK : REFUSED;
+    step(s, "%s on node %d: %s%s: %s", name(r.target), before.node, before.alive ? "" : "LATE ", name(r), names[a]);
 }
 
 static void coordinate(State s, int i)
 {
-    Answer a = judge(s.coordinator, s.connections[COORDINATOR][i].queue[0]);
+    Request r = s.connections[COORDINATOR][i].queue[0];
+    u8 epoch;
+    Answer a = coordinator_request(s.coordinator, r, age_of(i), epoch);
 
-    if (a != REFUSED && has(NEWEST)) {
-        close_before(s, COORDINATOR, i);
+    if (a == WAIT) {
+        step(s, "coordinator: %s waits for markers", name(r));
+    } else {
+        answer(s, COORDINATOR, i, a, epoch);
     }
-    answer(s, COORDINATOR, i, a);
 }
 
 // A leader that was deposed can store nothing, but it can say that something was done before.
-static void turn_away(State s, int target, int i)
+static void turn_away(const State &s, int list, int i)
 {
+    Request r = s.connections[list][i].queue[0];
     Coordinator after = s.deposed;
+    u8 epoch;
 
-    if (target == COORDINATOR && !has(CONFIRM) && judge(after, s.connections[target][i].queue[0]) == OK &&
-        memcmp(&after, &s.deposed, sizeof after) == 0) {
-        answer(s, target, i, OK);
+    if (r.target == COORDINATOR && !has(CONFIRM) && coordinator_request(after, r, 0, epoch) == OK &&
+        after.stored.state == s.deposed.stored.state && after.stored.parts == s.deposed.stored.parts) {
+        answer(s, list, i, OK, epoch);
     }
-    s.connections[target][i] = {};
-    step(s, "%s: is not on this node", name(target));
+    answer(s, list, i, MOVED);
 }
 
 // ---- the parts: node/fsm/partition/partition_fsm.c, node/shard/partition/partition_transaction.c ----
@@ -147,114 +87,151 @@ static void append(State &s, Part &p, Request r)
     p.open |= record(r.txn, r.index);
 }
 
-static void write(State s, int part, int i)
+// The group's coordinator: node/fsm/consumer/consumer_pending.c
+static Answer pend(State &s, Part &p, Request r, u8 age)
 {
-    Request &r = s.connections[part][i].queue[0];
-    const Coordinator &c = s.coordinator;
-    Part &p = s.parts[part];
-    Answer a;
-
-    if (!is_group(part) && !is_next(p, r, a)) {
-        return answer(s, part, i, a);
+    if (!group_admits(s.guard, r, age)) {
+        return has(ANSWER_FIRST) && shares_connections() ? AGAIN_AND_CLOSED : CLOSED;
     }
-    if (r.verified == 0 && (p.number == 0 || p.epoch != r.epoch || is_group(part))) {
-        if (has(VERIFY) && (c.stage != ONGOING || c.epoch != r.epoch || (c.parts >> part & 1) == 0)) {
-            return answer(s, part, i, REFUSED);
-        }
-        r.verified = c.number;
-        return step(s, "%s: %s may open a transaction", name(part), name(r));
+    if (r.verified < p.number) {
+        return REFUSED;
     }
-    p.number = p.number != 0 ? p.number : r.verified;
-    if (is_group(part)) {
-        p.open = record(r.txn, 0);
-        close_before(s, part, has(OFFSETS) ? i : 0);
-    } else {
-        append(s, p, r);
-    }
-    answer(s, part, i, OK);
+    p.committed |= r.commits_previous && p.number + 1 == r.verified ? p.open : 0;
+    p.number = r.verified;
+    p.open = record(r.txn, 0);
+    return OK;
 }
 
-static void mark(State &s, int part, u8 number, bool commit)
+static void write(State s, int list, int i)
+{
+    Request &r = s.connections[list][i].queue[0];
+    Part &p = s.parts[r.target];
+    Answer a;
+
+    if (!is_group(r.target) && !is_next(p, r, a)) {
+        return answer(s, list, i, a);
+    }
+    if (r.verified == 0 && (p.number == 0 || p.epoch != r.epoch || is_group(r.target))) {
+        a = coordinator_verify(s.coordinator, r);
+        if (a == REFUSED && has(VERIFY)) {
+            return answer(s, list, i, REFUSED);
+        }
+        r.verified = a == REFUSED ? s.coordinator.stored.number : r.verified;
+        return step(s, "%s: %s %s", name(r.target), name(r), a == WAIT ? "waits for markers" : "is verified");
+    }
+    if (is_group(r.target)) {
+        a = pend(s, p, r, age_of(i));
+        return answer(s, list, i, a);
+    }
+    if (r.verified != 0 && p.number != 0 && p.number != r.verified) {
+        return answer(s, list, i, AGAIN); // the marker of the transaction before it is on its way
+    }
+    p.number = p.number != 0 ? p.number : r.verified;
+    append(s, p, r);
+    answer(s, list, i, OK);
+}
+
+static void mark(State &s, int part, u8 number, Markers m)
 {
     Part &p = s.parts[part];
 
-    for (Connection &c : s.connections[part]) {
-        if (has(CANCEL) && c.queue[0].verified <= number) {
-            c.queue[0].verified = 0;
+    for (Connection &c : s.connections[list_of(part)]) {
+        if (has(CANCEL) && c.queue[0].target == part && c.queue[0].verified <= number) {
+            c.queue[0].verified = c.queue[0].commits_previous = 0;
         }
     }
-    if (is_group(part) && !commit && options.java && has(RENEW)) {
-        close_before(s, part, CONNECTIONS);
+    if (is_group(part) && m.renew) {
+        group_hears_abort(s.guard, next_age(s, part), m.epoch, number);
     }
     if (p.number == number || !has(NUMBER)) {
-        if (is_group(part) && commit && p.open != 0 && p.committed >= 2 * p.open) {
+        if (is_group(part) && m.commit && p.open != 0 && p.committed >= 2 * p.open) {
             s.violation = OFFSET_BACK;
         }
-        p.committed |= commit ? p.open : 0;
+        p.committed |= m.commit ? p.open : 0;
         p.open = p.number = 0;
     }
 }
 
-static void marker_steps(const State &now, int part)
+static void late_marker(State s, int part)
 {
-    State s = now;
     Part &p = s.parts[part];
-    bool commit = now.coordinator.stage == COMMITTED;
 
-    if (p.late_number != 0) {
-        mark(s, part, p.late_number, p.late_commit);
-        p.late_number = 0;
-        p.late_commit = false;
-        step(s, "%s: a LATE copy of a marker arrives", name(part));
-        s = now;
-    }
-    if (is_decided(now.coordinator) && (now.coordinator.parts >> part & 1) != 0) {
-        s.coordinator.parts &= ~(1 << part);
-        mark(s, part, s.coordinator.number, commit);
-        step(s, "%s: the marker (%s) arrives", name(part), commit ? "commit" : "abort");
-        if (p.late_number == 0 && s.faults[LATE_MARKER]-- > 0) {
-            p.late_number = s.coordinator.number;
-            p.late_commit = commit;
-            step(s, "%s: the marker (%s) arrives, and a copy is delayed", name(part), commit ? "commit" : "abort");
+    mark(s, part, p.late_number, p.late);
+    p.late_number = 0;
+    p.late = {};
+    step(s, "%s: a LATE copy of a marker arrives", name(part));
+}
+
+static void marker_steps(const State &now, u8 number)
+{
+    const Markers m = now.coordinator.leader.writing[number];
+    const char *outcome = m.commit ? "commit" : "abort";
+
+    for (int part = 0; part < PARTS; part++) {
+        if ((m.parts >> part & 1) == 0 || now.parts[part].offline) {
+            continue;
         }
+        State s = now;
+        Part &p = s.parts[part];
+        mark(s, part, number, m);
+        s.coordinator.leader.writing[number].parts &= ~(1 << part);
+        if (m.parts == 1 << part) {
+            coordinator_report(s.coordinator, number);
+        }
+        step(s, "%s: the marker of transaction %d (%s) arrives", name(part), number, outcome);
+        if (p.late_number == 0 && s.faults[LATE_MARKER]-- > 0) {
+            p.late_number = number;
+            p.late = {0, m.commit, m.renew, m.epoch};
+            step(s, "%s: the marker of transaction %d (%s) arrives, a copy is delayed", name(part), number, outcome);
+        }
+    }
+    if (!is_group(1) || (m.parts & 2) == 0) {
+        State s = now;
+        coordinator_report(s.coordinator, number);
+        step(s, "coordinator: markers of transaction %d are overdue", number);
     }
 }
 
 // ---- faults ----
 
-// kafkajs looks for the coordinator before each request, and already has a connection to its node.
-static void find_again(State &s, int target)
-{
-    for (Connection &c : s.connections[target]) {
-        if (options.kafkajs && c.alive && c.queue[0].kind == NOTHING) {
-            c.node = s.leader[target];
-        }
-    }
-}
-
 static void move(State s, int target)
 {
-    if (s.faults[MOVE]-- > 0) {
-        s.leader[target] ^= 1;
-        find_again(s, target);
-        s.deposed = target == COORDINATOR && !has(CONFIRM) ? s.coordinator : s.deposed;
-        close_before(s, target, has(SINCE_LEADER) ? CONNECTIONS : 0);
-        for (Connection &c : s.connections[target]) {
-            if (target == COORDINATOR && c.old && has(CLOSE_IDLE)) {
-                c = {}; // in the same step, so no request comes just before the close
-            }
-        }
-        step(s, "%s: moves to node %d", name(target), s.leader[target]);
+    if (s.faults[MOVE]-- == 0) {
+        return;
     }
+    s.leader[target] ^= 1;
+    if (target != COORDINATOR) {
+        s.guard = {};
+        s.guard.age_min = next_age(s, target);
+        return step(s, "%s: moves to node %d", name(target), s.leader[target]);
+    }
+    s.deposed = has(CONFIRM) ? s.deposed : s.coordinator;
+    s.deposed.leader.age_min = s.deposed.leader.newest = 0;
+    s.coordinator.leader = {};
+    s.coordinator.leader.age_min = next_age(s, target);
+    for (int i = 0; i < CONNECTIONS && shares_connections() && has(CLOSE_IDLE); i++) {
+        Connection &c = s.connections[COORDINATOR][i];
+        if (c.alive && c.node == s.leader[target] && coordinator_refuses(s.coordinator, age_of(i))) {
+            if (c.queue[0].kind != NOTHING) {
+                client_hears(s, c.queue[0], MOVED, 0);
+            }
+            c = {}; // in the same step, so no request comes just before the close
+        }
+    }
+    step(s, "%s: moves to node %d", name(target), s.leader[target]);
 }
 
-static void time_out(State s)
+// On Kafka too, a producer waits for a partition that it uses or that lacks a marker. So this hits only others.
+static void go_offline(State s)
 {
-    if (s.coordinator.stage == ONGOING && s.faults[TIMEOUT]-- > 0) {
-        s.coordinator.stage = ABORTED;
-        s.coordinator.last_epoch = s.coordinator.epoch++;
-        s.excused = true;
-        step(s, "coordinator: the transaction is open for too long");
+    bool is_needed = (s.client.wanted & 2) != 0 || s.parts[1].number != 0 || is_group(1);
+
+    for (Markers m : s.coordinator.leader.writing) {
+        is_needed = is_needed || (m.parts & 2) != 0;
+    }
+    if (!is_needed && (s.client.phase == READY || s.client.phase == OPEN) && s.faults[OUTAGE]-- > 0) {
+        s.parts[1].offline = true;
+        step(s, "%s: goes offline", name(1));
     }
 }
 
@@ -277,11 +254,22 @@ static void delete_and_create(State s)
 {
     if (s.faults[DELETION]-- > 0) {
         s.parts[0] = {};
-        s.coordinator.parts &= ~1;
+        Coordinator &c = s.coordinator;
+        for (Txn *t : {&c.stored, &c.leader.unsaved}) {
+            t->parts &= ~1;
+            t->reserved &= ~1;
+        }
+        for (u8 number = 0; number < NUMBERS; number++) {
+            bool was_last = c.leader.writing[number].parts == 1;
+            c.leader.writing[number].parts &= ~1;
+            if (was_last) {
+                coordinator_report(c, number);
+            }
+        }
         s.client.written[0] = 0;
         s.excused = true;
-        for (Connection &c : s.connections[0]) {
-            c.queue[0].verified = 0;
+        for (Connection &connection : s.connections[0]) {
+            connection.queue[0].verified = 0;
         }
         step(s, "%s: is deleted, and created again", name(0));
     }
@@ -289,25 +277,35 @@ static void delete_and_create(State s)
 
 void cluster_steps(const State &now)
 {
-    for (int target = 0; target <= COORDINATOR; target++) {
-        for (int i = 0; i < CONNECTIONS && now.connections[target][i].queue[0].kind != NOTHING; i++) {
-            if (now.connections[target][i].node != now.leader[target]) {
-                turn_away(now, target, i);
-            } else if (now.connections[target][i].old) {
-                hang_up(now, target, i);
+    for (int list = 0; list <= COORDINATOR; list++) {
+        for (int i = 0; i < CONNECTIONS; i++) {
+            const Connection &c = now.connections[list][i];
+            int target = c.queue[0].target;
+            if (c.queue[0].kind == NOTHING || (target != COORDINATOR && now.parts[target].offline)) {
+                continue;
+            }
+            if (c.node != now.leader[target]) {
+                turn_away(now, list, i);
             } else if (target == COORDINATOR) {
                 coordinate(now, i);
             } else {
-                write(now, target, i);
+                write(now, list, i);
             }
         }
-        if (target == COORDINATOR || is_group(target)) {
-            move(now, target);
+        if (list == COORDINATOR || is_group(list)) {
+            move(now, list);
+        }
+        if (list != COORDINATOR && now.parts[list].late_number != 0 && !now.parts[list].offline) {
+            late_marker(now, list);
         }
     }
-    marker_steps(now, 0);
-    marker_steps(now, 1);
-    time_out(now);
+    for (u8 number = 0; number < NUMBERS; number++) {
+        if (now.coordinator.leader.writing[number].parts != 0) {
+            marker_steps(now, number);
+        }
+    }
+    coordinator_sweep(now);
+    go_offline(now);
     forget(now, EXPIRY);
     forget(now, EVICTION);
     delete_and_create(now);

@@ -1,4 +1,4 @@
-// Visits every state of the model, the nearest first. Prints the shortest way to a violation, or that there is none.
+// Visits every state of the model, the nearest first. Prints the shortest way to a violation of safety or progress.
 #include <algorithm>
 #include <cstdarg>
 #include <cstdio>
@@ -6,15 +6,18 @@
 #include <deque>
 #include <string>
 #include <string_view>
-#include <unordered_set>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "model.h"
 
 Options options;
 
-static std::vector<State> following;   // the state that is being explored
-static std::vector<std::string> texts; // of the steps to them, if @tells
+static const State *explored;
+static std::vector<State> following;
+static std::vector<bool> is_progress;  // the step to it is neither a fault nor an abort by the application
+static std::vector<std::string> texts; // of these steps, if @tells
 static bool tells;
 
 static const char *const violations[] = {
@@ -23,11 +26,11 @@ static const char *const violations[] = {
     "a commit was acknowledged, and one of its records or offsets is lost",
     "a transaction is committed in part",
     "a record is in the log twice",
-    "a part has an open transaction that nobody will end",
     "the coordinator has an open transaction that the client does not know",
     "the client gets a fatal error without a cause",
     "a committed offset falls",
-    "a node closes the connection on a request that kafkajs does not retry",
+    "a node closes the connection on a request that the client does not retry",
+    "a transaction fails without a cause",
 };
 
 static Violation check(const State &s)
@@ -49,11 +52,15 @@ static Violation check(const State &s)
                 return TORN;
             }
         }
-        if (p.number != 0 && ((s.coordinator.parts >> part & 1) == 0 || p.number != s.coordinator.number)) {
-            return HANGS;
-        }
     }
-    return s.coordinator.stage == ONGOING && c.phase == READY ? GHOST : s.violation;
+    return coordinator_is_ongoing(s.coordinator) && c.phase == READY ? GHOST : s.violation;
+}
+
+// The application has finished, and readers wait for nothing.
+static bool is_final(const State &s)
+{
+    return (s.client.phase == STOPPED || (s.client.phase == READY && s.client.txn == options.transactions)) &&
+           s.parts[0].number == 0 && (s.parts[1].number == 0 || s.parts[1].offline);
 }
 
 const char *name(int target)
@@ -74,15 +81,41 @@ const char *name(Request r)
     return text;
 }
 
+// Removes the connections that are of no more interest, and keeps the order of all ages.
+static void tidy(State &s, int list)
+{
+    Connection *c = s.connections[list];
+    Leader &l = s.coordinator.leader;
+    const std::pair<int, u8 *> ages[] = {{COORDINATOR, &l.newest},
+                                         {COORDINATOR, &l.age_min},
+                                         {list_of(1), &s.guard.newest},
+                                         {list_of(1), &s.guard.aborted},
+                                         {list_of(1), &s.guard.age_min}};
+
+    for (int i = CONNECTIONS - 1; i >= 0; i--) {
+        if (c[i].queue[0].kind != NOTHING || (c[i].alive && (list == COORDINATOR || is_group(list)))) {
+            continue;
+        }
+        *std::copy(c + i + 1, c + CONNECTIONS, c + i) = {};
+        for (auto [of, age] : ages) {
+            *age -= of == list ? (*age >= age_of(i)) + (*age > age_of(i)) : 0;
+        }
+    }
+    for (auto [of, age] : ages) {
+        *age = *age == 1 ? 0 : *age;
+    }
+}
+
 void step(const State &next, const char *format, ...)
 {
     State &s = following.emplace_back(next);
     char text[200];
     va_list arguments;
 
-    for (Connection *c : s.connections) {
-        auto is_over = [](const Connection &x) { return !x.alive && x.queue[0].kind == NOTHING; };
-        std::fill(std::remove_if(c, c + CONNECTIONS, is_over), c + CONNECTIONS, Connection{});
+    is_progress.push_back(!s.gives_up && std::equal(s.faults, s.faults + FAULTS, explored->faults));
+    s.gives_up = false;
+    for (int list = 0; list <= COORDINATOR; list++) {
+        tidy(s, list);
     }
     s.violation = check(s);
     if (tells) {
@@ -95,7 +128,9 @@ void step(const State &next, const char *format, ...)
 
 static void expand(const State &s)
 {
+    explored = &s;
     following.clear();
+    is_progress.clear();
     texts.clear();
     client_steps(s);
     cluster_steps(s);
@@ -117,35 +152,60 @@ static State print_way(const std::vector<Origin> &origins, const State &start, u
     return following[origins[to].step];
 }
 
+static int report(const char *what, const std::vector<Origin> &origins, const State &start, uint32_t state)
+{
+    printf("BREAKS: %s\n", what);
+    tells = true;
+    print_way(origins, start, state);
+    return 1;
+}
+
 static int explore(const State &start)
 {
-    std::unordered_set<size_t> seen; // hashes of 64 bits
+    std::unordered_map<size_t, uint32_t> seen; // by hashes of 64 bits
     std::vector<Origin> origins(1);
+    std::vector<std::pair<uint32_t, uint32_t>> progress; // steps, from and to
+    std::vector<bool> can_finish;
     std::deque<State> queue{start};
 
     for (uint32_t at = 0; !queue.empty(); at++, queue.pop_front()) {
+        can_finish.push_back(is_final(queue.front()));
         expand(queue.front());
         for (uint32_t i = 0; i < following.size(); i++) {
             const State &s = following[i];
-            if (seen.insert(std::hash<std::string_view>()({reinterpret_cast<const char *>(&s), sizeof s})).second) {
+            size_t hash = std::hash<std::string_view>()({reinterpret_cast<const char *>(&s), sizeof s});
+            auto [found, is_new] = seen.try_emplace(hash, uint32_t(origins.size()));
+            if (is_new) {
                 origins.push_back({at, i});
                 queue.push_back(s);
             }
             if (s.violation != NONE) {
-                printf("BREAKS: %s\n", violations[s.violation]);
-                tells = true;
-                print_way(origins, start, uint32_t(origins.size() - 1));
-                return 1;
+                return report(violations[s.violation], origins, start, found->second);
+            }
+            if (is_progress[i]) {
+                progress.emplace_back(at, found->second);
             }
         }
+    }
+    for (bool changed = true; std::exchange(changed, false);) {
+        for (auto p = progress.rbegin(); p != progress.rend(); ++p) {
+            if (can_finish[p->second] && !can_finish[p->first]) {
+                can_finish[p->first] = changed = true;
+            }
+        }
+    }
+    auto stuck = std::find(can_finish.begin(), can_finish.end(), false);
+    if (stuck != can_finish.end()) {
+        return report("no progress: from here, the client cannot finish, or a transaction stays open for ever", origins,
+                      start, uint32_t(stuck - can_finish.begin()));
     }
     printf("HOLDS in all %zu states\n", origins.size());
     return 0;
 }
 
-static const char *const rules[RULES] = {"newest", "since-leader", "new-epoch", "verify", "cancel",
-                                         "number", "confirm",      "offsets",   "renew",  "keep-open",
-                                         "answer-first", "close-idle"};
+static const char *const habits[HABITS] = {"librdkafka", "java3", "java4", "kafkajs", "brod", "ruby-kafka"};
+static const char *const rules[RULES] = {"verify",    "cancel",       "number",    "confirm",
+                                         "keep-open", "answer-first", "close-idle"};
 
 static const struct {
     const char *name;
@@ -154,8 +214,6 @@ static const struct {
 } numbers[] = {
     {"transactions", &options.transactions, TRANSACTIONS_MAX},
     {"batches", &options.batches, BATCHES_MAX},
-    {"java", &options.java, 1},
-    {"kafkajs", &options.kafkajs, 1},
     {"offsets", &options.offsets, 1},
     {"breaks", &options.faults[BREAK], BREAKS_MAX},
     {"moves", &options.faults[MOVE], 3},
@@ -164,10 +222,20 @@ static const struct {
     {"expiries", &options.faults[EXPIRY], 2},
     {"evictions", &options.faults[EVICTION], 2},
     {"deletions", &options.faults[DELETION], 1},
+    {"outages", &options.faults[OUTAGE], 1},
 };
 
 static bool parse(const std::string &word)
 {
+    if (word.rfind("mutant=", 0) == 0) {
+        return select_mutant(word.c_str() + word.find('=') + 1);
+    }
+    for (int habit = 0; habit < HABITS; habit++) {
+        if (word == std::string("client=") + habits[habit]) {
+            options.habit = Habit(habit);
+            return true;
+        }
+    }
     for (int rule = 0; rule < RULES; rule++) {
         if (word == std::string("without=") + rules[rule]) {
             return options.without[rule] = true;
@@ -186,19 +254,25 @@ static bool parse(const std::string &word)
 
 int main(int argc, char **argv)
 {
-    State start = {};
+    State start = {}; // as after the first InitProducerId
 
     if (!std::all_of(argv + 1, argv + argc, parse)) {
         fprintf(stderr, "usage: txn-model [OPTION]...\n");
         for (const auto &n : numbers) {
             fprintf(stderr, "  %s=0..%d\n", n.name, n.most);
         }
+        for (const char *habit : habits) {
+            fprintf(stderr, "  client=%s\n", habit);
+        }
+        fprintf(stderr, "  mutant=NAME, from proto/base/mutant.h\n");
         for (const char *rule : rules) {
             fprintf(stderr, "  without=%s\n", rule);
         }
         return 2;
     }
-    options.java |= options.kafkajs;
+    for (u8 node = 0; node < 2 && shares_connections(); node++) {
+        start.connections[COORDINATOR][node] = {node, true, {}};
+    }
     std::copy_n(options.faults, FAULTS, start.faults);
     return explore(start);
 }
