@@ -32,6 +32,7 @@
 #include "node/safety.h"
 #include "node/shard/partition/replay.h"
 #include "node/size_check.h"
+#include "node/system_disk.h"
 #include "proto/auth/oidc.h"
 #include "proto/base/address.h"
 #include "proto/bucket/key_text.h"
@@ -74,6 +75,7 @@ struct program {
     struct report report;
     struct check_hook replaced;
     struct disk_check disk_check;
+    struct system_disk system_disk;
     struct cpu_throttling cpu_throttling;
     struct timer stuck;
     struct timer addresses_retry;
@@ -271,6 +273,7 @@ static void fill_params(struct program *p)
         .cluster.shards = c->shards,
         .cluster.log_file_bytes = c->log_file_bytes,
         .cluster.log_max_bytes = c->log_max_bytes,
+        .cluster.log_max_is_auto = c->origin[CONFIG_PLACE_log_max_bytes].automatic,
         .cluster.log_reserve_bytes = c->log_reserve_bytes,
         .cluster.log_tuning.scrub_ms = c->log_scrub_interval_ms,
         .cluster.log_tuning.direct = c->log_direct,
@@ -467,6 +470,7 @@ static int run_node(struct program *p)
     service_on_check(node_service(p->node), &p->log.check);
     disk_check_register(&p->disk_check, node_service(p->node), &p->config);
     disk_check_log_copy_on_write(node_service(p->node), &p->logger);
+    system_disk_start(&p->system_disk, node_service(p->node), &p->logger);
     cpu_throttling_start(&p->cpu_throttling, p->env, node_service(p->node));
     /* From here on, SIGTERM and SIGINT stop the node in order. Before this, they end the process at once, however long
      * recovery takes. */
@@ -563,6 +567,7 @@ static int act(struct program *p, const struct config_input *input)
         safety_check_log_dirs(&p->config, p->errmsg) != 0 || size_check_new_dirs(&p->config, p->errmsg) != 0) {
         return complain(p->errmsg, EXIT_CORRECT_FIRST);
     }
+    system_disk_find(&p->system_disk, &p->config);
     if (p->config.action == CONFIG_RUN) {
         return run(p);
     }
@@ -580,6 +585,7 @@ static int act(struct program *p, const struct config_input *input)
         fprintf(stderr, "cairnd: warning: a node would not start here: %s\n", p->errmsg);
     }
     size_check_warn(&p->config, stderr);
+    system_disk_warn(&p->system_disk, stderr);
     printf("ok\n");
     return EXIT_SUCCESS;
 }

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "node/cluster/log_dirs.h"
+#include "node/cluster/log_limits.h"
 #include "node/safety.h"
 #include "raft/env/env_uv.h"
 
@@ -48,28 +49,34 @@ static uint64_t log_bytes(const struct identity *id, uint32_t shard)
     return files.bytes - files.newest_bytes;
 }
 
-/* @first is the lowest shard in its directory. */
-static void check_directory(const struct config *c, const struct identity *id, const struct identity_params *params,
+/* @first is the lowest shard in its directory. The log.max.bytes of the last start is not known. */
+static void check_directory(const struct config *c, const struct identity *id, const struct log_limits *limits,
                             uint32_t first, FILE *out)
 {
     uint64_t held_bytes = 0;
-    uint64_t max_bytes = 0;
-    uint64_t reserve_bytes = 0;
-    uint64_t former_max_bytes = 0; /* with the same log.max.bytes, before shards are added */
+    uint64_t logs = 0;
+    uint64_t former_logs = 0;
 
     for (uint32_t shard = first; shard < id->shards; shard++) {
         if (log_dirs_disk(id, shard) == log_dirs_disk(id, first)) {
             held_bytes += log_bytes(id, shard);
-            max_bytes += log_dirs_max_bytes(id, params, shard, c->log_max_bytes);
-            reserve_bytes += c->log_reserve_bytes;
-            former_max_bytes += shard < id->n_wals ? c->log_max_bytes / id->n_wals : 0;
+            logs++;
+            former_logs += shard < id->n_wals;
         }
     }
-    if (!c->origin[CONFIG_PLACE_log_max_bytes].automatic && max_bytes + MIB < former_max_bytes) {
+    uint64_t max_bytes = logs * log_limits_usable_bytes(limits, first);
+    uint64_t reserve_bytes = logs * c->log_reserve_bytes;
+    uint64_t equal_bytes = c->log_max_bytes / id->shards;
+    if (!limits->is_auto && log_limits_bytes(limits, first) > equal_bytes) {
         (void)fprintf(out,
-                      "cairnd: warning: with %u shards instead of %u, the part of log.max.bytes for %s shrinks from "
-                      "%" PRIu64 " MiB to %" PRIu64 " MiB. Raise log.max.bytes unless you have, or set it to auto\n",
-                      id->shards, id->n_wals, identity_log_dir(id, first), former_max_bytes / MIB, max_bytes / MIB);
+                      "cairnd: warning: divided by shards, log.max.bytes does not fit on every disk, so %s gets "
+                      "%" PRIu64 " MiB instead of %" PRIu64 " MiB. With auto, each directory gets 80 %% of its disk\n",
+                      identity_log_dir(id, first), max_bytes / MIB, logs * equal_bytes / MIB);
+    } else if (!limits->is_auto && logs * id->n_wals < former_logs * id->shards) {
+        (void)fprintf(out,
+                      "cairnd: warning: with %u shards instead of %u, %s gets a smaller part of log.max.bytes: %" PRIu64
+                      " of %" PRIu64 " MiB. Raise log.max.bytes unless you have, or set it to auto\n",
+                      id->shards, id->n_wals, identity_log_dir(id, first), max_bytes / MIB, c->log_max_bytes / MIB);
     }
     uint64_t limit_bytes = max_bytes - MIN(max_bytes, reserve_bytes);
     if (held_bytes > limit_bytes) {
@@ -146,14 +153,17 @@ void size_check_warn(const struct config *c, FILE *out)
 {
     struct identity_params params = safety_identity_params(c);
     struct identity *id = load_node(c, &params);
+    struct log_limits limits = {.max_bytes = c->log_max_bytes,
+                                .is_auto = c->origin[CONFIG_PLACE_log_max_bytes].automatic};
 
     check_nesting(c, out);
     if (id == NULL) {
         return;
     }
+    log_limits_measure(&limits, id);
     for (uint32_t shard = 0; shard < id->shards; shard++) {
         if (is_first_in_directory(id, shard)) {
-            check_directory(c, id, &params, shard, out);
+            check_directory(c, id, &limits, shard, out);
         }
     }
     free_node(id);

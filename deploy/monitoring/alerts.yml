@@ -44,7 +44,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses records, because its log is full"
-          description: "Shorten the retention of topics that are not tiered, delete topics, or raise log.max.bytes."
+          description: "Enlarge the volume (and raise log.max.bytes unless it is auto), shorten the retention of topics that are not tiered, or delete topics."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFull"
       - alert: CairnDiskFull
         expr: cairn_check_finding{code="disk_full"} == 1

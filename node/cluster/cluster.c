@@ -244,6 +244,7 @@ static void tick(struct timer *timer)
             return;
         }
         leaders_tick(c, now_ms);
+        log_limits_tick(c);
         quorum_tick(c);
         log_ends_tick(c, now_ms);
         asks_tick(c, now_ms);
@@ -321,8 +322,7 @@ static const struct shards_ops shards_ops = {
     .recovered = on_recovered,
 };
 
-static int open_shards(struct cluster *c, const struct cluster_params *params, const struct identity_params *identity,
-                       char *errmsg)
+static int open_shards(struct cluster *c, const struct cluster_params *params, char *errmsg)
 {
     char paths[SHARDS_MAX][LOG_DIRS_PATH_SIZE];
     struct shards_params shards_params = {
@@ -332,6 +332,7 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .node = c->node,
         .pool = c->pool,
         .log_file_bytes = params->log_file_bytes,
+        .log_max_is_auto = params->log_max_is_auto,
         .log_reserve_bytes = params->log_reserve_bytes,
         .log_tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes / params->shards,
@@ -355,9 +356,13 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .data = c,
     };
 
+    c->log_limits = (struct log_limits){.max_bytes = params->log_max_bytes,
+                                        .reserve_bytes = params->log_reserve_bytes,
+                                        .is_auto = params->log_max_is_auto};
+    log_limits_measure(&c->log_limits, &c->id);
     for (uint32_t i = 0; i < params->shards; i++) {
         shards_params.logs[i].path = log_dirs_path(&c->id, i, paths[i]);
-        shards_params.logs[i].max_bytes = log_dirs_max_bytes(&c->id, identity, i, params->log_max_bytes);
+        shards_params.logs[i].max_bytes = log_limits_bytes(&c->log_limits, i);
         shards_params.logs[i].disk = log_dirs_disk(&c->id, i);
     }
     return shards_open(&shards_params, &c->shards, errmsg);
@@ -497,7 +502,7 @@ int cluster_open(const struct cluster_params *params, struct cluster **out, char
     starts_open(c);
     rv = ports_open(c, &params->tls, errmsg);
     if (rv == 0) {
-        rv = open_shards(c, params, &identity, errmsg);
+        rv = open_shards(c, params, errmsg);
     }
     if (rv != 0) {
         goto err_after_transport;

@@ -29,7 +29,6 @@ struct cluster_seed {
 /* One of log.dirs. */
 struct cluster_log_dir {
     char path[ENV_PATH_MAX];
-    uint64_t max_bytes; /* for the logs in it; 0: they get their share of log_max_bytes */
 };
 
 struct cluster_listener {

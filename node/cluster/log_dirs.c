@@ -1,6 +1,5 @@
 #include "node/cluster/log_dirs.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -389,22 +388,4 @@ int log_dirs_lock(struct identity *id, char *errmsg)
         }
     }
     return 0;
-}
-
-uint64_t log_dirs_max_bytes(const struct identity *id, const struct identity_params *params, uint32_t shard,
-                            uint64_t node_max_bytes)
-{
-    const char *dir = identity_log_dir(id, shard);
-    uint32_t others = 0; /* logs in the same directory */
-
-    assert(shard < id->shards);
-    for (uint32_t i = 0; i < id->shards; i++) {
-        others += i != shard && strcmp(identity_log_dir(id, i), dir) == 0;
-    }
-    for (uint32_t i = 0; i < params->n_log_dirs; i++) {
-        if (params->log_dirs[i].max_bytes != 0 && strcmp(params->log_dirs[i].path, dir) == 0) {
-            return params->log_dirs[i].max_bytes / (others + 1);
-        }
-    }
-    return node_max_bytes / id->shards;
 }

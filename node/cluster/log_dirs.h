@@ -40,9 +40,4 @@ int log_dirs_find(struct identity *id, const struct identity_params *params, cha
  * Errors, with @errmsg (ERRMSG_SIZE): ERR_BUSY, and those of env's files. */
 int log_dirs_lock(struct identity *id, char *errmsg) MUST_USE;
 
-/* What the log of @shard adds to the limit that the logs of its directory share: an equal part of the directory's own
- * limit, or else of @node_max_bytes. */
-uint64_t log_dirs_max_bytes(const struct identity *id, const struct identity_params *params, uint32_t shard,
-                            uint64_t node_max_bytes);
-
 #endif

@@ -51,7 +51,7 @@ static uint64_t usable_bytes(const char *dir)
     return machine_file_system_bytes(dir) / 5 * 4;
 }
 
-static uint64_t log_dir_auto(const struct config *c, uint32_t i)
+uint64_t config_dir_auto_bytes(const struct config *c, uint32_t i)
 {
     return usable_bytes(c->log_dirs.items[i].path) / config_dirs_on_file_system(c, i) / MIB * MIB;
 }
@@ -61,7 +61,7 @@ static uint64_t log_auto(const struct config *c)
     uint64_t bytes = c->n_log_dirs == 0 ? usable_bytes(c->data_dir) : 0;
 
     for (uint32_t i = 0; i < c->n_log_dirs; i++) {
-        bytes += log_dir_auto(c, i);
+        bytes += config_dir_auto_bytes(c, i);
     }
     return bytes == 0 ? 0 : size_for(CONFIG_PLACE_log_max_bytes, bytes);
 }
@@ -120,9 +120,6 @@ int config_derive(struct config *c, char *errmsg)
     }
     if (c->origin[CONFIG_PLACE_log_max_bytes].automatic) {
         c->log_max_bytes = log_auto(c);
-        for (uint32_t i = 0; i < c->n_log_dirs; i++) {
-            c->log_dirs.items[i].max_bytes = log_dir_auto(c, i); /* checked once the disks are known to be there */
-        }
         if (c->log_max_bytes == 0 && c->n_log_dirs == 0) {
             snprintf(errmsg, CONFIG_ERRMSG_SIZE,
                      "log.max.bytes = auto: the size of the file system of data.dir (%s) is unknown; set a size",

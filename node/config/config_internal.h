@@ -69,6 +69,7 @@ uint32_t config_dirs_on_file_system(const struct config *c, uint32_t i); /* at l
 int config_check_dirs(const struct config *c, char *errmsg) MUST_USE;
 /* If the identity is on one of the disks and none is mounted, nothing else tells the node that it is not new. */
 int config_check_dirs_mounted(const struct config *c, char *errmsg) MUST_USE;
+uint64_t config_dir_auto_bytes(const struct config *c, uint32_t i); /* what log.max.bytes = auto gives it now */
 int config_check_dir_size(const struct config *c, uint32_t i, char *errmsg) MUST_USE;
 void config_log_shared_dirs(const struct config *c, struct logger *logger);
 

@@ -173,19 +173,20 @@ int config_check_dirs_mounted(const struct config *c, char *errmsg)
 int config_check_dir_size(const struct config *c, uint32_t i, char *errmsg)
 {
     const struct cluster_log_dir *dir = &c->log_dirs.items[i];
+    uint64_t bytes = config_dir_auto_bytes(c, i);
     uint64_t shards = (c->shards + c->n_log_dirs - 1) / c->n_log_dirs;
     uint64_t least = shards * (c->log_reserve_bytes + 4 * c->log_file_bytes);
     char value[CONFIG_SIZE_TEXT];
     char limit[CONFIG_SIZE_TEXT];
 
-    if (!c->origin[CONFIG_PLACE_log_max_bytes].automatic || dir->max_bytes >= least) {
+    if (!c->origin[CONFIG_PLACE_log_max_bytes].automatic || bytes >= least) {
         return 0;
     }
-    if (dir->max_bytes == 0) {
+    if (bytes == 0) {
         MSG("log.max.bytes = auto: the size of the file system of %s is unknown; set a size", dir->path);
         return ERR_CONFIG;
     }
-    config_size_format(dir->max_bytes, value);
+    config_size_format(bytes, value);
     config_size_format(least, limit);
     MSG("log.max.bytes = auto: %s gets only %s; allowed: at least %s (log.reserve.bytes + 4 * log.file.bytes for each "
         "of its shards)",

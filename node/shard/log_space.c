@@ -103,6 +103,11 @@ uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *
 
 /* ---- is there room? ---------------------------------------------------------------------------------------------- */
 
+struct wal_budget *log_space_budget(struct shard *shard)
+{
+    return &shard->directory->budget;
+}
+
 /* A log that is full or stands still gets no leadership, and gives away what it has (node/control/balance.c). */
 void log_space_tell(struct shard *shard)
 {
@@ -160,13 +165,15 @@ int log_space_accepts(struct shard *shard, char *text)
     }
     shard->stats.refused_full++;
     wal_space(shard->wal, &space);
+    const char *until = shard->directory->is_auto
+                            ? "old ones are deleted; enlarge its volume, shorten retention or delete topics"
+                            : "old ones are deleted; shorten retention, delete topics or raise log.max.bytes";
     const char *kept = space.kept_bytes > 0 ? "; compaction needs the rest" : "";
     snprintf(text, ERRMSG_SIZE,
              "the %s of node %" PRIu32 " is full (%" PRIu64 " of %" PRIu64
              " MiB used%s): it takes no records until %s",
              space.by_disk ? "disk" : "log", shard->set->node, MIB(space.used_bytes), MIB(space.limit_bytes), kept,
-             space.by_disk ? "its file system has free space; see cairn cluster check"
-                           : "old ones are deleted; shorten retention, delete topics or raise log.max.bytes");
+             space.by_disk ? "its file system has free space; see cairn cluster check" : until);
     return ERR_NO_SPACE;
 }
 

@@ -32,8 +32,7 @@ struct log_growth {
 /* What the shards whose logs are in one directory share. */
 struct log_directory {
     struct wal_budget budget;
-    uint64_t max_bytes; /* at the start */
-    bool is_auto;       /* its limit follows the size of its file system */
+    bool is_auto; /* its limit follows the size of its file system */
     _Atomic uint32_t tiered_replicas;
     _Atomic uint64_t extract_bytes[SHARDS_MAX]; /* these two: partition/extract_room.h */
     _Atomic bool is_rewriting;

@@ -22,7 +22,7 @@ static int open_log(const struct shards_params *params, struct shard *shard, uin
         .pool = params->pool,
         .shard = shard->id,
         .file_size_bytes = params->log_file_bytes,
-        .size_max_bytes = shard->directory->max_bytes,
+        .size_max_bytes = shard->directory->budget.max_bytes,
         .budget = &shard->directory->budget,
         .reserve_bytes = params->log_reserve_bytes,
         .keeps_rotten = params->repairs != NULL,
@@ -76,7 +76,8 @@ int shards_recover(const struct shards_params *params, struct shards *set, char 
         assert(params->logs[i].disk <= SHARDS_MAX);
         struct log_directory *directory = &set->directories[params->logs[i].disk];
         directory->budget.n_logs++;
-        directory->max_bytes += params->logs[i].max_bytes;
+        directory->budget.max_bytes += params->logs[i].max_bytes;
+        directory->is_auto = params->log_max_is_auto;
         set->shards[i]->directory = directory;
         is_parallel = is_parallel && !is_short_of_space(params, set, i);
     }

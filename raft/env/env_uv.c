@@ -422,6 +422,7 @@ static const struct env_ops env_uv_ops = {
     .path_rename = env_uv_path_rename,
     .path_unlink = env_uv_path_unlink,
     .disk_free = env_uv_disk_free,
+    .file_system = env_uv_file_system,
     .lock_acquire = env_uv_lock_acquire,
     .lock_release = env_uv_lock_release,
     .loop_new = loop_new,

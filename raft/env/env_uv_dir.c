@@ -87,6 +87,18 @@ int env_uv_disk_free(struct env *env, const char *path, uint64_t *bytes)
     return 0;
 }
 
+int env_uv_file_system(struct env *env, const char *path, struct env_file_system *out)
+{
+    struct statvfs fs;
+    struct stat st;
+
+    if (statvfs(path, &fs) != 0 || stat(path, &st) != 0) {
+        return err_from_errno(errno);
+    }
+    *out = (struct env_file_system){.id = st.st_dev, .size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize};
+    return 0;
+}
+
 /* flock: the kernel releases it when the process ends for any reason. It also works between two environments in one
  * process. */
 int env_uv_lock_acquire(struct env *env, const char *path, struct env_lock **out)

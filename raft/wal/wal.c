@@ -312,7 +312,7 @@ static void space_of(const struct wal *wal, uint64_t reserve_bytes, uint64_t mor
     struct wal_usage own = wal_own_usage(wal);
     struct wal_usage all = wal_budget_usage(wal);
     uint64_t used = all.used_bytes;
-    uint64_t limit = wal->params.size_max_bytes == 0 ? UINT64_MAX : wal->params.size_max_bytes;
+    uint64_t limit = wal_budget_max_bytes(wal) == 0 ? UINT64_MAX : wal_budget_max_bytes(wal);
     uint64_t others_kept = others_keep ? all.kept_bytes - own.kept_bytes : 0;
     uint64_t limit_reserve = wal->params.budget->n_logs * reserve_bytes + more_bytes + others_kept;
     uint64_t disk_reserve = reserve_bytes + more_bytes;

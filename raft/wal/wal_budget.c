@@ -6,6 +6,13 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
+uint64_t wal_budget_max_bytes(const struct wal *wal)
+{
+    uint64_t bytes = atomic_load_explicit(&wal->params.budget->max_bytes, memory_order_relaxed);
+
+    return bytes != 0 ? bytes : wal->params.size_max_bytes;
+}
+
 uint64_t wal_unwritten_bytes(const struct wal *wal)
 {
     bool switching = wal->flush.running && wal->flush.is_switch;
@@ -86,7 +93,7 @@ uint64_t wal_disk_free(const struct wal *wal)
 bool wal_budget_is_allocated(const struct wal *wal, uint64_t more_bytes)
 {
     uint64_t reserves = wal->params.budget->n_logs * wal->params.reserve_bytes;
+    uint64_t max_bytes = wal_budget_max_bytes(wal);
 
-    return wal->params.size_max_bytes > 0 &&
-           wal_budget_usage(wal).total_bytes + more_bytes + reserves > wal->params.size_max_bytes;
+    return max_bytes > 0 && wal_budget_usage(wal).total_bytes + more_bytes + reserves > max_bytes;
 }

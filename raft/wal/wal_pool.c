@@ -138,7 +138,11 @@ static void sample_run(struct env_work *work)
 {
     struct pool_job *job = pool_job_of(container_of(work, struct wal_job, work));
     struct env *env = job->job.wal->env;
+    struct env_file_system fs;
 
+    if (env_file_system_of(env, job->job.wal->dir, &fs) == 0) {
+        job->size = fs.size_bytes;
+    }
     if (env_disk_free(env, job->job.wal->dir, &job->disk_free) != 0) {
         job->disk_free = UINT64_MAX;
     }
@@ -366,6 +370,7 @@ static void sample_complete(struct wal_job *base)
 {
     base->wal->sampling = false;
     wal_set_disk_free(base->wal, pool_job_of(base)->disk_free);
+    base->wal->params.budget->disk_bytes = pool_job_of(base)->size;
 }
 
 static void sample_start(struct wal *wal)

@@ -68,7 +68,7 @@ def each_kind_of_node_grows(program):
             before = replicas(node)
             reshape(node, **shape)
             warning = node.run(0, "--check-config").stderr
-            check(("shrinks from" in warning) == (node is not one), warning)
+            check(("gets a smaller part" in warning) == (node is not one), warning)
             restart(node, shards)
             cairn.until(f"node undrain {node.id} --wait")
             node.kill()

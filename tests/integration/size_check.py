@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""--check-config compares log.max.bytes with the logs on the disks: size_check.py BUILD_DIR"""
+"""--check-config compares log.max.bytes and log.dirs with the disks: size_check.py BUILD_DIR"""
 
 import random
+import shutil
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from cairntest import Cairn, Cluster, check
+from cairntest import Cairn, Cluster, check, wait_until
 
 LIMIT_S = 60
 CONFIG = {"log.file.bytes": "8M", "log.reserve.bytes": "32M", "log.max.bytes": "1G"}
@@ -56,11 +58,46 @@ def warns_of_a_nested_directory(cairnd):
         check(f"{dirs[2]} is inside {dirs[0]}," in done.stderr, done.stderr)
 
 
+def warns_of_a_disk_that_is_not_mounted(cairnd):
+    with (
+        tempfile.TemporaryDirectory(dir="/dev/shm") as disks,
+        tempfile.TemporaryDirectory(dir="/var/tmp") as system,
+        Cluster(cairnd, nodes=1, shards=2, config=CONFIG) as cluster,
+    ):
+        node = cluster.nodes[1]
+        first, second = Path(disks, "a"), Path(disks, "b")
+
+        def restart_with(directory, warned):
+            node.config["log.dirs"] = f"{first},{directory}"
+            text = f"{directory} is on the system's file system"
+            check((text in node.run(0, "--check-config").stderr) == warned, "--check-config")
+            before = node.log().count("log_dir_on_system_disk")
+            node.start()
+            cluster.wait_formed(limit_s=LIMIT_S)
+            found = Cairn(cluster).attempt("cluster check").stdout
+            check((f"{directory} of node 1 is on the system's" in " ".join(found.split())) == warned, found)
+            wait_until("the log", lambda: node.log().count("log_dir_on_system_disk") - before == warned, LIMIT_S)
+            node.kill()
+
+        first.mkdir()
+        second.mkdir()
+        restart_with(system, warned=True)
+        restart_with(system, warned=True)
+        folder = next(Path(system).glob("shard-*"))
+        (folder / "own-disk").unlink()
+        restart_with(system, warned=False)
+        shutil.move(folder, second)
+        restart_with(second, warned=False)
+        shutil.move(second / folder.name, system)
+        restart_with(system, warned=True)
+
+
 def main():
     cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
     warns_of_the_directory_that_holds_too_much(cairnd, [], enough="256M", too_little="128M")
     warns_of_the_directory_that_holds_too_much(cairnd, ["a", "b"], enough="448M", too_little="192M")
     warns_of_a_nested_directory(cairnd)
+    warns_of_a_disk_that_is_not_mounted(cairnd)
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/cluster/condition.h"
+#include "node/cluster/log_limits.h"
 #include "node/service/health/advice.h"
 #include "node/service/health/check_disk_move.h"
 #include "node/service/health/service_check.h"
@@ -119,10 +120,7 @@ static void advise_start(const struct check *c, struct check_finding *f)
 /* @shards: one bit for each of those in @dir. */
 static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
-    char fix[ERRMSG_SIZE] =
-        "cairn topic alter TOPIC --config retention.bytes=BYTES (per partition; for a tiered topic, set "
-        "local.retention.bytes instead; a compacted one needs cleanup.policy=compact,delete, and loses keys), "
-        "or raise log.max.bytes, or add a node";
+    char fix[2 * ERRMSG_SIZE];
     uint32_t self = service_self(c->service);
     uint64_t full_in_s = UINT64_MAX;
     uint64_t log_bytes = 0;
@@ -153,6 +151,14 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
                  " MiB; only if that is what fills it, add a node or, unless the topic is tiered: cairn topic alter "
                  "TOPIC --config retention.bytes=BYTES (per partition)",
                  named ? "that directory" : "data.dir", log_bytes >> 20);
+    } else {
+        snprintf(fix, sizeof fix,
+                 "%s; or: cairn topic alter TOPIC --config retention.bytes=BYTES (per partition; for a tiered topic, "
+                 "set local.retention.bytes instead; a compacted one needs cleanup.policy=compact,delete, and loses "
+                 "keys), or add a node",
+                 cluster_log_max_is_auto(service_cluster(c->service))
+                     ? "enlarge its file system, which needs no restart"
+                     : "raise log.max.bytes and restart the node (enlarge its volume first if needed)");
     }
     if (n_full > 0) {
         f = check_add(c, CHECK_ERROR, "log_full", fix, "%s is full, and refuses records", log);

@@ -409,6 +409,19 @@ int sim_disk_free_bytes(struct env *env, const char *path, uint64_t *bytes)
     return 0;
 }
 
+int sim_file_system(struct env *env, const char *path, struct env_file_system *out)
+{
+    struct sim_disk *disk = &sim_loop_of(env)->node->disk;
+    const struct sim_inode *inode = sim_disk_lookup(disk, path);
+
+    if (inode == NULL) {
+        return ERR_NOT_FOUND;
+    }
+    out->id = inode->volume;
+    out->size_bytes = MIN(disk->size_limit_bytes, disk->volumes[inode->volume].size_bytes);
+    return 0;
+}
+
 /* ---- locks ----------------------------------------------------------------------------------- */
 
 int sim_lock_acquire(struct env *env, const char *path, struct env_lock **out)

@@ -614,6 +614,7 @@ const struct env_ops sim_ops = {
     .path_rename = sim_path_rename,
     .path_unlink = sim_path_unlink,
     .disk_free = sim_disk_free_bytes,
+    .file_system = sim_file_system,
     .lock_acquire = sim_lock_acquire,
     .lock_release = sim_lock_release,
     .loop_new = op_loop_new,

@@ -11,6 +11,7 @@
 
 #include "node/cluster/cluster.h"
 #include "node/cluster/log_dirs.h"
+#include "node/cluster/log_limits.h"
 #include "raft/env/env_uuid.h"
 #include "tests/sim/world/world.h"
 
@@ -239,7 +240,7 @@ static void a_node_without_log_dirs_keeps_its_layout(void **state)
     assert_int_equal(start(f, NULL), 0);
 }
 
-static void shards_share_directories_and_their_limits(void **state)
+static void shards_share_directories(void **state)
 {
     struct fixture *f = *state;
 
@@ -249,16 +250,39 @@ static void shards_share_directories_and_their_limits(void **state)
     assert_int_equal(log_dirs_disk(&f->id, 0), 1);
     assert_int_equal(log_dirs_disk(&f->id, 1), 2);
     assert_int_equal(log_dirs_disk(&f->id, 2), 1);
-    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 300);
-    f->dirs[0].max_bytes = 100;
-    f->dirs[1].max_bytes = 800;
-    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 0, 900), 50);
-    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 1, 900), 800);
-    assert_int_equal(log_dirs_max_bytes(&f->id, &f->params, 2, 900), 50);
     f->shards = 0;
     assert_refused(f, DIRS("/a", "/b"), "shards: 2 given, but /var/cairn has 3, and a node cannot lose shards");
     f->shards = 4;
     assert_refused(f, DIRS("/a", "/b"), "shards: 4 given; allowed: 3 or auto, because a node can get more");
+}
+
+/* Shards 0 and 3 are in the first directory. */
+static void no_directory_gets_more_than_fits_while_another_has_room(void **state)
+{
+    static const struct {
+        bool is_auto;
+        uint64_t file_systems[3];
+        uint64_t sizes_mib[3];
+        uint64_t usable_mib[3];
+    } rows[] = {
+        {false, {1, 2, 3}, {900, 900, 900}, {600, 300, 300}}, {false, {1, 2, 3}, {500, 900, 900}, {500, 350, 350}},
+        {false, {1, 2, 3}, {500, 320, 900}, {500, 320, 380}}, {false, {1, 2, 3}, {100, 100, 100}, {100, 100, 100}},
+        {false, {1, 1, 3}, {900, 900, 900}, {600, 300, 300}}, {false, {1, 1, 3}, {600, 600, 900}, {400, 200, 600}},
+        {false, {1, 2, 0}, {500, 900, 0}, {500, 350, 350}},   {true, {1, 2, 3}, {500, 900, 100}, {400, 720, 80}},
+        {true, {1, 1, 3}, {900, 900, 100}, {360, 360, 80}},
+    };
+
+    for (size_t row = 0; row < sizeof rows / sizeof rows[0]; row++) {
+        struct log_limits l = {.max_bytes = 1200 << 20, .is_auto = rows[row].is_auto, .n = 4};
+
+        for (uint32_t i = 0; i < l.n; i++) {
+            l.logs[i].disk = (i % 3) + 1;
+            l.logs[i].fs = (struct env_file_system){rows[row].file_systems[i % 3], rows[row].sizes_mib[i % 3] << 20};
+        }
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_int_equal(log_limits_usable_bytes(&l, i) * (i == 0 ? 2 : 1), rows[row].usable_mib[i] << 20);
+        }
+    }
 }
 
 static uint8_t identity_version(const struct fixture *f)
@@ -426,7 +450,8 @@ int main(void)
         TEST(the_disk_of_another_node_is_refused),
         TEST(two_copies_of_a_log_are_refused),
         TEST(a_node_without_log_dirs_keeps_its_layout),
-        TEST(shards_share_directories_and_their_limits),
+        TEST(shards_share_directories),
+        TEST(no_directory_gets_more_than_fits_while_another_has_room),
         TEST(older_programs_can_read_the_identity_until_the_node_may_grow),
         TEST(new_shards_go_to_new_directories_first),
         TEST(a_node_without_log_dirs_gets_a_disk_and_keeps_its_names),

@@ -182,10 +182,8 @@ static void auto_counts_a_file_system_once(void **state)
 
     assert_loads(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=auto", "--log.reserve.bytes=1M",
                        "--log.file.bytes=8M"));
-    assert_int_equal(config.log_dirs.items[0].max_bytes, half);
-    assert_int_equal(config.log_dirs.items[1].max_bytes, half);
+    assert_int_equal(config.log_max_bytes, 2 * half);
     assert_loads(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=4G"));
-    assert_int_equal(config.log_dirs.items[0].max_bytes, 0);
     assert_fails(FLAGS("--data.dir=c", "--log.dirs=a,b", "--log.max.bytes=1G"), "too small");
 }
 

@@ -90,12 +90,21 @@ static bool disk_is_small(uint32_t dir)
     return run.door.log_dir_sizes_bytes[dir] < logs_in(dir) * SHARD_BYTES;
 }
 
+/* The second directory gets what does not fit into the first. */
+static uint64_t budget_bytes(uint32_t dir)
+{
+    uint64_t n = logs_in(dir);
+    uint64_t rest_bytes = run.door.log_max_bytes - (run.door.log_dir_sizes_bytes[0] / logs_in(0) * logs_in(0));
+
+    return dir == 1 && disk_is_small(0) ? rest_bytes / n * n : n * SHARD_BYTES;
+}
+
 /* ---- oracles ---- */
 
 static void check_refusal(uint32_t dir)
 {
     uint64_t n = logs_in(dir);
-    uint64_t limit_bytes = n * (SHARD_BYTES - RESERVE_BYTES - FILE_BYTES); /* the current files are never cleaned */
+    uint64_t limit_bytes = budget_bytes(dir) - n * (RESERVE_BYTES + FILE_BYTES); /* the current files stay */
     uint64_t disk_bytes = run.door.log_dir_sizes_bytes[dir] - RESERVE_BYTES - n * FILES_OF_A_LOG * FILE_BYTES;
     uint64_t live_bytes = 0;
 
@@ -115,9 +124,9 @@ static void check_budgets(void)
 {
     for (uint32_t dir = 0; dir < run.door.n_log_dirs; dir++) {
         uint64_t peak_bytes = sim_node_dir_peak(run.door.nodes[0].machine, run.door.log_dirs[dir].path);
-        DEMAND(peak_bytes <= logs_in(dir) * SHARD_BYTES,
+        DEMAND(peak_bytes <= budget_bytes(dir),
                "directory %u has exceeded its budget: %" PRIu64 " of %" PRIu64 " bytes", dir, peak_bytes,
-               logs_in(dir) * SHARD_BYTES);
+               budget_bytes(dir));
     }
 }
 
@@ -139,7 +148,7 @@ static void check_reported_directory(const Cairn__Native__ClusterStatusResponse 
         DEMAND(limit_bytes <= run.door.log_dir_sizes_bytes[dir], "directory %u reports more than its disk", dir);
         return;
     }
-    DEMAND(limit_bytes == logs_in(dir) * (SHARD_BYTES - RESERVE_BYTES),
+    DEMAND(limit_bytes == budget_bytes(dir) - logs_in(dir) * RESERVE_BYTES,
            "the limits of directory %u add up to %" PRIu64 " bytes", dir, limit_bytes);
     DEMAND(most_percent <= least_percent + 1, "the logs of directory %u are from %" PRIu64 " to %" PRIu64 " %% full",
            dir, least_percent, most_percent);
