@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/condition.h"
 #include "node/cluster/outages.h"
+#include "node/shard/disk_watch.h"
 #include "node/shard/shard_map.h"
 
 /* How far a promotion or a restore raises a term. Elections raise it less, and a forced recovery more. */
@@ -150,6 +152,27 @@ uint32_t cluster_leader_of(const struct cluster *c, uint64_t group, uint64_t *te
     return l == NULL ? 0 : l->node;
 }
 
+uint64_t cluster_copied_below(const struct cluster *c, uint64_t group)
+{
+    const struct leader *l = find(c, group);
+
+    return l == NULL ? 0 : l->copied_below;
+}
+
+void cluster_note_copied(struct cluster *c, uint64_t group, uint64_t below)
+{
+    struct leader *l = find(c, group);
+
+    if (l == NULL || below <= l->copied_below) {
+        return;
+    }
+    l->copied_below = below;
+    if (l->node == c->node && list_empty(&l->announce)) {
+        list_push_back(&c->leaders.announce, &l->announce);
+        cluster_wake(c);
+    }
+}
+
 bool cluster_led_next(const struct cluster *c, const struct leader **at, uint64_t *group)
 {
     struct list *next = *at == NULL ? c->leaders.led.next : (*at)->led.next;
@@ -224,6 +247,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         p->shards = m->shards <= SHARDS_MAX ? m->shards : 0;
         p->full_shards = p->shards > 0 ? m->full_shards : (uint32_t)m->full;
         p->link_cut = m->link_cut;
+        p->has_still_log = m->has_still_log;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
         p->starting = m->starting && !m->serving;
     }
@@ -239,6 +263,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         /* A node only speaks for itself. No term is above Raft's own limit: none could follow it. */
         if (hint->node == node && hint->term <= INT32_MAX) {
             leaders_note(c, hint->group, hint->term, hint->node);
+            cluster_note_copied(c, hint->group, hint->copied_below);
         } else if (hint->node == 0) { /* older nodes ignore this */
             leader_resigned(c, hint->group, hint->term, node);
         }
@@ -265,6 +290,7 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
 
     m.full = c->leaders.full_shards != 0;
     m.full_shards = c->leaders.full_shards;
+    m.has_still_log = m.full && !c->closing && cluster_node_has_still_log(c, c->node);
     m.shards = c->id.shards;
     m.link_cut = c->link_cut.is_cut;
     m.serving = c->metadata.current && c->condition.bits != 0;
@@ -319,6 +345,7 @@ static void add_hint(struct cluster *c, uint32_t node, struct hints *h, const st
     hint->group = l->group;
     hint->term = l->term;
     hint->node = l->node;
+    hint->copied_below = l->copied_below;
     h->pointers[h->n++] = hint;
     if (h->n == CLUSTER_HINTS_MAX) {
         send_hints(c, node, h);
@@ -378,6 +405,29 @@ bool cluster_node_full(const struct cluster *c, uint32_t node)
 {
     const struct cluster_peer *p = cluster_peers_find(c, node);
     return node == c->node ? c->leaders.full_shards != 0 : p != NULL && p->full_shards != 0;
+}
+
+bool cluster_node_has_still_log(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    for (uint32_t i = 0; node == c->node && i < c->id.shards; i++) {
+        if (shards_condition(c->shards, i).is_still) {
+            return true;
+        }
+    }
+    return (p != NULL && p->has_still_log && cluster_node_alive(c, node)) ||
+           (cluster_node_condition(c, node) & (NODE_DISK_HANGS | NODE_SHARD_BLOCKED)) != 0;
+}
+
+bool cluster_node_has_log_with_room(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    if (node == c->node) {
+        return (uint32_t)__builtin_popcount(c->leaders.full_shards) < c->id.shards;
+    }
+    return p != NULL && (uint32_t)__builtin_popcount(p->full_shards) < p->shards;
 }
 
 bool cluster_shard_full(const struct cluster *c, uint32_t shard)

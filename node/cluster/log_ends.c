@@ -133,6 +133,8 @@ static void respond(struct cluster *c, const struct ends_batch *b)
         ends[i].high_watermark = lag->high_watermark;
         ends[i].time_ms = lag->time_ms;
         ends[i].bytes = lag->bytes;
+        ends[i].disk_bytes = lag->disk_bytes;
+        ends[i].spare_bytes = lag->spare_bytes;
         ends[i].expired_records = lag->expired_records;
         ends[i].unread = lag->unread.known;
         ends[i].readable_end = lag->unread.readable_end;
@@ -213,6 +215,8 @@ static void finish_batch(struct ends_batch *b)
         end->high_watermark = lag->high_watermark;
         end->time_ms = lag->time_ms;
         end->bytes = lag->bytes;
+        end->disk_bytes = lag->disk_bytes;
+        end->spare_bytes = lag->spare_bytes;
         end->expired_records = lag->expired_records;
         end->unread = lag->unread;
         end->once = lag->once;
@@ -341,6 +345,8 @@ static void answered(struct cluster *c, uint32_t node, const Cairn__Cluster__Log
                 end->high_watermark = told->high_watermark;
                 end->time_ms = told->time_ms;
                 end->bytes = told->bytes;
+                end->disk_bytes = told->disk_bytes;
+                end->spare_bytes = told->spare_bytes;
                 end->expired_records = told->expired_records;
                 end->unread = (struct unread_answer){told->unread,        told->readable_end, told->stable_end,
                                                      told->expires_in_ms, told->missed_begin, told->missed_end,

@@ -159,6 +159,14 @@ void disks_remember_shard(struct control *c, uint64_t group)
     }
 }
 
+uint32_t disks_former_shards(const struct control *c, uint64_t group)
+{
+    const struct disk_request *request;
+
+    HASH_FIND(hh, c->disk_requests, &group, sizeof group, request);
+    return request != NULL ? request->shards : 0;
+}
+
 void disks_free(struct control *c)
 {
     while (c->disk_requests != NULL) {

@@ -159,8 +159,9 @@ static int check_move(const struct control *c, struct nodes *nodes, struct contr
     }
     if (only_refills(p)) {
         (void)snprintf(m->text, sizeof m->text,
-                       "its replica on node %u has already left its disk, so the copy cannot be cancelled",
-                       metadata_refilled_replica(p)->node);
+                       "its replica on node %u has already left its disk, so the copy cannot be cancelled; to "
+                       "send it to another disk: cairn partition move TOPIC/PARTITION --node %u --dir DIR",
+                       metadata_refilled_replica(p)->node, metadata_refilled_replica(p)->node);
         return ERR_NOT_FOUND;
     }
     m->n_nodes = metadata_partition_origin(p, m->nodes);

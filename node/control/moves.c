@@ -8,7 +8,9 @@
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
 #include "node/control/throttle.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_disk_moves.h"
 #include "proto/base/mutant.h"
 
 #define RENEWAL_DELAY_MAX_MS 1000 /* no voter is removed if its copy would wait longer for the throttle */
@@ -141,19 +143,39 @@ static bool take(struct members_op *op, struct group *g)
     }
 }
 
+static bool is_voter(const struct move_view *v, const struct metadata_replica *r)
+{
+    for (uint32_t i = 0; i < v->n_members; i++) {
+        if (v->members[i].replica == r->replica) {
+            return v->members[i].voter;
+        }
+    }
+    return false;
+}
+
 /* Whether a replica that the partition had before its move has a successor that is no voter yet. */
 static bool needs_repair(const struct move_view *v)
 {
     for (const struct metadata_replica *r = v->listed; r < v->listed + v->n_listed; r++) {
-        bool fine = r->adding || r->removing;
-        for (uint32_t i = 0; i < v->n_members; i++) {
-            fine |= v->members[i].replica == r->replica && v->members[i].voter;
-        }
-        if (!fine) {
+        if (!r->adding && !r->removing && !is_voter(v, r)) {
             return true;
         }
     }
     return false;
+}
+
+/* For cluster_note_copied(). A replica gets its vote when its copy has ended. One that the move began with has had a vote,
+ * even if the group has removed it by now. */
+static uint64_t lowest_uncopied(const struct move_view *v)
+{
+    uint64_t lowest = v->issued;
+
+    for (const struct metadata_replica *r = v->listed; r < v->listed + v->n_listed; r++) {
+        if (!is_voter(v, r) && (r->adding || !(r->removing || r->returning)) && r->replica < lowest) {
+            lowest = r->replica;
+        }
+    }
+    return lowest;
 }
 
 static bool changes_disk(const struct move_view *v)
@@ -285,6 +307,9 @@ static void members_done(struct shard_op *shard_op)
     struct control *c = op->control;
     struct local *l = reconcile_find(c, op->group);
 
+    if (op->looked) {
+        cluster_note_copied(c->cluster, op->group, lowest_uncopied(&op->view));
+    }
     if (l != NULL && op->looked) {
         l->changing = !op->held && op->step.kind != MOVE_DONE;
         l->blocked = op->blocked;
@@ -474,6 +499,25 @@ void moves_tick(struct control *c, uint64_t now_ms)
     }
     c->moves.next_ms = now_ms + CONTROL_MOVES_MS;
     begin_round(c);
+}
+
+bool control_replica_is_copying(const struct control *c, const struct metadata_partition *p,
+                                const struct metadata_replica *r)
+{
+    if (r->founder || MUTANT(COPY_COUNTS_IN_SYNC)) {
+        return false;
+    }
+    uint64_t below = cluster_copied_below(c->cluster, p->group);
+    if (r->replica < below || cluster_leader_of(c->cluster, p->group, NULL) == r->node) {
+        return false;
+    }
+    if (r->adding || r == metadata_refilled_replica(p)) {
+        return true;
+    }
+    /* The metadata does not say when the successor of a lost replica is complete, and an older leader does not either.
+     * Until a leader has told, only those count as copies that are newer than this node's start. */
+    return metadata_fsm_version(c->metadata) >= COPIES_OUT_OF_ISR_VERSION &&
+           (below != 0 || (c->reconcile.issued != 0 && r->replica >= c->reconcile.issued));
 }
 
 void moves_init(struct control *c)

@@ -11,6 +11,7 @@
 
 #include "node/control/control_import.h"
 #include "node/control/control_internal.h"
+#include "node/control/disks.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
@@ -51,6 +52,12 @@ uint64_t control_local_replica(const struct control *c, uint64_t group)
     return l != NULL ? l->replica : 0;
 }
 
+uint32_t control_former_shards(const struct control *c, uint64_t group)
+{
+    const struct local *l = reconcile_find(c, group);
+    return l != NULL ? l->former_shards : 0;
+}
+
 static void local_fail(struct control *c, struct local *l)
 {
     l->state = LOCAL_FAILED;
@@ -62,6 +69,7 @@ static void local_fail(struct control *c, struct local *l)
 static struct local *local_add(struct control *c, uint64_t group, uint64_t replica, enum local_state state)
 {
     struct local *l = calloc(1, sizeof *l);
+    uint32_t former_shards = disks_former_shards(c, group); /* the choice below forgets them */
     /* A replica that the scan has found keeps its shard. */
     uint32_t shard = c->reconcile.scanned ? disks_choose_shard(c, group) : shard_map_find(c->shards, group);
     if (l == NULL || shard_map_assign(c->shards, group, shard) != 0) {
@@ -72,6 +80,7 @@ static struct local *local_add(struct control *c, uint64_t group, uint64_t repli
     l->replica = replica;
     l->state = state;
     l->shard = shard_map_find(c->shards, group);
+    l->former_shards = former_shards;
     HASH_ADD(hh, c->reconcile.table, group, sizeof l->group, l);
     if (l->hh.tbl == NULL) {
         free(l);

@@ -1,10 +1,25 @@
 /* DescribeLogDirs: reports each directory of this node with its replicas. A replica's size is the size of its record
- * batches. A directory's size is what its logs may use: their part of log.max.bytes, or less if the disk is smaller. */
+ * batches. A directory's size is what its logs may use: their part of log.max.bytes, or less if the disk is smaller.
+ *
+ * As in Kafka (KIP-113), a replica that moves between directories is listed in both until its copy is complete: as the
+ * current one in the source, and as the future one in the target. */
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/kafka/kafka_parts.h"
 #include "node/kafka/kafka_replicas.h"
+#include "node/service/admin/service_disks.h"
 #include "node/service/service_status.h"
 #include "proto/kafka/messages/describe_log_dirs.h"
+
+typedef struct kafka_describe_log_dirs_response_partition replica_result;
+
+struct state {
+    const struct kafka_parts *parts;
+    struct service_status status;
+    struct cluster_log_ends copies; /* ascending */
+};
 
 static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void *result, struct service_part *part)
 {
@@ -17,8 +32,9 @@ static enum kafka_part ask(const struct kafka_parts *p, const void *asked, void 
 
 static bool fill(const struct kafka_parts *p, const void *asked, void *result, const struct service_part *part)
 {
-    struct kafka_describe_log_dirs_response_partition *out = result;
+    replica_result *out = result;
     out->partition_size = part->op.describe.bytes;
+    out->offset_lag = part->op.describe.where.high_watermark; /* until list_replica() */
     return true;
 }
 
@@ -41,18 +57,44 @@ static void measure(const struct service_status *status, uint32_t shards,
     result->total_bytes = (int64_t)used + result->usable_bytes;
 }
 
-/* Whether the local replica of @p is to move to one of @shards. */
-static bool heads_for(const struct service *s, const struct metadata_partition *p, uint32_t shards)
+/* -1, as in Kafka: it is not known, because the leader has not answered. */
+static int64_t lag_of(const struct state *s, const struct metadata_partition *p, int64_t end_offset)
 {
-    const struct metadata_replica *r = metadata_replica_on(p, service_self(s));
+    const struct cluster_log_end key = {.group = p->group};
+    const struct cluster_log_end *leader = bsearch(&key, s->copies.ends, s->copies.n, sizeof key, service_ends_compare);
 
-    return r != NULL && r->wanted_shard != 0 && r->wanted_shard <= SHARDS_MAX && (shards >> (r->wanted_shard - 1) & 1) != 0;
+    if (leader == NULL) {
+        return 0;
+    }
+    return leader->error != 0 ? -1 : MAX(leader->high_watermark - end_offset, 0);
 }
 
-/* Copy the replicas of @all that belong to @shards, or will, into @result. False: out of memory. */
-static bool select_replicas(struct kafka_request *r, const struct kafka_describe_log_dirs_response_result *all,
+/* Adds @local, the replica of @p, to @to if it is on one of @shards, is to move there, or has just left. */
+static void list_replica(const struct state *s, const struct metadata_partition *p, replica_result local,
+                         uint32_t shards, struct kafka_describe_log_dirs_response_topic *to)
+{
+    struct service_replica_place place = service_replica_place(s->parts->r->service, p);
+    int64_t end_offset = local.offset_lag;
+    bool is_here = (shards & place.shard) != 0;
+
+    if (!is_here && (shards & (place.source | place.target)) == 0) {
+        return;
+    }
+    local.is_future_key = (shards & place.target) != 0 && (shards & place.source) == 0;
+    local.partition_size = is_here ? local.partition_size : 0; /* the copy begins after the old one is gone */
+    local.offset_lag = lag_of(s, p, is_here ? end_offset : 0);
+    if (!is_here && local.offset_lag == 0) {
+        local.offset_lag = end_offset;
+    }
+    to->partitions[to->partitions_count++] = local;
+}
+
+/* Lists those replicas of @all in @result that concern @shards. False: out of memory. */
+static bool select_replicas(const struct state *s, const struct kafka_describe_log_dirs_response_result *all,
                             uint32_t shards, struct kafka_describe_log_dirs_response_result *result)
 {
+    struct kafka_request *r = s->parts->r;
+
     result->topics = kafka_alloc(r, (size_t)all->topics_count, sizeof *result->topics);
     result->topics_count = 0;
     for (int32_t i = 0; result->topics != NULL && i < all->topics_count; i++) {
@@ -68,12 +110,8 @@ static bool select_replicas(struct kafka_request *r, const struct kafka_describe
         }
         for (int32_t k = 0; k < from->partitions_count; k++) {
             const struct metadata_partition *at = metadata_topic_partition(t, from->partitions[k].partition_index);
-            if (at != NULL && (shards >> service_shard_of(r->service, at->group) & 1) != 0) {
-                to->partitions[to->partitions_count++] = from->partitions[k];
-            } else if (at != NULL && heads_for(r->service, at, shards)) {
-                to->partitions[to->partitions_count] = from->partitions[k];
-                to->partitions[to->partitions_count].partition_size = 0; /* the copy begins after the old one is gone */
-                to->partitions[to->partitions_count++].is_future_key = true;
+            if (at != NULL) {
+                list_replica(s, at, from->partitions[k], shards, to);
             }
         }
         result->topics_count += to->partitions_count > 0;
@@ -81,9 +119,10 @@ static bool select_replicas(struct kafka_request *r, const struct kafka_describe
     return result->topics != NULL;
 }
 
-static void measured(struct service_status *status)
+static void leaders_answered(struct cluster_log_ends *copies)
 {
-    const struct kafka_parts *p = status->data;
+    const struct state *s = container_of(copies, struct state, copies);
+    const struct kafka_parts *p = s->parts;
     struct kafka_request *r = p->r;
     const struct metadata_node *self = metadata_fsm_node(service_metadata(r->service), service_self(r->service));
     const struct kafka_describe_log_dirs_response_result *all = p->response;
@@ -99,28 +138,46 @@ static void measured(struct service_status *status)
         }
         struct kafka_describe_log_dirs_response_result *result = &results[response.results_count++];
         *result = *all;
-        if (service_has_log_dirs(r->service) && !select_replicas(r, all, shards, result)) {
+        if (!select_replicas(s, all, shards, result)) {
             kafka_drop(r);
             return;
         }
         result->log_dir = kafka_string(service_log_dir(r->service, i));
         result->is_cordoned = self != NULL && self->leaving; /* it gets no new replicas */
-        measure(status, shards, result);
+        measure(&s->status, shards, result);
     }
     kafka_answer(r, &response);
 }
 
+/* Only the leader knows how far a copy is behind. */
+static void measured(struct service_status *status)
+{
+    struct state *s = container_of(status, struct state, status);
+    const struct kafka_parts *p = s->parts;
+
+    for (uint32_t i = 0; i < p->n; i++) {
+        const struct metadata_partition *at =
+            metadata_fsm_partition_of_group(service_metadata(p->r->service), p->parts->parts[i].op.any.group);
+        const struct metadata_replica *own = at != NULL ? metadata_replica_on(at, service_self(p->r->service)) : NULL;
+
+        if (own != NULL && service_replica_is_copying(p->r->service, at, own)) {
+            s->copies.ends[s->copies.n++].group = at->group;
+        }
+    }
+    service_ask_leaders(status->service, &s->copies);
+}
+
 static void finish(const struct kafka_parts *p)
 {
-    struct service_status *status = kafka_alloc(p->r, 1, sizeof *status);
+    struct state *s = kafka_alloc(p->r, 1, sizeof *s);
+    struct cluster_log_end *ends = kafka_alloc(p->r, p->n, sizeof *ends);
 
-    if (status == NULL) {
+    if (s == NULL || ends == NULL) {
         kafka_drop(p->r);
         return;
     }
-    status->data = p->r->state;
-    status->done = measured;
-    service_status(p->r->service, &p->r->ctx, status);
+    *s = (struct state){.parts = p, .status.done = measured, .copies = {.ends = ends, .done = leaders_answered}};
+    service_status(p->r->service, &p->r->ctx, &s->status);
 }
 
 int kafka_describe_log_dirs(struct kafka_request *r)

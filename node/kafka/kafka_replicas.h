@@ -7,7 +7,7 @@
 /* Node ids, in the request's memory. */
 struct kafka_replicas {
     int32_t *all;
-    int32_t *in_sync; /* those on live nodes */
+    int32_t *in_sync; /* those on live nodes that are not being copied */
     int32_t *offline;
     int32_t n_all;
     int32_t n_in_sync;

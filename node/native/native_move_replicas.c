@@ -108,6 +108,9 @@ static bool resolve(const struct service *s, const Cairn__Native__MoveReplicasRe
     }
     if (m->has_shard) {
         r->targets = 1U << m->shard;
+    } else if (strcmp(m->dir, "any") == 0 && service_disks_shards(s, m->dir, strlen(m->dir)) == 0) {
+        r->targets = service_disks_shards_with_room(s);
+        snprintf(text, ERRMSG_SIZE, "all directories of node %u are full: enlarge a disk, or free space", m->node);
     } else {
         r->targets = empties && m->dir[0] == '\0' ? (1U << service_shards(s)) - 1 : shards_in(s, m->dir, text);
     }

@@ -54,6 +54,7 @@ static const struct rule rules[] = {
     {"node_down", "node_not_emptied", ANYWHERE, NULL},
     {"link_cut", "metadata_no_quorum leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"disk_hangs", "leaderless at_risk under_replicated", ANYWHERE, NULL},
+    {"disk_hangs", "move_stalled", ANYWHERE, "hangs"},
     {"link_slow", "link_cut leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"link_slow", "metadata_no_quorum", ANYWHERE, "although"},
     {"node_flapping", "link_cut leaderless at_risk under_replicated", ANYWHERE, NULL},

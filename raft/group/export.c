@@ -1,9 +1,11 @@
 #include "raft/group/export.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #include "raft/group/internal.h"
 #include "raft/wal/wal.h"
+#include "raft/wal/wal_format.h"
 
 #define LAST_PASS_MS 1000 /* a full copy ends after a pass over the new entries that took less */
 
@@ -121,6 +123,19 @@ uint64_t group_export_full_bytes(const struct group *g)
                  entry_log_bytes(wal_group_length(g->extracts.log, extract->first + n / 2));
     }
     return bytes;
+}
+
+uint64_t group_overhead_bytes(const struct group *g)
+{
+    if (!is_open(g)) {
+        return 0;
+    }
+    const struct group_snapshot *snapshot = first_snapshot(g);
+    const struct group_extract *extract = &g->extracts.now;
+    uint64_t entries = g->applied + 1 - MIN(core_first(g->core), g->applied + 1);
+
+    entries += extract->end - extract->first + extract->rest_end - extract->rest_first;
+    return (entries * WAL_ENTRY_OVERHEAD) + (snapshot != NULL ? snapshot->bytes : 0);
 }
 
 static void begin(struct group *g, struct group_export *x)

@@ -162,7 +162,7 @@ struct cairn_survey_partition {
     struct cairn_nodes replicas; /* after its move; the preferred leader first */
     struct cairn_nodes origin;   /* before its move */
     /* "": it does not move; "queued", "copying", "paused"; stalled: "target_dead", "no_room", "no_quorum", "throttled",
-     * "slow" */
+     * "slow", "disk_hangs" */
     const char *move;
     const char *why; /* the move is stalled; "": it is not */
     const char *fix; /* the command that helps then */

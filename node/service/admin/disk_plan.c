@@ -5,12 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/control/move_plan.h"
 #include "node/fsm/cluster_features.h"
+#include "node/service/admin/service_disks.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
 #include "node/shard/shard_stats.h"
+#include "proto/base/mutant.h"
 
 #define PLAIN_PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 
@@ -24,7 +27,7 @@ static int by_group(const void *left, const void *right)
     const struct disk_plan_replica *a = left;
     const struct disk_plan_replica *b = right;
 
-    return (a->group > b->group) - (a->group < b->group);
+    return (a->size.group > b->size.group) - (a->size.group < b->size.group);
 }
 
 static int largest_first(const void *left, const void *right)
@@ -32,7 +35,10 @@ static int largest_first(const void *left, const void *right)
     const struct disk_plan_replica *a = left;
     const struct disk_plan_replica *b = right;
 
-    return a->bytes != b->bytes ? (a->bytes < b->bytes) - (a->bytes > b->bytes) : by_group(a, b);
+    if (a->size.bytes == b->size.bytes) {
+        return by_group(a, b);
+    }
+    return a->size.bytes < b->size.bytes ? 1 : -1;
 }
 
 /* The shard that an earlier request has chosen for @r, if it has not got there yet. Otherwise SHARDS_MAX. */
@@ -41,21 +47,88 @@ static uint32_t pending_shard(const struct disk_plan *plan, const struct metadat
     return r != NULL && r->renew && r->wanted_shard <= plan->n_shards ? r->wanted_shard - 1U : SHARDS_MAX;
 }
 
-/* Within one disk a replica needs no room, because its old copy is deleted first. */
+/* What it has on the same disk counts as free, because an old copy is deleted first. The room for compaction lowers the
+ * limit, of which only a part is in @plan->room_bytes. */
 static int64_t needed_bytes(const struct disk_plan *plan, const struct disk_plan_replica *replica, uint32_t shard)
 {
-    return replica == NULL || plan->disk[replica->shard] == plan->disk[shard] ? 0 : replica->bytes;
+    if (replica == NULL) {
+        return 0;
+    }
+    bool is_on_disk = replica->shard != SHARDS_MAX && plan->disk[replica->shard] == plan->disk[shard];
+    int64_t spare_bytes = MUTANT(PLAN_IGNORES_SPARE_ROOM) ? 0 : replica->size.spare_bytes - plan->spare_bytes[shard];
+
+    return replica->size.disk_bytes - (is_on_disk ? replica->held_bytes : 0) +
+           (MAX(spare_bytes, 0) / 100 * WAL_LEVEL_WARN);
 }
 
 static void reserve(struct disk_plan *plan, const struct disk_plan_replica *replica, uint32_t shard)
 {
     plan->room_bytes[plan->disk[shard]] -= needed_bytes(plan, replica, shard);
-    plan->load[shard]++;
+    plan->spare_bytes[shard] = MAX(plan->spare_bytes[shard], replica != NULL ? replica->size.spare_bytes : 0);
+    plan->load[shard] += replica == NULL || replica->shard != shard;
 }
 
-int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards)
+static void add_shard(struct disk_plan *plan, uint32_t shard, const struct disk_plan_shard *measured)
 {
-    size_t n = 0;
+    const struct shard_stats *stats = measured->stats;
+
+    assert(stats->log_disk <= SHARDS_MAX);
+    plan->disk[shard] = stats->log_disk;
+    plan->load[shard] = measured->n_replicas;
+    plan->room_bytes[plan->disk[shard]] +=
+        (int64_t)(stats->log_bytes_max / 100 * WAL_LEVEL_WARN) - (int64_t)(stats->log_bytes - stats->log_dead_bytes);
+    for (uint32_t i = 0; i < measured->n_replicas; i++) {
+        const struct replica_size *r = &measured->replicas[i];
+
+        plan->by_group[plan->n_replicas++] = (struct disk_plan_replica){*r, r->disk_bytes, shard};
+        plan->spare_bytes[shard] = MAX(plan->spare_bytes[shard], r->spare_bytes);
+    }
+}
+
+/* A copy gets what the leader has. If that has not answered, only the local size is known. */
+static void add_leaders(struct disk_plan *plan, const struct cluster_log_ends *leaders)
+{
+    size_t n_local = plan->n_replicas;
+
+    qsort(plan->by_group, n_local, sizeof *plan->by_group, by_group);
+    for (uint32_t i = 0; leaders != NULL && i < leaders->n; i++) {
+        const struct cluster_log_end *end = &leaders->ends[i];
+        struct disk_plan_replica told = {
+            {end->group, end->bytes, MAX(end->disk_bytes, end->bytes), end->spare_bytes}, 0, SHARDS_MAX};
+        struct disk_plan_replica *local = bsearch(&told, plan->by_group, n_local, sizeof told, by_group);
+
+        if (end->error == 0 && local == NULL) {
+            plan->by_group[plan->n_replicas++] = told;
+        } else if (end->error == 0 && told.size.disk_bytes > local->size.disk_bytes) {
+            local->size = told.size;
+        }
+    }
+    qsort(plan->by_group, plan->n_replicas, sizeof *plan->by_group, by_group);
+}
+
+/* Deducts what @replica still needs if it is being copied, or waits for its move. */
+static void reserve_rest(struct disk_plan *plan, const struct disk_plan_replica *replica, bool knows_size)
+{
+    struct service *s = plan->service;
+    const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), replica->size.group);
+    const struct metadata_replica *own = p != NULL ? metadata_replica_on(p, service_self(s)) : NULL;
+    uint32_t shard = pending_shard(plan, own);
+
+    if (shard != SHARDS_MAX) {
+        reserve(plan, replica, shard);
+    } else if (own != NULL && service_replica_is_copying(s, p, own) && !MUTANT(PLAN_IGNORES_COPIES)) {
+        struct service_replica_place place = service_replica_place(s, p);
+
+        shard = (uint32_t)__builtin_ctz(place.target != 0 ? place.target : place.shard);
+        reserve(plan, replica, shard);
+        plan->room_bytes[plan->disk[shard]] = knows_size ? plan->room_bytes[plan->disk[shard]] : 0;
+    }
+}
+
+int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards,
+                   const struct cluster_log_ends *leaders)
+{
+    size_t n = leaders != NULL ? leaders->n : 0;
 
     *plan = (struct disk_plan){.service = s, .n_shards = service_shards(s)};
     for (uint32_t i = 0; i < plan->n_shards; i++) {
@@ -67,27 +140,13 @@ int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_
     }
     plan->by_group = plan->largest + n;
     for (uint32_t i = 0; i < plan->n_shards; i++) {
-        const struct shard_stats *stats = shards[i].stats;
-
-        assert(stats->log_disk < SHARDS_MAX);
-        plan->disk[i] = stats->log_disk;
-        plan->load[i] = shards[i].n_replicas;
-        plan->room_bytes[stats->log_disk] += (int64_t)(stats->log_bytes_max / 100 * WAL_LEVEL_WARN) -
-                                             (int64_t)(stats->log_bytes - stats->log_dead_bytes);
-        for (const struct replica_size *r = shards[i].replicas; r < shards[i].replicas + shards[i].n_replicas; r++) {
-            plan->largest[plan->n_replicas++] = (struct disk_plan_replica){r->group, r->bytes, i};
-        }
+        add_shard(plan, i, &shards[i]);
     }
-    memcpy(plan->by_group, plan->largest, n * sizeof *plan->largest);
-    qsort(plan->largest, n, sizeof *plan->largest, largest_first);
-    qsort(plan->by_group, n, sizeof *plan->by_group, by_group);
-    for (const struct disk_plan_replica *replica = plan->largest; replica < plan->largest + n; replica++) {
-        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), replica->group);
-        uint32_t shard = pending_shard(plan, p != NULL ? metadata_replica_on(p, service_self(s)) : NULL);
-
-        if (shard != SHARDS_MAX) {
-            reserve(plan, replica, shard);
-        }
+    add_leaders(plan, leaders);
+    memcpy(plan->largest, plan->by_group, plan->n_replicas * sizeof *plan->largest);
+    qsort(plan->largest, plan->n_replicas, sizeof *plan->largest, largest_first);
+    for (size_t i = 0; i < plan->n_replicas; i++) {
+        reserve_rest(plan, &plan->largest[i], leaders != NULL);
     }
     return 0;
 }
@@ -167,13 +226,13 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
 {
     struct service *s = plan->service;
     const struct metadata_replica *r = metadata_replica_on(p, service_self(s));
-    const struct disk_plan_replica key = {.group = p->group};
+    const struct disk_plan_replica key = {.size.group = p->group};
     const struct disk_plan_replica *replica = bsearch(&key, plan->by_group, plan->n_replicas, sizeof key, by_group);
     uint64_t local = control_local_replica(service_control(s), p->group);
     uint32_t pending = pending_shard(plan, r);
 
     m->disk = (struct control_disk_goal){.node = service_self(s), .shard = service_shard_of(s, p->group)};
-    m->disk.bytes = replica != NULL ? (uint64_t)replica->bytes : 0;
+    m->disk.bytes = replica != NULL ? (uint64_t)replica->size.bytes : 0;
     bool is_there = r != NULL && has_shard(targets, m->disk.shard);
     if (is_there && m->n_nodes == 0 &&
         (!p->moves || r->removing || (!r->renew && local == r->replica) ||
@@ -195,7 +254,8 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
     uint32_t best = best_shard(plan, replica, targets);
     if (best == SHARDS_MAX) {
         snprintf(m->text, sizeof m->text,
-                 "with its %" PRIu64 " MiB the target would be %d%% full or more: free space there, or add a disk",
+                 "with its %" PRIu64 " MiB the target would be %d%% full or more, counting copies under way and the "
+                 "room for compaction: enlarge that disk, free space there, or add a disk",
                  m->disk.bytes >> 20, WAL_LEVEL_WARN);
         return ERR_NO_SPACE;
     }
@@ -220,17 +280,19 @@ bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, int64_t least_byt
 {
     int64_t bytes = 0;
 
-    for (const struct disk_plan_replica *r = plan->largest; r < plan->largest + plan->n_replicas && r->bytes > 0; r++) {
-        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(plan->service), r->group);
+    for (const struct disk_plan_replica *r = plan->largest; r < plan->largest + plan->n_replicas; r++) {
+        const struct metadata_partition *p =
+            metadata_fsm_stored_partition(service_metadata(plan->service), r->size.group);
         struct control_move m = {0};
 
-        if (!has_shard(shards, r->shard) || p == NULL || p->moves || disk_plan_place(plan, p, ~shards, &m) != 0) {
+        if (r->size.bytes == 0 || !has_shard(shards, r->shard) || p == NULL || p->moves ||
+            disk_plan_place(plan, p, ~shards, &m) != 0) {
             continue;
         }
         if (bytes == 0 && !write_command(plan, p, &m, command, size)) {
             return false;
         }
-        bytes += r->bytes;
+        bytes += r->held_bytes;
         if (bytes >= least_bytes) {
             return true;
         }

@@ -15,24 +15,27 @@ struct disk_plan_shard {
 };
 
 struct disk_plan_replica {
-    uint64_t group;
-    int64_t bytes;
-    uint32_t shard;
+    struct replica_size size; /* when it is complete */
+    int64_t held_bytes;       /* of size.disk_bytes, on @shard now */
+    uint32_t shard;           /* SHARDS_MAX: it is not on this node yet */
 };
 
 struct disk_plan {
     struct service *service;
     uint32_t n_shards;
-    uint32_t disk[SHARDS_MAX];         /* of each shard */
-    uint32_t load[SHARDS_MAX];         /* replicas of each shard */
-    int64_t room_bytes[SHARDS_MAX];    /* of each disk, until it is nearly full */
-    struct disk_plan_replica *largest; /* all replicas, the largest first */
+    uint32_t disk[SHARDS_MAX];          /* of each shard */
+    uint32_t load[SHARDS_MAX];          /* replicas of each shard */
+    int64_t room_bytes[SHARDS_MAX + 1]; /* of each disk, until it is nearly full */
+    int64_t spare_bytes[SHARDS_MAX];    /* that each log keeps free: the most that one of its replicas needs */
+    struct disk_plan_replica *largest;  /* all replicas, the largest first */
     struct disk_plan_replica *by_group;
     size_t n_replicas;
 };
 
-/* @shards has an item for each shard of the node. Errors: ERR_NOMEM. */
-int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards) MUST_USE;
+/* @shards has an item for each shard of the node. @leaders has the sizes of the partitions whose replicas here may be
+ * incomplete or absent. Without it, a disk that is getting a copy has no room. Errors: ERR_NOMEM. */
+int disk_plan_open(struct disk_plan *plan, struct service *s, const struct disk_plan_shard *shards,
+                   const struct cluster_log_ends *leaders) MUST_USE;
 void disk_plan_close(struct disk_plan *plan);
 
 /* Sets @m->disk so that this node's replica of @p gets to one of @targets. @m->nodes may name new nodes for @p.

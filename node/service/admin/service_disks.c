@@ -30,6 +30,62 @@ uint32_t service_disks_shards(const struct service *s, const char *path, size_t 
     return 0;
 }
 
+uint32_t service_disks_shards_with_room(const struct service *s)
+{
+    uint32_t shards = 0;
+
+    for (uint32_t i = 0; i < service_shards(s); i++) {
+        shards |= cluster_shard_full(service_cluster(s), i) ? 0 : 1U << i;
+    }
+    return shards;
+}
+
+bool service_replica_is_copying(const struct service *s, const struct metadata_partition *p,
+                                const struct metadata_replica *r)
+{
+    return control_replica_is_copying(service_control(s), p, r);
+}
+
+struct service_replica_place service_replica_place(const struct service *s, const struct metadata_partition *p)
+{
+    const struct metadata_replica *r = metadata_replica_on(p, service_self(s));
+    struct service_replica_place place = {.shard = 1U << service_shard_of(s, p->group)};
+
+    if (r == NULL || r->wanted_shard == 0 || r->wanted_shard > service_shards(s)) {
+        return place;
+    }
+    if (r->renew || control_local_replica(service_control(s), p->group) != r->replica) {
+        place.source = place.shard;
+        place.target = 1U << (r->wanted_shard - 1);
+    } else if (!r->adding && service_replica_is_copying(s, p, r)) {
+        place.source = control_former_shards(service_control(s), p->group);
+        place.target = place.shard; /* not the wanted one, if that was nearly full */
+    }
+    return place;
+}
+
+int service_ends_compare(const void *left, const void *right)
+{
+    const struct cluster_log_end *a = left;
+    const struct cluster_log_end *b = right;
+
+    return (a->group > b->group) - (a->group < b->group);
+}
+
+void service_ask_leaders(struct service *s, struct cluster_log_ends *ask)
+{
+    uint32_t n = 0;
+
+    qsort(ask->ends, ask->n, sizeof *ask->ends, service_ends_compare);
+    for (uint32_t i = 0; i < ask->n; i++) {
+        if (n == 0 || ask->ends[i].group != ask->ends[n - 1].group) {
+            ask->ends[n++] = (struct cluster_log_end){.group = ask->ends[i].group, .offset = INT64_MAX};
+        }
+    }
+    ask->n = n;
+    cluster_log_ends(service_cluster(s), ask);
+}
+
 static void place_named(struct service_disks *d, struct disk_plan *plan)
 {
     for (uint32_t i = 0; i < d->move.n; i++) {
@@ -58,7 +114,8 @@ static int place_all(struct service_disks *d, struct disk_plan *plan)
         return ERR_NOMEM;
     }
     for (const struct disk_plan_replica *r = plan->largest; r < plan->largest + plan->n_replicas; r++) {
-        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(plan->service), r->group);
+        const struct metadata_partition *p =
+            metadata_fsm_stored_partition(service_metadata(plan->service), r->size.group);
         const struct metadata_replica *own = p != NULL ? metadata_replica_on(p, service_self(plan->service)) : NULL;
 
         if ((d->sources >> r->shard & 1) == 0 || own == NULL || own->removing) {
@@ -82,7 +139,7 @@ static int plan_moves(struct service_disks *d)
 {
     struct disk_plan_shard shards[SHARDS_MAX];
     struct shard_stats *stats[SHARDS_MAX];
-    struct disk_plan plan;
+    struct disk_plan plan = {0};
 
     for (uint32_t i = 0; i < d->n_shards; i++) {
         if (d->shards[i].replicas == NULL) {
@@ -92,7 +149,7 @@ static int plan_moves(struct service_disks *d)
         shards[i] = (struct disk_plan_shard){stats[i], d->shards[i].replicas, d->shards[i].n_replicas};
     }
     shard_stats_divide_limits(stats, d->n_shards);
-    int rv = disk_plan_open(&plan, d->move.service, shards);
+    int rv = d->leaders.ends != NULL ? disk_plan_open(&plan, d->move.service, shards, &d->leaders) : ERR_NOMEM;
     if (rv == 0 && d->sources != 0) {
         rv = place_all(d, &plan);
     } else if (rv == 0) {
@@ -132,6 +189,44 @@ static void measure_done(struct shard_op *op)
     release(container_of(op, struct disks_shard, stats.op)->disks);
 }
 
+static void leaders_answered(struct cluster_log_ends *leaders)
+{
+    release(container_of(leaders, struct service_disks, leaders));
+}
+
+/* A replica that is to move may be far behind, or not be here yet. So their leaders are asked, too. */
+static void ask_leaders(struct service *s, struct service_disks *d)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+    struct cluster_log_end *ends = calloc((size_t)metadata_fsm_partition_count(m) + d->move.n + 1, sizeof *ends);
+    uint32_t n = 0;
+
+    if (ends == NULL) {
+        return;
+    }
+    metadata_for_each_partition (p, m) {
+        const struct metadata_replica *own = metadata_replica_on(p, service_self(s));
+
+        if (own != NULL && !metadata_is_coordinator(p->group) &&
+            (own->renew || service_replica_is_copying(s, p, own) ||
+             (d->sources >> service_shard_of(s, p->group) & 1) != 0)) {
+            ends[n++].group = p->group;
+        }
+    }
+    for (uint32_t i = 0; i < d->move.n; i++) {
+        const struct control_move *move = &d->move.moves[i];
+        const struct metadata_partition *p =
+            move->error == 0 ? control_partition(service_control(s), move->topic, move->partition) : NULL;
+
+        if (p != NULL) {
+            ends[n++].group = p->group;
+        }
+    }
+    d->leaders = (struct cluster_log_ends){.ends = ends, .n = n, .done = leaders_answered};
+    d->pending++;
+    service_ask_leaders(s, &d->leaders);
+}
+
 void service_disks_move(struct service *s, const struct service_context *ctx, struct service_disks *d)
 {
     service_enter(ctx);
@@ -146,6 +241,9 @@ void service_disks_move(struct service *s, const struct service_context *ctx, st
         d->shards[i].stats.op.done = measure_done;
         service_ask_shard(s, i, &d->shards[i].stats.op);
     }
+    if (!s->ending) {
+        ask_leaders(s, d);
+    }
     release(d);
 }
 
@@ -154,6 +252,7 @@ void service_disks_close(struct service_disks *d)
     for (uint32_t i = 0; i < d->n_shards; i++) {
         free(d->shards[i].replicas);
     }
+    free(d->leaders.ends);
     if (d->sources != 0) {
         free(d->move.moves);
         free(d->names);

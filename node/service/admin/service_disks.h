@@ -28,6 +28,7 @@ struct service_disks {
         struct service_disks *disks;
     } shards[SHARDS_MAX];
     uint32_t n_shards;
+    struct cluster_log_ends leaders;
     uint32_t pending;
     char (*names)[METADATA_NAME_MAX + 1];
 };
@@ -38,5 +39,23 @@ void service_disks_close(struct service_disks *d);
 
 /* The shards in the directory @path, which has @size bytes. 0: this node has no log there. */
 uint32_t service_disks_shards(const struct service *s, const char *path, size_t size);
+uint32_t service_disks_shards_with_room(const struct service *s);
+
+/* See control_replica_is_copying(). */
+bool service_replica_is_copying(const struct service *s, const struct metadata_partition *p,
+                                const struct metadata_replica *r);
+
+/* Where this node's replica of a partition is. Each member is a bit for one shard, or 0. */
+struct service_replica_place {
+    uint32_t shard;  /* now */
+    uint32_t source; /* of a move between disks. 0 also if the node has restarted during the copy */
+    uint32_t target;
+};
+struct service_replica_place service_replica_place(const struct service *s, const struct metadata_partition *p);
+
+/* cluster_log_ends() for @ask, of whose ends only the groups are set. It sorts them with service_ends_compare(), and
+ * drops duplicates. */
+void service_ask_leaders(struct service *s, struct cluster_log_ends *ask);
+int service_ends_compare(const void *left, const void *right);
 
 #endif

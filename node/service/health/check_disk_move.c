@@ -36,7 +36,7 @@ void check_advise_disk_move(const struct check *c, uint32_t shards, uint32_t cro
 
         measured[i] = (struct disk_plan_shard){&shard->stats.stats, shard->replicas, shard->n_replicas};
     }
-    if (c->survey->n_shards != service_shards(c->service) || disk_plan_open(&plan, c->service, measured) != 0) {
+    if (c->survey->n_shards != service_shards(c->service) || disk_plan_open(&plan, c->service, measured, NULL) != 0) {
         return;
     }
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {

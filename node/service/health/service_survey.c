@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/cluster/condition.h"
+#include "node/cluster/leaders.h"
 #include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -184,11 +186,15 @@ static enum survey_move judge_targets(const struct service *s, struct survey_par
 
     for (const struct metadata_replica *r = out->p->replicas; r < out->p->replicas + wanted; r++) {
         bool lives = service_node_presumed_alive(s, r->node);
-        bool is_filled = r->adding || (r->wanted_shard != 0 && !r->renew);
+        bool is_filled = r->adding || r == metadata_refilled_replica(out->p);
         bool is_placed = r->adding || has_learner; /* before that, a successor on another disk is in no log yet */
-        if (((is_filled || r->renew) && !lives) ||
+        bool is_blocked = (cluster_node_condition(service_cluster(s), r->node) & NODE_SHARD_BLOCKED) != 0;
+        if (((is_filled || r->renew) && (!lives || is_blocked)) ||
             (is_filled && is_placed && cluster_log_full(service_cluster(s), r->node, out->p->group))) {
             out->target = r->node;
+            if (cluster_node_has_still_log(service_cluster(s), r->node)) {
+                return SURVEY_MOVE_DISK_HANGS;
+            }
             return lives ? SURVEY_MOVE_NO_ROOM : SURVEY_MOVE_TARGET_DEAD;
         }
         alive += lives;
@@ -353,13 +359,63 @@ static void explain_rate(const struct service_survey *v, const struct survey_par
              ((v->throttle_bytes_per_s + 3 * h->incoming_bytes_per_s) >> 20) + 1);
 }
 
+/* A replica that has left its disk cannot return to it, so its move cannot be cancelled. */
+static void explain_refill(const struct service *s, const struct survey_partition *part, char *why, char *fix)
+{
+    uint32_t node = part->target;
+
+    if (part->move == SURVEY_MOVE_TARGET_DEAD) {
+        snprintf(why, ERRMSG_SIZE, "node %u is dead, and its replica has already left its old disk", node);
+        snprintf(fix, ERRMSG_SIZE, "start node %u; if it is gone for good: cairn node decommission %u", node, node);
+        return;
+    }
+    snprintf(why, ERRMSG_SIZE, "the target disk on node %u has no room, and the replica has already left its old one", node);
+    int at = snprintf(fix, ERRMSG_SIZE, "enlarge that disk of node %u, or free space on it", node);
+    if (cluster_node_has_log_with_room(service_cluster(s), node)) {
+        snprintf(fix + at, ERRMSG_SIZE - at, "; or: cairn partition move TOPIC/PARTITION --node %u --dir any", node);
+    }
+}
+
+/* @node is from node_delaying_disk_move(). */
+static void explain_delay(const struct service *s, uint32_t node, char *why, char *fix)
+{
+    const struct metadata_node *n = metadata_fsm_node(service_metadata(s), node);
+    const char *state = "is unhealthy or full";
+    char start[ERRMSG_SIZE / 2];
+    char other[ERRMSG_SIZE];
+    const char *first = start;
+
+    if (!service_node_presumed_alive(s, node)) {
+        state = "is down";
+        snprintf(start, sizeof start, "start node %u", node);
+        first = advice_for_node(s, node, start, other);
+    } else if (n != NULL && n->drained) {
+        state = "is drained";
+        snprintf(start, sizeof start, "cairn node undrain %u", node);
+    } else {
+        snprintf(start, sizeof start, "see what node %u needs: cairn cluster check; if it is full, move its replica first",
+                 node);
+    }
+    snprintf(why, ERRMSG_SIZE, "a replica leaves its disk only while all others are in sync, and node %u %s", node, state);
+    snprintf(fix, ERRMSG_SIZE, "%.200s; or: cairn rebalance cancel --stalled", first);
+}
+
 void survey_explain(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix)
 {
+    const struct metadata_replica *refilled = metadata_refilled_replica(part->p);
+    bool is_target = part->move == SURVEY_MOVE_TARGET_DEAD || part->move == SURVEY_MOVE_NO_ROOM;
     uint32_t origin[METADATA_REPLICAS_MAX];
     /* After a recovery, for example. To cancel such a move would leave the partition with too few replicas. */
     bool grows = metadata_partition_wanted(part->p) > metadata_partition_origin(part->p, origin);
 
-    if (part->move == SURVEY_MOVE_TARGET_DEAD && grows) {
+    if (part->move == SURVEY_MOVE_DISK_HANGS) {
+        snprintf(why, ERRMSG_SIZE, "a disk of node %u hangs: a write or read does not end", part->target);
+        snprintf(fix, ERRMSG_SIZE,
+                 "check the disks of node %u (dmesg; iostat -x 1); if one does not recover, stop that node with kill -9",
+                 part->target);
+    } else if (is_target && refilled != NULL && refilled->node == part->target) {
+        explain_refill(v->service, part, why, fix);
+    } else if (part->move == SURVEY_MOVE_TARGET_DEAD && grows) {
         snprintf(why, ERRMSG_SIZE, "node %u, which should get a missing replica, is dead", part->target);
         snprintf(
             fix, ERRMSG_SIZE,
@@ -376,14 +432,7 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
         snprintf(why, ERRMSG_SIZE, "the target, node %u, has no room", part->target);
         snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM && part->target != 0) {
-        snprintf(why, ERRMSG_SIZE,
-                 "a replica leaves its disk only while all others are in sync, and node %u is down, drained, unhealthy "
-                 "or full",
-                 part->target);
-        snprintf(fix, ERRMSG_SIZE,
-                 "see what node %u needs: cairn cluster check; if it is full, move its replica first; or: cairn "
-                 "rebalance cancel --stalled",
-                 part->target);
+        explain_delay(v->service, part->target, why, fix);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM) {
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
         snprintf(fix, ERRMSG_SIZE, "%s",

@@ -418,6 +418,11 @@ static bool is_rewritten(const struct partition *p)
     return p->settings.compaction.segment_bytes != 0 || p->index.extract.front.end != 0;
 }
 
+int64_t compactor_spare_bytes(const struct partition *p)
+{
+    return is_rewritten(p) ? at_most(batch_index_bytes(&p->index), step_bytes(p)) : 0;
+}
+
 /* A pass needs room for at most so many bytes of batches. */
 static int64_t copy_bytes(const struct partition *p)
 {

@@ -211,6 +211,15 @@ static void read_bucket(struct segment_waiter *waiter, int status)
     finish(lag, p == NULL ? ERR_UNKNOWN_TOPIC : 0);
 }
 
+/* @features: what they have told of @p. */
+static struct replica_size size_of(const struct partition *p, const struct partition_size *features)
+{
+    int64_t bytes = batch_index_bytes(&p->index);
+    int64_t overhead_bytes = (int64_t)group_overhead_bytes(p->replica.group) + features->once.disk_bytes;
+
+    return (struct replica_size){p->replica.id, bytes, bytes + overhead_bytes, compactor_spare_bytes(p)};
+}
+
 void partition_lag_run(struct shard *shard, struct shard_op *op)
 {
     struct partition_lag *lag = container_of(op, struct partition_lag, op);
@@ -229,8 +238,11 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     }
     lag->log_start = partition_fsm_log_start(p->fsm);
     lag->high_watermark = partition_fsm_high_watermark(p->fsm);
-    lag->bytes = batch_index_bytes(&p->index);
     FEATURES_TELL(describe, p, &size);
+    struct replica_size replica = size_of(p, &size);
+    lag->bytes = replica.bytes;
+    lag->disk_bytes = replica.disk_bytes;
+    lag->spare_bytes = replica.spare_bytes;
     lag->once = size.once;
     lag->tier = size.tier;
     lag->n_keys = size.n_keys;
@@ -286,7 +298,10 @@ struct replica_size *replica_sizes(struct shard *shard, uint32_t *n)
     *n = 0;
     if (sizes != NULL) {
         partitions_for_each (p, shard) {
-            sizes[(*n)++] = (struct replica_size){.group = p->replica.id, .bytes = batch_index_bytes(&p->index)};
+            struct partition_size features = {0};
+
+            FEATURES_TELL(describe, p, &features);
+            sizes[(*n)++] = size_of(p, &features);
         }
     }
     return sizes;
