@@ -3,6 +3,7 @@
  * group exchanges the two (moves.c). */
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
+#include "raft/group/election/force.h"
 
 static void replace_corrupt(struct control *c);
 
@@ -35,8 +36,18 @@ void replace_propose(struct control *c, uint64_t group, uint64_t replica, const 
     cluster_propose(c->cluster, &command, proposal);
 }
 
+static void tell_leader(struct control *c, const struct local *l)
+{
+    uint32_t leader = cluster_leader_of(c->cluster, l->group, NULL);
+
+    if (l->corrupt && leader != 0 && leader != c->node) {
+        group_host_say_lost(shard_host(shards_at(c->shards, 0)), leader, l->group, l->replica);
+    }
+}
+
 static void propose_successor(struct control *c, const struct local *l)
 {
+    tell_leader(c, l); /* the last chance: the successor does not know the old id */
     c->replace.proposing = true;
     c->replace.group = l->group;
     c->replace.proposal.done = proposed;
@@ -103,6 +114,7 @@ static void deny_stopped(struct control *c)
         const struct local *l = list_entry(pos, struct local, failed_link);
         if (l->state == LOCAL_FAILED) {
             cluster_leader_deny(c->cluster, l->group);
+            tell_leader(c, l);
         }
     }
 }

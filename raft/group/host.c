@@ -301,6 +301,7 @@ bool group_addressed(struct group *g, uint32_t node, uint64_t from, uint64_t to)
     }
     if (peer != NULL) {
         peer->asked_ms = 0;
+        peer->lost = false;
         peer->answered_ms = g->host->now_ms;
     }
     if (peer != NULL && !peer->member) {

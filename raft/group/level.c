@@ -37,7 +37,7 @@ bool group_is_level(struct group *g, uint64_t replica)
     uint64_t level = level_index(g);
     uint64_t match;
 
-    if (!g->leading || core_failed(g->core)) {
+    if (!g->leading || core_failed(g->core) || nodes_replica_lost(g, replica)) {
         return false;
     }
     return replica == g->replica || (core_match(g->core, replica, &match) == 0 &&
@@ -50,6 +50,9 @@ static bool keeps_up(const struct group_peer *peer, uint64_t match)
 {
     uint64_t now_ms = env_now_ms(peer->group->host->env);
 
+    if (peer->lost) {
+        return false;
+    }
     if (match >= core_commit(peer->group->core)) {
         return true;
     }

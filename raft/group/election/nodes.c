@@ -23,6 +23,16 @@ bool nodes_lives(const struct group_host *host, uint32_t node)
     return node == host->params.node || (life != NULL && life->lives);
 }
 
+bool nodes_replica_lost(const struct group *g, uint64_t replica)
+{
+    for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
+        if (peer->replica == replica) {
+            return peer->lost;
+        }
+    }
+    return false;
+}
+
 bool nodes_majority_lives(const struct group *g)
 {
     const struct core_config *config = core_config(g->core);
@@ -30,7 +40,8 @@ bool nodes_majority_lives(const struct group *g)
 
     for (uint32_t i = 0; i < config->n; i++) {
         const struct core_member *m = &config->members[i];
-        living += m->role == CORE_VOTER && nodes_lives(g->host, group_address_node(m->address));
+        living += m->role == CORE_VOTER && nodes_lives(g->host, group_address_node(m->address)) &&
+                  !nodes_replica_lost(g, m->id);
     }
     return living > core_config_voters(config) / 2;
 }

@@ -9,6 +9,7 @@
 
 #include "proto/base/cursor.h"
 #include "proto/base/mutant.h"
+#include "raft/group/election/force.h"
 #include "raft/group/internal.h"
 
 #define FORMAT 3 /* the first byte; Raft's messages and those of snapshots have others */
@@ -167,6 +168,28 @@ static void answer(struct group_host *host, struct group *g, uint32_t node, uint
     }
 }
 
+void group_host_say_lost(struct group_host *host, uint32_t node, uint64_t group, uint64_t replica)
+{
+    struct word word = {.type = WORD_LOST, .from = replica};
+
+    host->stats.sends_dropped += say(host, node, group, &word) != 0;
+}
+
+/* A leader goes by its voters' nodes. If one returns without its replica before the leader has missed it, nothing else
+ * shows that: the replica had everything that is committed, and its answers only seem to be late. */
+static void note_lost(struct group *g, uint32_t node, uint64_t replica)
+{
+    const struct core_member *m = core_config_find(core_config(g->core), replica);
+    bool is_its_node = m != NULL && replica != g->replica && group_address_node(m->address) == node;
+    struct group_peer *peer = is_its_node ? group_peer(g, replica) : NULL;
+
+    if (peer != NULL && !peer->lost && !core_failed(g->core) && !MUTANT(LOST_VOTER_COUNTS)) {
+        peer->lost = true;
+        group_wake(g);
+        group_after(g);
+    }
+}
+
 void word_receive(struct group_host *host, uint32_t node, uint64_t group, const uint8_t *header, size_t size)
 {
     struct group *g = group_host_find(host, group);
@@ -183,6 +206,10 @@ void word_receive(struct group_host *host, uint32_t node, uint64_t group, const 
     }
     if (g == NULL || g->state != GROUP_OPEN || g->fail_err != 0) {
         host->stats.not_open++;
+        return;
+    }
+    if (word.type == WORD_LOST) {
+        note_lost(g, node, word.from);
         return;
     }
     if (!group_addressed(g, node, word.from, word.to)) {
