@@ -309,7 +309,7 @@ static int on_recovered(void *data, struct shards *set, char *errmsg)
     rv = identity_check_wals(&c->id, wals, shards_count(set), errmsg);
     if (rv == ERR_DISK_WIPED && renew_missing_logs(c, set)) {
         snprintf(c->new_logs_text, sizeof c->new_logs_text, "%s", errmsg);
-        return 0;
+        rv = 0;
     }
     return rv != 0 ? rv : metadata_check_log(c, shard_wal(shards_at(set, 0)), errmsg);
 }

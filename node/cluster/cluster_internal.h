@@ -297,7 +297,7 @@ static inline const struct metadata_fsm *metadata_applied(const struct metadata_
 int metadata_check_log(struct cluster *c, struct wal *wal, char *errmsg) MUST_USE;
 /* Shard logs are not those of the identity. True: they are empty, and this node asks whether it may go on with them. */
 bool renew_missing_logs(struct cluster *c, struct shards *set);
-/* With confirmed metadata, in which @n is this node: accept the empty logs, wait, or end. True: register them now. */
+/* With confirmed metadata, in which @n is this node: accept the empty logs, wait, or end. False: not allowed. */
 bool renew_follows_logs(struct cluster *c, const struct metadata_node *n);
 /* Give up this node's replica, and get an empty one with a new id. @why is for the log. */
 void metadata_renew(struct cluster *c, const char *why);

@@ -544,6 +544,12 @@ int identity_uncount_start(struct identity *id)
     return store(id, &next);
 }
 
+int identity_write(struct identity *id)
+{
+    struct identity next = *id;
+    return store(id, &next);
+}
+
 int identity_write_history(struct identity *id, const struct start_history *history)
 {
     struct identity next = *id;

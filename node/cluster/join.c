@@ -146,6 +146,9 @@ void join_response(struct cluster *c, uint32_t node, const Cairn__Cluster__Contr
     }
     c->join.request = 0;
     c->join.deadline_ms = env_now_ms(c->env) + CLUSTER_JOIN_RETRY_MS;
+    if (response->error == ERR_DISK_WIPED && cluster_node_awaits_disk(c, c->node)) {
+        return; /* renew_follows_logs() decides */
+    }
     if (response->error == ERR_DISK_WIPED || response->error == ERR_REFUSED || response->error == ERR_NODE_REMOVED) {
         cluster_refuse(c, (int)response->error, response->error == ERR_DISK_WIPED && c->new_logs != 0 ? c->new_logs_text : response->text);
     } else if (response->error != 0) {

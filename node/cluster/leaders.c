@@ -250,6 +250,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
         p->has_still_log = m->has_still_log;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
         p->starting = m->starting && !m->serving;
+        p->awaits_disk = m->awaits_disk;
     }
     if (p != NULL && m->full_groups != NULL) {
         take_full_groups(p, m->full_groups);
@@ -295,6 +296,7 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
     m.link_cut = c->link_cut.is_cut;
     m.serving = c->metadata.current && c->condition.bits != 0;
     m.starting = !c->metadata.current || m.serving;
+    m.awaits_disk = cluster_node_awaits_disk(c, c->node);
     return m;
 }
 

@@ -6,6 +6,7 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/fsm/cluster_features.h"
+#include "proto/base/mutant.h"
 #include "raft/group/readers.h"
 #include "raft/wal/wal.h"
 
@@ -243,7 +244,7 @@ static void registered(struct cluster_proposal *proposal, int error, const struc
     if (error == 0) {
         log_event(c->env->logger, LOG_INFO, "node_registered", "node=%u address=%s rack=%s", c->node, c->advertised,
                   c->rack);
-    } else if (error == ERR_DISK_WIPED || error == ERR_VERSION) {
+    } else if ((error == ERR_DISK_WIPED && c->new_logs == 0) || error == ERR_VERSION) {
         cluster_refuse(c, error, reply->text);
     }
 }
@@ -262,6 +263,7 @@ static void register_self(struct cluster *c)
     }
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE;
     command.register_node = &registration.message;
+    command.version = c->new_logs != 0 ? METADATA_NODES_VERSION : 0; /* an older command ignores them */
     c->metadata.registering = true;
     c->metadata.register_proposal.done = registered;
     c->metadata.register_proposal.timeout_ms = CLUSTER_CALL_TIMEOUT_MS;
@@ -307,11 +309,18 @@ void metadata_tick(struct cluster *c, uint64_t now_ms)
     if (!m->confirmed && !m->confirming && founded_yet) {
         confirm(c);
     }
-    if (m->confirmed && registration_differs(c, metadata_fsm_node(m->fsm, c->node))) {
+    if (!m->confirmed) {
+        return;
+    }
+    const struct metadata_node *self = metadata_fsm_node(m->fsm, c->node);
+    if (c->new_logs != 0 && !renew_follows_logs(c, self)) {
+        return;
+    }
+    if (registration_differs(c, self)) {
         if (!m->registering) {
             register_self(c);
         }
-    } else if (m->confirmed && !m->current && !mismatch_listens(c)) {
+    } else if (!m->current && !mismatch_listens(c)) {
         m->current = true;
         leaders_tell_fitness(c);
         log_event(c->env->logger, LOG_INFO, "metadata_current", "node=%u index=%llu", c->node,
@@ -369,7 +378,7 @@ const struct metadata_fsm *cluster_metadata(const struct cluster *c)
 
 bool cluster_metadata_confirmed(const struct cluster *c)
 {
-    return c->metadata.confirmed;
+    return c->metadata.confirmed && (c->new_logs == 0 || MUTANT(NEW_LOG_USED_EARLY));
 }
 
 bool cluster_leads_metadata(const struct cluster *c)

@@ -2,7 +2,9 @@
  *
  * The old replica is closed. A member issues a new id (join.c), and the identity file gets it. Only then the old records
  * are deleted, so a start after a crash can tell from the log and the identity where to go on. The node keeps working
- * with the metadata that it had, until the new replica knows more. */
+ * with the metadata that it had, until the new replica knows more.
+ *
+ * Also decides what becomes of a node that has empty logs in place of lost ones. */
 #include <stdio.h>
 #include <string.h>
 
@@ -166,27 +168,91 @@ static void note_group(void *data, struct wal_group *g)
     *(bool *)data = true;
 }
 
+static bool is_new_log(const struct cluster *c, uint32_t shard)
+{
+    const struct uuid *found = &c->id.wals_found[shard];
+
+    return !uuid_equal(found, &c->id.wal_uuids[shard]) && !wal_lost_track(&c->id.wal_uuids[shard], found);
+}
+
 bool renew_missing_logs(struct cluster *c, struct shards *set)
 {
     bool alone = c->id.founders.n == 1 && c->id.founder && c->starts.known.n == 0;
     bool has_groups = false;
 
     for (uint32_t i = 0; i < c->id.n_wals; i++) {
-        const struct uuid *found = &c->id.wals_found[i];
         uint64_t word;
-        if (!uuid_equal(found, &c->id.wal_uuids[i]) && !wal_lost_track(&c->id.wal_uuids[i], found)) {
+        if (is_new_log(c, i)) {
             wal_group_each(shard_wal(shards_at(set, i)), note_group, &has_groups);
-            memcpy(&word, found->bytes, sizeof word);
+            memcpy(&word, c->id.wals_found[i].bytes, sizeof word);
             c->new_logs = (c->new_logs + word) | 1;
         }
     }
     if (has_groups || !cluster_is_formed(c) || alone) {
         return false;
     }
-    /* The new replica comes by a join, which the metadata refuses without an operator's command. Until then the node
-     * founds and deletes nothing. */
-    metadata_renew(c, "a shard log is missing, which needs 'cairn node replace'");
+    /* The metadata refuses the empty logs without an operator's command. Until then the node founds and deletes
+     * nothing. If its vote was in one of them, it gets a new replica by a join (I6), and otherwise it registers them. */
+    if ((is_new_log(c, 0) && !MUTANT(LOST_LOG_KEEPS_VOTE)) || MUTANT(NEW_LOG_LOSES_VOTE)) {
+        metadata_renew(c, "a shard log is missing, which needs 'cairn node replace'");
+    }
     return true;
+}
+
+/* Whether the metadata has a majority of voters on other nodes that serve clients. */
+static bool vote_is_spare(const struct cluster *c)
+{
+    const struct core_config *config = group_config(c->metadata.group);
+    size_t serving = 0;
+
+    for (uint32_t i = 0; config != NULL && i < config->n; i++) {
+        const struct core_member *m = &config->members[i];
+        const struct cluster_peer *p = cluster_peers_find(c, group_address_node(m->address));
+        bool has_told = p != NULL && p->up && p->shards != 0;
+
+        serving += m->role == CORE_VOTER && has_told && !p->starting && p->metadata_replica <= m->id;
+    }
+    return config != NULL && serving > core_config_voters(config) / 2;
+}
+
+bool renew_follows_logs(struct cluster *c, const struct metadata_node *n)
+{
+    char quoted[2 * ERRMSG_SIZE];
+
+    if (n != NULL && n->new_logs == c->new_logs) {
+        identity_allow_wals(&c->id);
+        int rv = identity_write(&c->id); /* first, because a start refuses an unknown log that has replicas */
+        if (rv != 0) {
+            env_write_failed(c->env, "the identity file", rv); /* I7 */
+        }
+        c->new_logs = 0;
+        log_event(c->env->logger, LOG_INFO, "new_logs_accepted", "node=%u", c->node);
+        c->ops->changed(c->data);
+        cluster_wake(c);
+        return true;
+    }
+    if (n != NULL && n->replacing) {
+        return true; /* so its registration differs */
+    }
+    /* The command needs a majority. Of two nodes that wait, the second does not end when the first is accepted. */
+    for (const struct cluster_peer *p = c->peers; p != NULL; p = p->hh.next) {
+        c->new_logs_shared |= p->up && p->awaits_disk;
+    }
+    if (!c->new_logs_shared && vote_is_spare(c)) {
+        cluster_refuse(c, ERR_DISK_WIPED, c->new_logs_text);
+    } else if (!c->new_logs_told) {
+        c->new_logs_told = true;
+        log_event(c->env->logger, LOG_ERROR, "node_awaits_disk", "node=%u text=%s", c->node,
+                  log_quote(quoted, sizeof quoted, c->new_logs_text));
+    }
+    return false;
+}
+
+bool cluster_node_awaits_disk(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    return node == c->node ? c->new_logs != 0 && c->metadata.group != NULL : p != NULL && p->up && p->awaits_disk;
 }
 
 bool cluster_chooses_shard(const struct cluster *c, uint64_t group)

@@ -229,10 +229,11 @@ static void leave_starting(struct control *c)
 {
     uint32_t nodes[METADATA_MEMBERS_MAX];
     uint32_t n = cluster_serving_peers(c->cluster, CONTROL_SERVING_MS, nodes);
+    bool is_current_soon = cluster_leads_metadata(c->cluster) && !cluster_node_awaits_disk(c->cluster, c->node);
     uint64_t first;
 
-    if (n == 0 || cluster_led(c->cluster) == 0 || cluster_leads_metadata(c->cluster)) {
-        return; /* the leader of the metadata is current in a moment */
+    if (n == 0 || cluster_led(c->cluster) == 0 || is_current_soon) {
+        return;
     }
     first = env_random(c->env) % n; /* a replica that cannot take over must not be chosen each time */
     for (uint32_t i = 0; i < n; i++) {

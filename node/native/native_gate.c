@@ -189,9 +189,7 @@ static int pass(struct native_session *session, struct native_call *call, bool m
         return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_no_leader_reason(session->service));
     }
     if (awaits_start(session, &row)) {
-        return refuse(session, call->frame, ERR_LEADER_NOT_READY,
-                      "this node has had no contact with the metadata leader: start the other nodes, "
-                      "or use its admin.sock");
+        return refuse(session, call->frame, ERR_LEADER_NOT_READY, service_not_started_reason(session->service));
     }
     rv = service_admit(session->service, &session->ctx, &session->who, errmsg);
     if (rv == 0) {

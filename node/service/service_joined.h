@@ -21,4 +21,7 @@ static inline const char *service_not_joined_reason(const struct service *s)
                                   "(are its cluster.seeds running, and is its certificate installed?)";
 }
 
+/* Why a member that is not current refuses a request. A static text. */
+const char *service_not_started_reason(const struct service *s);
+
 #endif

@@ -7,6 +7,7 @@
 #include "node/cluster/outages.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_joined.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
@@ -214,6 +215,14 @@ bool service_confirm_leader(struct service *s, uint64_t group, uint64_t since_ns
     uint32_t leader = service_leader_of(s, group, NULL);
 
     return leader == 0 || cluster_confirm_presence(service_cluster(s), leader, since_ns);
+}
+
+const char *service_not_started_reason(const struct service *s)
+{
+    if (cluster_node_awaits_disk(service_cluster(s), service_self(s))) {
+        return "this node has a new disk, and waits for \"cairn node replace\": ask another node, or use its admin.sock";
+    }
+    return "this node has had no contact with the metadata leader: start the other nodes, or use its admin.sock";
 }
 
 const char *service_no_leader_reason(const struct service *s)

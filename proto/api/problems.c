@@ -52,6 +52,8 @@ static const struct rule rules[] = {
     {"node_down", "move_stalled", ANYWHERE, "is dead"},
     {"node_down", "move_stalled", ANYWHERE, "no quorum"},
     {"node_down", "node_not_emptied", ANYWHERE, NULL},
+    {"node_awaits_disk", "leaderless at_risk under_replicated", ANYWHERE, NULL},
+    {"node_awaits_disk", "node_not_asked", SAME_NODE, NULL},
     {"link_cut", "metadata_no_quorum leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"disk_hangs", "leaderless at_risk under_replicated", ANYWHERE, NULL},
     {"disk_hangs", "move_stalled", ANYWHERE, "hangs"},

@@ -148,7 +148,7 @@ static void decommission(struct service_nodes *n, const struct metadata_fsm *m)
 
 static void replace(struct service_nodes *n, const struct metadata_fsm *m)
 {
-    if (service_node_alive(n->service, n->node)) {
+    if (service_node_alive(n->service, n->node) && !cluster_node_awaits_disk(service_cluster(n->service), n->node)) {
         obstacle(n, "Node %u is running. Stop it first, after: cairn node drain %u --wait", n->node, n->node);
     }
     metadata_for_each_partition (p, m) {

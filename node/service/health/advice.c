@@ -37,6 +37,8 @@ const char *advice_for_node(const struct service *s, uint32_t node, const char *
     }
     if (state == NODE_STATE_NO_TLS) {
         (void)snprintf(fix, ERRMSG_SIZE, ADVICE_CERTIFICATE);
+    } else if (cluster_node_awaits_disk(service_cluster(s), node)) {
+        (void)snprintf(fix, ERRMSG_SIZE, "confirm the loss of its disk: cairn node replace %u", node);
     } else {
         (void)snprintf(fix, ERRMSG_SIZE, "node %u %s", node, advice[state]);
     }

@@ -314,6 +314,10 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
                  advice_node_state(c->service, n->node) == NODE_STATE_STOPPED ? "start it" : "check that it runs",
                  n->node);
         check_add(c, CHECK_WARNING, "node_awaits_disk", fix, "Node %u may come back with an empty disk", n->node);
+    } else if (cluster_node_awaits_disk(service_cluster(c->service), n->node)) {
+        snprintf(fix, sizeof fix, "if the old disk is lost for good: cairn node replace %u", n->node);
+        check_add(c, CHECK_WARNING, "node_awaits_disk", fix,
+                  "Node %u has a new disk, and refuses clients until the loss of the old one is confirmed", n->node);
     }
     if (n->drained && !n->leaving) {
         snprintf(fix, sizeof fix, "%scairn node undrain %u",

@@ -18,6 +18,8 @@ struct lost_replicas {
     uint64_t groups[LOST_MAX];
     uint64_t replicas[LOST_MAX];
     unsigned n;
+    uint32_t shard;
+    bool keeps_vote; /* the log with its metadata replica is not lost, and has no damage */
 };
 
 static void note_replica(void *data, struct wal_group *g)
@@ -36,6 +38,17 @@ static void check_none_runs(const struct fleet_node *n, const struct lost_replic
 {
     struct shards *shards = cluster_shards(node_cluster(n->node));
 
+    if (node_cluster(n->node)->new_logs != 0) {
+        struct lost_replicas early = {0};
+
+        wal_group_each(shard_wal(shards_at(shards, lost->shard)), note_replica, &early);
+        if (early.n > 0) {
+            oracle_violation(n->cluster->oracle, "node %u uses a new log that the metadata has not accepted", n->i + 1);
+        }
+        if (lost->keeps_vote && cluster_metadata_group(node_cluster(n->node)) == NULL) {
+            oracle_violation(n->cluster->oracle, "node %u has given up its intact metadata replica", n->i + 1);
+        }
+    }
     for (unsigned i = 0; i < lost->n; i++) {
         struct wal_group *g = wal_group_find(shard_wal(shards_of_group(shards, lost->groups[i])), lost->groups[i]);
         struct wal_group_info info = {0};
@@ -109,7 +122,7 @@ struct fleet_node *fleet_grow_with_lost_log(struct fleet *c)
     struct fleet_node *n = &c->nodes[fleet_draw(c, 0, c->n - 1)];
     const struct cluster *cluster = node_cluster(n->node);
     uint32_t shard = (uint32_t)fleet_draw(c, 0, cluster->id.shards - 1);
-    struct lost_replicas lost = {0};
+    struct lost_replicas lost = {.shard = shard, .keeps_vote = shard != 0 && !n->rotten};
     char path[LOG_DIRS_PATH_SIZE];
 
     if (!cluster->id.may_grow) {
