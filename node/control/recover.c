@@ -209,8 +209,7 @@ static bool is_better(const Cairn__Native__PartitionCopy *a, const Cairn__Native
     return a->last_term != b->last_term ? a->last_term > b->last_term : a->last > b->last;
 }
 
-/* @node 0: on any node. NULL: nothing is left. */
-static const Cairn__Native__PartitionCopy *best_copy(const struct control_recover *r, uint32_t node)
+const Cairn__Native__PartitionCopy *control_best_copy(const struct control_recover *r, uint32_t node)
 {
     const Cairn__Native__PartitionCopy *best = NULL;
 
@@ -226,7 +225,7 @@ static const Cairn__Native__PartitionCopy *best_copy(const struct control_recove
 
 static bool has_majority(const struct control_recover *r)
 {
-    const Cairn__Native__PartitionCopy *best = best_copy(r, 0);
+    const Cairn__Native__PartitionCopy *best = control_best_copy(r, 0);
     size_t whole = 0;
 
     for (size_t v = 0; best != NULL && v < best->n_voters; v++) {
@@ -251,7 +250,7 @@ static uint64_t newest_term(const struct control_recover *r)
 
 static void decide(struct control_recover *r)
 {
-    const Cairn__Native__PartitionCopy *kept = r->empty ? NULL : best_copy(r, r->node);
+    const Cairn__Native__PartitionCopy *kept = r->empty ? NULL : control_best_copy(r, r->node);
     bool wish_fails = kept == NULL && !r->empty && (r->node != 0 || r->accept_data_loss);
 
     r->has_majority = has_majority(r);
@@ -275,6 +274,18 @@ static void decide(struct control_recover *r)
     }
 }
 
+static void release(struct control_recover *r)
+{
+    if (--r->pending > 0) {
+        return;
+    }
+    if (r->only_surveys) {
+        r->done(r);
+    } else {
+        decide(r);
+    }
+}
+
 static void told(struct cluster_ask *asked, int error, const uint8_t *bytes, size_t size)
 {
     struct recover_copy *copy = container_of(asked, struct recover_copy, ask);
@@ -288,9 +299,7 @@ static void told(struct cluster_ask *asked, int error, const uint8_t *bytes, siz
     } else if (copy->listed != 0 && copy->listed != copy->told.replica) {
         copy->told.state = CAIRN__NATIVE__COPY_STATE__COPY_EMPTY; /* its node is about to delete it */
     }
-    if (--r->pending == 0) {
-        decide(r);
-    }
+    release(r);
 }
 
 static void add_copy(struct control_recover *r, uint32_t node, uint64_t listed)
@@ -311,10 +320,11 @@ static void survey(struct control_recover *r)
             r->pending++;
             ask(r, &r->copies[i].ask);
         }
+        if (r->only_surveys) {
+            r->copies[i].ask.deadline_ms = r->deadline_ms;
+        }
     }
-    if (--r->pending == 0) {
-        decide(r);
-    }
+    release(r);
 }
 
 static void survey_partition(struct cluster_barrier *barrier, int error)
@@ -379,6 +389,20 @@ void control_recover(struct control *c, struct control_recover *r)
     }
 }
 
+void control_recover_survey(struct control *c, struct control_recover *r, const struct metadata_partition *p)
+{
+    r->control = c;
+    r->only_surveys = true;
+    r->error = 0;
+    r->n_copies = 0;
+    cairn__native__copy_ask__init(&r->question);
+    r->question.group = p->group;
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        add_copy(r, p->replicas[i].node, p->replicas[i].replica);
+    }
+    survey(r);
+}
+
 /* ---- whether to advise it --------------------------------------------------------------------------------------- */
 
 bool control_replica_damaged(const struct control *c, uint64_t group)
@@ -395,8 +419,7 @@ bool control_majority_runs(const struct control *c, const struct metadata_partit
     bool lacks_voter = false; /* perhaps, because a replica is being copied to another disk */
 
     for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
-        bool runs = r->node == c->node ? !control_replica_damaged(c, p->group)
-                                       : cluster_node_presumed_alive(c->cluster, r->node);
+        bool runs = cluster_node_presumed_alive(c->cluster, r->node) && !cluster_node_awaits_disk(c->cluster, r->node);
         int vote = runs ? 1 : -1;
 
         before += r->adding ? 0 : vote;

@@ -39,6 +39,7 @@ struct control_recover {
     /* used by the control */
     struct control *control;
     uint64_t revision;
+    bool only_surveys;
     uint64_t deadline_ms;
     uint32_t origin[METADATA_REPLICAS_MAX];
     uint32_t n_origin;
@@ -53,10 +54,15 @@ struct control_recover {
  * majority, the metadata has none, or the wish cannot be met), ERR_BUSY, those of cluster_propose(). */
 void control_recover(struct control *c, struct control_recover *r);
 
-/* A recovery can lose data, so nothing may advise it for a group that is only slow or in an election. These tell the
- * cases apart, as far as this node can: it does not know of damage on other nodes. */
+/* Only fill in r->copies for @p, by this node's metadata. A node that has not answered at r->deadline_ms is an error. */
+void control_recover_survey(struct control *c, struct control_recover *r, const struct metadata_partition *p);
+/* The copy that a recovery would keep. @node 0: on any node. NULL: nothing is left. */
+const Cairn__Native__PartitionCopy *control_best_copy(const struct control_recover *r, uint32_t node);
+
+/* A recovery can lose data, so nothing may advise it for a group that is only slow or in an election. These and
+ * losses.h tell the cases apart. */
 bool control_replica_damaged(const struct control *c, uint64_t group); /* the one on this node */
-/* Whether most replicas of @p are on running nodes and not known to be damaged, before and after any move. */
+/* Whether most replicas of @p are on running nodes, before and after any move. */
 bool control_majority_runs(const struct control *c, const struct metadata_partition *p);
 bool control_metadata_majority_runs(const struct control *c); /* false also if this node has no usable replica */
 

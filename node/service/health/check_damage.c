@@ -49,9 +49,6 @@ void check_damage(struct check *c)
                   "recover --all --dry-run",
                   "Node %u has damaged replicas (%u) that are not replaced yet", self, failed);
     }
-    if (failed > 0 && !c->whole) {
-        check_damaged_partitions(c);
-    }
     if (files > 0) {
         check_add(c, CHECK_WARNING, "disk_damages_data", "check the disk; for a new one: cairn node replace --help",
                   "Node %u has found damaged files (%" PRIu64 ") since its start", self, files);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/control/losses.h"
 #include "node/control/recover.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
@@ -40,12 +41,16 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
     static const char fix[] = "start their nodes: cairn partition list --leaderless; if replicas are lost or "
                               "damaged: cairn partition recover --all --dry-run";
     uint32_t self = service_self(c->service);
+    enum loss loss = control_loss_of(c->survey->losses, p->group);
     struct check_finding *f;
 
-    if (awaits_first_leader(c->service, p)) {
+    if (loss == LOSS_NONE && awaits_first_leader(c->service, p)) {
         return; /* its creation has not finished */
     }
-    if (control_majority_runs(service_control(c->service), p)) {
+    if (loss == LOSS_MAJORITY) {
+        f = check_add(c, CHECK_ERROR, "leaderless", "cairn partition recover --all --dry-run",
+                      "Partitions have no leader, because too many of their replicas are lost or damaged");
+    } else if (loss == LOSS_NONE && control_majority_runs(service_control(c->service), p)) {
         f = check_add(c, CHECK_ERROR, "leaderless", CHECK_AWAIT_ELECTION,
                       "Partitions have no leader reachable from node %u, although most of their nodes are running",
                       self);
@@ -54,19 +59,6 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
                       "Partitions have no leader reachable from node %u", self);
     }
     check_concerns(f, p);
-}
-
-/* The node that checks the whole cluster cannot tell these from partitions that are in an election. */
-void check_damaged_partitions(struct check *c)
-{
-    const struct control *control = service_control(c->service);
-
-    metadata_for_each_partition (p, service_metadata(c->service)) {
-        if (control_replica_damaged(control, p->group) && service_leader_of(c->service, p->group, NULL) == 0 &&
-            !p->lost && !control_majority_runs(control, p)) {
-            check_leaderless(c, p);
-        }
-    }
 }
 
 /* A node whose replica is not in sync. */

@@ -101,7 +101,6 @@ void check_tier(struct check *c);
 void check_queues(struct check *c);
 void check_retry_topics(struct check *c);
 /* check_partitions.c */
-void check_damaged_partitions(struct check *c);
 void check_led_partitions(struct check *c);
 void check_partitions(struct check *c);
 void check_evenness(struct check *c);

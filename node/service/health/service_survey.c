@@ -6,6 +6,7 @@
 
 #include "node/cluster/condition.h"
 #include "node/cluster/leaders.h"
+#include "node/control/losses.h"
 #include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -103,6 +104,11 @@ static void traffic_told(struct cluster_log_ends *traffic)
     release(container_of(traffic, struct service_survey, traffic));
 }
 
+static void losses_found(void *data)
+{
+    release(data);
+}
+
 static void ask_shards(struct cluster_barrier *barrier, int error)
 {
     struct service_survey *v = container_of(barrier, struct service_survey, barrier);
@@ -117,6 +123,10 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
         service_ask_shard(v->service, i, &v->shards[i].stats.op);
     }
     compare_certificates(v);
+    if (v->skew && v->fresh && !v->service->ending) {
+        v->pending++;
+        control_find_losses(service_control(v->service), &v->losses, losses_found, v);
+    }
     if (v->skew && v->fresh && !v->stale && !v->service->ending && check_skew_prepare(v->service, &v->traffic)) {
         v->pending++;
         v->traffic.done = traffic_told;
@@ -150,6 +160,7 @@ void service_survey_close(struct service_survey *v)
         schedule_report_free(&v->shards[i].schedules);
     }
     cluster_log_ends_free(&v->traffic);
+    free(v->losses);
 }
 
 /* ---- judging a partition ----------------------------------------------------------------------------------------- */
@@ -311,7 +322,9 @@ static void judge_replicas(const struct service *s, const struct group_health *h
     uint32_t lacking = 0; /* new replicas that are no voters yet */
 
     for (uint32_t i = 0; i < h->n_level; i++) {
-        if (service_node_presumed_alive(s, h->level[i]) && !is_being_replaced(p, h, h->level[i])) {
+        bool may_be_lost = cluster_node_awaits_disk(service_cluster(s), h->level[i]); /* it has not looked yet */
+
+        if (service_node_presumed_alive(s, h->level[i]) && !may_be_lost && !is_being_replaced(p, h, h->level[i])) {
             out->level[out->n_level++] = h->level[i];
         }
     }
