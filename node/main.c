@@ -27,6 +27,7 @@
 #include "node/key_tool.h"
 #include "node/log_file.h"
 #include "node/node.h"
+#include "node/prepare_disk.h"
 #include "node/replaced.h"
 #include "node/report.h"
 #include "node/safety.h"
@@ -80,6 +81,7 @@ struct program {
     struct timer stuck;
     struct timer addresses_retry;
     char errmsg[CONFIG_ERRMSG_SIZE];
+    const char *new_disk; /* the operand of prepare-disk; NULL: another command */
     bool stopping;
 };
 
@@ -561,6 +563,13 @@ static int act(struct program *p, const struct config_input *input)
     case CONFIG_RUN:
         break;
     }
+    if (p->new_disk != NULL) { /* and then as --check-config, for its warnings and for other disks that are missing */
+        p->config.action = CONFIG_CHECK;
+        if (config_check(&p->config, p->errmsg) != 0 || prepare_disk(&p->config, p->new_disk, p->errmsg) != 0) {
+            return complain(p->errmsg, EXIT_CORRECT_FIRST);
+        }
+        (void)fflush(stdout);
+    }
     struct keyring_params keyring = keyring_params_of(&p->config);
     if (config_check(&p->config, p->errmsg) != 0 || key_tool_check_params(&keyring, p->errmsg) != 0 ||
         config_leave_root(&p->config, p->errmsg) != 0 || safety_resolve_shards(&p->config, p->errmsg) != 0 ||
@@ -611,6 +620,12 @@ int main(int argc, char **argv, char **envp)
     log_file_block_signal();
     if (p == NULL) {
         return complain(err_text(ERR_NOMEM), EXIT_FAILURE);
+    }
+    if (argc > 1 && strcmp(argv[1], "prepare-disk") == 0) {
+        int operands = argc > 2 && argv[2][0] != '-' ? 2 : 1;
+        p->new_disk = operands == 2 ? argv[2] : "";
+        input.argc -= operands;
+        input.argv += operands;
     }
     machine_measure(&input.machine);
     int status = act(p, &input);

@@ -179,22 +179,36 @@ static int check_listing(const struct search *s, const struct listing *dir)
     return ERR_CONFIG;
 }
 
-static int say_missing(struct search *s, uint32_t shard)
+static bool is_listed(const struct search *s, const char *path)
 {
-    const struct identity *id = s->id;
-    const char *was = id->log_dirs[shard];
-    const struct listing *unused = emptiest(s);
-    char name[LOG_DIRS_NAME_SIZE];
     bool listed = false;
 
     for (uint32_t i = 0; i < s->n; i++) {
-        listed |= strcmp(s->dirs[i].path, was) == 0;
+        listed |= strcmp(s->dirs[i].path, path) == 0;
+    }
+    return listed;
+}
+
+/* A directory that was emptied and removed from log.dirs still has its log, perhaps with the metadata in it. */
+static int say_missing(struct search *s, uint32_t shard)
+{
+    static const char relist[] = " and list its directory in log.dirs. To retire it, move its shard-* folders into a "
+                                 "listed directory, even if they have no partitions";
+    const struct identity *id = s->id;
+    const char *was = id->log_dirs[shard];
+    const struct listing *unused = emptiest(s);
+    bool listed = is_listed(s, was);
+    const char *target = listed ? was : unused->path;
+    char name[LOG_DIRS_NAME_SIZE];
+    char replace[64] = "";
+
+    if (listed) {
+        snprintf(replace, sizeof replace, "run \"cairn node replace %u\", and ", id->node);
     }
     snprintf(s->errmsg, s->size,
              "log.dirs: the log of shard %u is missing; it was in %s. Mount that disk%s; nothing was changed. Only if "
-             "the disk is lost for good, run \"cairn node replace %u\", and create %s/%s on a new disk",
-             shard, was, listed ? "" : " and list its directory in log.dirs", id->node,
-             unused->shards == 0 ? unused->path : was, log_dirs_name(id, shard, name));
+             "the disk is lost for good, %srun \"cairnd prepare-disk %s\" to create %s/%s on a new disk",
+             shard, was, listed ? "" : relist, replace, target, target, log_dirs_name(id, shard, name));
     const char *separator = ", and next to it ";
     for (uint32_t other = shard + 1; other < id->n_wals; other++) {
         if (holder(s, other, 0) == NOWHERE && strcmp(id->log_dirs[other], was) == 0) {
@@ -355,6 +369,35 @@ int log_dirs_find(struct identity *id, const struct identity_params *params, cha
         rv = check_extra_logs(&s);
     }
     return rv == 0 && count_unused(&s) > 0 ? say_unused(&s) : rv;
+}
+
+int log_dirs_lost(struct identity *id, const struct identity_params *params, uint32_t target, uint32_t *shards,
+                  char *errmsg, size_t size)
+{
+    struct search s = {.id = id, .errmsg = errmsg, .size = size};
+
+    *shards = 0;
+    list_dirs(&s, params);
+    const struct listing *dir = &s.dirs[target];
+    if (dir->error != ERR_NOT_FOUND && check_listing(&s, dir) != 0) {
+        return ERR_CONFIG;
+    }
+    for (uint32_t shard = 0; shard < id->n_wals; shard++) {
+        struct listing was = {.id = id, .path = id->log_dirs[shard]};
+
+        if (holder(&s, shard, 0) != NOWHERE || (is_listed(&s, was.path) && strcmp(was.path, dir->path) != 0)) {
+            continue; /* another disk may only be unmounted */
+        }
+        if (env_dir_list(id->env, was.path, note_name, &was) == 0 && (was.shards >> shard & 1) != 0) {
+            snprintf(errmsg, size,
+                     "log.dirs: the log of shard %u is still in %s; move its folder into a listed directory, or "
+                     "unmount that disk if it has failed",
+                     shard, was.path);
+            return ERR_CONFIG;
+        }
+        *shards |= 1U << shard;
+    }
+    return 0;
 }
 
 /* ---- using them ---------------------------------------------------------------------------------------------- */

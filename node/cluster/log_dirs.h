@@ -36,6 +36,11 @@ uint32_t log_dirs_shards_needed(struct identity *id, const struct identity_param
  * ERR_CONFIG, with one line in @errmsg, which has @size bytes. */
 int log_dirs_find(struct identity *id, const struct identity_params *params, char *errmsg, size_t size) MUST_USE;
 
+/* Set one bit in *@shards for each missing log that was in params->log_dirs[@target], or in a directory that is not
+ * listed any more. Writes nothing. Errors: as above. */
+int log_dirs_lost(struct identity *id, const struct identity_params *params, uint32_t target, uint32_t *shards,
+                  char *errmsg, size_t size) MUST_USE;
+
 /* Create the directories of the logs if they do not exist, durably, and lock them. identity_close() releases the locks.
  * Errors, with @errmsg (ERRMSG_SIZE): ERR_BUSY, and those of env's files. */
 int log_dirs_lock(struct identity *id, char *errmsg) MUST_USE;

@@ -81,6 +81,7 @@ void config_help(FILE *out)
         "\n"
         "usage: cairnd [--config FILE] [--key=value]...\n"
         "       cairnd fsck DIR [--json]    check the data directory of a stopped node\n"
+        "       cairnd prepare-disk DIR ... create empty logs in DIR of log.dirs, after its failed disk was replaced\n"
         "       cairnd bucket verify URL    check a backup; see cairnd bucket --help\n"
         "       cairnd key new NAME         print a new key for encrypted backups\n"
         "       cairnd explain NAME|FILE... name the equivalents of Kafka's broker settings or KAFKA_ variables\n"

@@ -120,6 +120,12 @@ class DiskCluster(Cluster):
         check(self.files() == before, f"the refused start has written something: {done.stderr}")
         return done.stderr
 
+    def prepares(self, directory, status, says):
+        program, *flags = self.node.command()
+        command = [program, "prepare-disk", directory, *flags]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
+        check(done.returncode == status and says in done.stdout + done.stderr, str(done))
+
 
 class Records:
     """The topic "t", with the values that were acknowledged."""
@@ -239,6 +245,7 @@ def refused_while_missing(cluster):
     first, second, third = cluster.disks
     second.unmount()
     cluster.refuses(f"it was in {second.mount_point}. Mount that disk")
+    cluster.prepares(first.mount_point, 2, "No log is missing")  # the unmounted disk is not given up
     check("the log is missing" in fsck(cluster, 3), "fsck does not say what is missing")
     second.mount("ro")
     done = subprocess.run(cluster.node.command(), capture_output=True, text=True, timeout=LIMIT_S, check=False)
@@ -249,7 +256,9 @@ def refused_while_missing(cluster):
     for disk in cluster.disks:
         disk.mount()
     cluster.list_disks([first, second])
-    cluster.refuses(f"it was in {third.mount_point}.", "list its directory in log.dirs")
+    advice = cluster.refuses(f"it was in {third.mount_point}.", "list its directory in log.dirs", "move its shard-*")
+    check("node replace" not in advice, advice)
+    cluster.prepares(first.mount_point, 2, f"is still in {third.mount_point}")
 
     cluster.list_disks([])
     check(cluster.refuses(f"it was in {first.mount_point}.").endswith("on a new disk\n"), "the message is cut off")
@@ -356,7 +365,8 @@ def failed_disk(env):
             disk.format()
             disk.mount()
             advice = cluster.refuses('run "cairn node replace 1"')
-            os.mkdir(re.search(r"create (\S+) on a new disk", advice)[1])
+            target, log = re.search(r'"cairnd prepare-disk (\S+)" to create (\S+) on a new disk', advice).groups()
+            cluster.prepares(target, 0, f"Created {log}")
             node.start()
             check(node.wait_exit(LIMIT_S) == 2, "the cluster accepts an empty log without cairn node replace")
             wait_until("the replacement is allowed", lambda: succeeds(cairn, "node replace 1 --yes"), LIMIT_S, 0.2)

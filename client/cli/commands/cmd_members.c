@@ -551,7 +551,8 @@ const struct command command_node_replace = {
     .operands = "NODE",
     .examples = "  cairn node replace 1\n  cairn node replace 1 --dry-run\n",
     .notes = "Run it while the node is down, then start the node. It copies its replicas from the others. The same "
-             "works if only a shard's write-ahead log is missing. If the node comes back with its old disk instead, "
+             "works if only one of its disks is lost, after cairnd prepare-disk; if the node is already running and "
+             "waits for this command, it continues by itself. If the node comes back with its old disk instead, "
              "nothing is discarded. Once it has started empty, this is final: the old disk is never accepted again, "
              "even after --cancel.",
     .args = change_table + 2,
