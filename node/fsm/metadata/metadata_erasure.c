@@ -254,6 +254,11 @@ static int accept_keys(struct metadata_fsm *m, const Cairn__Native__ChangeErasur
     struct metadata_erasure *e = &m->erasure;
     bool is_half_full = false;
 
+    if (c->n_results > 0 && e->n_results == 0) {
+        e->unnumbered_index = e->keys_index;
+    } else if (c->n_results == 0 && e->n_results > 0) { /* its call began before the upgrade was finalized */
+        e->unnumbered_index = index;
+    }
     e->keys_index = index;
     for (size_t i = 0; i < c->n_results; i++) {
         const ErasureResult *r = c->results[i];
@@ -335,6 +340,7 @@ Cairn__Native__ErasureState *metadata_erasure_encode(const struct metadata_erasu
     message->whole_disks = e->n_held > 0 && e->whole_disks.id != 0 ? &out->copy.whole_disks : NULL;
     message->whole_bucket = e->n_held > 0 && e->whole_bucket.id != 0 ? &out->copy.whole_bucket : NULL;
     message->due_index = e->due_index;
+    message->unnumbered_index = e->unnumbered_index;
     return e->newest.id != 0 || e->keys_index != 0 ? message : NULL;
 }
 
@@ -370,6 +376,7 @@ int metadata_erasure_restore(struct metadata_erasure *e, const Cairn__Native__Er
     e->whole_disks = restore_round(from->whole_disks);
     e->whole_bucket = restore_round(from->whole_bucket);
     e->due_index = from->due_index;
+    e->unnumbered_index = from->unnumbered_index;
     return 0;
 }
 

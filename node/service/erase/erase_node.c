@@ -136,11 +136,12 @@ struct node_keys {
     struct erase_hash hashes[];
 };
 
-static void respond_to_keys(struct task *t, int error, const char *text)
+static void respond_to_keys(struct task *t, const struct node_keys *k, int error, const char *text)
 {
     ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
 
     response.error = (uint32_t)error;
+    response.moved_on = k->submit.moved_on;
     response.text = (char *)(uintptr_t)(text != NULL ? text : "");
     peer_respond(t, &response);
 }
@@ -152,11 +153,11 @@ static void moves_polled(struct task *t, void *data)
     struct node_keys *k = container_of(data, struct node_keys, moves);
 
     if (k->moves.error != ERR_BUSY) {
-        respond_to_keys(t, k->moves.error, NULL);
+        respond_to_keys(t, k, k->moves.error, NULL);
     } else if (++k->n_polls < MOVES_POLLS_MAX) {
         task_sleep(t, MOVES_POLL_MS, poll_moves, data);
     } else {
-        respond_to_keys(t, ERR_BUSY, "it is still moving timers, retries or dead letters to another of these topics");
+        respond_to_keys(t, k, ERR_BUSY, "it is still moving timers, retries or dead letters to one of these topics");
     }
 }
 
@@ -174,7 +175,7 @@ static void keys_committed(struct task *t, void *data)
     struct node_keys *k = container_of(data, struct node_keys, submit);
 
     if (k->submit.error != 0 || k->moves.n_targets == 0) {
-        respond_to_keys(t, k->submit.error, k->submit.text);
+        respond_to_keys(t, k, k->submit.error, k->submit.text);
     } else {
         poll_moves(t, &k->moves);
     }

@@ -141,8 +141,10 @@ void erase_list_requests(const struct service *s, uint64_t request, ErasureResul
                          Cairn__Native__EraseResponse *status)
 {
     const struct metadata_erasure *e = erase_state(s);
-    /* A held topic may have keys from before version 12, which have no result. */
-    uint64_t index_max = request == 0 && e->n_held > 0 ? e->whole_disks.id : UINT64_MAX;
+    /* Keys from before version 12 have no result. Only a round that leaves out no topic tells that they are gone. */
+    uint64_t unnumbered = e->n_results > 0 ? e->unnumbered_index : e->keys_index;
+    uint64_t whole = e->n_held > 0 ? e->whole_disks.id : e->disks.id;
+    uint64_t index_max = request == 0 && unnumbered > whole ? whole : UINT64_MAX;
     size_t first = ERASE_LISTED_MAX;
 
     status->keys_index = request == 0 ? e->keys_index : 0;

@@ -15,12 +15,11 @@
 #define PARTITIONS_AT_ONCE 16
 #define STATUS_TIMEOUT_MS 1000
 #define NUMBER_BITS 40 /* of a request's number, so that people can type it and JSON readers keep it exact */
-
-/* Which of the request's topics get the keys. A delivered timer can become a dead letter, so the order matters. */
-enum submission { TO_ALL, TO_SCHEDULE_TARGETS, TO_QUEUE_TOPICS };
+#define SUBMISSIONS_MAX 6
 
 struct erase_call {
     struct service_erase *call;
+    Cairn__Native__EraseRequest check; /* the dry run that the case check_erasure stands for */
     const char *user;
     struct task_op op;
     struct cluster_barrier barrier;
@@ -32,8 +31,9 @@ struct erase_call {
     struct erase_keys keys;
     ErasureResult **results; /* one for each topic; none before ERASURE_RESULTS_VERSION */
     size_t n_results;
-    enum submission submission;
-    uint64_t *targets; /* the groups of the later submissions */
+    unsigned n_submissions;
+    bool moved_on;     /* a partition has said so in the present one */
+    uint64_t *targets; /* the groups that can get timers, retries or dead letters */
     size_t n_targets;
     uint64_t *groups;
     size_t n_groups;
@@ -189,6 +189,7 @@ static void partition_responded(struct task *t, struct peer_response *r)
     struct erase_call *c = t->state;
     char name[METADATA_NAME_MAX + 16];
 
+    c->moved_on = c->moved_on || (r->error == 0 && response->moved_on);
     c->n_failed += r->error != 0;
     c->n_refused += r->error == ERR_TOO_BIG;
     if (r->error != 0 && c->error == 0) {
@@ -200,7 +201,7 @@ static void partition_responded(struct task *t, struct peer_response *r)
     submit_next(t);
 }
 
-/* Those of the present submission. False: the task has no memory. */
+/* False: the task has no memory. */
 static bool list_groups(struct task *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
@@ -213,19 +214,15 @@ static bool list_groups(struct task *t)
     if (c->groups == NULL || c->targets == NULL || c->keys.hashes == NULL) {
         return false;
     }
-    c->n_groups = c->n_targets = c->next_group = c->keys.n = 0;
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
         if (!erase_names_topic(request, topic)) {
             continue;
         }
-        enum submission last = erase_gets_timers(m, request, topic) ? TO_SCHEDULE_TARGETS : TO_ALL;
-        last = queue_usable_topic(m, topic->name) != NULL ? TO_QUEUE_TOPICS : last;
+        bool is_target = erase_gets_timers(m, request, topic) || queue_usable_topic(m, topic->name) != NULL;
         for (uint32_t i = 0; i < topic->n_partitions; i++) {
-            if (c->submission == TO_ALL || c->submission == last) {
-                c->groups[c->n_groups++] = topic->partitions[i].group;
-            }
-            if (last > c->submission && c->n_results > 0) {
+            c->groups[c->n_groups++] = topic->partitions[i].group;
+            if (is_target && c->n_results > 0) {
                 c->targets[c->n_targets++] = topic->partitions[i].group;
             }
         }
@@ -233,11 +230,16 @@ static bool list_groups(struct task *t)
     return true;
 }
 
-static void submit_to_groups(struct task *t, task_hook *then)
+static task_hook keys_submitted;
+
+static void submit_to_groups(struct task *t)
 {
     struct erase_call *c = t->state;
     const Cairn__Native__EraseRequest *request = c->call->request;
 
+    c->n_submissions++;
+    c->moved_on = false;
+    c->next_group = c->keys.n = 0;
     env_secure_random(t->service->env, c->keys.secret, sizeof c->keys.secret);
     for (const ProtobufCBinaryData *key = request->keys; key < request->keys + request->n_keys; key++) {
         c->keys.hashes[c->keys.n++] = erase_keys_hash(c->keys.secret, key->data, key->len);
@@ -246,24 +248,28 @@ static void submit_to_groups(struct task *t, task_hook *then)
     for (size_t i = 0; i < PARTITIONS_AT_ONCE; i++) {
         submit_next(t);
     }
-    task_when_idle(t, then);
+    task_when_idle(t, keys_submitted);
 }
 
 /* A partition stops moving the records when it has the keys, and responds when its earlier moves have ended. Their
- * targets may have got the keys before those records, so they get them again. */
+ * targets may have got the keys before those records, so they get them again, until none has moved such a record on. */
 static void keys_submitted(struct task *t)
 {
     struct erase_call *c = t->state;
 
-    if (c->submission == TO_ALL && c->n_refused > 0 && c->n_refused == c->n_groups) {
+    if (c->n_submissions == 1 && c->n_refused > 0 && c->n_refused == c->n_groups) {
         end_call(t, ERR_TOO_BIG, c->text, NULL);
-    } else if (c->error != 0 || c->n_targets == 0) {
+    } else if (c->error != 0 || c->n_targets == 0 || !c->moved_on) {
         commit_change(t);
+    } else if (c->n_submissions < SUBMISSIONS_MAX) {
+        c->groups = c->targets;
+        c->n_groups = c->n_targets;
+        submit_to_groups(t);
     } else {
-        c->submission++;
-        if (list_groups(t)) {
-            submit_to_groups(t, keys_submitted);
-        }
+        c->error = ERR_UNKNOWN_OUTCOME;
+        c->n_failed = c->n_groups;
+        (void)snprintf(c->text, sizeof c->text, "New records with these keys keep becoming retries or dead letters");
+        commit_change(t);
     }
 }
 
@@ -310,7 +316,7 @@ static void submit_keys(struct task *t)
     } else if (c->call->request->dry_run) {
         request_status(t);
     } else {
-        submit_to_groups(t, keys_submitted);
+        submit_to_groups(t);
     }
 }
 
@@ -340,7 +346,7 @@ static void check_topics(struct task *t, void *data)
     if (c->error == 0 && metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION && !prepare_results(t)) {
         return;
     }
-    if (request->dry_run && request->request == 0 && c->n_results > 0 && c->error != 0) { /* it can still count */
+    if (request->dry_run && request != &c->check && c->n_results > 0 && c->error != 0) { /* it can still count */
         (void)snprintf(c->warning, sizeof c->warning, "%s", c->text);
         c->error = 0;
     }
@@ -408,20 +414,41 @@ static int check_request(const struct service *s, const Cairn__Native__EraseRequ
                : metadata_fsm_require(service_metadata(s), ERASURE_VERSION, "erasure", text);
 }
 
+/* Before the command reads the topics, it asks whether its request would be refused, and which topics it may read. */
+static void prepare_check(struct service *s, const struct service_context *ctx, struct erase_call *c)
+{
+    c->check = *c->call->request;
+    c->check.action = ERASE_ACTION(KEYS);
+    c->check.dry_run = true;
+    c->call->request = &c->check;
+    for (size_t i = 0; i < c->check.n_topics; i++) {
+        if (!service_may(s, ctx, ACL_READ, ACL_TOPIC, c->check.topics[i])) {
+            erase_items_add(&c->copies, "forbidden", 0, c->check.topics[i], "the permission Read is missing");
+        }
+    }
+}
+
 void service_erase(struct service *s, const struct service_context *ctx, struct service_erase *call)
 {
     static const struct task_kind kind = {.size = sizeof(struct erase_call), .cancelled = call_cancelled};
     char text[ERRMSG_SIZE] = "";
 
     service_enter(ctx);
-    int rv = check_request(s, call->request, text);
-    struct task *t = rv == 0 ? task_new(s, &kind) : NULL;
+    struct task *t = task_new(s, &kind);
     if (t == NULL) {
-        call->done(call, rv != 0 ? rv : task_new_error(s), text, NULL);
+        call->done(call, task_new_error(s), text, NULL);
         return;
     }
     struct erase_call *c = t->state;
     c->call = call;
+    if (call->request->action == ERASE_ACTION(STATUS) && call->request->key_count > 0) {
+        prepare_check(s, ctx, c);
+    }
+    int rv = check_request(s, call->request, text);
+    if (rv != 0) {
+        end_call(t, rv, text, NULL);
+        return;
+    }
     c->user = ctx->who->principal;
     c->keys.request = call->request->request;
     if (call->request->action == ERASE_ACTION(STATUS)) {

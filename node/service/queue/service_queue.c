@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/shard/once/once.h"
+#include "proto/base/mutant.h"
 
 #define MOVING_MAX_BYTES (4u << 20) /* the pieces share a link with heartbeats, and must not fill it */
 
@@ -151,8 +152,9 @@ static void batch_returned(struct task *t, void *op)
 static void return_batch(struct task *t, int error)
 {
     struct queue_parcel *batch = ((struct move *)t->state)->batch;
+    bool accepts_nothing = error == ERR_NOT_FOUND || error == ERR_READ_ONLY; /* not an earlier attempt either */
 
-    batch->error = error == ERR_EXISTS ? 0 : error;
+    batch->error = error == ERR_EXISTS || (batch->size == 0 && accepts_nothing) ? 0 : error;
     task_on_shard(t, batch->from, &batch->op, batch_returned);
 }
 
@@ -255,8 +257,11 @@ static void start_move(void *service, struct queue_parcel *batch)
     }
     ((struct move *)t->state)->batch = batch;
     int rv = check_target(service_metadata(s), batch);
-    if (s->queues->moving_bytes >= MOVING_MAX_BYTES ||
-        metadata_fsm_group_restorable(service_metadata(s), batch->from)) { /* nothing leaves a deleted topic */
+    if (batch->size == 0 &&
+        (metadata_fsm_version(service_metadata(s)) < ERASURE_RESULTS_VERSION || MUTANT(ERASE_ALLOWS_LATE_MOVE))) {
+        return_batch(t, 0);
+    } else if (s->queues->moving_bytes >= MOVING_MAX_BYTES ||
+               metadata_fsm_group_restorable(service_metadata(s), batch->from)) { /* nothing leaves a deleted topic */
         return_batch(t, ERR_BUSY);
     } else if (rv != 0) {
         return_batch(t, rv);

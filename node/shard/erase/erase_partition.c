@@ -205,6 +205,9 @@ enum erase_reason erase_partition_step(struct partition *p, const struct erase_r
         group_raise_cleaned(p->replica.group, MIN(x->compacted, e->border));
     }
     if (x->passing_end > 0 && x->passing_begin < e->expired && !MUTANT(ERASE_KEEPS_TOMBSTONES)) {
+        if (x->passing_end <= partition_fsm_log_start(p->fsm)) {
+            return copy(p, x->end); /* deleted ones never expire if the leader's extract no longer has them */
+        }
         return shard_knows_time(p->replica.shard) ? ERASE_TOMBSTONES : ERASE_CLOCKS;
     }
     return ERASE_NOT_HELD;
@@ -260,6 +263,17 @@ static int refuse_as_too_many(struct erase_submit *submit)
     return refuse(submit, ERR_TOO_BIG, "too many keys are waiting to be erased: repeat this when the round has ended");
 }
 
+/* The submissions of one call have the same number and "since". */
+static bool has_moved_on(const struct partition *p, const struct erase_request *request)
+{
+    for (const struct erase_request *r = request; r > partition_fsm_erasure(p->fsm)->requests; r--) {
+        if (r[-1].keys.request == request->keys.request && r[-1].keys.since == request->keys.since) {
+            return p->moved_keys_end > r[-1].end && !MUTANT(ERASE_MISSES_SECOND_MOVE);
+        }
+    }
+    return true;
+}
+
 static void submitted(struct group_proposal *proposal, int status)
 {
     struct erase_submit *submit = container_of(proposal, struct erase_submit, proposal);
@@ -268,6 +282,7 @@ static void submitted(struct group_proposal *proposal, int status)
 
     submit->error = status == 0 && request == NULL ? refuse_as_too_many(submit) : status;
     submit->end = request == NULL ? -1 : request->end;
+    submit->moved_on = request == NULL || has_moved_on(p, request);
     shard_op_complete(&submit->op);
 }
 

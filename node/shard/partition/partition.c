@@ -285,6 +285,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
     partition_mark_watchers(p);
     if (r->ready && !before->ready) {
         partition_fsm_begin_leading(p->fsm);
+        p->moved_keys_end = partition_fsm_high_watermark(p->fsm);
         traffic_lead(&p->traffic, (int64_t)env_now_ms(r->shard->env));
     }
     if (r->ready && p->recovered) {

@@ -74,17 +74,20 @@ static struct delivery *delivery_of(struct queue_office *o, const Cairn__Native_
     return d;
 }
 
-static int announce(struct queue_office *o, const Cairn__Native__QueuePiece *piece, const struct entry *batch)
+/* Without @batch, the number counts at once, and @op ends with the command. */
+static int announce(struct queue_office *o, struct queue_op *op, const struct entry *batch)
 {
     Cairn__Command__QueueCommand command = CAIRN__COMMAND__QUEUE_COMMAND__INIT;
     Cairn__Command__QueueArrival arrival = CAIRN__COMMAND__QUEUE_ARRIVAL__INIT;
 
-    arrival.source = piece->source;
-    arrival.number = piece->number;
-    arrival.term = o->partition->replica.term;
-    arrival.crc = batch->crc;
+    arrival.source = op->ask->piece->source;
+    arrival.number = op->ask->piece->number;
+    if (batch != NULL) {
+        arrival.term = o->partition->replica.term;
+        arrival.crc = batch->crc;
+    }
     command.arrival = &arrival;
-    return office_propose(o, partition_fsm_queue_entry(&command), NULL);
+    return office_propose(o, partition_fsm_queue_entry(&command), batch != NULL ? NULL : op);
 }
 
 static int append(struct queue_office *o, const struct delivery *d, struct queue_op *op)
@@ -106,7 +109,7 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
     record_batch_set_base_offset(d->buf->data, offset);
     record_batch_set_leader_epoch(d->buf->data, (int32_t)p->replica.term);
     entry = entry_new(ENTRY_BATCH, d->buf, d->buf->data, d->size);
-    rv = entry == NULL ? ERR_NOMEM : announce(o, op->ask->piece, entry);
+    rv = entry == NULL ? ERR_NOMEM : announce(o, op, entry);
     if (rv != 0) {
         entry_release(entry);
         return rv;
@@ -124,13 +127,14 @@ static int append(struct queue_office *o, const struct delivery *d, struct queue
 /* The batch may have waited so long that another leader has appended it meanwhile. */
 static int announce_production(struct partition_produce *produce, const struct entry *entry)
 {
-    const Cairn__Native__QueuePiece *piece = container_of(produce, struct queue_production, produce)->op->ask->piece;
+    struct queue_op *op = container_of(produce, struct queue_production, produce)->op;
+    const Cairn__Native__QueuePiece *piece = op->ask->piece;
     struct partition *p = partition_find(produce->op.shard, produce->group);
 
     if (queues_have_arrived(partition_fsm_queues(p->fsm), piece->source, piece->number)) {
         return ERR_EXISTS;
     }
-    return announce(office_of(p), piece, entry);
+    return announce(office_of(p), op, entry);
 }
 
 static void production_done(struct shard_op *op)
@@ -189,8 +193,8 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
     struct delivery *d;
     int rv;
 
-    if (piece == NULL || piece->number == 0 || piece->size > RECORD_BATCH_SIZE_MAX || piece->data.len == 0 ||
-        piece->at + piece->data.len > piece->size) {
+    if (piece == NULL || piece->number == 0 || piece->size > RECORD_BATCH_SIZE_MAX ||
+        (piece->data.len == 0 && piece->size > 0) || piece->at + piece->data.len > piece->size) {
         return ERR_MALFORMED;
     }
     if (queues_have_arrived(o->queues, piece->source, piece->number)) {
@@ -200,11 +204,15 @@ int queue_arrive(struct queue_office *o, struct queue_op *op)
     if (rv != 0) {
         return rv;
     }
-    if (once != NULL && once->rule.window_ms != 0 && op->production == NULL) {
+    if (once != NULL && once->rule.window_ms != 0 && op->production == NULL && piece->size > 0) {
         return ERR_INVALID_CONFIG; /* once.by: a retry is a repeat, and must not be dropped */
     }
     if (office_awaits(o, piece->source)) {
         return QUEUE_LATER;
+    }
+    if (piece->size == 0) {
+        rv = announce(o, op, NULL);
+        return rv == 0 ? QUEUE_PROPOSED : rv;
     }
     d = delivery_of(o, piece);
     if (d == NULL) {

@@ -103,15 +103,20 @@ static bool make_room(struct queue_desk *d, size_t bytes)
 
 static int pack_record(struct queue_desk *d, uint32_t i, const struct record *record)
 {
+    struct partition *p = d->office->partition;
     const struct queue *q = d->queue;
     struct letter letter;
 
+    if (record->offset >= p->moved_keys_end &&
+        erasure_covers(partition_fsm_erasure(p->fsm), -1, record->key, record->key_length)) {
+        p->moved_keys_end = record->offset + 1;
+    }
     read_letter(q, i, record, &letter);
     letter.bare = letter.bare || (q->buries && !d->rules->copies);
     if (!make_room(d, letter_size_max(&letter, record))) {
         return ERR_NOMEM;
     }
-    return letter_write(&letter, q, record, group_entry_time(d->office->partition->replica.group), &d->batch);
+    return letter_write(&letter, q, record, group_entry_time(p->replica.group), &d->batch);
 }
 
 /* False: it goes on later. */
@@ -151,7 +156,7 @@ static void begin_anew(struct queue_desk *d)
 static void carried(struct queue_desk *d, int error)
 {
     if (error == 0 || error == ERR_NOT_FOUND) {
-        d->step = error == 0 ? MOVE_ARRIVED : MOVE_HOMELESS;
+        d->step = error == 0 || d->queue->counts[QUEUE_MOVING] == 0 ? MOVE_ARRIVED : MOVE_HOMELESS;
         return;
     }
     snprintf(d->problem, sizeof d->problem, "records cannot be moved now: %s", err_text(error));
@@ -200,19 +205,17 @@ void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_
 
 static void send_parcel(struct queue_desk *d)
 {
-    struct queue_parcel *parcel = d->parcel;
+    bool is_empty = d->parcel == NULL || record_builder_empty(&d->batch); /* its records are erased or lost */
+    struct queue_parcel *parcel = d->parcel != NULL ? d->parcel : malloc(sizeof *parcel);
+    int rv = parcel != NULL ? 0 : ERR_NOMEM;
     uint8_t *batch;
-    size_t size;
-    int rv;
+    size_t size = 0;
 
     assert(d->step == MOVE_PACKING && d->queue->move != 0);
     d->parcel = NULL;
-    if (parcel == NULL || record_builder_empty(&d->batch)) {
-        free(parcel);
-        d->step = MOVE_ARRIVED; /* the log has lost all of its records */
-        return;
+    if (!is_empty) {
+        rv = record_builder_finish(&d->batch, &RECORD_BATCH_PLAIN, NULL, &batch, &size);
     }
-    rv = record_builder_finish(&d->batch, &RECORD_BATCH_PLAIN, NULL, &batch, &size);
     if (rv != 0) {
         free(parcel);
         carried(d, rv);

@@ -215,7 +215,8 @@ static void close_desk(struct queue *q)
     }
 }
 
-/* Open the queue that @op names at @start, or remove it. Only an operator's or a mirror's request ends with it. */
+/* Open the queue that @op names at @start, or remove it. Only an operator's or a mirror's request ends with it.
+ * A move under way loses its records, but stays until the target has its number: an erasure waits for that. */
 static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind kind, int64_t start)
 {
     Cairn__Command__QueueOpen open = CAIRN__COMMAND__QUEUE_OPEN__INIT;
@@ -223,12 +224,21 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     int64_t begin = partition_fsm_log_start(o->partition->fsm);
     int64_t end = partition_fsm_high_watermark(o->partition->fsm);
     bool ends = op->verb == QUEUE_RESET || op->verb == QUEUE_REMOVE || op->verb == QUEUE_IMPORT || op->verb == QUEUE_RETIRE;
+    bool keeps_move = old != NULL && old->move != 0 && !follow_state_of(o->partition->fsm)->frozen &&
+                      !MUTANT(ERASE_RESET_DROPS_MOVE);
     struct queue_change c;
     int rv;
 
     assert(!o->reshaping);
     if (old == NULL && kind == QUEUE_SHARE && op->verb != QUEUE_REMOVE && queues_count_shares(o->queues) >= QUEUES_MAX) {
         return ERR_TOO_MANY_QUEUES;
+    }
+    if (keeps_move && op->verb == QUEUE_REMOVE) { /* the hub repeats the request until that move has ended */
+        if (old->counts[QUEUE_MOVING] == 0) {
+            return ERR_LEADER_NOT_READY;
+        }
+        op->error = ERR_UNKNOWN_OUTCOME;
+        start = queue_start(old);
     }
     queue_change_init(&c, op->group, kind);
     open.topic = (char *)(uintptr_t)op->topic;
@@ -247,7 +257,12 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
         c.command.dropped = op->ask->counts->dropped;
         c.command.acknowledged_dropped = op->ask->counts->acknowledged_dropped;
     }
-    c.command.remove = op->verb == QUEUE_REMOVE;
+    if (keeps_move) {
+        open.move = old->move;
+        open.move_source = old->move_source;
+        c.command.target = old->target;
+    }
+    c.command.remove = op->verb == QUEUE_REMOVE && !keeps_move;
     c.command.open = c.command.remove ? NULL : &open;
     c.command.next = start < begin ? begin : start > end ? end : start;
     const Cairn__Native__LetterStates *letters = op->verb == QUEUE_IMPORT ? op->ask->letter_states : NULL;

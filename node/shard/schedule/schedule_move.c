@@ -102,15 +102,18 @@ static void parcel_returned(struct shard *shard, struct shard_op *op)
 static void send_records(struct schedule *s, const struct queue *q)
 {
     struct schedule_move *m = &s->move;
+    bool is_empty = m->records.parcel == NULL; /* all of them were replaced or erased */
     uint8_t *batch;
-    size_t size;
+    size_t size = 0;
+    int rv;
 
-    if (m->records.parcel == NULL) {
-        carried(s, 0); /* all of them were replaced */
-        return;
+    if (is_empty) {
+        m->records.parcel = malloc(sizeof *m->records.parcel);
+        rv = m->records.parcel != NULL ? 0 : ERR_NOMEM;
+    } else {
+        rv = record_builder_finish(&m->records.builder, &RECORD_BATCH_PLAIN, NULL, &batch, &size);
     }
-    int rv = record_builder_finish(&m->records.builder, &RECORD_BATCH_PLAIN, NULL, &batch, &size);
-    if (rv == 0) {
+    if (rv == 0 && !is_empty) {
         rv = record_builder_finish(&m->tombstones.builder, &RECORD_BATCH_PLAIN, NULL, &batch, &m->tombstones_size);
     }
     if (rv != 0) {
