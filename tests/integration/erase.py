@@ -19,6 +19,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
 from disks import RottingCluster, rot, wait_logged
+from locksmith import Locksmith
 from mirror_reverse import Producer, records, reverse_line, wait_equal, wait_state
 from monitoring import scrape
 from queues import ACCEPT, Member, equal
@@ -291,7 +292,7 @@ def encodings(cairn):
     old, new = register("people-key", key("id", "int")), register("people-key", key("id", "long"))
     shop, text = register("shops-key", key("shop", "int")), register("names-key", "string")
     cairn.run("schema delete people-key --version 1 --yes")
-    for topic in ("people", "shops", "names", "numbers"):
+    for topic in ("people", "shops", "names", "numbers", "regions"):
         cairn.run(f"topic create {topic} -p 1")
     put(cairn, "people", (old + b'"', "his"), (new + b'"', "his"), (b'"', "his", new), (new + b"$", "hers"))
     put(cairn, "people", (b'{ "id" :17}', "json"), (b"$", "hers", new))
@@ -308,6 +309,12 @@ def encodings(cairn):
     numbers = {"long": (-17).to_bytes(8, "big", signed=True), "int": b"\0\0\0\x11", "hex": b"\xff\n"}
     put(cairn, "numbers", *((key, name) for name, key in numbers.items()), (b"17", "text"))
     put(cairn, "numbers", (uuid.encode(), "uuid"), (bytes.fromhex(uuid.replace("-", "")), "uuid"))
+    wider = key("id", "int")
+    wider["fields"].append({"name": "region", "type": ["null", "string"], "default": None})
+    wider = register("regions-key", wider)
+    put(cairn, "regions", (old + b'"', "his"), (wider + b'"\0', "his"), (wider + b'"\2\4eu', "his"))
+    put(cairn, "regions", (wider + b"$\2\4eu", "hers"))
+    fields = "offset %d. To erase them, give each key as"
     his = """'{"id":17}' --key-schema people-key"""
     for topics, line, erased, left, says in (
         ("people", his, [3], [1], "offset 4. To erase them, repeat the command for this topic with --key-format json"),
@@ -316,6 +323,12 @@ def encodings(cairn):
         ("names", "c-17", [1], [3], "--key-format json"),
         ("names", "c-17 --key-format json", [3], [1], "--key-format text"),
         ("numbers", "17", [1], [1], "--key-format int"),
+        ("regions", "17", [0], [3], fields % 0),
+        ("regions", """'{"id":17}' --key-schema regions-key""", [2], [1], fields % 2),
+        ("regions", """'{"id":17}' --key-format json""", [1], [2], fields % 1),
+        ("regions", """'{"region":"eu","id":17.0}' --key-format json""", [0], [3], fields % 0),
+        ("regions", """'{"region":"eu","id":17}' --key-format json""", [1], [2], fields % 0),
+        ("regions", """'{"id":18,"region":{"string":"eu"}}' --key-format json""", [0], [1], fields % 3),
     ):
         plan = json.loads(cairn.run(f"erase key {topics} {line} --dry-run --json", says=says))
         equal((line, list(plan["records"].values()), list(plan["not_erased"].values())), (line, erased, left))
@@ -498,7 +511,28 @@ def results(cairn):
     cairn.run(f"erase status --request {found} --until disks --timeout 120s", says="gone from the disks")
 
 
+def least_rights():
+    """Alter on the cluster is enough. A command is one event in the audit log, and its output has only the result."""
+    with Locksmith.of_new_cluster(BUILD, 1) as smith:
+        for topic in ("open", "secret"):
+            smith.run(f"topic create {topic} -p 1")
+            smith.run(f"produce {topic} -K =", stdin='"c-1"=his\n')
+        for user in ("root --admin", "officer"):
+            smith.run("user create " + user, stdin="a-long-password\n")
+        smith.profile("officer", user="officer", password="a-long-password")
+        smith.run("acl allow officer --alter cluster --describe secret --read open")
+        smith.set("authentication=optional authorization=enforce --force")
+        status, out, errors = smith.attempt("erase key secret,open c-1", "officer")
+        check(status == 0 and re.fullmatch("Accepted 1 key.*\n", out), out + errors)
+        check("secret was not read" in errors and "open: 1 record is not erased" in errors, errors)
+        smith.run("erase key absent c-1 --skip-scan", "officer", 1, "does not exist")
+        wait_logged(smith.cluster.nodes[1], "topics=absent")
+        events = re.findall(r"user=.officer.* call=(?!describe_topic)(\w+) outcome=(\w+)", smith.cluster.nodes[1].log())
+        equal(events, [("erase", "done"), ("erase", "UNKNOWN_TOPIC")])
+
+
 def commands():
+    least_rights()
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         manual(Cairn(cluster))
         encodings(Cairn(cluster))

@@ -51,8 +51,8 @@ struct erasure {
     struct key_forms *encoded; /* for each key */
     struct form *forms;        /* sorted */
     size_t n_forms;
-    uint64_t random;     /* the request and the check before it get their number from this */
     const char *lagging; /* a topic that is behind its mirror's source */
+    bool is_unread;      /* the scan has not seen all records */
     bool has_records[KEYS_MAX];
     bool is_marked[KEYS_MAX]; /* for warn_of_marked() */
 };
@@ -267,7 +267,7 @@ static void warn_if_compacted(const struct erasure *e, const char *topic)
 /* ---- counting ---- */
 
 /* The erasure itself needs neither the permission nor the time to read, so only a dry run insists on all records. */
-static int scan_topics(struct erasure *e, json_t *document)
+static int scan_topics(struct erasure *e, const Cairn__Native__EraseResponse *check, json_t *document)
 {
     struct key_scan scan = {.cli = e->cli,
                             .topics = &e->args.topics,
@@ -276,13 +276,15 @@ static int scan_topics(struct erasure *e, json_t *document)
                             .n_keys = e->n_keys,
                             .deadline_ns = e->args.dry_run ? 0 : clock_ns() + (e->cli->timeout_ms * 1000000ULL),
                             .has_records = e->has_records};
-    int rv = key_scan_run(&scan);
     int n_absent = 0;
 
-    if (rv != EXIT_OK && !e->args.dry_run) {
-        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay. "
-                              "To find them, run the command with --dry-run\n");
+    for (size_t i = 0; check != NULL && i < check->n_copies; i++) {
+        for (size_t k = 0; strcmp(check->copies[i]->kind, "forbidden") == 0 && k < e->args.topics.count; k++) {
+            scan.is_forbidden[k] |= strcmp(check->copies[i]->name, e->args.topics.items[k]) == 0;
+        }
     }
+    int rv = check != NULL ? key_scan_run(&scan) : EXIT_FAILED;
+    e->is_unread = rv != EXIT_OK;
     if (rv != EXIT_OK) {
         return e->args.dry_run ? rv : EXIT_OK;
     }
@@ -371,33 +373,46 @@ static void sample_keys(const struct erasure *e, Cairn__Native__KeyChecksums *ch
     }
 }
 
-/* A dry run sends no keys. Beyond a limit it is refused if it has a number, and else warns.
- * *@response is that of the last request. */
-static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse **response)
+static Cairn__Native__EraseRequest request_without_keys(const struct erasure *e)
 {
-    static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
     Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
-    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
-    uint32_t values[ERASED_KEYS_COMPARED];
-    uint32_t timeout_ms = e->cli->timeout_given ? e->cli->timeout_ms : LISTEN_MS;
-    size_t next = dry_run ? e->n_forms : 0;
-    struct cairn_error error;
 
-    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
     request.topics = (char **)(uintptr_t)e->args.topics.items;
     request.n_topics = e->args.topics.count;
-    request.keys = keys;
-    request.dry_run = dry_run;
     request.key_count = (uint32_t)e->n_keys;
     request.spelling_count = (uint32_t)e->n_forms;
-    if (e->random == 0 && getrandom(&e->random, sizeof e->random, 0) != sizeof e->random) {
+    return request;
+}
+
+static int ask(const struct erasure *e, const Cairn__Native__EraseRequest *request,
+               Cairn__Native__EraseResponse **response, struct cairn_error *error)
+{
+    cli_limit(0);
+    return admin_ask(e->cli->client, request, e->cli->timeout_given ? e->cli->timeout_ms : LISTEN_MS, "erase key",
+                     (void *)response, error);
+}
+
+/* A dry run sends no keys. *@response is that of the last request. */
+static int submit(struct erasure *e, Cairn__Native__EraseResponse **response)
+{
+    static ProtobufCBinaryData keys[REQUEST_KEYS_MAX];
+    Cairn__Native__EraseRequest request = request_without_keys(e);
+    Cairn__Native__KeyChecksums checksums = CAIRN__NATIVE__KEY_CHECKSUMS__INIT;
+    uint32_t values[ERASED_KEYS_COMPARED];
+    size_t next = e->args.dry_run ? e->n_forms : 0;
+    struct cairn_error error;
+    uint64_t random;
+
+    request.action = CAIRN__NATIVE__ERASE_ACTION__ERASE_KEYS;
+    request.keys = keys;
+    request.dry_run = e->args.dry_run;
+    if (getrandom(&random, sizeof random, 0) != sizeof random) {
         perror("cairn: getrandom");
         return EXIT_FAILED;
     }
-    request.request = e->args.dry_run ? 0 : (e->random >> (64 - (8 * NUMBER_BYTES))) + 1;
+    request.request = e->args.dry_run ? 0 : (random >> (64 - (8 * NUMBER_BYTES))) + 1;
     request.checksums = &checksums;
     checksums.values = values;
-    cli_limit(0);
     do {
         bool is_first = *response == NULL;
         size_t bytes = 0;
@@ -409,11 +424,11 @@ static int submit(struct erasure *e, bool dry_run, Cairn__Native__EraseResponse 
             keys[request.n_keys++] = e->forms[next].bytes;
         }
         request.more = next < e->n_forms;
-        if (!request.more && !dry_run && e->lagging == NULL) { /* else the standby still lacks the erasure */
+        if (!request.more && !e->args.dry_run && e->lagging == NULL) { /* else the standby still lacks the erasure */
             sample_keys(e, &checksums);
         }
         message_free(*response);
-        if (admin_ask(e->cli->client, &request, timeout_ms, "erase key", (void *)response, &error) != 0) {
+        if (ask(e, &request, response, &error) != 0) {
             (void)fputs(is_first ? "" : "cairn: only some of the keys were accepted: repeat the command\n", stderr);
             return cli_fail(&error);
         }
@@ -458,6 +473,10 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
     if (r->warning[0] != '\0') {
         (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
     }
+    if (e->is_unread) {
+        (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay. "
+                              "To find them, run the command with --dry-run\n");
+    }
     if (e->cli->json) {
         json_print(json_incref(document));
         return;
@@ -470,7 +489,9 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
                                    : "a round has erased them, which begins by itself: cairn erase describe");
     }
     if (r->request != 0) {
-        printf("To see how many were erased: cairn erase describe --request %" PRIu64 "\n", r->request);
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "cairn: to see how many were erased: cairn erase describe --request %" PRIu64 "\n",
+                      r->request);
     }
     for (size_t i = 0; i < json_array_size(copies); i++) {
         const json_t *copy = json_array_get(copies, i);
@@ -488,6 +509,26 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
     }
 }
 
+/* A request that will be refused does not wait for a mirror or the scan. It is still sent, for the audit log. */
+static int prepare(struct erasure *e, json_t *document)
+{
+    Cairn__Native__EraseRequest request = request_without_keys(e);
+    Cairn__Native__EraseResponse *check = NULL;
+    struct cairn_error error;
+
+    if (ask(e, &request, &check, &error) != 0 && cairn_error_retriable(error.code) &&
+        error.code != CAIRN_ERR_UNKNOWN_TOPIC) {
+        return cli_fail(&error);
+    }
+    if (check != NULL) {
+        await_mirrors(e, check);
+    }
+    json_object_set_new(document, "mirror_behind", json_boolean(e->lagging != NULL));
+    int rv = e->args.skip_scan ? EXIT_OK : scan_topics(e, check, document);
+    message_free(check);
+    return rv == EXIT_OK ? sort_forms(e, e->encoded) : rv;
+}
+
 static int erase(struct erasure *e)
 {
     json_t *document = json_pack("{s:i, s:b}", "keys", e->n_keys, "accepted", !e->args.dry_run);
@@ -503,20 +544,17 @@ static int erase(struct erasure *e)
         warn_if_compacted(e, e->args.topics.items[i]);
     }
     int rv = e->args.dry_run ? EXIT_OK : cli_confirm_at_terminal(e->cli, e->args.yes, action, names);
-    if (rv == EXIT_OK) { /* a refusal need not wait for a mirror or the scan */
-        rv = sort_forms(e, e->encoded) == EXIT_OK ? submit(e, true, &response) : EXIT_FAILED;
+    if (rv == EXIT_OK) {
+        rv = sort_forms(e, e->encoded);
     }
     if (rv == EXIT_OK && !e->args.dry_run) {
-        await_mirrors(e, response);
-        json_object_set_new(document, "mirror_behind", json_boolean(e->lagging != NULL));
+        rv = prepare(e, document);
     }
-    if (rv == EXIT_OK && !e->args.skip_scan) {
-        rv = scan_topics(e, document);
+    if (rv == EXIT_OK) {
+        rv = submit(e, &response);
     }
-    if (rv == EXIT_OK && !e->args.dry_run) {
-        message_free(response);
-        response = NULL;
-        rv = sort_forms(e, e->encoded) == EXIT_OK ? submit(e, false, &response) : EXIT_FAILED;
+    if (rv == EXIT_OK && e->args.dry_run) {
+        rv = scan_topics(e, response, document);
     }
     if (rv == EXIT_OK) {
         report(e, response, document);
@@ -566,14 +604,12 @@ const struct command command_erase_key = {
     .notes =
         "The next round erases the records that exist now; later ones stay. The command first reads the topics, "
         "for at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key "
-        "under every schema that it finds. It warns of any other "
-        "record that \"cairn consume\" can show with that key. The cluster never stores a key: it keeps a salted hash "
-        "until one round later. In the file, blank lines and the blanks or quotes around a key do not count. "
-        "Tiered "
-        "topics and those with deletion.protection are refused. A partition needs free space for a few "
-        "segments, or below cluster version 12 for all that it "
-        "occupies: the command warns if that is lacking, and refuses if it can never be there. It can have at most "
-        "200,000 keys waiting.",
+        "under every schema that it finds. It warns of any other record that \"cairn consume\" can show with that key, "
+        "or with a key that shares its fields. The cluster never stores a key: it keeps a salted hash until one round "
+        "later. In the file, blank lines and the blanks or quotes around a key do not count. Tiered topics and those "
+        "with deletion.protection are refused. A partition needs free space for a few segments, or below cluster "
+        "version 12 for all that it occupies: the command warns if that is lacking, and refuses if it can never be "
+        "there. It can have at most 200,000 keys waiting.",
     .args = key_table,
     .run = run_key,
 };

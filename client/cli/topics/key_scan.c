@@ -10,7 +10,10 @@
 #include "proto/schema/schema_id.h"
 
 #define NUMBER_MAX_BYTES 16 /* of a key that is an int, a long or a UUID */
-#define UNSURE KEY_FORMATS  /* in place of the format that would erase a record */
+/* In place of the format that would erase a record. */
+#define UNSURE KEY_FORMATS
+#define RELATED (KEY_FORMATS + 1)
+#define KEYS_PER_FIELD_MAX 64 /* a field that more keys share tells nothing, so they are found by their other ones */
 
 /* A key as it is shown, without the differences between spellings of the same JSON. */
 struct name {
@@ -36,7 +39,9 @@ struct left {
 struct reader {
     struct key_scan *scan;
     struct coded *coded;
+    struct coded *raw;             /* as with --raw-avro */
     json_t *names[NAME_LOOSE + 1]; /* the number of the key with that name. The last one has those of all kinds */
+    json_t *fields;                /* for each field of the keys, the list_fields() of those that have it */
     json_t *forms;                 /* to be erased: whether a record has it */
     json_t *found;                 /* those of them that only the records have told: the number of the key */
     /* Found ones whose schema is in a header. The same bytes can be another key under another schema: then false. */
@@ -45,7 +50,7 @@ struct reader {
     bool is_late;     /* the deadline has ended the reading */
     size_t topic;
     int32_t partition;
-    struct left left[ARG_LIST_MAX][UNSURE + 1];
+    struct left left[ARG_LIST_MAX][RELATED + 1];
 };
 
 /* ---- names ---- */
@@ -96,6 +101,45 @@ static void put(json_t *table, const void *key, size_t size, json_t *value)
     }
 }
 
+/* Adds "FIELD=VALUE" to the table @out for each string or number in @json. Each member of a key is a field, whatever
+ * wraps its values, such as a union. */
+static void list_fields(json_t *json, const char *field, json_t *out) /* NOLINT(misc-no-recursion): as above */
+{
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        list_fields(json_array_get(json, i), field != NULL ? field : "", out);
+    }
+    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
+        list_fields(json_object_iter_value(at), field != NULL ? field : json_object_iter_key(at), out);
+    }
+    json_t *value = json_is_string(json) ? json_incref(json) : NULL;
+    if (json_is_integer(json)) {
+        value = json_sprintf("%lld", json_integer_value(json));
+    } else if (json_is_real(json)) {
+        value = json_sprintf("%.17g", json_real_value(json));
+    }
+    json_t *name = value != NULL && field != NULL ? json_sprintf("%s=%s", field, json_string_value(value)) : NULL;
+    if (name != NULL) {
+        put(out, json_string_value(name), json_string_length(name), json_incref(value));
+    }
+    json_decref(name);
+    json_decref(value);
+}
+
+static void add_fields(struct reader *r, json_t *key)
+{
+    json_t *fields = json_object();
+
+    list_fields(key, NULL, fields);
+    for (void *at = json_object_iter(fields); at != NULL; at = json_object_iter_next(fields, at)) {
+        const char *name = json_object_iter_key(at);
+        if (json_object_get(r->fields, name) == NULL) {
+            put(r->fields, name, strlen(name), json_array());
+        }
+        json_array_append(json_object_get(r->fields, name), fields);
+    }
+    json_decref(fields);
+}
+
 static void add_name(struct reader *r, int key, const void *text, size_t size, bool erases)
 {
     struct name name = name_open(text, size);
@@ -108,11 +152,11 @@ static void add_name(struct reader *r, int key, const void *text, size_t size, b
 }
 
 /* False: the key has no schema that can be read. */
-static bool decode(struct reader *r, struct cairn_record *record)
+static bool decode(struct reader *r, struct coded *view, struct cairn_record *record)
 {
     const void *stored = record->key;
 
-    coded_read(r->coded, r->scan->topics->items[r->topic], r->partition, record, (bool[]){false, true});
+    coded_read(view, r->scan->topics->items[r->topic], r->partition, record, (bool[]){false, true});
     return record->key != stored;
 }
 
@@ -120,14 +164,15 @@ static bool decode(struct reader *r, struct cairn_record *record)
 static void add_key(struct reader *r, int i)
 {
     const struct key_forms *key = &r->scan->keys[i];
-    json_t *json = key->is_serialized ? json_loads(key->text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL) : NULL;
+    json_t *json = json_loads(key->text, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
 
-    add_name(r, i, key->text, strlen(key->text), json != NULL);
+    add_name(r, i, key->text, strlen(key->text), key->is_serialized && json != NULL);
+    add_fields(r, json);
     json_decref(json);
     for (const ProtobufCBinaryData *form = key->exact.items; form < key->exact.items + key->exact.n; form++) {
         struct cairn_record record = {.key = form->data, .key_size = form->len};
         put(r->forms, form->data, form->len, json_false());
-        if (key->is_serialized && (r->scan->args->schema == NULL || decode(r, &record))) {
+        if (key->is_serialized && (r->scan->args->schema == NULL || decode(r, r->coded, &record))) {
             add_name(r, i, record.key, record.key_size, true);
         }
     }
@@ -142,7 +187,37 @@ struct match {
     const json_t *key;      /* NULL: the record shows none of them */
     bool is_same;           /* the user has named it, only in another encoding */
     enum key_format format; /* that names it */
+    bool is_related;        /* without @key: it may still be that person's */
 };
+
+static bool includes(const json_t *all, json_t *some)
+{
+    void *at = json_object_iter(some);
+
+    while (at != NULL && json_object_get(all, json_object_iter_key(at)) != NULL) {
+        at = json_object_iter_next(some, at);
+    }
+    return at == NULL;
+}
+
+/* Whether a field of @json is one of the keys, or @json is a key with more or fewer fields, as under another version
+ * of its schema. */
+static bool is_related(const struct reader *r, json_t *json)
+{
+    json_t *fields = json_object();
+    bool found = false;
+
+    list_fields(json, NULL, fields);
+    for (void *at = json_object_iter(fields); at != NULL && !found; at = json_object_iter_next(fields, at)) {
+        const json_t *keys = json_object_get(r->fields, json_object_iter_key(at));
+        found = json_object_get(r->names[NAME_LOOSE], json_string_value(json_object_iter_value(at))) != NULL;
+        for (size_t i = 0; !found && i < json_array_size(keys) && i < KEYS_PER_FIELD_MAX; i++) {
+            found = includes(fields, json_array_get(keys, i)) || includes(json_array_get(keys, i), fields);
+        }
+    }
+    json_decref(fields);
+    return found;
+}
 
 static struct match match_text(const struct reader *r, const struct cairn_record *record, bool is_decoded)
 {
@@ -152,6 +227,7 @@ static struct match match_text(const struct reader *r, const struct cairn_record
                       .is_same = same != NULL && (is_decoded || r->scan->args->schema == NULL),
                       .format = is_decoded || name.kind != NAME_PLAIN ? KEY_JSON : KEY_TEXT};
 
+    m.is_related = m.key == NULL && name.dumped != NULL && is_related(r, name.json);
     name_close(&name);
     return m;
 }
@@ -159,16 +235,33 @@ static struct match match_text(const struct reader *r, const struct cairn_record
 static struct match match_record(struct reader *r, const struct cairn_record *record)
 {
     struct cairn_record shown = *record;
-    bool is_decoded = decode(r, &shown);
+    bool is_decoded = decode(r, r->coded, &shown);
     struct match m = match_text(r, &shown, is_decoded);
     char text[KEY_SHOWN_SIZE(NUMBER_MAX_BYTES)];
 
     for (enum key_format format = KEY_INT; format <= KEY_UUID && m.key == NULL; format++) {
         if (record->key_size <= NUMBER_MAX_BYTES && key_format_show(format, record->key, record->key_size, text)) {
-            m = (struct match){.key = json_object_get(r->names[NAME_LOOSE], text), .format = format};
+            m.key = json_object_get(r->names[NAME_LOOSE], text);
+            m.format = format;
         }
     }
+    struct cairn_record raw = *record;
+    if (is_decoded && m.key == NULL && !m.is_related && decode(r, r->raw, &raw) &&
+        (raw.key_size != shown.key_size || memcmp(raw.key, shown.key, raw.key_size) != 0)) {
+        struct match other = match_text(r, &raw, true);
+        m.is_related = other.key != NULL || other.is_related;
+    }
     return m;
+}
+
+static void count_left(struct reader *r, const struct cairn_record *record, int format)
+{
+    struct left *left = &r->left[r->topic][format];
+
+    if (left->n == 0) {
+        *left = (struct left){.partition = r->partition, .offset = record->offset};
+    }
+    left->n++;
 }
 
 /* Returns whether the record will be erased. */
@@ -184,6 +277,9 @@ static bool examine(struct reader *r, const struct cairn_record *record)
         (void)json_object_deln(r->found, record->key, record->key_size);
         r->is_outdated = true;
     }
+    if (m.key == NULL && m.is_related) {
+        count_left(r, record, RELATED);
+    }
     if (json_is_true(bare) || m.key == NULL) {
         return m.key != NULL;
     }
@@ -197,11 +293,7 @@ static bool examine(struct reader *r, const struct cairn_record *record)
     }
     bool is_unsure =
         bare != NULL || (m.format == key_format_named(r->scan->args->format) && r->scan->args->schema == NULL);
-    struct left *left = &r->left[r->topic][is_unsure ? UNSURE : m.format];
-    if (left->n == 0) {
-        *left = (struct left){.partition = r->partition, .offset = record->offset};
-    }
-    left->n++;
+    count_left(r, record, is_unsure ? UNSURE : m.format);
     return false;
 }
 
@@ -255,20 +347,28 @@ static int read_topic(struct reader *r, struct cairn_consumer *consumer)
 
 static void warn_of_left(const struct reader *r, size_t topic)
 {
-    for (enum key_format format = KEY_TEXT; format <= UNSURE; format++) {
+    for (int format = KEY_TEXT; format <= RELATED; format++) {
         const struct left *left = &r->left[topic][format];
         if (left->n == 0) {
             continue;
         }
         r->scan->n_left[topic] += left->n;
+        const char *reason = "\"cairn consume\" can show one of the keys";
+        const char *remedy = "To erase them, repeat the command for this topic with";
+        int option = format;
+        if (format == UNSURE) {
+            remedy = "Their bytes may mean another key. Check them, and show and erase them with";
+            option = KEY_HEX;
+        } else if (format == RELATED) {
+            reason = "the key has one of yours in a field, or shares its fields";
+            remedy = "To erase them, give each key as \"cairn consume --schema\" shows it, with";
+            option = KEY_JSON;
+        }
         (void)fprintf(stderr,
-                      "cairn: warning: %s: %" PRId64 " record%s not erased although \"cairn consume\" can show one of "
-                      "the keys, such as partition %d, offset %" PRId64 ". %s --key-format %s\n",
-                      escaped(r->scan->topics->items[topic]), left->n, left->n == 1 ? " is" : "s are", left->partition,
-                      left->offset,
-                      format != UNSURE ? "To erase them, repeat the command for this topic with"
-                                       : "Their bytes may mean another key. Check them, and show and erase them with",
-                      key_format_names[format != UNSURE ? format : KEY_HEX]);
+                      "cairn: warning: %s: %" PRId64 " record%s not erased although %s, such as partition %d, offset "
+                      "%" PRId64 ". %s --key-format %s\n",
+                      escaped(r->scan->topics->items[topic]), left->n, left->n == 1 ? " is" : "s are", reason,
+                      left->partition, left->offset, remedy, key_format_names[option]);
     }
 }
 
@@ -303,9 +403,16 @@ static int read_topics(struct reader *r, struct cairn_consumer *consumer)
     do {
         r->is_outdated = false;
         for (r->topic = 0; r->topic < r->scan->topics->count && rv == EXIT_OK; r->topic++) {
-            rv = read_topic(r, consumer);
+            rv = r->scan->is_forbidden[r->topic] ? EXIT_OK : read_topic(r, consumer);
         }
     } while (r->is_outdated && rv == EXIT_OK);
+    for (size_t i = 0; i < r->scan->topics->count; i++) {
+        if (r->scan->is_forbidden[i]) {
+            (void)fprintf(stderr, "cairn: warning: %s was not read, because that needs the permission Read\n",
+                          escaped(r->scan->topics->items[i]));
+            rv = EXIT_FAILED;
+        }
+    }
     /* A record that was not read may have a bare form as another key. */
     for (void *at = json_object_iter(r->bare); rv != EXIT_OK && at != NULL; at = json_object_iter_next(r->bare, at)) {
         (void)json_object_deln(r->found, json_object_iter_key(at), json_object_iter_key_len(at));
@@ -316,13 +423,15 @@ static int read_topics(struct reader *r, struct cairn_consumer *consumer)
 
 int key_scan_run(struct key_scan *scan)
 {
-    struct reader r = {.scan = scan, .coded = coded_new(scan->cli, false, AVRO_BYTES_GUESS)};
-    json_t **tables[] = {&r.forms, &r.found, &r.bare, &r.names[0], &r.names[1], &r.names[2], &r.names[3]};
+    struct reader r = {.scan = scan,
+                       .coded = coded_new(scan->cli, false, AVRO_BYTES_GUESS),
+                       .raw = coded_new(scan->cli, true, AVRO_BYTES_GUESS)};
+    json_t **tables[] = {&r.forms, &r.found, &r.bare, &r.fields, &r.names[0], &r.names[1], &r.names[2], &r.names[3]};
     const struct arg_list settings = {{"isolation=uncommitted", "fetch_max_wait_ms=10"}, 2};
     struct cairn_options *options = cairn_options_new();
     struct cairn_consumer *consumer = NULL;
     struct cairn_error error;
-    int rv = r.coded != NULL ? cli_options(scan->cli->command, &settings, options) : EXIT_FAILED;
+    int rv = r.coded != NULL && r.raw != NULL ? cli_options(scan->cli->command, &settings, options) : EXIT_FAILED;
 
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         *tables[i] = json_object();
@@ -338,5 +447,6 @@ int key_scan_run(struct key_scan *scan)
     (void)cairn_consumer_close(consumer);
     cairn_options_free(options);
     coded_free(r.coded);
+    coded_free(r.raw);
     return rv;
 }

@@ -11,7 +11,8 @@ struct key_scan {
     const struct key_args *args;
     struct key_forms *keys; /* they get the forms that are found */
     int n_keys;
-    uint64_t deadline_ns; /* by clock_ns(); 0: none */
+    uint64_t deadline_ns;            /* by clock_ns(); 0: none */
+    bool is_forbidden[ARG_LIST_MAX]; /* these topics are left out, so that the audit log gets no refusal */
     /* Results. Aborted records count, because they are erased too. */
     bool *has_records; /* the caller's, for each key */
     int64_t n_records[ARG_LIST_MAX];
