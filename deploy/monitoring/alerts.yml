@@ -293,6 +293,14 @@ groups:
           summary: "A partition or a log cannot erase its deleted data"
           description: "To see which one, and why: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureBlocked"
+      - alert: CairnCompactionFailing
+        expr: sum without (shard) (increase(cairn_compactions_failed_total[30m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction or erasure keeps failing on {{ $labels.instance }}"
+          description: "To see the partition and the cause, search its log for compaction_failed."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnCompactionFailing"
       - alert: CairnTierUploadsBehind
         expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_upload_.*"})
         for: 10m

@@ -70,6 +70,17 @@ def error_cases():
     ]
 
 
+def compaction_cases():
+    """A pass that fails is repeated every 20 minutes. One failure is no alert."""
+    counts = {"always": [minute // 20 for minute in range(100)], "once": [0] * 20 + [1] * 80}
+    series = {
+        f'cairn_compactions_failed_total{{instance="{name}",shard="0"}}': " ".join(map(str, values))
+        for name, values in counts.items()
+    }
+    fired = 'max by (instance) (max_over_time(ALERTS{alertname="CairnCompactionFailing",alertstate="firing"}[99m]))'
+    return [case(series, fired, "99m", ['{instance="always"}'])]
+
+
 def two_cluster_cases():
     """Two clusters have the same job and the same instances. Only that in the namespace prod has a fault."""
     healthy = {"up": 1, "cairn_metadata_leader": 1, "cairn_partitions_without_leader": 0, "cairn_partitions_at_risk": 0}

@@ -178,6 +178,7 @@ def monitoring(env):
         pages_when_nothing_works(program, cluster.dir)
         alerts_name_groups(program, cluster.dir)
         alert_rules.run_cases(program, cluster.dir, alert_rules.error_cases() + alert_rules.two_cluster_cases())
+        alert_rules.run_cases(program, cluster.dir, alert_rules.compaction_cases())
         clusters_are_kept_apart()
         report_is_whole(operator)
 
