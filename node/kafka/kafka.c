@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/kafka/kafka_error_words.h"
 #include "node/kafka/kafka_internal.h"
 #include "node/service/health/service_check.h"
 #include "node/service/service_fetch.h"
@@ -669,6 +670,7 @@ static void answer(struct kafka_request *r, int16_t version, const void *respons
     }
     if (error != 0) {
         meter_error(&r->meter, kafka_error_name(error));
+        kafka_add_error_words(r, response);
     }
     if (!session->closed) {
         kafka_throttle(r, response);

@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/kafka/kafka_alter.h"
+#include "node/kafka/kafka_error_words.h"
 #include "node/kafka/kafka_names.h"
 #include "proto/kafka/messages/alter_configs.h"
 #include "proto/kafka/messages/incremental_alter_configs.h"
@@ -195,10 +196,14 @@ static bool differs(struct kafka_alteration *a, const struct metadata_topic *t, 
 
     if (value[0] == '\0' && c->operation != KAFKA_CONFIG_DELETE &&
         (value_default == NULL || value_default[0] != '\0')) {
-        kafka_alter_refuse(a, KAFKA_ERROR_INVALID_CONFIG,
-                           value_default == NULL
-                               ? "a config that is not known"
-                               : "an empty value is not supported; to go back to the default, delete the config");
+        const char *own = "an empty value is not supported; to go back to the default, delete the config";
+        struct kafka_string words = kafka_format(a->r, "Invalid value  for configuration %s", key);
+
+        if (value_default == NULL) {
+            own = "a config that is not known";
+            words = kafka_format(a->r, "Unknown topic config name: %.64s", key);
+        }
+        kafka_alter_refuse(a, KAFKA_ERROR_INVALID_CONFIG, kafka_with_words(a->r, kafka_string(own), words.data).data);
         return false;
     }
     return strcmp(value, set == NULL ? "" : set) != 0;

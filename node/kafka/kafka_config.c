@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/topic_config.h"
+#include "node/kafka/kafka_error_words.h"
 
 /* The row of the cluster's default for a topic's key. CLUSTER_CONFIGS: there is none. */
 static enum cluster_config default_of(const char *key)
@@ -133,6 +134,13 @@ struct kafka_config *kafka_topic_configs(struct kafka_request *r, const struct m
 
 /* ---- errors ------------------------------------------------------------------------------------------------------ */
 
+/* What Kafka says of a value that does not have the config's type. */
+static const char *const type_errors[TOPIC_CONFIG_LIST + 1] = {
+    [TOPIC_CONFIG_BOOLEAN] = " Expected value to be either true or false",
+    [TOPIC_CONFIG_INT] = " Not a number of type INT",
+    [TOPIC_CONFIG_LONG] = " Not a number of type LONG",
+    [TOPIC_CONFIG_DOUBLE] = " Not a number of type DOUBLE"};
+
 /* @rule has refused @value with @text. */
 static const char *range_error(struct kafka_request *r, const struct topic_config_key *rule, const char *value,
                                const char *text)
@@ -154,8 +162,12 @@ static const char *range_error(struct kafka_request *r, const struct topic_confi
         return text;
     }
     bool is_number = rule->min < rule->max && rule->type != TOPIC_CONFIG_BOOLEAN && *end == '\0';
-    if (invalid == NULL || !is_number || !(is_high || number < (double)rule->min)) {
+    if (invalid == NULL) {
         return text;
+    }
+    if (!is_number || !(is_high || number < (double)rule->min)) {
+        const char *why = rule->words == NULL && type_errors[rule->type] != NULL ? type_errors[rule->type] : " not allowed";
+        return kafka_with_words(r, kafka_string(text), kafka_format(r, "%s%s", invalid, why).data).data;
     }
     if (strncmp(rule->key, "group.*", strlen("group.*")) == 0) {
         return kafka_format(r, "%s must be %s than or equal to %lld", name, is_high ? "less" : "greater", limit).data;

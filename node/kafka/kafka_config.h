@@ -49,7 +49,7 @@ const char *kafka_config_broker_name(const char *key);
 bool kafka_config_has_cluster_default(const char *key); /* of a topic's @key */
 
 /* The error @text of the service for a change of @configs, which are those of a topic or of the cluster. If it is about
- * a value out of range, Kafka's words for that are returned instead. NULL: out of memory. */
+ * an invalid value, the result has Kafka's words for that. NULL: out of memory. */
 const char *kafka_config_error(struct kafka_request *r, const struct metadata_setting *configs, uint32_t n,
                                bool of_topic, const char *text);
 

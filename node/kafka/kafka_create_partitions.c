@@ -1,6 +1,8 @@
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/kafka/kafka_batch.h"
+#include "node/kafka/kafka_error_words.h"
 #include "node/kafka/kafka_names.h"
 #include "proto/kafka/messages/create_partitions.h"
 
@@ -30,6 +32,24 @@ static void answer(struct kafka_request *r)
     kafka_answer(r, &s->response);
 }
 
+/* Scripts take these words for "nothing to do". The count is the metadata leader's, because this node may be behind. */
+static const char *no_increase(struct kafka_request *r, const struct service_topic *topic)
+{
+    const char *has = topic->error == ERR_INVALID_PARTITIONS ? strstr(topic->text, " has ") : NULL;
+    char *end = NULL;
+    unsigned long n = has != NULL ? strtoul(has + strlen(" has "), &end, 10) : 0;
+
+    if (end == NULL || strncmp(end, " partitions", strlen(" partitions")) != 0 || n < topic->partitions) {
+        return NULL;
+    }
+    if (n == topic->partitions) {
+        return kafka_format(r, "Topic already has %lu partition(s).", n).data;
+    }
+    return kafka_format(r, "The topic %s currently has %lu partition(s); %u would not be an increase.", topic->name, n,
+                        topic->partitions)
+        .data;
+}
+
 static void created(struct service_topic *topic)
 {
     struct creation *c = container_of(topic, struct creation, topic);
@@ -40,6 +60,7 @@ static void created(struct service_topic *topic)
                    ? KAFKA_ERROR_INVALID_REPLICA_ASSIGNMENT
                    : kafka_error_from_err(topic->error, KAFKA_CONTROLLER),
                topic->text);
+        c->out->error_message = kafka_with_words(c->r, c->out->error_message, no_increase(c->r, topic));
     }
     kafka_batch_item_done(&s->batch);
 }

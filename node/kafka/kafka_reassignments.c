@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/offsets_topic.h"
-#include "node/kafka/kafka_internal.h"
+#include "node/kafka/kafka_error_words.h"
 #include "node/service/admin/service_move.h"
 #include "proto/kafka/messages/alter_partition_reassignments.h"
 #include "proto/kafka/messages/list_partition_reassignments.h"
@@ -34,6 +34,18 @@ static int16_t code_of(int error)
     }
 }
 
+static struct kafka_string message_of(struct kafka_request *r, const struct control_move *m)
+{
+    struct kafka_string words = kafka_string(NULL);
+
+    if (m->error == ERR_UNKNOWN_TOPIC && kafka_find_readable_topic(r, kafka_string(m->topic)) == NULL) {
+        words = kafka_format(r, "Unable to find a topic named %s.", m->topic);
+    } else if (m->error == ERR_UNKNOWN_TOPIC) {
+        words = kafka_format(r, "Unable to find partition %s:%d.", m->topic, (int32_t)m->partition);
+    }
+    return kafka_with_words(r, kafka_string(m->error == 0 ? NULL : m->text), words.data);
+}
+
 static void answer_alter(struct service_wait *wait, int error)
 {
     struct alter *a = container_of(wait, struct alter, cancelled);
@@ -58,7 +70,7 @@ static void answer_alter(struct service_wait *wait, int error)
         for (int32_t k = 0; k < in->partitions_count; k++, result++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
             out->partitions[k].error_code = result->error == 0 ? 0 : code_of(result->error);
-            out->partitions[k].error_message = kafka_string(result->error == 0 ? NULL : result->text);
+            out->partitions[k].error_message = message_of(a->r, result);
         }
     }
     if (response.responses == NULL) {

@@ -5,6 +5,7 @@ would print."""
 UNSERVED_APIS = 64, 80, 81, 83, 84, 85, 86, 87, 93, 94
 UNSERVED_FEATURES = "kraft", "eligible.leader.replicas"
 FURTHER_CONFIGS = (
+    "audit.reads",
     "backup.enable",
     "confluent.*",
     "schema.validation.*",

@@ -18,9 +18,11 @@ from cluster import TestFailure, say  # noqa: E402
 from codec import load_definitions  # noqa: E402
 from differences import DELIBERATE  # noqa: E402
 from session import SCENARIOS, Session  # noqa: E402
+from wording import missing_words  # noqa: E402
 
 PAGE = HERE.parent.parent / "deploy/site/reference/kafka-compatibility.md"
 ABSENT = "absent"
+MESSAGES = "error messages"
 BROKEN = "could not go on"
 
 
@@ -36,7 +38,7 @@ def answers_of(server, definitions):
             except (TestFailure, TypeError, LookupError) as e:  # an answer lacks what the next request needs
                 session.note(BROKEN, f"{address}: {e!r}")
         session.close()
-    return json.loads(json.dumps(session.answers))
+    return json.loads(json.dumps({**session.answers, MESSAGES: session.messages}))
 
 
 def compare(path, kafka, cairn):
@@ -93,7 +95,7 @@ def main():
             args.kafka_answers.write_text(json.dumps(kafka, indent=1))
     cairn = answers_of(servers.cairn(str(pathlib.Path(args.build_dir).resolve())), definitions)
 
-    faults = judge(kafka, cairn)
+    faults = missing_words(kafka.pop(MESSAGES), cairn.pop(MESSAGES)) + judge(kafka, cairn)
     asked = {title.split()[1] for title in cairn}
     names = {d["apiKey"]: name.removesuffix("Request") for name, d in definitions.items() if d["type"] == "request"}
     offered = {names[int(key)] for key in cairn["handshakes: ApiVersions the list"]["api_keys"]}

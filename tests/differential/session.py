@@ -82,8 +82,20 @@ def error_codes(value):
     return set()
 
 
+def error_messages(value):
+    """A pair of code and message for each error whose item has a field for the message."""
+    if isinstance(value, list):
+        return [pair for item in value for pair in error_messages(item)]
+    if not isinstance(value, dict):
+        return []
+    has_message = value.get("error_code") and "error_message" in value
+    return ([(value["error_code"], value["error_message"])] if has_message else []) + error_messages(
+        list(value.values())
+    )
+
+
 def comparable(name, value):
-    """Texts of errors are left out."""
+    """Texts of errors are left out; wording.py compares them."""
     if name == "records":
         return describe_batches(value or b"")
     if name in CHOSEN:
@@ -111,6 +123,7 @@ class Session:
         self.definitions = definitions
         self.connections = {}
         self.answers = {}
+        self.messages = {}
         self.barriers = itertools.count(1)
         self.prefix = ""
 
@@ -196,7 +209,9 @@ class Session:
         for user in (NOBODY, VIEWER, ADMIN) if rights else (ADMIN,):
             answer = self.call(api, version, user, **values)
             shown = view(answer) if view is not None and answer is not None else answer
-            self.note(f"{api} {title}" + ("" if user == ADMIN else f" as {user}"), shown)
+            case = f"{api} {title}" + ("" if user == ADMIN else f" as {user}")
+            self.note(case, shown)
+            self.messages[f"{self.prefix}: {case}"] = error_messages(answer)
         return answer
 
     def ask_each_version(self, title, api, **options):

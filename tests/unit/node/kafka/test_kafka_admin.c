@@ -69,6 +69,15 @@ static void asking_for_topics_creates_a_limited_number(void **state)
     assert_int_equal(metadata(12, "too-many", true).error_code, KAFKA_ERROR_POLICY_VIOLATION);
 }
 
+/* The last response has an error message with Cairn's words, and then Kafka's. */
+static void assert_said(const char *own, const char *words)
+{
+    char text[512];
+
+    snprintf(text, sizeof text, "%s (Kafka: %s", own, words);
+    assert_non_null(memmem(k.last, k.last_size, text, strlen(text)));
+}
+
 static void create(int16_t version, const char *name, int32_t partitions, int16_t replication, int16_t expected)
 {
     struct kafka_create_topics_request m;
@@ -151,8 +160,10 @@ static void topics_are_created_grown_and_deleted(void **state)
     create(2, "b", 1, 1, 0);
     create(NEWEST, "c", -1, -1, 0);
     create(NEWEST, "a", 2, 1, KAFKA_ERROR_TOPIC_ALREADY_EXISTS);
+    assert_said("topic \"a\" exists", "Topic 'a' already exists.");
     create(4, "d", 0, 1, KAFKA_ERROR_INVALID_PARTITIONS);
     create(4, "d", 1, 2, KAFKA_ERROR_INVALID_REPLICATION_FACTOR);
+    assert_said("allowed: 1 to 1", "Unable to replicate the partition 2 time(s)");
     create(4, "d", 1, 0, KAFKA_ERROR_INVALID_REPLICATION_FACTOR);
     create(4, "d/", 1, 1, KAFKA_ERROR_INVALID_TOPIC);
     create(4, "", 1, 1, KAFKA_ERROR_INVALID_TOPIC);
@@ -160,7 +171,9 @@ static void topics_are_created_grown_and_deleted(void **state)
     assert_int_equal(metadata(12, "a", false).partitions_count, 4);
     assert_int_equal(metadata(12, "a", false).partitions[3].leader_id, 1);
     assert_int_equal(more_partitions("a", 4), KAFKA_ERROR_INVALID_PARTITIONS);
+    assert_said("", "Topic already has 4 partition(s).");
     assert_int_equal(more_partitions("a", 3), KAFKA_ERROR_INVALID_PARTITIONS);
+    assert_said("", "The topic a currently has 4 partition(s); 3 would not be an increase.");
     assert_int_equal(more_partitions("nope", 3), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
     set_cluster_config("delete.topic.enable", "false");
     assert_int_equal(delete_topic(3, "a", NULL), KAFKA_ERROR_TOPIC_DELETION_DISABLED);
@@ -171,6 +184,7 @@ static void topics_are_created_grown_and_deleted(void **state)
     assert_int_equal(delete_topic(6, "a", NULL), 0);
     assert_int_equal(delete_topic(1, "b", NULL), 0);
     assert_int_equal(delete_topic(6, "a", NULL), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_said("topic \"a\" does not exist", "This server does not host this topic-partition.");
     assert_int_equal(delete_topic(6, "", NULL), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
     assert_int_equal(delete_topic(6, "c", &topic), KAFKA_ERROR_INVALID_REQUEST); /* the id is t's */
     assert_int_equal(delete_topic(6, NULL, NULL), KAFKA_ERROR_INVALID_REQUEST);
@@ -445,6 +459,10 @@ static void no_keys_are_all_keys(void **state)
 
 static void configs_are_set_and_told(void **state)
 {
+    assert_int_equal(set_config("absent", "1", SET), KAFKA_ERROR_INVALID_CONFIG);
+    assert_said("is not known", "Unknown topic config name: absent)");
+    assert_int_equal(set_config("retention.ms", "x", SET), KAFKA_ERROR_INVALID_CONFIG);
+    assert_said("", "Invalid value x for configuration retention.ms: Not a number of type LONG");
     assert_config("retention.ms", "604800000", 5);
     assert_int_equal(set_config("retention.ms", "1000", SET), 0);
     assert_config("retention.ms", "1000", 1);
