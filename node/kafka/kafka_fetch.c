@@ -103,9 +103,32 @@ static struct entry *stand_in(const struct kafka_request *r, const struct partit
     return partition_placeholder(kafka_needs(r, WORKAROUND_HIDE_CONTROL_RECORD) ? op->offset - 1 : end - 1, end);
 }
 
-/* Beside records, they are left out. Otherwise the client must still learn where it goes on. False: out of memory. */
-static bool hide_empty_batches(const struct kafka_request *r, struct partition_fetch *op)
+/* The run grows if this fetch began at its end. One is enough, because rskafka has a connection for each partition. */
+static void note_empty_run(struct kafka_empty_run *run, const struct service_fetch_part *part)
 {
+    const struct partition_fetch *op = part->cursor.read;
+
+    if (!uuid_equal(&run->topic_id, &part->topic_id) || run->partition != part->partition || run->end != op->offset) {
+        *run = (struct kafka_empty_run){part->topic_id, part->partition, op->offset, 0};
+    }
+    run->end = op->position;
+}
+
+static int64_t skip_empty_run(struct kafka_request *r, struct kafka_string topic, uint32_t partition, int64_t offset)
+{
+    const struct kafka_empty_run *run = &r->session->empty_run;
+
+    if (offset < run->begin || offset >= run->end || partition != run->partition) {
+        return offset;
+    }
+    const struct metadata_topic *t = kafka_find_readable_topic(r, topic);
+    return t != NULL && uuid_equal(&t->id, &run->topic_id) ? run->end : offset;
+}
+
+/* Beside records, they are left out. Otherwise the client must still learn where it goes on. False: out of memory. */
+static bool hide_empty_batches(const struct kafka_request *r, const struct service_fetch_part *part)
+{
+    struct partition_fetch *op = part->cursor.read;
     uint32_t all = op->n;
     struct entry *entry;
 
@@ -119,6 +142,10 @@ static bool hide_empty_batches(const struct kafka_request *r, struct partition_f
         }
     }
     if (op->n > 0 || all == 0) {
+        return true;
+    }
+    if (kafka_needs(r, WORKAROUND_SKIP_EMPTY_BATCHES)) {
+        note_empty_run(&r->session->empty_run, part);
         return true;
     }
     entry = stand_in(r, op);
@@ -168,7 +195,7 @@ static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *resp
     if (c->read == NULL) {
         return true;
     }
-    if (kafka_needs(r, WORKAROUND_HIDE_EMPTY_BATCHES) && !hide_empty_batches(r, c->read)) {
+    if (kafka_needs(r, WORKAROUND_HIDE_EMPTY_BATCHES) && !hide_empty_batches(r, part)) {
         return false;
     }
     out->records = kafka_records_of(c->read);
@@ -267,7 +294,7 @@ static void name_part(const struct kafka_request *r, struct service_fetch_part *
     part->partition = (uint32_t)partition;
 }
 
-static void fill_parts(const struct kafka_request *r, const struct kafka_fetch_request *m, struct service_fetch *f)
+static void fill_parts(struct kafka_request *r, const struct kafka_fetch_request *m, struct service_fetch *f)
 {
     uint32_t n = 0;
 
@@ -277,7 +304,7 @@ static void fill_parts(const struct kafka_request *r, const struct kafka_fetch_r
             const struct kafka_fetch_request_partition *in = &topic->partitions[k];
             struct service_fetch_part *part = &f->parts[n++];
             name_part(r, part, topic->topic, &topic->topic_id, in->partition);
-            part->cursor.offset = in->fetch_offset;
+            part->cursor.offset = skip_empty_run(r, topic->topic, part->partition, in->fetch_offset);
             part->cursor.leader_epoch = in->current_leader_epoch;
             part->cursor.max_bytes = in->partition_max_bytes > 0 ? (uint32_t)in->partition_max_bytes : 1;
         }

@@ -7,6 +7,7 @@ enum software {
     UNNAMED = 1 << 0,          /* it sends no software name in ApiVersions */
     LIBRDKAFKA = 1 << 1,       /* by its software name or, if it sends none, by its client id */
     NAMED_LIBRDKAFKA = 1 << 2, /* by its software name only; for workarounds that would break another client */
+    RSKAFKA = 1 << 3,          /* like LIBRDKAFKA */
 };
 
 static const struct {
@@ -35,7 +36,7 @@ static unsigned recognize(const struct kafka_session *session)
         begins_with(session->who.software, "ClickHouse")) {
         return LIBRDKAFKA | (session->names_software ? NAMED_LIBRDKAFKA : UNNAMED);
     }
-    return session->names_software ? NONE : UNNAMED;
+    return (begins_with(session->client, "rskafka") ? RSKAFKA : NONE) | (session->names_software ? NONE : UNNAMED);
 }
 
 bool kafka_needs(const struct kafka_request *r, enum kafka_workaround workaround)

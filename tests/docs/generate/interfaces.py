@@ -18,7 +18,12 @@ KAFKA_REMARKS = {
     "UpdateFeatures": "levels follow the cluster version",
     "DescribeTopicPartitions": "returns [pages of partitions](limits.md#requests)",
 }
-SOFTWARE = {"UNNAMED": "all without a software name", "LIBRDKAFKA": "librdkafka", "NAMED_LIBRDKAFKA": "librdkafka"}
+SOFTWARE = {
+    "UNNAMED": "all without a software name",
+    "LIBRDKAFKA": "librdkafka",
+    "NAMED_LIBRDKAFKA": "librdkafka",
+    "RSKAFKA": "rskafka",
+}
 OTHER_ROUTES = {
     "/": "The console, for a browser",
     "/docs": "This manual",

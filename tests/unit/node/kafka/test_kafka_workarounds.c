@@ -11,22 +11,27 @@
 
 #define WAIT_MS 2000 /* of simulated time */
 
+static void write_a(void)
+{
+    struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
+    struct record_builder b;
+    uint8_t batch[BATCH_ROOM];
+    uint8_t *bytes = NULL;
+    size_t size = 0;
+
+    record_builder_init(&b, batch, sizeof batch);
+    assert_int_equal(record_builder_append(&b, "a", 1, "v", 1, NULL, 0, 1), 0);
+    assert_int_equal(record_builder_finish(&b, &stamp, NULL, &bytes, &size), 0);
+    assert_int_equal(produce(NEWEST, "t", 0, -1, bytes, size).error_code, 0);
+}
+
 /* Offset 0 gets a record, and each of the next @n an empty batch. */
 static void write_duplicates(int n)
 {
     assert_int_equal(set_config("once.by", "key", SET), 0);
     door_run(&d, 1000);
     for (int i = 0; i <= n; i++) {
-        struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
-        struct record_builder b;
-        uint8_t batch[BATCH_ROOM];
-        uint8_t *bytes = NULL;
-        size_t size = 0;
-
-        record_builder_init(&b, batch, sizeof batch);
-        assert_int_equal(record_builder_append(&b, "a", 1, "v", 1, NULL, 0, 1), 0);
-        assert_int_equal(record_builder_finish(&b, &stamp, NULL, &bytes, &size), 0);
-        assert_int_equal(produce(NEWEST, "t", 0, -1, bytes, size).error_code, 0);
+        write_a();
     }
 }
 
@@ -63,6 +68,32 @@ static void fetch_4_waits_after_a_lone_empty_batch(void **state)
     }
 }
 
+static void rskafka_gets_no_control_batch_for_empty_ones(void **state)
+{
+    struct fetch f = {.offset = 1, .leader_epoch = -1, .max_wait_ms = WAIT_MS, .min_bytes = 1, .part_max_bytes = 1};
+    uint64_t begin_ms = 0;
+
+    write_duplicates(3);
+    snprintf(k.session.client, sizeof k.session.client, "rskafka/0.6.0/billing");
+    for (int i = 0; i < 4; i++) { /* each fetch has room for one batch, and the last one waits at the end */
+        begin_ms = sim_world_wall_ms(d.world);
+        struct kafka_fetch_response_partition got = fetch_as(4, &f, "t", &topic);
+        assert_int_equal(got.error_code, 0);
+        assert_int_equal(got.records.length, 0);
+    }
+    assert_true(sim_world_wall_ms(d.world) - begin_ms > WAIT_MS / 2);
+    assert_int_equal(set_config("once.by", "none", SET), 0);
+    door_run(&d, 1000);
+    write_a();
+    expect_batches(4, 1, false, 4);
+
+    assert_int_equal(door_delete_topic(&d, "t"), 0); /* the same offsets of another topic are not skipped */
+    assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
+    write_a();
+    write_a();
+    expect_batches(4, 1, false, 1);
+}
+
 static void librdkafka_gets_no_epoch_of_a_recreated_topic(void **state)
 {
     snprintf(k.session.client, sizeof k.session.client, "rdkafka");
@@ -79,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(empty_batches_are_hidden, setup, teardown),
         cmocka_unit_test_setup_teardown(fetch_4_waits_after_a_lone_empty_batch, setup, teardown),
+        cmocka_unit_test_setup_teardown(rskafka_gets_no_control_batch_for_empty_ones, setup, teardown),
         cmocka_unit_test_setup_teardown(librdkafka_gets_no_epoch_of_a_recreated_topic, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
