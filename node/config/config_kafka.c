@@ -13,6 +13,7 @@
 #include "proto/base/properties.h"
 
 #define KEY_SIZE 160
+#define QUOTES "\"'"
 #define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
 static const struct {
@@ -139,6 +140,25 @@ bool config_kafka_is_secret(const char *name)
     return false;
 }
 
+/* Whether @text begins with the "export" of a shell or the "-" of a list in a Compose file. */
+static bool has_lead(const char *text)
+{
+    size_t length = strcspn(text, " \t");
+
+    return (length == 1 && text[0] == '-') || (length == strlen("export") && strncmp(text, "export", length) == 0);
+}
+
+/* Returns what follows the name. */
+static const char *read_name(const char *setting, char name[KEY_SIZE])
+{
+    setting += strspn(setting, " \t");
+    setting += has_lead(setting) ? strcspn(setting, " \t") : 0;
+    setting += strspn(setting, " \t" QUOTES);
+    size_t length = strcspn(setting, CONFIG_NAME_ENDS QUOTES);
+    (void)snprintf(name, KEY_SIZE, "%.*s", (int)length, setting);
+    return setting + length;
+}
+
 /* @setting may have a value, which is never printed. Returns whether its name is known. */
 static bool explain(const char *setting)
 {
@@ -146,8 +166,7 @@ static bool explain(const char *setting)
     char name[KEY_SIZE];
     char quoted[2 * KEY_SIZE];
 
-    setting += strspn(setting, " \t");
-    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(setting, CONFIG_NAME_ENDS), setting);
+    (void)read_name(setting, name);
     bool known = config_kafka_advice(name, advice);
     printf("%s: %s%s\n", log_quote(quoted, sizeof quoted, name), known ? "" : "no equivalent is known; ", advice);
     return known;
@@ -166,8 +185,12 @@ static bool explain_file(const char *path)
     }
     for (size_t i = 0; is_read && i < file.count; i++) {
         const struct property *p = &file.items[i];
-        if (config_kafka_advice(p->key, advice) || (strpbrk(p->key, "._") != NULL && p->value[0] != '\0')) {
-            known &= explain(p->key);
+        char name[KEY_SIZE];
+        const char *rest = read_name(has_lead(p->key) ? p->value : p->key, name);
+        const char *value = has_lead(p->key) ? rest + strspn(rest, CONFIG_NAME_ENDS QUOTES) : p->value;
+
+        if (config_kafka_advice(name, advice) || (strpbrk(name, "._") != NULL && value[0] != '\0')) {
+            known &= explain(name);
         } else { /* it may be the rest of a secret, after a line that lacks its backslash */
             printf("line %u: no equivalent is known\n", p->line);
             known = false;
@@ -193,9 +216,9 @@ int config_explain_main(int argc, char **argv)
 
     if (argc == 0 || strcmp(argv[0], "--help") == 0) {
         (void)fputs("usage: cairnd explain NAME|FILE...\nSays what takes the place of each key of Kafka's "
-                    "server.properties, or of each KAFKA_ variable.\nFILE is a .properties file, or - for standard "
-                    "input. Values are never printed.\nThe exit status is 1 if a name is not known, or a file cannot "
-                    "be read.\n",
+                    "server.properties, or of each KAFKA_ variable.\nFILE is a .properties file, a shell's "
+                    "exports, the environment of a Compose service, or - for standard input.\nValues are never "
+                    "printed. The exit status is 1 if a name is not known, or a file cannot be read.\n",
                     argc == 0 ? stderr : stdout);
         return argc == 0 ? 2 : EXIT_SUCCESS;
     }

@@ -44,10 +44,12 @@ def image_warns_of_kafka_variables(env):
 
 def explain_reads_properties(env):
     text = "! a\r\nssl.key.password: swordfish\r\nsasl.jaas.config a \\\r\n  swordfish\r\nswordfish==\r\n"
+    text += 'export KAFKA_NUM_PARTITIONS=3\n  - "KAFKA_SSL_KEY_PASSWORD=swordfish"\n- swordfish_\n'
     done = subprocess.run([env.cairnd, "explain", "-", " num.partitions = 3", "CLUSTER_ID\r", "ssl.key.password swordfish"],
                           input=text, capture_output=True, text=True, timeout=30)
     lines = done.stdout.splitlines()
-    words = "tls.dir", "cairn user create", "line 5", "topic.default.partitions", "its own id", "tls.dir"
+    words = "tls.dir", "cairn user create", "line 5", "CAIRND_TOPIC_DEFAULT_PARTITIONS", "CAIRND_TLS_DIR", "line 8"
+    words += "topic.default.partitions", "its own id", "tls.dir"
     check(len(lines) == len(words) and all(word in line for word, line in zip(words, lines)), done.stdout)
     check(done.returncode == 1 and "swordfish" not in done.stdout + done.stderr, done.stdout + done.stderr)
 
