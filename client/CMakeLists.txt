@@ -35,10 +35,19 @@ if(NOT CAIRN_SANITIZE) # clang's sanitizers leave their runtime to the program
     target_link_options(cairn_shared PRIVATE LINKER:--no-undefined)
 endif()
 
-configure_file(src/cairn.pc.in cairn.pc @ONLY)
 install(TARGETS cairn_shared EXPORT cairn LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client)
 install(DIRECTORY include/cairn DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT client)
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cairn.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT client)
+# cairn.pc is written by "cmake --install", whose --prefix can differ from the configured one.
+string(CONFIGURE [[
+    get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
+    get_filename_component(pc "@CMAKE_INSTALL_LIBDIR@/pkgconfig/cairn.pc" ABSOLUTE BASE_DIR "${prefix}")
+    set(includedir "@CMAKE_INSTALL_INCLUDEDIR@")
+    set(libdir "@CMAKE_INSTALL_LIBDIR@")
+    set(version "@PROJECT_VERSION@")
+    configure_file("@CMAKE_CURRENT_SOURCE_DIR@/src/cairn.pc.in" "$ENV{DESTDIR}${pc}" @ONLY NO_SOURCE_PERMISSIONS)
+    list(APPEND CMAKE_INSTALL_MANIFEST_FILES "${pc}")
+]] write_pc @ONLY)
+install(CODE "${write_pc}" COMPONENT client)
 # For find_package(cairn). A later release offers everything that an earlier one did.
 include(CMakePackageConfigHelpers)
 write_basic_package_version_file(cairn-config-version.cmake COMPATIBILITY AnyNewerVersion)

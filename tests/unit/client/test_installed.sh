@@ -15,9 +15,9 @@ cd "$prefix"
 for example in producer consumer group_consumer event_loop forward workers; do
     # shellcheck disable=SC2046
     ${CC:-cc} -std=c11 -Wall -Wextra -Werror -pthread "$examples/$example.c" -o "$example" \
-        $(pkg-config --define-variable=prefix="$prefix" --cflags --libs cairn)
+        $(pkg-config --cflags --libs cairn)
     status=0
-    LD_LIBRARY_PATH=$(pkg-config --define-variable=prefix="$prefix" --variable=libdir cairn) "./$example" >/dev/null 2>&1 ||
+    LD_LIBRARY_PATH=$(pkg-config --variable=libdir cairn) "./$example" >/dev/null 2>&1 ||
         status=$?
     test "$status" -eq 2 || { echo "$example: ended with $status, not with its usage"; exit 1; }
 done
