@@ -35,8 +35,10 @@ final class Brokers extends StandIns {
     private static final String EXPIRED = "its session has expired";
 
     private final Nodes nodes = new Nodes();
+    final Quotas quotas = Quotas.areTested() ? new Quotas() : null;
     private Admin admin;
     volatile boolean ending;
+    int deletions; // see Suite.leavesOut()
 
     Brokers() throws Exception {
     }
@@ -196,7 +198,8 @@ final class Brokers extends StandIns {
             case "groupConfig" ->
                 Optional.of(ownConfigs(ConfigResource.Type.GROUP, call.argument(0))).filter(set -> !set.isEmpty()).map(GroupConfig::new);
             case "liveLogDirs" -> List.of();
-            case "metrics" -> Suite.test().matches(".*EndToEnd.*\\.test(?!Authentications).*") ? loginMetrics(node) : internal(call);
+            case "metrics" -> quotas != null ? quotas.metrics
+                : Suite.test().matches(".*EndToEnd.*\\.test(?!Authentications).*") ? loginMetrics(node) : internal(call);
             default -> internal(call);
         };
     }

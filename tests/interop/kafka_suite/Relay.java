@@ -8,6 +8,7 @@ import javax.net.ssl.SSLSocket;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.protocol.*;
 import org.apache.kafka.common.requests.*;
+import org.apache.kafka.common.utils.internals.Sanitizer;
 
 /**
  * Kafka's tests number their brokers from 0, and Cairn its nodes from 1. A relay in front of each listener adds 1 to the
@@ -74,8 +75,9 @@ final class Relay implements Closeable {
                     node.shutdownOutput();
                 }
             });
+            String subject = Quotas.areTested() && client instanceof SSLSocket secure ? secure.getSession().getPeerPrincipal().getName() : "";
             while (true) {
-                write(client, response(read(node), requests));
+                write(client, response(read(node), requests, Sanitizer.sanitize(subject)));
             }
         }
     }
@@ -91,21 +93,26 @@ final class Relay implements Closeable {
         }
     }
 
-    private static ByteBuffer response(ByteBuffer frame, Map<Integer, RequestHeader> requests) throws Exception {
+    private static ByteBuffer response(ByteBuffer frame, Map<Integer, RequestHeader> requests, String user) throws Exception {
         RequestHeader header = requests.remove(frame.getInt(0));
         if (header == null || header.apiKey() == ApiKeys.API_VERSIONS) {
             return frame;
         }
         ByteBuffer body = frame.duplicate();
         ResponseHeader.parse(body, header.toResponseHeader().headerVersion());
-        return renumber(frame, body, header.apiKey().messageType.newResponse(), header.apiVersion(), -1);
+        Message message = header.apiKey().messageType.newResponse();
+        ByteBuffer changed = renumber(frame, body, message, header.apiVersion(), -1);
+        if (Quotas.areTested()) {
+            Suite.brokers.quotas.record(user, header.clientId(), message);
+        }
+        return changed;
     }
 
     private static ByteBuffer renumber(ByteBuffer frame, ByteBuffer body, Message message, short version, int by)
         throws IllegalAccessException {
         int headerBytes = body.position();
         message.read(new ByteBufferAccessor(body), version);
-        if (!shift(message, by)) {
+        if (!shift(message, by) && !Quotas.dropCpuTime(message)) {
             return frame;
         }
         ByteBuffer changed = MessageUtil.toByteBufferAccessor(message, version).buffer();

@@ -1,9 +1,9 @@
 import java.lang.reflect.Proxy;
 import java.nio.file.*;
-import java.util.List;
+import java.util.*;
 import org.objectweb.asm.*;
 import org.objectweb.asm.commons.*;
-import org.objectweb.asm.tree.ClassNode;
+import org.objectweb.asm.tree.*;
 
 /**
  * Generates empty versions of the classes of Kafka's servers, which come first on the class path. They pass each call
@@ -16,6 +16,9 @@ public class StandIns {
         "org/apache/kafka/image/loader/MetadataLoader", "org/apache/kafka/storage/internals/log/LogManager",
         "org/apache/kafka/storage/internals/log/UnifiedLog", "org/apache/kafka/common/test/SslManager",
         "org/apache/kafka/security/minikdc/MiniKdc");
+    /** Helpers of tests that return at once if {@link Suite#leavesOut} says so. */
+    private static final Map<String, String> STEPS = Map.of("kafka/api/QuotaTestClients", "waitForQuotaUpdate",
+        "kafka/api/AuthorizerIntegrationTest", "sendRequestAndVerifyResponseError");
     private static final Type SELF = Type.getType(StandIns.class);
     private static final Type OBJECT = Type.getType(Object.class);
 
@@ -48,10 +51,35 @@ public class StandIns {
             if (original.methods.stream().noneMatch(method -> method.name.equals("<init>") && method.desc.equals("()V"))) {
                 generate(writer, Type.getObjectType(name), Method.getMethod("void <init>()"));
             }
-            Path file = Path.of(directory[0], name + ".class");
-            Files.createDirectories(file.getParent());
-            Files.write(file, writer.toByteArray());
+            save(directory[0], name, writer);
         }
+        for (String name : STEPS.keySet()) {
+            ClassNode test = new ClassNode();
+            new ClassReader(name).accept(test, ClassReader.SKIP_FRAMES); // run.py turns verification off
+            test.methods.stream().filter(method -> method.name.equals(STEPS.get(name))).forEach(StandIns::makeOptional);
+            ClassWriter writer = new ClassWriter(ClassWriter.COMPUTE_MAXS);
+            test.accept(writer);
+            save(directory[0], name, writer);
+        }
+    }
+
+    private static void save(String directory, String name, ClassWriter writer) throws Exception {
+        Path file = Path.of(directory, name + ".class");
+        Files.createDirectories(file.getParent());
+        Files.write(file, writer.toByteArray());
+    }
+
+    private static void makeOptional(MethodNode method) {
+        MethodNode prefix = new MethodNode();
+        GeneratorAdapter code = new GeneratorAdapter(prefix, method.access, method.name, method.desc);
+        Label body = code.newLabel();
+        code.loadArgArray();
+        code.invokeStatic(Type.getObjectType("Suite"), Method.getMethod("boolean leavesOut(Object[])"));
+        code.ifZCmp(GeneratorAdapter.EQ, body);
+        code.push((String) null); // a void method ignores it
+        code.returnValue();
+        code.mark(body);
+        method.instructions.insert(prefix.instructions);
     }
 
     private static void generate(ClassWriter writer, Type owner, Method method) {

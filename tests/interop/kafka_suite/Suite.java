@@ -4,6 +4,7 @@ import java.util.*;
 import java.util.jar.*;
 import java.util.stream.Stream;
 import kafka.server.QuorumTestHarness;
+import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.junit.ClusterTestExtensions;
 import org.junit.jupiter.api.Assertions;
@@ -101,6 +102,16 @@ public final class Suite extends ClusterTestExtensions implements InvocationInte
 
     static String test() {
         return omitted.get(0);
+    }
+
+    /** Whether a helper in StandIns.STEPS with these arguments meets a deliberate difference. README.md lists them. */
+    public static boolean leavesOut(Object[] arguments) {
+        if (!(arguments[0] instanceof AbstractRequest request)) {
+            return Quotas.areTested() && (Double) arguments[2] >= Long.MAX_VALUE; // no limit on CPU time
+        }
+        String step = test().replaceAll(".*\\.", "") + " " + request.apiKey() + " " + arguments[2];
+        return step.matches("testAuthorizationWithTopic(Not)?Existing (\\w+_SHARE_GROUP_STATE|\\w+_TOPOLOGY_DESCRIPTION).*")
+            || step.equals("testAuthorizationWithTopicNotExisting DELETE_TOPICS true") && brokers.deletions++ == 0;
     }
 
     /** An error, because the tests' loops catch exceptions and try again. */
