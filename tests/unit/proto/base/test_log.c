@@ -83,9 +83,9 @@ static void a_foreign_newline_cannot_forge_a_line(void **state)
     struct caught caught;
     struct logger logger = catching(&caught);
 
-    log_event(&logger, LOG_INFO, "name", "client=%s", "a\nerror forged x=1\r\033[2J");
+    log_event(&logger, LOG_INFO, "name", "client=%s", "a\nerror forged x=1\r\033[2J\xe2\x80\xa8");
     assert_null(strpbrk(caught.line, "\n\r\033"));
-    assert_string_equal(caught.line, "info name client=a?error forged x=1??[2J");
+    assert_string_equal(caught.line, "info name client=a?error forged x=1??[2J???");
 }
 
 static void quoting_escapes(void **state)
@@ -98,6 +98,8 @@ static void quoting_escapes(void **state)
     assert_string_equal(out, "\"say \\\"hi\\\" \\\\ \\x0a\\x7f\"");
     log_quote(out, sizeof(out), "");
     assert_string_equal(out, "\"\"");
+    log_quote(out, sizeof(out), "\xe2\x80\xae-\xe2\x80\xac\xc2\x9b\xe2\x82\xac\xe2\x80");
+    assert_string_equal(out, "\"\\u202e-\\u202c\\u009b\xe2\x82\xac\xe2\x80\"");
     log_quote(out, sizeof(out), "gr\xc3\xbc\xc3\x9f");
     assert_string_equal(out, "\"gr\xc3\xbc\xc3\x9f\"");
 }
