@@ -151,14 +151,14 @@ static int run_verifier(struct cli *cli, const struct command *command, int argc
 
 /* ---- changes ----------------------------------------------------------------------------------------------------- */
 
+static int compare_user(const void *name, const void *user)
+{
+    return strcmp(name, ((const struct cairn_user *)user)->name);
+}
+
 static bool has_user(const struct cairn_access *all, const char *name)
 {
-    for (size_t i = 0; i < all->user_count; i++) {
-        if (strcmp(all->users[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return all->user_count > 0 && bsearch(name, all->users, all->user_count, sizeof *all->users, compare_user) != NULL;
 }
 
 static int expect_user(struct cli *cli, const char *name, bool wanted)
@@ -326,22 +326,35 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
+/* An object whose keys are the members of administrator roles. */
+static json_t *find_candidates(const struct cairn_access *all)
+{
+    json_t *roles = json_object();
+    json_t *users = json_object();
+    size_t n;
+    const struct cairn_role_member *members = cairn_access_members(all, &n);
+
+    for (size_t i = 0; cairn_access_admin_role(all, i) != NULL; i++) {
+        json_object_set_new_nocheck(roles, cairn_access_admin_role(all, i), json_true());
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (json_object_get(roles, members[i].role) != NULL) {
+            json_object_set_new_nocheck(users, members[i].user, json_true());
+        }
+    }
+    json_decref(roles);
+    return users;
+}
+
 /* The role that makes @user an administrator, or "". A deny rule can override it, so the cluster decides. */
-static int find_admin_role(struct cli *cli, const struct cairn_access *all, const char *user,
+static int find_admin_role(struct cli *cli, const json_t *candidates, const char *user,
                            char role[ACCESS_PRINCIPAL_SIZE], struct cairn_error *error)
 {
     const struct cairn_acl asked = {.user = user, .operation = "alter", .resource = "cluster",
                                     .name = ACL_CLUSTER_NAME};
     struct cairn_access *verdict = NULL;
-    size_t n;
-    const struct cairn_role_member *members = cairn_access_members(all, &n);
-    bool is_candidate = false;
+    bool is_candidate = json_object_get(candidates, user) != NULL;
 
-    for (size_t i = 0; i < n; i++) {
-        for (size_t k = 0; strcmp(members[i].user, user) == 0 && cairn_access_admin_role(all, k) != NULL; k++) {
-            is_candidate |= strcmp(members[i].role, cairn_access_admin_role(all, k)) == 0;
-        }
-    }
     int rv = is_candidate ? cairn_admin_check_access(cli->client, &asked, cli_left_ms(cli), &verdict, error) : 0;
     const char *found = cairn_access_admin_role(verdict, 0);
     snprintf(role, ACCESS_PRINCIPAL_SIZE, "%s", found != NULL ? found : "");
@@ -350,7 +363,8 @@ static int find_admin_role(struct cli *cli, const struct cairn_access *all, cons
 }
 
 /* Appends {name, admin_role} for each administrator by role who is no user, and so has a certificate or a token. */
-static int list_role_admins(struct cli *cli, const struct cairn_access *all, json_t *list, struct cairn_error *error)
+static int list_role_admins(struct cli *cli, const struct cairn_access *all, const json_t *candidates, json_t *list,
+                            struct cairn_error *error)
 {
     size_t n;
     const struct cairn_role_member *members = cairn_access_members(all, &n); /* sorted by user */
@@ -363,7 +377,7 @@ static int list_role_admins(struct cli *cli, const struct cairn_access *all, jso
         if ((i > 0 && strcmp(name, members[i - 1].user) == 0) || has_user(all, name)) {
             continue;
         }
-        rv = find_admin_role(cli, all, name, role, error);
+        rv = find_admin_role(cli, candidates, name, role, error);
         if (role[0] == '\0') {
             continue;
         }
@@ -399,12 +413,13 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     json_t *list = json_array();
     json_t *admin_roles = json_array();
     json_t *role_admins = json_array();
+    json_t *candidates = find_candidates(all);
     rv = 0;
     for (size_t i = 0; rv == 0 && i < all->user_count; i++) {
         const struct cairn_user *u = &all->users[i];
         char role[ACCESS_PRINCIPAL_SIZE];
 
-        rv = find_admin_role(cli, all, u->name, role, &error);
+        rv = find_admin_role(cli, candidates, u->name, role, &error);
         json_t *one = json_pack("{s:b, s:b, s:b}", "admin", u->admin, "scram_sha_256", u->scram_sha_256,
                                 "scram_sha_512", u->scram_sha_512);
         json_text_set(one, "name", u->name);
@@ -417,7 +432,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         table_print(table, cli);
     }
     if (rv == 0) {
-        rv = list_role_admins(cli, all, role_admins, &error);
+        rv = list_role_admins(cli, all, candidates, role_admins, &error);
     }
     for (size_t i = 0; rv == 0 && cairn_access_admin_role(all, i) != NULL; i++) {
         const char *role = escaped(cairn_access_admin_role(all, i));
@@ -429,6 +444,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (rv == 0 && cli->json) {
         json_print(json_pack("{s:O, s:O, s:O}", "users", list, "admin_roles", admin_roles, "role_admins", role_admins));
     }
+    json_decref(candidates);
     json_decref(role_admins);
     json_decref(admin_roles);
     json_decref(list);
