@@ -77,13 +77,74 @@ void api_ask_revoke_role(struct api_call *c)
 
 /* ---- who has a right ---- */
 
+/* Whom deny rules take a right from, on all hosts. The objects are sets, so that a review takes linear time. */
+struct denied {
+    json_t *users; /* also the members of @roles */
+    json_t *roles;
+};
+
 struct review {
     struct access access;
-    Acl asked;
+    json_t *members;       /* for each role, an array with the positions of its members */
+    struct denied right;   /* the one that was asked for */
+    struct denied admin;   /* Alter on the cluster, without which a role makes no administrator */
+    bool may_limit_admins; /* a rule denies that, perhaps only for some hosts */
     const char *first_admin;
     Cairn__Native__TopicAccess *out;
     bool ok; /* false: out of memory */
 };
+
+static const RoleMember *member_at(const struct review *r, const json_t *position)
+{
+    return (const RoleMember *)r->access.tables[ACCESS_MEMBERS].items[json_integer_value(position)];
+}
+
+static void deny(struct review *r, struct denied *d, const Acl *rule)
+{
+    bool is_role = rule->role[0] != '\0';
+
+    if (strcmp(rule->host, ACL_EVERY) == 0) {
+        r->ok = r->ok && json_object_set_new_nocheck(is_role ? d->roles : d->users, is_role ? rule->role : rule->user,
+                                                     json_true()) == 0;
+    }
+}
+
+static void add_member(struct review *r, const RoleMember *member, size_t position)
+{
+    struct denied *both[] = {&r->right, &r->admin};
+
+    if (json_object_get(r->members, member->role) == NULL) {
+        (void)json_object_set_new_nocheck(r->members, member->role, json_array());
+    }
+    r->ok = r->ok &&
+            json_array_append_new(json_object_get(r->members, member->role), json_integer((json_int_t)position)) == 0;
+    for (size_t i = 0; r->ok && i < 2; i++) {
+        r->ok = json_object_get(both[i]->roles, member->role) == NULL ||
+                json_object_set_new_nocheck(both[i]->users, member->user, json_true()) == 0;
+    }
+}
+
+static bool covers(const Acl *rule, enum acl_resource resource, const char *name, enum acl_operation operation)
+{
+    return rule->resource == resource && acl_covers_name(rule, name) && acl_covers_operation(rule, operation);
+}
+
+static void index_access(struct review *r, const AccessItems *all, const char *topic, enum acl_operation operation)
+{
+    for (size_t i = 0; i < all->n_acls; i++) {
+        const Acl *rule = all->acls[i];
+
+        if (rule->deny && covers(rule, ACL_TOPIC, topic, operation)) {
+            deny(r, &r->right, rule);
+        } else if (rule->deny && covers(rule, ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER)) {
+            deny(r, &r->admin, rule);
+            r->may_limit_admins = true;
+        }
+    }
+    for (size_t i = 0; i < all->n_members; i++) {
+        add_member(r, all->members[i], i);
+    }
+}
 
 /* @rule NULL: as an administrator. */
 static void add_grant(struct review *r, const char *user, const char *role, const Acl *rule)
@@ -99,32 +160,28 @@ static void add_grant(struct review *r, const char *user, const char *role, cons
     }
 }
 
-/* Whether deny rules leave the right to @user. One that applies only to some hosts does. */
-static bool keeps_right(struct review *r, const char *user, struct access_names names, const Acl *rule)
+/* Whether deny rules leave the right to @user with @role. A rule that applies only to some hosts does. */
+static bool keeps_right(const struct review *r, const char *user, const char *role, const Acl *rule)
 {
-    if (rule == NULL) {
-        return access_find_admin(&r->access, user, ACL_EVERY, names) != NULL;
-    }
-    r->asked.user = (char *)(uintptr_t)user;
-    const Acl *verdict = access_decide(&r->access, &r->asked, names);
-    return verdict == NULL || !verdict->deny;
+    const struct denied *d = rule != NULL ? &r->right : &r->admin;
+
+    return (rule == NULL && access_admin(&r->access, user) != NULL) ||
+           (json_object_get(d->users, ACL_EVERY) == NULL && json_object_get(d->users, user) == NULL &&
+            json_object_get(d->roles, role) == NULL);
 }
 
 /* The role itself stands for everybody whose token has it. */
 static void add_role(struct review *r, const char *role, const Acl *rule)
 {
-    const struct access_list *members = &r->access.tables[ACCESS_MEMBERS];
-    struct access_names token = no_names;
+    const json_t *members = json_object_get(r->members, role);
 
-    r->ok = r->ok && role_list_new(&role, 1, &token.roles) == 0;
-    if (r->ok && keeps_right(r, ACL_EVERY, token, rule)) {
+    if (keeps_right(r, ACL_EVERY, role, rule)) {
         add_grant(r, "", role, rule);
     }
-    role_list_release(token.roles);
-    for (size_t i = 0; i < members->n; i++) {
-        const RoleMember *member = (const RoleMember *)members->items[i];
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const RoleMember *member = member_at(r, json_array_get(members, i));
 
-        if (!member->deny_only && strcmp(member->role, role) == 0 && keeps_right(r, member->user, no_names, rule)) {
+        if (!member->deny_only && keeps_right(r, member->user, role, rule)) {
             add_grant(r, member->user, role, rule);
         }
     }
@@ -134,19 +191,11 @@ static void add_role(struct review *r, const char *role, const Acl *rule)
  */
 static bool may_limit_admin_role(const struct review *r, const char *role)
 {
-    const struct access_list *rules = &r->access.tables[ACCESS_ACLS];
-    const struct access_list *members = &r->access.tables[ACCESS_MEMBERS];
-    bool found = false;
+    const json_t *members = json_object_get(r->members, role);
+    bool found = r->may_limit_admins;
 
-    for (size_t i = 0; i < rules->n && !found; i++) {
-        const Acl *rule = (const Acl *)rules->items[i];
-
-        found = rule->deny && rule->resource == ACL_CLUSTER && acl_covers_operation(rule, ACL_ALTER);
-    }
-    for (size_t i = 0; i < members->n && !found; i++) {
-        const RoleMember *member = (const RoleMember *)members->items[i];
-
-        found = member->deny_only && strcmp(member->role, role) == 0;
+    for (size_t i = 0; i < json_array_size(members) && !found; i++) {
+        found = member_at(r, json_array_get(members, i))->deny_only;
     }
     return found;
 }
@@ -174,7 +223,7 @@ static void add_rule(struct review *r, const Acl *rule)
         }
     } else if (rule->role[0] != '\0') {
         add_role(r, rule->role, rule);
-    } else if (keeps_right(r, rule->user, no_names, rule)) {
+    } else if (keeps_right(r, rule->user, "", rule)) {
         add_grant(r, rule->user, "", rule);
     }
 }
@@ -185,11 +234,15 @@ json_t *api_topic_access(struct api_call *c)
     const AccessItems *all = api_described(c)->items;
     enum acl_operation operation = access_number_of(acl_operation_name, m->operation);
     struct review r = {.access = api_access_of(all),
-                       .asked = acl_make("", operation, ACL_TOPIC, m->name, ACL_EVERY),
+                       .members = json_object(),
+                       .right = {json_object(), json_object()},
+                       .admin = {json_object(), json_object()},
                        .first_admin = m->first_admin,
                        .out = message_new(c->route->shown)};
 
-    r.ok = api_set_text(r.out, "not_enforced", m->not_enforced);
+    r.ok = api_set_text(r.out, "not_enforced", m->not_enforced) && api_set_text(r.out, "issuer", m->issuer) &&
+           api_set_text(r.out, "claim_warning", m->claim_warning);
+    index_access(&r, all, m->name, operation);
     if (m->first_admin[0] != '\0') {
         add_grant(&r, m->first_admin, "", NULL);
     }
@@ -201,13 +254,15 @@ json_t *api_topic_access(struct api_call *c)
         }
     }
     for (size_t i = 0; i < all->n_acls; i++) {
-        const Acl *rule = all->acls[i];
-
-        if (rule->resource == ACL_TOPIC && acl_covers_name(rule, m->name) && acl_covers_operation(rule, operation)) {
-            add_rule(&r, rule);
+        if (covers(all->acls[i], ACL_TOPIC, m->name, operation)) {
+            add_rule(&r, all->acls[i]);
         }
     }
     json_t *json = r.ok ? message_json(api_page(c, r.out, "grants")) : NULL;
+    json_t *indexes[] = {r.members, r.right.users, r.right.roles, r.admin.users, r.admin.roles};
+    for (size_t i = 0; i < sizeof indexes / sizeof indexes[0]; i++) {
+        json_decref(indexes[i]);
+    }
     message_free(r.out);
     return json;
 }
@@ -217,10 +272,13 @@ void api_ask_topic_access(struct api_call *c)
     Cairn__Native__DescribeAccessRequest describe = CAIRN__NATIVE__DESCRIBE_ACCESS_REQUEST__INIT;
     Cairn__Native__TopicAccessQuery *m = c->request;
     struct not_enforced open;
+    char warning[ERRMSG_SIZE];
 
+    (void)rules_get_wrong_names(c->service, warning);
     (void)rules_not_enforced(c->service, &open); /* also if there are no rules, when the list would be empty */
     if ((m->operation[0] == '\0' && !api_set_text(m, "operation", "read")) ||
         !api_set_text(m, "first_admin", service_first_admin(c->service)) ||
+        !api_set_text(m, "issuer", rules_issuer_of_users(c->service)) || !api_set_text(m, "claim_warning", warning) ||
         !api_set_text(m, "not_enforced", open.warning)) {
         c->error = ERR_NOMEM;
         return;

@@ -1,5 +1,6 @@
 /* Tells a client who it is, and where it can log in. */
 #include "node/native/native_internal.h"
+#include "node/service/access/rule_warnings.h"
 #include "node/service/service_guard.h"
 #include "node/service/service_rights.h"
 #include "proto/native/access.pb-c.h"
@@ -41,6 +42,7 @@ int native_whoami(struct native_session *session, struct native_call *call)
     struct service *s = session->service;
     const struct service_security *params = &s->guard->params;
     struct uuid cluster_id = service_cluster_id(s);
+    char warning[ERRMSG_SIZE];
 
     if (r == NULL) {
         return ERR_NOMEM;
@@ -56,6 +58,7 @@ int native_whoami(struct native_session *session, struct native_call *call)
         response.login_audience = borrow(params->oauth.audience);
         response.login_client_id = borrow(params->login_client_id);
         response.login_scope = borrow(params->login_scope);
+        response.login_warning = borrow(rules_get_wrong_names(s, warning) ? warning : NULL);
     }
     native_answer(r, 0, &response.base, NULL);
     return 0;

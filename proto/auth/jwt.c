@@ -288,12 +288,17 @@ static const char *check_id_claims(const json_t *claims, const struct jwt *jwt, 
     if (subject[0] == '\0' || strlen(subject) >= sizeof jwt->subject) {
         return "the ID token's claim for the user (console.oidc.user.claim) is missing, not a string, or too long";
     }
-    /* Some providers send the flag as a string. */
-    if (jwt->subject_claim != NULL && strcmp(jwt->subject_claim, "email") == 0 &&
-        !json_is_true(json_object_get(claims, "email_verified")) && !jwks_says(claims, "email_verified", "true")) {
-        return "the provider has not verified the user's email address (email_verified)";
-    }
     return NULL;
+}
+
+/* Anybody can enter another person's address at a provider. The flag is standard only in ID tokens, so an access token
+ * may lack it. Some providers send it as a string. */
+static bool names_unverified_email(const json_t *claims, const struct jwt *jwt)
+{
+    const json_t *flag = json_object_get(claims, "email_verified");
+
+    return strcmp(or_empty(jwt->subject_claim), "email") == 0 && (flag != NULL || jwt->nonce != NULL) &&
+           !json_is_true(flag) && !jwks_says(claims, "email_verified", "true");
 }
 
 static const char *check_claims(const json_t *claims, struct jwt *jwt)
@@ -320,6 +325,9 @@ static const char *check_claims(const json_t *claims, struct jwt *jwt)
     if (subject[0] == '\0' || strlen(or_empty(jwt->prefix)) + strlen(subject) >= sizeof jwt->subject) {
         return jwt->prefix != NULL ? BAD_USER_CLAIM("oauth.services.user.claim")
                                    : BAD_USER_CLAIM("sasl.oauthbearer.sub.claim.name");
+    }
+    if (names_unverified_email(claims, jwt)) {
+        return "the provider has not verified the user's email address (email_verified)";
     }
     if (is_reserved(jwt, subject)) {
         return "the user's name begins with oauth.services.prefix, which is reserved for the other issuer";

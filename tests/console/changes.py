@@ -189,7 +189,8 @@ def roles(s):
         return {**who, "permission": "allow", "operation": "read", "resource": "topic", "name": "cards", **more}
 
     s.api("roles/night", "POST", {"users": ["nia", "ned"], "admin": True})
-    s.api("roles/crew", "POST", {"users": ["cy", "di", "gone"]})
+    s.api("roles/crew", "POST", {"users": ["cy", "di", "gone", "tim"]})
+    s.api("roles/temps", "POST", {"users": ["tim"]})
     s.cairn("user delete gone")
     for role, body in (
         ("crew", {}),
@@ -201,6 +202,7 @@ def roles(s):
     acls = [
         rule({"role": "crew"}, name="car", prefixed=True),
         rule({"user": "di"}, permission="deny"),
+        rule({"role": "temps"}, permission="deny"),
         rule({"user": "cy"}, permission="deny", host="10.0.0.1"),
         rule({"user": "far"}, host="10.0.0.0/8"),
         rule({"user": "writer"}, operation="write"),
@@ -215,7 +217,7 @@ def roles(s):
     s.api("acls/batch", "POST", {"acls": acls})
     same("who can read", grants(), sorted([*admins, ("", "crew", "*"), ("cy", "crew", "*"), ("far", "", "10.0.0.0/8")]))
     same("who can write", grants("?operation=write"), [*admins, ("writer", "", "*")])
-    same("the exceptions", [rule["user"] for rule in s.api("topics/cards/access")["denials"]], ["cy", "di"])
+    same("the exceptions", [rule["user"] for rule in s.api("topics/cards/access")["denials"]], ["", "cy", "di"])
     s.api("topics/cards/access?operation=fly", status=400)
 
     users = s.api("users")

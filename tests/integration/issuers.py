@@ -69,6 +69,20 @@ def judge(cluster, key, rows, **defaults):
         list(pool.map(judge_row, rows))
 
 
+def claims_of_users(cluster, key, issuer):
+    claim = "sasl.oauthbearer.sub.claim.name"
+    restart(cluster, {claim: "email"})
+    verdicts = [(flag, ["a@b"]) for flag in (True, "true")] + [(flag, "not verified") for flag in (False, "false")]
+    judge(cluster, key, [({}, ["a@b"]), *(({"email_verified": flag}, v) for flag, v in verdicts)], email="a@b")
+
+    login = {"oauth.issuer": issuer, "oauth.login.client.id": "cli", "console.oidc.client.id": "console"}
+    login["console.oidc.redirect.url"] = issuer + "/"
+    for name, says in ("email", "A person can have two names"), ("azp", "are one user"):
+        restart(cluster, {**login, claim: name})
+        cluster.cairn("cluster check", None, says)
+    restart(cluster, {**dict.fromkeys(login, ""), "oauth.issuer": ISSUER, claim: "sub"})
+
+
 def wrong_configs(node):
     for flags, says in (
         (["--oauth.services.issuer="], "a second issuer needs"),
@@ -105,6 +119,7 @@ def main():
         judge(cluster, services, [({"groups": "Domain Admins, b,"}, ["ann", "Domain Admins", "b"])], **pod)
         judge(cluster, people, [({"sub": "service:ann", "scope": "a b,c"}, ["service:ann", "a b", "c"])])
 
+        claims_of_users(cluster, people, first.url)
         restart(cluster, {"oauth.roles.delimiter": "space", "sasl.oauthbearer.jwks.endpoint.url": ""})
         judge(cluster, services, [({"groups": "a b"}, ["ann", "a", "b"])], **pod)
         judge(cluster, people, [({}, "no key")])

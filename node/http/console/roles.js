@@ -1,6 +1,6 @@
 // Roles, and who has a right on a topic.
-import {action, actions, button, change, column, commas, empty, field, go, html, idOf, listPage, loaded, many, none, on, paged, paging, post, same,
-  select, table, use, word} from './common.js'
+import {action, actions, button, change, column, commas, empty, field, go, html, idOf, listPage, loaded, many, none, note, on, paged, paging, post,
+  same, select, table, use, word} from './common.js'
 import {aclWarnings, grant, ruleOf} from './access.js'
 import {needsOnCluster} from './rights.js'
 
@@ -49,7 +49,8 @@ function collect({members, admin_roles}, acls) {
 
 const OPERATIONS = ['read', 'write', 'describe', 'delete', 'alter', 'describe-configs', 'alter-configs']
 const whom = ({user, role}) => user === '*' ? 'Everybody' : user || `Everybody with role "${role}"`
-const reason = g => [g.admin ? 'Administrator' : html`<span class="mono">${ruleOf(g.acl)}</span>`, g.user && g.role && `, by role "${g.role}"`]
+const reason = issuer => g => [g.admin ? 'Administrator' : html`<span class="mono">${ruleOf(g.acl)}</span>`, g.user && g.role && `, by role "${g.role}"`,
+  issuer && g.admin && g.user && ", as is the identity provider's account of this name"]
 
 // The tab "Access" of a topic.
 export function topicAccess({id, name, q}) {
@@ -60,8 +61,9 @@ export function topicAccess({id, name, q}) {
   return html`<form class="row bottom" data-input="${on(values => go({...values, skip: null}))}">
     ${select('Who can', 'operation', operation, OPERATIONS.map(o => [o]))}
     ${button('Grant…', needsOnCluster('alter', () => grant({name})), 'sp')}</form>${aclWarnings(answer.data?.not_enforced)}
-    ${loaded(answer, ({grants, denials}) => [
-    grants.length ? paged('Allowed', [['Who', '', whom, whom], ['Because of', '', reason]], grants, answer.total) : empty('No ACL allows it, and there is no administrator'),
+    ${loaded(answer, ({grants, denials, issuer, claim_warning}) => [note(claim_warning, 'bad'),
+    note(issuer && `An account at ${issuer} with the name of a user is that user, even if the user is a local administrator.`, 'info'),
+    grants.length ? paged('Allowed', [['Who', '', whom, whom], ['Because of', '', reason(issuer)]], grants, answer.total) : empty('No ACL allows it, and there is no administrator'),
     denials.length > 0 && html`<h2>Except</h2>${table('Denied', [['Who', '', whom], ['Because of', 'mono', ruleOf]], denials)}`])}
     <p class="soft apart">The identity provider knows whose tokens have a role. Anybody who can open a node's admin.sock may do everything.</p>
     ${same(`cairn acl check USER ${operation} ${word(name)}`)}`

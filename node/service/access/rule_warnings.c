@@ -8,6 +8,7 @@
 #include "node/service/service_guard.h"
 #include "node/service/service_internal.h"
 #include "proto/auth/acl_text.h"
+#include "proto/auth/oidc.h"
 
 #define NAMED_MAX 8 /* listeners in a warning */
 
@@ -226,6 +227,51 @@ bool rules_of_access_name_services(const struct service *s, const struct access 
         found = rules_name_services(s, tables[i], list->items, list->n, text);
     }
     return found;
+}
+
+static bool names_client(const char *claim)
+{
+    static const char *const claims[] = {"azp", "client_id", "clientId", "cid", "appid", "aud"};
+    bool found = false;
+
+    for (size_t i = 0; claim != NULL && i < sizeof claims / sizeof claims[0]; i++) {
+        found = found || strcmp(claim, claims[i]) == 0;
+    }
+    return found;
+}
+
+bool rules_get_wrong_names(const struct service *s, char *text)
+{
+    const struct service_security *params = &s->guard->params;
+    const char *console = params->oidc != NULL ? params->oidc->user_claim : NULL;
+    const char *command = params->login_client_id != NULL ? params->oauth.subject_claim : NULL;
+
+    text[0] = '\0';
+    if (names_client(command) || names_client(console)) {
+        bool is_command = names_client(command);
+
+        (void)snprintf(text, ERRMSG_SIZE, "All people who use %s are one user, because the claim in %s is %s",
+                       is_command ? "\"cairn login\"" : "the console",
+                       is_command ? "sasl.oauthbearer.sub.claim.name" : "console.oidc.user.claim",
+                       is_command ? command : console);
+    } else if (console != NULL && command != NULL && strcmp(console, command) != 0) {
+        (void)snprintf(text, ERRMSG_SIZE,
+                       "A person can have two names, and a deny rule blocks only one: console.oidc.user.claim is "
+                       "\"%.50s\", but sasl.oauthbearer.sub.claim.name is \"%.50s\"",
+                       console, command);
+    }
+    return text[0] != '\0';
+}
+
+const char *rules_issuer_of_users(const struct service *s)
+{
+    const struct service_security *params = &s->guard->params;
+    const char *prefix = service_reserved_prefix(params);
+
+    if (params->oidc != NULL || service_oauth_enabled(&params->oauth)) {
+        return params->oidc != NULL ? params->oidc->issuer : params->oauth.issuer;
+    }
+    return prefix != NULL && prefix[0] == '\0' ? params->services.issuer : "";
 }
 
 size_t rules_with_false_wildcards(const struct service *s, char *text)

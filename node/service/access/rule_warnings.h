@@ -28,6 +28,10 @@ bool rules_name_services(const struct service *s, enum access_table table, Proto
                          char *text);
 /* The same for the ACLs, members of roles and administrators of @access. */
 bool rules_of_access_name_services(const struct service *s, const struct access *access, char *text);
+/* Whether this node's claims give a person two names, or all people one. @text (ERRMSG_SIZE) says so, or is empty. */
+bool rules_get_wrong_names(const struct service *s, char *text);
+/* The issuer whose tokens can have the name of any user, also of a local one. "": there is none. */
+const char *rules_issuer_of_users(const struct service *s);
 /* Counts the ACLs with a "*" that is no wildcard. @text (ERRMSG_SIZE) explains one of them. */
 size_t rules_with_false_wildcards(const struct service *s, char *text);
 

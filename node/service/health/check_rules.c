@@ -44,6 +44,12 @@ void check_rules(struct check *c)
     if (rules_of_access_name_services(c->service, service_access_state(c->service), text)) {
         check_add(c, CHECK_NOTE, "service_names_unreserved", "cairn acl list", "%s", text);
     }
+    if (rules_get_wrong_names(c->service, text)) {
+        check_add(c, CHECK_NOTE, "user_claims_wrong",
+                  "set console.oidc.user.claim and sasl.oauthbearer.sub.claim.name to the same claim, one that names "
+                  "the person",
+                  "%s", text);
+    }
 }
 
 void log_rule_warnings(struct service *s)
@@ -68,6 +74,9 @@ void log_rule_warnings(struct service *s)
     if (now.false_wildcards > logged->false_wildcards) {
         log_event(s->env->logger, LOG_WARN, "acl_false_wildcard", "acls=%zu text=%s", now.false_wildcards,
                   log_quote(quoted, sizeof quoted, text));
+    }
+    if (logged->revision == 0 && rules_get_wrong_names(s, text)) {
+        log_event(s->env->logger, LOG_WARN, "user_claims_wrong", "text=%s", log_quote(quoted, sizeof quoted, text));
     }
     *logged = now;
 }
