@@ -6,6 +6,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/complete.h"
+#include "client/cli/login/refresher.h"
 #include "client/cli/output/output.h"
 #include "client/cli/parser/help.h"
 #include "client/cli/parser/lookup.h"
@@ -259,6 +260,9 @@ int main(int argc, char **argv)
     bool json_given = asks_for_json(argc, argv);
     int rv;
 
+    if (argc == 2 && strcmp(argv[0], REFRESHER_NAME) == 0) {
+        return refresher_main(argv[1]);
+    }
     output_init();
     errors_init();
     stop_init(&cli);

@@ -103,6 +103,11 @@ static void hash_verifier(const char *prefix, const char *verifier, char out[OID
     memcpy(out, base64_encode(BASE64_URL, digest, sizeof digest, text), OIDC_RANDOM_SIZE);
 }
 
+void oidc_challenge(const char *verifier, char out[OIDC_RANDOM_SIZE])
+{
+    hash_verifier("", verifier, out);
+}
+
 void oidc_nonce(const char *verifier, char out[OIDC_RANDOM_SIZE])
 {
     hash_verifier("nonce", verifier, out);
@@ -133,7 +138,7 @@ char *oidc_login_url(const struct oidc_settings *settings, const struct oidc_pro
     if (url == NULL) {
         return NULL;
     }
-    hash_verifier("", verifier, challenge);
+    oidc_challenge(verifier, challenge);
     oidc_nonce(verifier, nonce);
     char *end = stpcpy(url, provider->authorization_url);
     end = stpcpy(end, strchr(url, '?') != NULL ? "&" : "?"); /* RFC 6749, 3.1: the endpoint keeps its own query */

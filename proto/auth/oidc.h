@@ -41,6 +41,7 @@ void oidc_discovery_url(const char *issuer, char out[OIDC_URL_SIZE]);
 int oidc_provider_read(const struct oidc_settings *settings, const char *json, size_t size, struct oidc_provider *out,
                        char *errmsg) MUST_USE;
 
+void oidc_challenge(const char *verifier, char out[OIDC_RANDOM_SIZE]); /* with the method S256 */
 /* The nonce is a hash of the verifier. So a stolen code is useless, even if the provider ignores PKCE. */
 void oidc_nonce(const char *verifier, char out[OIDC_RANDOM_SIZE]);
 /* Where the browser logs in. The caller frees it. NULL: out of memory. */

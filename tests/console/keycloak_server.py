@@ -33,7 +33,8 @@ def realm(console_url):
         "config": {"claim.name": "realm_access.roles", "multivalued": "true", "id.token.claim": "true"},
     }
     console = {"secret": SECRET, "redirectUris": [console_url], "protocolMappers": [roles_in_id_token]}
-    command = {"publicClient": True, "attributes": {"oauth2.device.authorization.grant.enabled": "true"}}
+    flows = {"oauth2.device.authorization.grant.enabled": "true", "pkce.code.challenge.method": "S256"}
+    command = {"publicClient": True, "attributes": flows}
     service = {"secret": "billing-secret", "serviceAccountsEnabled": True}
     people = [
         {

@@ -1,5 +1,7 @@
 """A mock identity provider on loopback, with the device flow (RFC 8628) and refresh tokens that are valid once."""
 
+import base64
+import hashlib
 import http.server
 import itertools
 import json
@@ -24,6 +26,8 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
         def respond(self, form):
             with self.server.lock:
                 document = None if self.server.is_down else self.server.serve(self.path, form)
+            if form.get("grant_type") == "refresh_token":
+                self.server.may_respond.wait()
             self.send_response(503 if document is None else 400 if "error" in document else 200)
             self.end_headers()
             self.wfile.write(json.dumps(document).encode())
@@ -42,6 +46,10 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
         self.device_form = None
         self.refresh_token = None  # the only valid one
         self.refreshes = 0
+        self.refresh_scopes = []  # of all attempts
+        self.refuses_scope = False
+        self.may_respond = threading.Event()  # to a refresh that it has made
+        self.may_respond.set()
         self.revoked = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -69,9 +77,15 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
 
     def grant(self, form):
         if form["grant_type"] == DEVICE_GRANT and form["device_code"] == "a+b&c":
+            challenge = base64.urlsafe_b64encode(hashlib.sha256(form["code_verifier"].encode()).digest()).rstrip(b"=")
+            if challenge.decode() != self.device_form["code_challenge"]:
+                return {"error": "invalid_grant", "error_description": "PKCE verification failed"}
             if self.polls:
                 return {"error": self.polls.pop(0)}
         elif form["grant_type"] == "refresh_token" and form["refresh_token"] == self.refresh_token:
+            self.refresh_scopes.append(form.get("scope"))
+            if self.refuses_scope and "scope" in form:
+                return {"error": "invalid_scope"}
             self.refreshes += 1
         else:
             self.refresh_token = None  # a repeated one ends the session, as at Auth0 and Okta

@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -20,6 +21,7 @@ from oauth import Key
 
 PAGE = (Path(__file__).resolve().parents[2] / "deploy/site/protect/sso.md").read_text().replace("\\\n", "")
 LIMIT_S = 120
+SCOPE = "openid profile offline_access"
 VERA = {"sub": "vera", "groups": ["viewers"]}
 ADA = {"sub": "ada", "groups": ["admins"]}
 
@@ -59,8 +61,10 @@ class User:
         return [path for path in self.home.glob(".config/cairn/logins/*") if path.suffix != ".lock"]
 
     def edit_login(self, **changes):
-        (path,) = self.files()
-        path.write_text(json.dumps({**json.loads(path.read_text()), **changes}))
+        (path,) = self.home.glob(".config/cairn/logins/" + "?" * 32)
+        with open(f"{path}.lock") as lock:  # a refresh may outlive its command
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            path.write_text(json.dumps({**json.loads(path.read_text()), **changes}))
 
     def follow_page(self, approve=lambda _: None):
         """The end of the manual's page. approve() gets the process of "cairn login"."""
@@ -87,8 +91,8 @@ def manual(user, provider):
     user.run("topic list", 1, 'run "cairn login"')
     provider.claims, provider.polls = VERA, ["authorization_pending"]
     user.follow_page()
-    wanted = {"client_id": CLIENT, "scope": "openid profile offline_access", "audience": "cairn"}
-    check(provider.device_form == wanted, f"the device request: {provider.device_form}")
+    wanted = {"client_id": CLIENT, "scope": SCOPE, "audience": "cairn", "code_challenge_method": "S256"}
+    check(provider.device_form.items() > wanted.items(), f"the device request: {provider.device_form}")
     (path,) = user.files()
     check(not (path.stat().st_mode | path.parent.stat().st_mode) & 0o077, "others can read the login")
 
@@ -125,8 +129,9 @@ def http_sessions(user, provider):
     for who in "boss", "vera", "--role admins", "nobody":
         user.cluster.cairn(f"acl deny {who} --read events")
     web.close()  # the node may have closed it as idle; it opens again by itself
-    denials = ask("/api/v1/topics/events/access", bearer)["denials"]
-    check([rule["user"] for rule in denials] == ["nobody"], denials)
+    review = ask("/api/v1/topics/events/access", bearer)
+    check([rule["user"] for rule in review["denials"]] == ["nobody"], review)
+    check((review["issuer"], review["claim_warning"]) == (provider.issuer, ""), review)
     for who in "boss", "vera", "--role admins", "nobody":
         user.cluster.cairn(f"acl revoke {who} --deny --read events")
     web.close()
@@ -167,6 +172,27 @@ def only_its_cluster(user, provider):
     user.files()[0].chmod(0o600)
 
 
+def slow_refreshes(user, provider):
+    """The provider has replaced the refresh token, but responds only after the command has ended."""
+    for changes, is_interrupted in ({"refresh_ms": 0}, False), ({"expires_ms": 0}, True):
+        provider.may_respond.clear()
+        provider.refreshes = 0
+        user.edit_login(**changes)
+        process = user.start("whoami")
+        wait_until("the provider gets the refresh", lambda: provider.refreshes == 1, LIMIT_S)
+        if is_interrupted:
+            process.send_signal(signal.SIGINT)
+        user.finish(process, None if is_interrupted else 0)
+        provider.may_respond.set()
+        user.edit_login()
+        check(json.loads(user.files()[0].read_text())["refresh_token"] == provider.refresh_token, "it is not saved")
+    provider.refuses_scope = True
+    user.edit_login(expires_ms=0)
+    user.run("whoami", says="User: ada")
+    provider.refuses_scope = False
+    check(provider.refresh_scopes == [SCOPE, SCOPE, SCOPE, None], provider.refresh_scopes)
+
+
 def refreshing(user, provider):
     user.edit_login(refresh_ms=0)
     provider.refreshes = 0
@@ -175,6 +201,7 @@ def refreshing(user, provider):
         user.run("whoami", says="User: ada")
     provider.is_down = True
     user.run("whoami", says="User: ada")
+    user.edit_login()
     provider.is_down = False
     check(json.loads(user.files()[0].read_text())["refresh_ms"] > 0, "the failed refresh is not remembered")
     check(provider.refreshes == 0, "a refresh without the lock")
@@ -239,6 +266,12 @@ def token_command(user, provider):
     user.run("produce events --profile script", says="1 of 1", stdin="for the topic, not for the command\n")
     user.run("login --profile script", 2, "has the option token_command")
     profile = user.home / ".config/cairn/profiles/script"
+    program = Path(user.cluster.dir, "my tool")
+    program.write_text("#!/bin/sh\ncat token\n")
+    program.chmod(0o700)
+    for text in '"./my tool" --for "cairn"', '"./my tool"', '"cat token"', '"cat "token""', '""./my tool" "x""':
+        profile.write_text(f"token_command = {text}\n")
+        user.run("whoami --profile script", says="User: ada")
     for text, status, says in (
         ("echo secret; exit 7", 1, "exit status 7"),
         ("echo a secret", 1, "a token and nothing else"),
@@ -312,8 +345,8 @@ def main():
         cluster.config["sasl.oauthbearer.jwks.endpoint.url"] = provider.issuer + "/keys"
         cluster.begin()
         user = User(cluster)
-        steps = manual, http_sessions, failed_logins, only_its_cluster, refreshing, logout, token_command, library
-        for step in (*steps, with_tls, one_node_refuses):
+        steps = manual, http_sessions, failed_logins, only_its_cluster, slow_refreshes, refreshing, logout
+        for step in (*steps, token_command, library, with_tls, one_node_refuses):
             print(step.__name__, flush=True)
             step(user, provider)
 

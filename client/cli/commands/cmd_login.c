@@ -128,6 +128,7 @@ static int take_provider(const Whoami *who, json_t *login)
     json_object_set_new(login, "cluster_id", json_string(id));
     json_object_set_new(login, "issuer", json_string(who->login_issuer));
     json_object_set_new(login, "client_id", json_string(who->login_client_id));
+    json_object_set_new(login, "scope", json_string(who->login_scope));
     return EXIT_OK;
 }
 
@@ -185,7 +186,7 @@ static int run_device_flow(struct cli *cli, const Whoami *who, json_t *login)
     (void)fprintf(stderr, "Logging in to %s with %s\n", escaped(cli->cluster), escaped(who->login_issuer));
     int rv = provider_discover(login, errmsg);
     if (rv == 0) {
-        rv = provider_begin_device(login, who->login_scope, who->login_audience, &grant, errmsg);
+        rv = provider_begin_device(login, who->login_audience, &grant, errmsg);
     }
     if (rv == 0) {
         (void)fprintf(stderr, "Open this page in a browser, on any machine:\n\n  %s\n\nEnter or confirm the code %s\n",
@@ -324,6 +325,9 @@ static void print_login(const struct cli *cli, const Whoami *who, const json_t *
     if (jwks_says(login, "refresh_token", "")) {
         cli_warn("the provider has issued no refresh token, so the login ends when its token expires: "
                  "check oauth.login.scope on the nodes");
+    }
+    if (who->login_warning[0] != '\0') {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(who->login_warning));
     }
     if (cli->json) {
         json_t *document = json_pack("{s:b, s:s}", "logged_in", true, "issuer", jwks_text(login, "issuer"));

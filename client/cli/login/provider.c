@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/random.h>
 
 #include "client/cli/output/ui.h"
 #include "proto/auth/jwks.h"
-#include "proto/auth/oidc.h"
+#include "proto/base/base64.h"
 
+#define VERIFIER_BYTES 32
 #define INTERVAL_DEFAULT_MS 5000 /* RFC 8628, 3.2; also what slow_down adds */
 #define INTERVAL_MAX_MS 60000
 #define DEVICE_LIFETIME_DEFAULT_MS 600000
@@ -63,6 +65,7 @@ static void perform(CURL *curl, const json_t *login, const char *url, const char
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)OAUTH_TIMEOUT_MS);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     curl_easy_setopt(curl, CURLOPT_USERAGENT, "cairn");
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, x->failure);
@@ -240,14 +243,24 @@ static int read_grant(const struct exchange *x, struct device_grant *out, char *
     return 0;
 }
 
-int provider_begin_device(const json_t *login, const char *scope, const char *audiences, struct device_grant *out,
-                          char *errmsg)
+int provider_begin_device(const json_t *login, const char *audiences, struct device_grant *out, char *errmsg)
 {
+    uint8_t secret[VERIFIER_BYTES];
+    char verifier[BASE64_SIZE(VERIFIER_BYTES)];
+    char challenge[OIDC_RANDOM_SIZE];
     char audience[OIDC_URL_SIZE]; /* Auth0 issues a JWT only for one; the others ignore it (RFC 8628, 3.1) */
 
     *out = (struct device_grant){0};
+    if (getrandom(secret, sizeof secret, 0) != sizeof secret) {
+        (void)snprintf(errmsg, ERRMSG_SIZE, "the system gives no random bytes");
+        return ERR_BUSY;
+    }
+    memcpy(out->verifier, base64_encode(BASE64_URL, secret, sizeof secret, verifier), OIDC_RANDOM_SIZE);
+    oidc_challenge(out->verifier, challenge);
     (void)snprintf(audience, sizeof audience, "%.*s", (int)strcspn(audiences, ", "), audiences);
-    const char *fields[] = {"client_id", jwks_text(login, "client_id"), "scope", scope, "audience", audience, NULL};
+    const char *fields[] = {"client_id", jwks_text(login, "client_id"), "scope", jwks_text(login, "scope"), "audience",
+                            audience,    "code_challenge_method",       "S256",  "code_challenge",          challenge,
+                            NULL};
     struct exchange *x =
         request(login, jwks_text(login, "device_authorization_endpoint"), fields, OAUTH_TIMEOUT_MS, errmsg);
     if (x == NULL) {
@@ -263,9 +276,14 @@ int provider_begin_device(const json_t *login, const char *scope, const char *au
 
 int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg)
 {
-    const char *fields[] = {"grant_type",  "urn:ietf:params:oauth:grant-type:device_code",
-                            "client_id",   jwks_text(login, "client_id"),
-                            "device_code", grant->device_code,
+    const char *fields[] = {"grant_type",
+                            "urn:ietf:params:oauth:grant-type:device_code",
+                            "client_id",
+                            jwks_text(login, "client_id"),
+                            "device_code",
+                            grant->device_code,
+                            "code_verifier",
+                            grant->verifier,
                             NULL};
     struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, OAUTH_TIMEOUT_MS, errmsg);
 
@@ -286,7 +304,7 @@ int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg
     return rv;
 }
 
-int provider_refresh(json_t *login, uint32_t timeout_ms, char *errmsg)
+static struct exchange *request_refresh(const json_t *login, const char *scope, char *errmsg)
 {
     const char *fields[] = {"grant_type",
                             "refresh_token",
@@ -294,13 +312,26 @@ int provider_refresh(json_t *login, uint32_t timeout_ms, char *errmsg)
                             jwks_text(login, "client_id"),
                             "refresh_token",
                             jwks_text(login, "refresh_token"),
+                            "scope",
+                            scope,
                             NULL};
 
+    return request(login, jwks_text(login, "token_endpoint"), fields, PROVIDER_REFRESH_TIMEOUT_MS, errmsg);
+}
+
+int provider_refresh(json_t *login, char *errmsg)
+{
     if (jwks_says(login, "refresh_token", "")) {
         (void)snprintf(errmsg, ERRMSG_SIZE, "the provider has issued no refresh token");
         return ERR_AUTHENTICATION;
     }
-    struct exchange *x = request(login, jwks_text(login, "token_endpoint"), fields, timeout_ms, errmsg);
+    /* Entra ID can need the scope. A provider that has granted only a part of it refuses it (RFC 6749, 6). */
+    struct exchange *x = request_refresh(login, jwks_text(login, "scope"), errmsg);
+    if (x != NULL && !jwks_says(login, "scope", "") &&
+        (jwks_says(x->json, "error", "invalid_scope") || jwks_says(x->json, "error", "invalid_request"))) {
+        exchange_free(x);
+        x = request_refresh(login, "", errmsg);
+    }
     if (x == NULL) {
         return ERR_NOMEM;
     }

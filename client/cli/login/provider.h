@@ -9,7 +9,10 @@
 #include <jansson.h>
 #include <stdint.h>
 
+#include "proto/auth/oidc.h"
 #include "proto/base/err.h"
+
+#define PROVIDER_REFRESH_TIMEOUT_MS 60000
 
 /* A device authorization that waits for the user. */
 struct device_grant {
@@ -17,6 +20,7 @@ struct device_grant {
     const char *device_code;
     const char *user_code;
     const char *url;
+    char verifier[OIDC_RANDOM_SIZE]; /* PKCE (RFC 7636), which Keycloak can demand */
     uint32_t interval_ms;
     int64_t expires_ms; /* on the wall clock */
 };
@@ -24,13 +28,12 @@ struct device_grant {
 /* Adds the endpoints of the login's issuer to it. */
 int provider_discover(json_t *login, char *errmsg) MUST_USE;
 /* Release out->response in any case. */
-int provider_begin_device(const json_t *login, const char *scope, const char *audiences, struct device_grant *out,
-                          char *errmsg) MUST_USE;
+int provider_begin_device(const json_t *login, const char *audiences, struct device_grant *out, char *errmsg) MUST_USE;
 /* Adds the tokens to @login. After ERR_BUSY, wait for grant->interval_ms and repeat; an empty @errmsg then means that
  * the user has not decided yet. */
 int provider_poll_device(json_t *login, struct device_grant *grant, char *errmsg) MUST_USE;
-/* Replaces the tokens of @login. It blocks for at most @timeout_ms. */
-int provider_refresh(json_t *login, uint32_t timeout_ms, char *errmsg) MUST_USE;
+/* Replaces the tokens of @login. It awaits a response for PROVIDER_REFRESH_TIMEOUT_MS. */
+int provider_refresh(json_t *login, char *errmsg) MUST_USE;
 /* Revokes its refresh token. */
 int provider_revoke(const json_t *login, char *errmsg) MUST_USE;
 

@@ -169,7 +169,9 @@ int saved_login_lock(const char *path, bool waits, int *fd, char *errmsg)
         int rv = errno != EWOULDBLOCK ? file_failed(lock, errmsg) : 0;
 
         if (rv == 0 && (!waits || waited_ms >= LOCK_WAIT_MS)) {
-            (void)snprintf(errmsg, ERRMSG_SIZE, "another cairn command holds %.180s; is it suspended?", lock);
+            (void)snprintf(errmsg, ERRMSG_SIZE,
+                           "another cairn command holds %.150s; is it suspended? It may be waiting for the provider",
+                           lock);
             rv = ERR_BUSY;
         }
         if (rv != 0) {

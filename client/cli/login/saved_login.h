@@ -1,7 +1,7 @@
 /* The logins that `cairn login` has saved: one file each in ~/.config/cairn/logins, which only its owner can read.
  *
  * A login is a JSON object. It says where its tokens may go (addresses, cluster_id, tls, tls_ca_file), where they come
- * from (issuer, client_id, provider_ca_file, and the endpoints of the discovery document), and what they are
+ * from (issuer, client_id, scope, provider_ca_file, and the endpoints of the discovery document), and what they are
  * (access_token, refresh_token, and the wall clock times refresh_ms and expires_ms). */
 #ifndef CAIRN_CLI_SAVED_LOGIN_H
 #define CAIRN_CLI_SAVED_LOGIN_H

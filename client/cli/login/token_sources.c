@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "client/cli/login/provider.h"
+#include "client/cli/login/refresher.h"
 #include "client/cli/login/saved_login.h"
 #include "client/cli/login/token_command.h"
 #include "client/cli/output/ui.h"
@@ -120,10 +120,7 @@ static int refresh(const char *path, bool is_early, char *errmsg)
         }
         rv = saved_login_write(path, login, errmsg); /* do not spend the refresh token if its successor has no room */
         if (rv == 0) {
-            rv = provider_refresh(login, is_early ? EARLY_TIMEOUT_MS : OAUTH_TIMEOUT_MS, errmsg);
-        }
-        if (rv == 0) {
-            rv = saved_login_write(path, login, errmsg);
+            rv = refresher_run(path, lock, is_early ? EARLY_TIMEOUT_MS : OAUTH_TIMEOUT_MS, errmsg);
         }
     }
     json_decref(login);

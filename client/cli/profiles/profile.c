@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
+#include <wordexp.h>
 
 #include "client/cli/profiles/profiles.h"
 #include "proto/base/text.h"
@@ -37,6 +39,32 @@ const char *profile_set(struct cli *cli, const char *name, const char *value, st
     return cairn_options_set(options, name, value) == 0 ? NULL : "out of memory";
 }
 
+static bool is_program(const char *word)
+{
+    wordexp_t words;
+
+    if (strchr(word, '/') == NULL || wordexp(word, &words, WRDE_NOCMD) != 0) {
+        return false;
+    }
+    bool found = words.we_wordc == 1 && access(words.we_wordv[0], X_OK) == 0;
+    wordfree(&words);
+    return found;
+}
+
+/* Like any value, a shell command may be in quotes as a whole. But if the first quote belongs to the command's first
+ * word, as in `"/my tools/token" --audience "cairn"`, all quotes are for the shell. */
+static char *unquote_command(char *value)
+{
+    char *command = text_trim(value);
+    const char *second = command[0] == '"' || command[0] == '\'' ? strchr(command + 1, command[0]) : NULL;
+
+    if (second == NULL || command[1] == '"' || command[1] == '\'') {
+        return text_unquote(command);
+    }
+    bool ends_word = strchr(" \t=\\", second[-1]) == NULL && strchr(" \t/;|&<>", second[1]) != NULL;
+    return (second[1] == '\0' ? is_program(command) : ends_word) ? command : text_unquote(command);
+}
+
 /* Returns what is wrong, or NULL. The line itself is never shown, because it may be a password. */
 static const char *take_line(struct cli *cli, char *line, mode_t mode, struct cairn_options *options)
 {
@@ -49,13 +77,14 @@ static const char *take_line(struct cli *cli, char *line, mode_t mode, struct ca
     if (value == NULL) {
         return name[0] == '[' ? "a profile has no sections, only lines of NAME = VALUE" : "this is not NAME = VALUE";
     }
-    if ((mode & (S_IWGRP | S_IWOTH)) != 0 && strcmp(name, "token_command") == 0) {
+    bool is_command = strcmp(name, "token_command") == 0;
+    if ((mode & (S_IWGRP | S_IWOTH)) != 0 && is_command) {
         return "others can change this command: run chmod 600 on the file";
     }
     if ((mode & (S_IRGRP | S_IROTH)) != 0 && (strcmp(name, "password") == 0 || strcmp(name, "token") == 0)) {
         return "others can read this secret: run chmod 600 on the file";
     }
-    return profile_set(cli, name, text_unquote(value), options);
+    return profile_set(cli, name, is_command ? unquote_command(value) : text_unquote(value), options);
 }
 
 int profile_read(struct cli *cli, struct cairn_options *options)
