@@ -326,7 +326,7 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
     } else if (goes != NULL && !goal_without(r, p, goes->node, &move)) {
         snprintf(why, ERRMSG_SIZE, "no live node with enough disk space is left for %.150s/%u: bring back or add a node",
                  p->topic->name, p->partition);
-        snprintf(help, ERRMSG_SIZE, "cairn node list");
+        snprintf(help, ERRMSG_SIZE, "bring back the missing nodes, or add a node: cairn node list");
     } else if (own->removing && target != NULL && !must_go(r, target->node) &&
                may_be_cut_off(r->control, target->node)) {
         snprintf(why, ERRMSG_SIZE, "%.100s/%u moves to node %u, which does not answer", p->topic->name, p->partition,

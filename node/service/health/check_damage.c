@@ -45,8 +45,8 @@ void check_damage(struct check *c)
     }
     if (failed > 0) {
         check_add(c, CHECK_WARNING, "replicas_damaged",
-                  "wait for their replacement; if most replicas of a partition are damaged or lost: cairn partition "
-                  "recover --all --dry-run",
+                  "start any nodes that are down, and wait for the new replicas; if half or more of a partition's "
+                  "replicas are damaged or lost: cairn partition recover --all --dry-run",
                   "Node %u has damaged replicas (%u) that are not replaced yet", self, failed);
     }
     if (files > 0) {

@@ -15,6 +15,7 @@
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 #include "node/shard/log_space.h"
+#include "proto/base/mutant.h"
 
 #define FULL_SOON_S (7 * 86400)
 #define NODES_NAMED_MAX 12 /* in a finding about many */
@@ -120,6 +121,7 @@ static void advise_start(const struct check *c, struct check_finding *f)
 /* @shards: one bit for each of those in @dir. */
 static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
 {
+    const char *add_node = ", or add a node, and then: cairn rebalance apply";
     char fix[2 * ERRMSG_SIZE];
     uint32_t self = service_self(c->service);
     uint64_t full_in_s = UINT64_MAX;
@@ -135,6 +137,8 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
         const struct shard_stats *s = &c->survey->shards[i].stats.stats;
         limited_by_disk |= s->log_max_by_disk ? 1U << i : 0;
         if ((shards >> i & 1) == 0) {
+            /* A rebalance looks at whole nodes, so it relieves none whose other disks have room. */
+            add_node = used_percent(s) < WAL_LEVEL_WARN ? "" : add_node;
             continue;
         }
         log_bytes += s->log_bytes;
@@ -145,20 +149,21 @@ static void check_log_dir(struct check *c, const char *dir, uint32_t shards)
     const struct shard_stats *fullest = &c->survey->shards[worst].stats.stats;
     uint64_t percent = used_percent(fullest);
     snprintf(log, sizeof log, "The log of node %u%s%s", self, named ? " in " : "", named ? dir : "");
-    if (fullest->log_max_by_disk) {
+    if (fullest->log_max_by_disk && !MUTANT(REMEDY_IGNORES_DISK)) {
         snprintf(fix, sizeof fix,
                  "free up or enlarge the file system of %s (df -h, df -i). The log holds %" PRIu64
-                 " MiB; only if that is what fills it, add a node or, unless the topic is tiered: cairn topic alter "
-                 "TOPIC --config retention.bytes=BYTES (per partition)",
-                 named ? "that directory" : "data.dir", log_bytes >> 20);
+                 " MiB; only if that is what fills it, and unless the topic is tiered: cairn topic alter TOPIC "
+                 "--config retention.bytes=BYTES (per partition)%s",
+                 named ? "that directory" : "data.dir", log_bytes >> 20, add_node);
     } else {
         snprintf(fix, sizeof fix,
                  "%s; or: cairn topic alter TOPIC --config retention.bytes=BYTES (per partition; for a tiered topic, "
                  "set local.retention.bytes instead; a compacted one needs cleanup.policy=compact,delete, and loses "
-                 "keys), or add a node",
+                 "keys)%s",
                  cluster_log_max_is_auto(service_cluster(c->service))
                      ? "enlarge its file system, which needs no restart"
-                     : "raise log.max.bytes and restart the node (enlarge its volume first if needed)");
+                     : "raise log.max.bytes and restart the node (enlarge its volume first if needed)",
+                 add_node);
     }
     if (n_full > 0) {
         f = check_add(c, CHECK_ERROR, "log_full", fix, "%s is full, and refuses records", log);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/leaders.h"
 #include "node/control/losses.h"
 #include "node/control/recover.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -82,8 +83,12 @@ static void check_replication(struct check *c, const struct survey_partition *pa
     char start[ERRMSG_SIZE];
     char other[ERRMSG_SIZE];
     char fix[2 * ERRMSG_SIZE];
+    struct cluster *cluster = service_cluster(c->service);
+    bool is_alive = service_node_presumed_alive(c->service, node);
+    bool is_full =
+        is_alive && cluster_log_full(cluster, node, part->p->group) && !cluster_node_has_still_log(cluster, node);
 
-    if (part->at_risk && refilled != NULL && refilled->node == node && service_node_presumed_alive(c->service, node)) {
+    if (part->at_risk && refilled != NULL && refilled->node == node && is_alive && !is_full) {
         check_concerns(check_add(c, CHECK_WARNING, "at_risk",
                                  "stop no node until the copy has ended, and raise the throttle if it is slow: cairn "
                                  "rebalance describe",
@@ -93,9 +98,9 @@ static void check_replication(struct check *c, const struct survey_partition *pa
                        part->p);
         return;
     }
-    snprintf(start, sizeof start, "start node %u, and wait", node);
+    snprintf(start, sizeof start, is_full ? "free space on node %u, and wait" : "start node %u, and wait", node);
     snprintf(fix, sizeof fix, "%s; to list the partitions: cairn partition list --under-replicated",
-             advice_for_node(c->service, node, start, other));
+             is_full ? start : advice_for_node(c->service, node, start, other));
     if (part->at_risk) {
         check_concerns(check_add(c, CHECK_WARNING, "at_risk", fix, "One more failure takes partitions offline"),
                        part->p);

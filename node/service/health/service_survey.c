@@ -15,6 +15,7 @@
 #include "node/service/health/service_check.h"
 #include "node/service/service_internal.h"
 #include "node/shard/queue/queue_op.h"
+#include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
 
 #define FRESH_TIMEOUT_MS 3000
@@ -369,7 +370,7 @@ static void explain_rate(const struct service_survey *v, const struct survey_par
     }
     snprintf(fix, ERRMSG_SIZE, "%scairn rebalance resume --throttle %" PRIu64 "M",
              throttled ? "" : "check the network and the target's disk, or: ",
-             ((v->throttle_bytes_per_s + 3 * h->incoming_bytes_per_s) >> 20) + 1);
+             ((v->throttle_bytes_per_s + (MUTANT(REMEDY_KEEPS_THROTTLE) ? 0 : 3 * h->incoming_bytes_per_s)) >> 20) + 1);
 }
 
 /* A replica that has left its disk cannot return to it, so its move cannot be cancelled. */

@@ -84,6 +84,12 @@ cairn_test(test_group_swarm SOURCES service/test_group_swarm.c service/group_swa
 foreach(name test_access test_sessions sim_access sim_expiry sim_space)
     cairn_test(${name} SOURCES service/${name}.c LIBS cairn_test_door)
 endforeach()
+cairn_test(sim_remedies LIBS cairn_test_door $<TARGET_PROPERTY:cairn_cli,LINK_LIBRARIES>
+    SOURCES service/sim_remedies.c fixture/cairn_command.c ../../sim/libcairn/real_client_driver.c
+            ../../../node/disk_check.c "$<FILTER:$<TARGET_OBJECTS:cairn_cli>,EXCLUDE,/cli/main[.]c>"
+    LINK_OPTIONS LINKER:--wrap=driver_start,--wrap=driver_run,--wrap=poll,--wrap=uv_sem_wait,--wrap=clock_ns
+                 LINKER:--wrap=cli_limit,--wrap=cli_confirm,--wrap=cairn_survey_free,--wrap=statvfs)
+target_compile_definitions(sim_remedies PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)
 cairn_test(test_node_threads SOURCES test_node_threads.c LIBS cairn_node)
@@ -93,4 +99,4 @@ add_test(NAME test_kafka_retention_days COMMAND test_kafka_retention days)
 set_tests_properties(test_auto_rebalance test_control_moves test_control_rot test_control_swarm test_group_swarm
                      test_kafka_retention_days PROPERTIES LABELS sim)
 cairn_label(heavy test_kafka_retention test_kafka_retention_days test_kafka_bulk test_control_moves test_control_rot
-            test_control_swarm test_group_swarm)
+            test_control_swarm test_group_swarm sim_remedies)
