@@ -77,6 +77,8 @@ def consumer_group(s):
     check((2, "@", "retrying", 0) in states(s, "@ k", "attempts"), "the redriven record does not wait")
     commit(s, 1, "@.retry")
     check((2, "@", "committed_past") in states(s, "@ k"), "the retry is not finished")
+    s.cairn("group delete @ --yes")
+    check((2, "@", "retrying") not in states(s, "@ k"), "the finished retry is back")
 
 
 def share_group(s):
@@ -127,6 +129,17 @@ def recreated_topic(s):
     equal(states(s, "@ k"), [])
 
 
+def open_transactions(s):
+    s.cairn(SLOW)
+    commit(s, 0)
+    s.begin(s.name)
+    s.write("k")
+    check("0 records" in s.cairn("trace @ k", 1, "could not search some records of"), "the record is not hidden")
+    equal(len(trace(s, "@ k --uncommitted")["records"]), 1)
+    s.begin(s.name + ".failed")
+    check(".failed/0: an open transaction" in repr(trace(s, "@ k")["not_searched"]), "hidden failures are not named")
+
+
 def timeline(s):
     s.cairn("topic create @.next --partitions 4")
     s.cairn("schedule create @.timers --target @ --partitions 2")
@@ -143,6 +156,9 @@ def timeline(s):
         found = trace(s, "@ @.next " + operands)
         equal([r["timestamp_ms"] for r in found["records"]], times)
         equal([(t["topic"], t["key"]) for t in found["timers"]], [(s.name + ".timers", "k")])
+    uuid = "ABCDEF01-0000-0000-0000-000000000000"  # the command tries lower case first
+    s.cairn("produce --topic @.timers --key-delimiter : --deliver-after 1h", stdin=uuid + ":late")
+    equal([t["key"] for t in trace(s, "@ --key-format uuid " + uuid)["timers"]], [uuid])
     equal([r["key"] for r in trace(s, "@ --header order=7")["records"]], ["z"])
     check("1 record," in s.cairn("trace @ none k", 1, "could not search the topic none"), "the other topic is left out")
     for operands in "@", "@ ''", "@ --header order", "@ x --key-format long":
@@ -238,6 +254,9 @@ def rights_and_audit(s):
         s.cairn(command, profile=SUPPORT)
         event = ("support", call, "read topic " + topic.replace("@", s.name))
         wait_until(f"{command} is audited", lambda event=event: event in audited(s), LIMIT_S)
+    s.cairn("topic alter dlq.@ -c audit.reads=true")
+    trace(s, "@ card-7", profile=SUPPORT)
+    wait_until("the trace is audited", lambda: ("support", "trace", "read topic dlq." + s.name) in audited(s), LIMIT_S)
 
 
 def trace_records(env):
@@ -249,6 +268,7 @@ def trace_records(env):
             share_group,
             deleted_and_lost,
             recreated_topic,
+            open_transactions,
             timeline,
             only_the_keys_partition,
             many_records,

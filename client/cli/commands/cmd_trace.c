@@ -22,6 +22,7 @@ struct trace_args {
     const char *header;
     struct key_args key;
     bool all_partitions;
+    bool uncommitted;
 };
 
 static const struct arg args[] = {
@@ -31,6 +32,8 @@ static const struct arg args[] = {
      "how to read KEY: " KEY_FORMAT_HELP},
     {"all-partitions", 0, ARG_FLAG, offsetof(struct trace_args, all_partitions), NULL,
      "search all partitions, even if the topic enforces one for each key"},
+    {"uncommitted", 0, ARG_FLAG, offsetof(struct trace_args, uncommitted), NULL,
+     "also trace the records of transactions that are open or were aborted"},
     {0},
 };
 
@@ -116,12 +119,13 @@ static void search(struct trace *t, uint32_t partition)
         s.request.header_prefix = t->request.header_is_prefix ? t->request.header : s.request.header_prefix;
     }
     s.request.topic = t->request.topic;
+    s.request.uncommitted = t->args.uncommitted;
     s.request.partition = &partition;
     s.request.n_partition = partition != ANY_PARTITION;
     if (search_run(&s) != EXIT_OK || cli_interrupted(t->cli)) {
         note(t, "not_searched", "some or all records of", "the search has not finished");
     } else if (s.warned) {
-        note(t, "warnings", "the search of", "it may have missed records; its warning on standard error says why");
+        note(t, "not_searched", "some records of", "the warning on standard error says why");
     }
 }
 
@@ -180,7 +184,7 @@ static void take_response(struct trace *t, TraceResponse *m)
     for (size_t i = 0; i < m->n_records; i++) {
         TracedRecord *r = m->records[i];
         if (r->missing && trace_find(t->found->records, t->found->n_records, r->partition, r->offset) != NULL) {
-            message_free(r); /* a later request has it */
+            message_free(r); /* another request has it */
         } else {
             m->records[kept++] = r;
         }
@@ -194,6 +198,7 @@ static void trace_topic(struct trace *t)
 {
     TraceRequest m = t->request;
     size_t at = 0;
+    size_t form = 0; /* of the key */
 
     t->found = message_new(&cairn__native__trace_response__descriptor);
     need(t->found != NULL);
@@ -209,6 +214,7 @@ static void trace_topic(struct trace *t)
                               bytes < TRACE_REQUEST_MAX_BYTES / 2;) {
             bytes += protobuf_c_message_get_packed_size(&m.records[m.n_records++]->base);
         }
+        m.key = form < t->keys.n ? t->keys.items[form++] : (ProtobufCBinaryData){0};
         cli_answered(t->cli);
         int rv = admin_ask(t->cli->client, &m, cli_left_ms(t->cli), "trace", (void *)&response, &error);
         if (rv != 0) {
@@ -220,8 +226,8 @@ static void trace_topic(struct trace *t)
         }
         take_response(t, response);
         at += m.n_records;
-        m.key = m.header = (ProtobufCBinaryData){0}; /* the first request has found the missing records */
-    } while (at < t->found->n_records);
+        m.header = (ProtobufCBinaryData){0}; /* the first request has found the missing records */
+    } while (at < t->found->n_records || form < t->keys.n);
     message_free(t->found);
 }
 
@@ -369,7 +375,6 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
     }
     if (rv == EXIT_OK && key != NULL) {
         t.keys = key->exact;
-        t.request.key = t.keys.items[0];
     }
     rv = rv == EXIT_OK ? trace_topics(&t, argv + at, argc - at - n_keys) : rv;
     key_forms_free(key, key != NULL);

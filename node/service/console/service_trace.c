@@ -14,6 +14,7 @@
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/console/console_internal.h"
 #include "node/service/queue/service_queue_internal.h"
+#include "node/service/service_audit.h"
 #include "proto/native/trace.h"
 
 #define TRACES_MAX 8             /* under way on a node */
@@ -63,7 +64,7 @@ struct trace_call {
     struct task_op op;
     struct service_pass pass;
     task_cb *done;
-    uint64_t covered; /* of a list of groups */
+    const Cairn__Native__ListGroupsResponse *list; /* the groups whose lag it asks for */
     ProtobufCBinaryData key;
     char topic[METADATA_NAME_MAX + 1];
 };
@@ -324,17 +325,29 @@ static bool add_copy(struct trace *trace, TracedRecord *copy)
 static void ask_leader(struct task *t, int64_t offset);
 static void trace_next_group(struct task *t, void *data);
 
-static void skip_step(struct task *t, const char *why)
+/* NULL: its topic was deleted. */
+static const struct metadata_partition *step_partition(const struct task *t)
 {
-    struct group_trace *g = group_of(t);
-    const struct step *step = &g->steps[g->at++];
-    const struct metadata_partition *p =
-        metadata_fsm_partition_of_group(service_metadata(t->service), step->raft_group);
+    const struct group_trace *g = group_of(t);
+
+    return metadata_fsm_partition_of_group(service_metadata(t->service), g->steps[g->at].raft_group);
+}
+
+static void note_step(struct task *t, const char *why)
+{
+    const struct group_trace *g = group_of(t);
+    const struct metadata_partition *p = step_partition(t);
 
     if (p != NULL) {
-        note(t, "not_searched", "the %s of group \"%s\" in %s/%u: %s", contents[step->source], g->lag->group,
+        note(t, "not_searched", "the %s of group \"%s\" in %s/%u: %s", contents[g->steps[g->at].source], g->lag->group,
              p->topic->name, p->partition, why);
     }
+}
+
+static void skip_step(struct task *t, const char *why)
+{
+    note_step(t, why);
+    group_of(t)->at++;
 }
 
 static void copies_received(struct task *t, struct peer_response *response)
@@ -351,8 +364,11 @@ static void copies_received(struct task *t, struct peer_response *response)
     for (size_t i = 0; i < count->trace->n_records && !trace->out_of_memory; i++) {
         trace->out_of_memory = count->trace->records[i]->n_groups > 0 && !add_copy(trace, count->trace->records[i]);
     }
-    if (count->trace->n_warnings > 0) {
-        note(t, "warnings", "group \"%s\": %s", trace->group.lag->group, count->trace->warnings[0]);
+    if (count->trace->n_records > 0 && step_partition(t) != NULL) { /* their keys and reasons are shown */
+        service_audit_fetch(t->service, trace->q->ctx, step_partition(t)->topic);
+    }
+    if (count->trace->n_not_searched > 0 && trace->group.reads) {
+        note_step(t, count->trace->not_searched[0]);
     }
     trace->group.at += count->next == 0;
     ask_leader(t, count->next);
@@ -367,8 +383,7 @@ static void ask_leader(struct task *t, int64_t offset)
 
     for (; g->at < g->n_steps && !trace->out_of_memory; offset = 0) {
         const struct step *step = &g->steps[g->at];
-        const struct metadata_partition *p =
-            metadata_fsm_partition_of_group(service_metadata(t->service), step->raft_group);
+        const struct metadata_partition *p = step_partition(t);
         if (p == NULL || is_at_limit(t)) {
             skip_step(t, "the trace is too large or too slow; search that topic with \"cairn consume\"");
             continue;
@@ -402,6 +417,9 @@ static void add_step(struct task *t, enum source source, const struct metadata_p
     } else if (g->reads) {
         note(t, "not_searched", "the %s of group \"%s\": you may not read %s", contents[source], g->lag->group,
              service_sees_topic(t->service, ctx, topic) ? topic : "their topic");
+    } else {
+        note(t, "warnings",
+             "groups that do not read this topic have retry or dead-letter topics that you may not read");
     }
 }
 
@@ -566,9 +584,11 @@ static void lag_received(struct task *t, void *data)
 {
     struct trace_call *c = data;
     struct trace *trace = t->state;
+    const Cairn__Native__GroupLagResponse *m = c->pass.answer;
+    bool is_whole = m != NULL && m->n_groups >= c->list->n_groups; /* else a coordinator may have moved meanwhile */
 
-    merge_cover(&trace->coverage, c->pass.error == 0 ? &c->covered : NULL);
-    trace->out_of_memory |= c->pass.error == 0 && !message_move(trace->groups, c->pass.answer, "groups");
+    merge_cover(&trace->coverage, is_whole ? &c->list->covered : NULL);
+    trace->out_of_memory |= m != NULL && !message_move(trace->groups, c->pass.answer, "groups");
 }
 
 /* Only the list tells which coordinators a node speaks for. */
@@ -584,7 +604,7 @@ static void list_received(struct task *t, void *data)
     m.long_answer = true;
     struct trace_call *c = ask(t, list->node, &m, lag_received);
     if (c != NULL) {
-        c->covered = ((const Cairn__Native__ListGroupsResponse *)list->answer)->covered;
+        c->list = list->answer;
     }
 }
 
@@ -612,6 +632,10 @@ static void begin(struct task *t, struct service_question *q, const struct metad
     }
     if (!service_may(t->service, q->ctx, ACL_DESCRIBE, ACL_GROUP, ACL_EVERY)) {
         note(t, "warnings", "groups that you may not describe are not shown");
+    }
+    if (topic_follows(&topic->mirroring)) {
+        note(t, "warnings", "%s is a mirror's copy, whose records, offsets and retries may be behind: trace its source",
+             topic->name);
     }
     if (topic->rules.schedule.enabled) {
         find_timers(t, topic);

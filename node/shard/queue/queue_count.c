@@ -98,6 +98,10 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     const struct queue *q = queues_find(o->queues, op->group, unopened.kind);
     q = q != NULL ? q : &unopened;
     if (m->trace != NULL) {
+        const struct queue *deleted_group = queues_find(o->queues, op->group, QUEUE_RETIRED);
+        if (deleted_group != NULL && m->kind == QUEUE_SHARE && m->position < 0) {
+            unopened.next = MIN(deleted_group->next, end);
+        }
         return queue_trace(o, q, op);
     }
 
