@@ -111,7 +111,7 @@ static void list_commits(struct backup_rounds *r, const struct replica *replica)
     }
     for (const struct txn *txn = txns_next_open(txns, NULL); txn != NULL; txn = txns_next_open(txns, txn)) {
         if (txn->state == TXN_PREPARE_COMMIT) {
-            list_commit(r, txn->producer_id, txn->number);
+            list_commit(r, txn_marker(txn, 0).producer_id, txn->number);
         }
         for (uint32_t i = 0; i < txn->n_deferred; i++) {
             const struct txn_deferred *d = &txn->deferred[i];

@@ -25,8 +25,9 @@ void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const
             cairn__command__consumer_group_command__unpack(NULL, entry->length, entry->data);
         if (c != NULL && c->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SAVE_TRANSACTION) {
             const Cairn__Command__TransactionSave *save = c->save_transaction;
+            bool rolls = save->epoch == 0 && save->last_epoch == TXN_EPOCH_MAX; /* its records have the id before */
             e->txn = (struct seen_txn){crc32c(0, save->id, strlen(save->id)) | 1, save->state == TXN_PREPARE_COMMIT,
-                                       save->producer_id, save->number};
+                                       rolls ? save->previous_id : save->producer_id, save->number};
         }
         cairn__command__consumer_group_command__free_unpacked(c, NULL);
     } else {

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/health/service_check.h"
 #include "node/service/task/job.h"
@@ -27,6 +28,7 @@
 #include "proto/kafka/messages/offset_fetch.h"
 #include "proto/kafka/messages/txn_offset_commit.h"
 #include "proto/kafka/messages/write_txn_markers.h"
+#include "proto/native/backup.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "raft/wal/wal.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -35,6 +37,7 @@
 #define ID "payments"
 #define GROUP "readers"
 #define TIMEOUT_MS 60000
+#define URL "s3://b/p"
 
 struct producer {
     int64_t id;
@@ -1458,25 +1461,33 @@ static void restart_coordinator(unsigned up, unsigned down)
     greet(&k);
 }
 
+/* Three nodes. Each partition of "t" has one replica, on @leaders. @k is connected to the coordinator. */
+static void open_without_replication(unsigned leaders[2])
+{
+    door_defaults(&d);
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
+    leaders[0] = door_leader(&d, &topic, 0);
+    leaders[1] = door_leader(&d, &topic, 1);
+    assert_int_not_equal(leaders[0], leaders[1]);
+    kafka_door_open(&k, &d, coordinator_by(1));
+    greet(&k);
+}
+
 /* A new coordinator cannot know whether the second transaction has written to partition 0, which is offline. */
 static void an_offline_partition_of_an_earlier_transaction_stops_no_later_one(void **state)
 {
     for (int row = 0; row < 4; row++) {
         struct producer p = {-1, -1, {0, 0}};
         bool has_written = row % 2 != 0;
+        unsigned leaders[2];
         int64_t stable;
 
         if (row > 0) {
             teardown(state);
         }
         produce_version = row < 2 ? 7 : 12;
-        door_defaults(&d);
-        door_open(&d, 3);
-        assert_int_equal(door_create_topic(&d, "t", 2, 1, &topic), 0);
-        unsigned leaders[2] = {door_leader(&d, &topic, 0), door_leader(&d, &topic, 1)};
-        assert_int_not_equal(leaders[0], leaders[1]);
-        kafka_door_open(&k, &d, coordinator_by(1));
-        greet(&k);
+        open_without_replication(leaders);
         assert_int_equal(init(&k, 5, &p), 0);
         write_to(&p, leaders, true);
         commit_soon(&p);
@@ -1501,6 +1512,83 @@ static void an_offline_partition_of_an_earlier_transaction_stops_no_later_one(vo
         reconnect(leaders[0]);
         await_markers();
         assert_int_equal(read_committed(stable, &stable), 1);
+    }
+}
+
+static void take_point(struct door_conn *admin)
+{
+    Cairn__Native__BackupRequest m = CAIRN__NATIVE__BACKUP_REQUEST__INIT;
+
+    m.action = CAIRN__NATIVE__BACKUP_ACTION__BACKUP_NOW;
+    assert_int_equal(access_call(admin, CALL_BACKUP, &m.base), 0);
+    door_run(&d, 15000);
+}
+
+/* Restores "t" from the newest point, and makes the copy the topic that the test reads. */
+static void restore_topic(struct door_conn *admin)
+{
+    Cairn__Native__RestoreRequest m = CAIRN__NATIVE__RESTORE_REQUEST__INIT;
+    const struct metadata_fsm *all = service_metadata(k.session.service);
+    char *name = (char[]){"t"};
+
+    m.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_START;
+    m.request_id = 1;
+    m.allow_partial = true;
+    m.url = (char[]){URL};
+    m.topics = &name;
+    m.n_topics = 1;
+    m.new_name = (char[]){"copy"};
+    assert_int_equal(access_call(admin, CALL_RESTORE, &m.base), 0);
+    door_run(&d, 10000);
+    assert_int_equal(metadata_fsm_restore_job(all)->phase, RESTORE_READY);
+    m.action = CAIRN__NATIVE__RESTORE_ACTION__RESTORE_FINISH;
+    assert_int_equal(access_call(admin, CALL_RESTORE, &m.base), 0);
+    door_run(&d, 2000);
+    topic = metadata_fsm_topic_named(all, "copy")->id;
+}
+
+/* Partition 0 is in the point with its record, but without the marker (I13). That is deferred, or it is for a producer
+ * id whose epochs this commit has used up. */
+static void a_restore_commits_what_lacked_its_marker(void **state)
+{
+    for (int defers = 1; defers >= 0; defers--) {
+        struct producer p = {-1, -1, {0, 0}};
+        unsigned leaders[2];
+        int64_t stable;
+
+        if (!defers) {
+            teardown(state);
+        }
+        produce_version = 12;
+        open_without_replication(leaders);
+        struct door_conn *admin = door_connect_admin(&d, leaders[1]);
+        assert_int_equal(access_wait(admin, access_send_config(admin, "backup.interval.ms", "3600000")), 0);
+        assert_int_equal(access_wait(admin, access_send_config(admin, "bucket.url", URL)), 0);
+        assert_int_equal(init(&k, 5, &p), 0);
+        while (!defers && p.epoch < TXN_EPOCH_MAX) {
+            assert_int_equal(end_2(&p, false), 0);
+        }
+        write_to(&p, leaders, true);
+        take_point(admin);
+        door_disconnect(admin);
+        if (defers) {
+            restart_coordinator(leaders[1], leaders[0]);
+        } else {
+            assert_int_not_equal(coordinator_by(1), leaders[0]);
+            door_kill(&d, leaders[0]);
+        }
+        commit_soon(&p);
+        if (defers) {
+            write_to(&p, leaders, false);
+            commit_soon(&p);
+        }
+        door_run(&d, 5000);
+        admin = door_connect_admin(&d, leaders[1]);
+        take_point(admin);
+        restore_topic(admin);
+        door_disconnect(admin);
+        reconnect(door_leader(&d, &topic, 0));
+        assert_int_equal(read_committed(0, &stable), 1);
     }
 }
 
@@ -1771,6 +1859,7 @@ int main(void)
         TEST(a_transaction_like_the_last_waits_for_three_syncs),
         TEST(a_new_coordinator_finds_out_whether_the_next_transaction_has_begun),
         cmocka_unit_test_teardown(an_offline_partition_of_an_earlier_transaction_stops_no_later_one, teardown),
+        cmocka_unit_test_teardown(a_restore_commits_what_lacked_its_marker, teardown),
         TEST(an_abort_and_a_list_can_be_cancelled_at_any_point),
         TEST(an_operator_cannot_abort_what_is_committed),
         TEST(partitions_are_added_and_verified_in_batches),
