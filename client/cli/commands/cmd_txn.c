@@ -208,7 +208,8 @@ const struct command command_txn_abort = {
     .operands = "NAME",
     .examples = "  cairn txn abort billing-1\n",
     .notes = "NAME is the transactional id of the producer. If the producer is still running, it gets an error when it "
-             "continues this transaction. The command returns when consumers can read past the transaction.",
+             "continues this transaction. The command returns when consumers can read past the transaction, "
+             "except in partitions that are offline.",
     .confirm = "Abort the transaction of",
     .run = run_abort,
 };

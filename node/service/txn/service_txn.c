@@ -61,6 +61,28 @@ static void submit(struct service_txn *t)
     shards_submit(cluster_shards(service_cluster(s)), t->op.group, &t->op.op);
 }
 
+/* Readers wait for deferred markers too, so a description has their partitions, and is not complete. @txn is a copy. */
+static int show_deferred(struct txn *txn)
+{
+    if (txn->n_deferred == 0) {
+        return 0;
+    }
+    uint64_t *partitions = realloc(txn->partitions, (txn->n_partitions + txn->n_deferred) * sizeof *partitions);
+    if (partitions == NULL) {
+        return ERR_NOMEM;
+    }
+    txn->partitions = partitions;
+    for (uint32_t i = 0; i < txn->n_deferred; i++) {
+        if (!txn_has_partition(txn, (uint64_t)txn->deferred[i].partition)) {
+            partitions[txn->n_partitions++] = (uint64_t)txn->deferred[i].partition;
+        }
+    }
+    if (txn->state != TXN_ONGOING && !txn_is_decided(txn)) {
+        txn->state = txn->deferred[txn->n_deferred - 1].commit != 0 ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
+    }
+    return 0;
+}
+
 static void op_done(struct shard_op *op)
 {
     struct service_txn *t = container_of(op, struct service_txn, op.op);
@@ -73,6 +95,7 @@ static void op_done(struct shard_op *op)
         }
     }
     if (t->op.txn != NULL) {
+        t->op.error = t->op.request.n_partitions == 0 ? show_deferred(t->op.txn) : 0; /* else a broker verifies them */
         (void)service_txn_censor(t->service, t->ctx, t->op.txn);
     }
     t->done(t);
@@ -206,7 +229,9 @@ static void listed(struct task *t, void *op)
     l->covered |= (uint64_t)(sweep->error == 0) << (sweep->group - METADATA_COORDINATOR_GROUP_FIRST);
     l->txns = txns;
     for (uint32_t i = 0; i < sweep->n; i++) {
-        if (service_txn_censor(t->service, l->ctx, sweep->txns[i])) {
+        if (show_deferred(sweep->txns[i]) != 0) {
+            l->error = ERR_NOMEM;
+        } else if (service_txn_censor(t->service, l->ctx, sweep->txns[i])) {
             txns[l->n++] = sweep->txns[i];
             sweep->txns[i] = NULL;
         }

@@ -1332,6 +1332,17 @@ static void assert_described(const char *state, int32_t topics)
     assert_int_equal(r.transaction_states[0].topics_count, topics);
 }
 
+static void assert_listed(const char *state)
+{
+    struct kafka_list_transactions_request m;
+    struct kafka_list_transactions_response r;
+
+    kafka_list_transactions_request_init(&m);
+    kafka_door_ask(&k, KAFKA_API_LIST_TRANSACTIONS, 1, &m, &r);
+    assert_int_equal(r.transaction_states_count, 1);
+    assert_true(kafka_string_equal(r.transaction_states[0].transaction_state, kafka_string(state)));
+}
+
 /* In virtual time: one sync for the offsets, one for the records, and one for the decision. */
 static void a_transaction_like_the_last_waits_for_three_syncs(void **state)
 {
@@ -1500,6 +1511,8 @@ static void an_offline_partition_of_an_earlier_transaction_stops_no_later_one(vo
         assert_true(row >= 2 || add_one(&p, 0) == KAFKA_ERROR_CONCURRENT_TRANSACTIONS);
         assert_int_equal(init(&k, 5, &p), 0);
         restart_coordinator(leaders[1], 0); /* only the stored state has the missing markers now */
+        assert_described("PrepareCommit", 1);
+        assert_listed("PrepareCommit");
         door_start(&d, leaders[0]);
         door_run(&d, 5000);
         reconnect(leaders[0]);
