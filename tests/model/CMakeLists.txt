@@ -15,12 +15,15 @@ endfunction()
 model_test(librdkafka HOLDS batches=2 breaks=1 expiries=1 deletions=1)
 model_test(java3 HOLDS client=java3 offsets=1 breaks=1 moves=1)
 model_test(java3_timeout HOLDS client=java3 offsets=1 timeouts=1 late-markers=1)
+model_test(java3_all HOLDS client=java3 offsets=1 breaks=1 moves=1 timeouts=1 late-markers=1)
+set_tests_properties(model_java3_all PROPERTIES LABELS full)
 model_test(java4 HOLDS client=java4 offsets=1 breaks=1 moves=1)
-model_test(kafkajs HOLDS client=kafkajs offsets=1 moves=2)
+model_test(kafkajs HOLDS client=kafkajs offsets=1 breaks=1 moves=2)
 model_test(brod HOLDS client=brod offsets=1 moves=1 timeouts=1)
 model_test(ruby_kafka HOLDS client=ruby-kafka offsets=1 breaks=1 moves=1)
 model_test(outage HOLDS moves=1 outages=1)
 model_test(outage_java4 HOLDS client=java4 moves=1 outages=1)
+model_test(kafkajs_late_offsets BREAKS client=kafkajs offsets=1 breaks=1 mutant=OFFSETS_OUTLIVE_ABORT)
 
 # Each line removes a rule, with the faults that it is for.
 foreach(options
