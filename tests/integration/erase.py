@@ -347,6 +347,17 @@ def encodings(cairn):
     equal({topic: values(cairn, topic) for topic in kept}, kept)
 
 
+def no_replay_writes_erased_keys(side, saved):
+    """Key c-3 was erased from "clicks". A JSON key or one with a schema may be among the erased ones too."""
+    for command in "mirror replay --include clicks", "produce --replay":
+        side.run(f"{command} {saved}", 1, "Line 1 may have an erased key")
+        for key, at_ms in ("c-3", 1 << 42), ('{"id": 3}', 1), ("\0\0\0\0\1ab", 1):
+            line = {"topic": "clicks", "partition": 0, "key": key, "value": "his", "timestamp_ms": at_ms}
+            side.run(command, 1, "1 of the records is held: this cluster may have erased", json.dumps(line))
+    check("his" not in values(side, "clicks"), "an erased customer is back")
+    equal(side.json(f"mirror replay {saved} --include-erased clicks --dry-run")["topics"][0]["written"], 1)
+
+
 def standby():
     """Each cluster is told of the erasures that it lacks, through a failover and the way back."""
 
@@ -396,6 +407,7 @@ def standby():
         equal(
             (replayed["held_erased"], replayed["written"], values(west, "clicks")), (1, 1, ["2", "4", "later", "hers"])
         )
+        no_replay_writes_erased_keys(west, f"{one.dir}/saved")
         wait_state(east, "west", "following")
         back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()} --strict"
         west.run(back, 1, "the standby lacks the erasure of 1 key from orders")
@@ -405,6 +417,7 @@ def standby():
         equal(records(east, "orders"), [(0, 4, "4")])
         west.run("erase key clicks --keys-file -", stdin="".join(f"absent-{i}\n" for i in range(1500)))
         east.until("erase describe --json", says="only the newest 1000 keys of a topic are, and clicks")
+        west.run("produce --replay", 1, "is held", '{"topic": "clicks", "partition": 0, "key": "any", "value": "v"}')
 
 
 def deadline(cairn):

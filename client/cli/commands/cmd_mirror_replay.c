@@ -15,7 +15,9 @@
 static const struct arg replay_table[] = {
     {"dry-run", 0, ARG_FLAG, offsetof(struct replay, dry_run), NULL, "only compare, and show the counts"},
     {"include", 0, ARG_LIST, offsetof(struct replay, included), "TOPIC",
-     "also write its held records, unless their schema is missing; may be repeated"},
+     "also write its held records, unless their schema is missing or their key may be erased; may be repeated"},
+    {"include-erased", 0, ARG_LIST, offsetof(struct replay, included_erased), "TOPIC",
+     "do not hold its records for erased keys, and so bring those back; may be repeated", ARG_DANGEROUS},
     {"exclude", 0, ARG_LIST, offsetof(struct replay, excluded), "TOPIC", "write none of its records; may be repeated"},
     {0},
 };
@@ -76,8 +78,9 @@ static int print_result(const struct replay *r)
     if (n_held > 0) {
         (void)fflush(stdout);
         (void)fprintf(stderr, "cairn: records are held: %s\n",
-                      replay_holds_for_size(r) ? "see above; --include does not write those that are too large"
-                                               : "decide for each topic with --include or --exclude");
+                      replay_has(r, REPLAY_HELD_SIZE) || replay_has(r, REPLAY_HELD_ERASED)
+                          ? "see above; --include does not write those that are too large or may be erased"
+                          : "decide for each topic with --include or --exclude");
     }
     table_free(table);
     json_decref(rows);

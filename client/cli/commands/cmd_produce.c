@@ -293,7 +293,7 @@ static bool json_send(struct produce *p, const char *line, size_t size, const st
         record_origins_warn(&p->origins, record, m);
     } else if (record->topic == NULL || record->partition < 0) {
         return line_refuse(p, "a replay needs a \"topic\" and a \"partition\" in each record");
-    } else if (!p->compared && replay_takes(p->replay, record)) {
+    } else if (!p->compared && replay_takes(p->replay, record, m)) {
         p->compare_status = replay_add(p->replay, p->line, line, size, record, m);
         return p->compare_status == EXIT_OK || line_refuse(p, "the record could not be compared with its topic");
     } else {
@@ -795,7 +795,9 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
         return rv;
     }
     rv = produce_inputs(&p, argc - operands, argv + operands);
-    rv = rv == EXIT_OK && replay_holds_for_size(&replay) ? EXIT_FAILED : rv;
+    if (rv == EXIT_OK && (replay_has(&replay, REPLAY_HELD_SIZE) || replay_has(&replay, REPLAY_HELD_ERASED))) {
+        rv = EXIT_FAILED;
+    }
     replay_close(&replay);
     coded_free(p.coded);
     headers_free(&p);
@@ -819,7 +821,8 @@ const struct command command_produce = {
         "Exits with 1 if a record was not acknowledged. A record with an unknown outcome may be in the topic or not. "
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
         "is missing or 0 means now. With --replay, 0 is kept, and the records of a reversal or an export are compared "
-        "as by \"cairn mirror replay\", but those that it would hold are written, with a warning, unless too large. "
+        "as by \"cairn mirror replay\", but those that it would hold are written, with a warning, unless they are too "
+        "large or their key may be erased. "
         "Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. Blank "
         "lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key delimiter.",
     .args = produce_table,

@@ -150,20 +150,20 @@ int mirrors_act(struct cli *cli, const char *name, enum mirror_action action)
     return rv;
 }
 
-int mirrors_erased_keys(struct cli *cli, const char *topic, ErasedKeys **keys)
+int mirrors_describe_topic(struct cli *cli, const char *topic, TopicDescription **out, struct cairn_error *error)
 {
     Cairn__Native__DescribeTopicRequest request = CAIRN__NATIVE__DESCRIBE_TOPIC_REQUEST__INIT;
-    Cairn__Native__DescribeTopicResponse *response = NULL;
-    struct cairn_error error;
+    char what[ERRMSG_SIZE];
 
-    *keys = NULL;
+    *out = NULL;
     request.name = (char *)(uintptr_t)topic;
     request.long_answer = request.with_erased_keys = true;
-    if (admin_ask(cli->client, &request, cli->timeout_ms, "describe topic", (void *)&response, &error) != 0) {
-        return cli_fail(&error);
+    (void)snprintf(what, sizeof what, "describe topic %.100s", topic);
+    int rv = admin_ask(cli->client, &request, cli->timeout_ms, what, (void *)out, error);
+    if (rv == 0 && (*out)->topic == NULL) {
+        message_free(*out);
+        *out = NULL;
+        return error_set(error, ERR_MALFORMED, "%s: the node's answer cannot be read", what);
     }
-    *keys = response->erased_keys;
-    response->erased_keys = NULL;
-    message_free(response);
-    return EXIT_OK;
+    return rv;
 }

@@ -8,6 +8,7 @@
 #include "client/cli/cli.h"
 #include "client/src/admin/admin_mirror.h"
 #include "proto/native/erased_keys.h"
+#include "proto/native/native.pb-c.h"
 
 #define CHECK_TIMEOUT_MS 120000 /* without --timeout: a large source needs many requests */
 #define MIRRORS_STANDBY_AGAIN                                                                                          \
@@ -19,6 +20,7 @@ typedef Cairn__Native__ChangeMirrorRequest MirrorChange;
 typedef Cairn__Native__MirrorStatus MirrorStatus;
 typedef Cairn__Native__MirrorTopic MirrorTopic;
 typedef Cairn__Native__MirrorPartition MirrorPartition;
+typedef Cairn__Native__DescribeTopicResponse TopicDescription;
 
 /* Prints an error, and returns EXIT_FAILED. */
 int mirrors_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -26,8 +28,8 @@ int mirrors_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The status of the mirror @name, which is then (*@all)->mirrors[0], or with NULL of all mirrors. Free *@all with
  * message_free(). */
 int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);
-/* *@keys is for message_free(). NULL: the topic has none, or the user may not see them. */
-int mirrors_erased_keys(struct cli *cli, const char *topic, ErasedKeys **keys);
+/* With its erased keys, if the user may see them. Returns the call's error. *@out is for message_free(). */
+int mirrors_describe_topic(struct cli *cli, const char *topic, TopicDescription **out, struct cairn_error *error);
 
 /* A request without settings. Free it with message_free(). NULL after an error. */
 MirrorChange *mirrors_request(const char *name, enum mirror_action action);

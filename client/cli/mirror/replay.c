@@ -4,10 +4,8 @@
 #include "client/cli/mirror/replay_internal.h"
 #include "client/cli/records/range_reader.h"
 #include "client/cli/schemas/registry.h"
-#include "client/src/admin/admin_answer.h"
 #include "client/src/producer_replay.h"
 #include "proto/native/merge.h"
-#include "proto/native/native.pb-c.h"
 #include "proto/record/record_builder.h"
 
 #define SCHEMA_LOOKUPS_MAX 10000 /* binary records can each look like another id */
@@ -47,9 +45,27 @@ int replay_schema_guid(struct cli *cli, json_t **cache, const json_t *schema, co
     return rv;
 }
 
+/* See struct replay. The list may be incomplete once it has as many keys as one command adds. */
+static json_t *erasure_times(const ErasedKeys *keys)
+{
+    json_t *times = json_object();
+    size_t n = erased_keys_count(keys);
+    char name[NAME_SIZE];
+
+    for (size_t i = 0; i < n; i++) {
+        (void)snprintf(name, sizeof name, "%u", (uint16_t)keys->checksums[i]);
+        (void)json_object_set_new(times, name, json_integer(keys->accepted_ms[i]));
+        (void)json_object_set_new(times, "any", json_integer(keys->accepted_ms[i]));
+    }
+    if (n >= ERASED_KEYS_COMPARED) {
+        (void)json_object_set_new(times, "unlisted", json_integer(keys->accepted_ms[n - ERASED_KEYS_COMPARED]));
+    }
+    return times;
+}
+
 int replay_describe(struct replay *r, const char *topic, bool required, const json_t **configs)
 {
-    struct cairn_topic_info *info;
+    TopicDescription *info;
     struct cairn_error error;
 
     r->topics = r->topics != NULL ? r->topics : json_object();
@@ -62,15 +78,17 @@ int replay_describe(struct replay *r, const char *topic, bool required, const js
         return mirrors_fail("out of memory");
     }
     *configs = found;
-    if (cairn_admin_describe_topic(r->cli->client, topic, r->cli->timeout_ms, &info, &error) != 0) {
+    if (mirrors_describe_topic(r->cli, topic, &info, &error) != 0) {
         return required ? cli_fail(&error) : EXIT_OK;
     }
-    const Cairn__Native__TopicInfo *t = ((Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic;
+    const Cairn__Native__TopicInfo *t = info->topic;
     for (size_t i = 0; i < t->n_effective_configs; i++) {
         (void)json_object_set_new(found, t->effective_configs[i]->key, json_string(t->effective_configs[i]->value));
     }
-    cairn_topic_info_free(info);
-    return EXIT_OK;
+    r->erased = r->erased != NULL ? r->erased : json_object();
+    int rv = json_object_set_new(r->erased, topic, erasure_times(info->erased_keys));
+    message_free(info);
+    return rv == 0 ? EXIT_OK : mirrors_fail("out of memory");
 }
 
 json_t *replay_extend_range(struct replay *r, const char *topic, int32_t partition, int64_t since)
@@ -177,6 +195,7 @@ int replay_compare(struct replay *r)
 
     int rv = check_names(r, &r->included);
     rv = rv == EXIT_OK ? check_names(r, &r->excluded) : rv;
+    rv = rv == EXIT_OK ? check_names(r, &r->included_erased) : rv;
     rv = rv == EXIT_OK ? scan_ranges(r, NULL) : rv;
     if (rv != EXIT_OK) {
         return rv;
@@ -193,6 +212,9 @@ int replay_compare(struct replay *r)
             included || (item->reason >= REPLAY_HELD_SCHEMA && !r->holds) ? REPLAY_WRITE : item->reason;
         if (r->lines[i].verdict == REPLAY_WRITE && item->alone_bytes > item->limit_bytes) {
             r->lines[i].verdict = REPLAY_HELD_SIZE;
+        }
+        if (item->may_be_erased && !is_named(&r->included_erased, text_of(item->range, "topic"))) {
+            r->lines[i].verdict = REPLAY_HELD_ERASED;
         }
     }
     rv = replay_plan_begin(&plan, r->lines, r->n) ? scan_ranges(r, &plan) : mirrors_fail("out of memory");

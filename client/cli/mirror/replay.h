@@ -19,22 +19,25 @@
 /* Set the members before @lines, and zero the others. */
 struct replay {
     struct cli *cli;
-    bool holds; /* false, for "cairn produce": held lines are written, and lines without the fields are not compared */
+    bool holds; /* false, for "cairn produce": most held lines are written, and those without the fields not compared */
     bool dry_run;
     struct arg_list included; /* topics */
     struct arg_list excluded;
+    struct arg_list included_erased; /* the only way to write a line whose key may be erased */
     struct replay_line *lines;
     struct replay_item *items; /* one for each line */
     size_t n;
     size_t capacity;
-    json_t *topics;  /* the target's, by name: their configs */
-    json_t *erased;  /* by topic and checksum: when the target last accepted that key's erasure; "": any key's */
+    json_t *topics; /* the target's, by name: their configs */
+    /* By topic and checksum: when the target last accepted that key's erasure. "any": of any key. "unlisted": of a key
+     * whose checksum it may not have. */
+    json_t *erased;
     json_t *ranges;  /* by partition: what must be read of it */
     json_t *schemas; /* for replay_schema_guid() */
 };
 
 /* Whether @record must wait for the comparison. After the first one all do, so that they stay in order. */
-bool replay_takes(const struct replay *r, const struct record_read *record);
+bool replay_takes(struct replay *r, const struct record_read *record, const struct cairn_message *m);
 /* Copies @line, of which @record and @m were read. It must name a topic and a partition. */
 int replay_add(struct replay *r, uint64_t number, const char *line, size_t size, const struct record_read *record,
                const struct cairn_message *m);
@@ -44,7 +47,7 @@ int replay_compare(struct replay *r);
  * soon as @send does. */
 bool replay_write(const struct replay *r, struct cairn_producer *producer,
                   bool (*send)(void *data, uint64_t number, const char *line, size_t size), void *data);
-bool replay_holds_for_size(const struct replay *r);
+bool replay_has(const struct replay *r, enum replay_verdict verdict);
 /* Explains the held and the outdated lines on stderr. Returns an object that has, for each topic, an array of how many
  * lines got each verdict. */
 json_t *replay_report(const struct replay *r);

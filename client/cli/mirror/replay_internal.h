@@ -24,6 +24,7 @@ struct replay_item {
     size_t alone_bytes;         /* of a batch with only this record and @codec; 0: it fits into an ordinary batch */
     uint8_t codec;
     bool precedes_erasure; /* of any key in its topic */
+    bool may_be_erased;    /* its key was erased since, or would not be recognized */
 };
 
 static inline const char *text_of(const json_t *object, const char *name)

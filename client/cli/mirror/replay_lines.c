@@ -1,10 +1,9 @@
 /* Reads each line of a replay, and finds the reasons to hold it that do not depend on the target's records. */
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "client/cli/mirror/replay_internal.h"
-#include "proto/native/merge.h"
 #include "proto/record/record_builder.h"
+#include "proto/schema/schema_id.h"
 
 #define NAME_SIZE 16
 
@@ -52,37 +51,42 @@ static int check_schemas(struct replay *r, const json_t *schemas, struct replay_
     return EXIT_OK;
 }
 
-/* The erasure of a key that was given as JSON or with a schema has the checksum of that text, which is not known here.
- */
-static int check_erasures(struct replay *r, const struct record_read *record, const struct cairn_message *m,
-                          struct replay_item *item)
+/* Whether @m's key may have been erased as JSON or with a schema. That erasure has the checksum of the user's text. */
+static bool is_serialized(const struct record_read *record, const struct cairn_message *m)
 {
-    json_t *times = json_object_get(r->erased, record->topic);
-    char name[NAME_SIZE];
-    int rv = EXIT_OK;
+    const struct cairn_header *id = last_header(m, "__key_schema_id");
+    bool has_schemas = json_object_get(json_object_get(record->object, "diverged"), "schemas") != NULL;
+    struct schema_payload payload;
 
-    if (times == NULL) {
-        ErasedKeys *keys = NULL;
-        rv = mirrors_erased_keys(r->cli, record->topic, &keys);
-        times = json_object();
-        for (size_t i = 0; i < erased_keys_count(keys); i++) {
-            (void)snprintf(name, sizeof name, "%u", (uint16_t)keys->checksums[i]);
-            (void)json_object_set_new(times, name, json_integer(keys->accepted_ms[i]));
-            (void)json_object_set_new(times, "", json_integer(keys->accepted_ms[i]));
-        }
-        message_free(keys);
-        r->erased = r->erased != NULL ? r->erased : json_object();
-        rv = json_object_set_new(r->erased, record->topic, times) == 0 ? rv : mirrors_fail("out of memory");
+    if (schema_payload_read(m->key, m->key_size, id != NULL ? id->value : NULL, id != NULL ? id->value_size : 0, true,
+                            &payload)) {
+        return has_schemas || !payload.may_be_plain;
     }
-    if (rv == EXIT_OK && m->key != NULL) {
-        const char *timers = text_of(json_object_get(record->object, "schedule"), "topic");
-        bool is_delivered = timers[0] != '\0' && strcmp(timers, record->topic) != 0; /* its timer is older than it */
-        int64_t written_ms = is_delivered ? 1 : MAX(number_of(record->object, "timestamp_ms"), 1);
+    json_t *json = json_loadb(m->key, m->key_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    bool has_spellings = json != NULL && !json_is_integer(json);
+    json_decref(json);
+    return has_spellings;
+}
+
+/* After replay_describe(). */
+static void check_erasures(const struct replay *r, const struct record_read *record, const struct cairn_message *m,
+                           struct replay_item *item)
+{
+    const json_t *times = json_object_get(r->erased, record->topic);
+    const char *timers = text_of(json_object_get(record->object, "schedule"), "topic");
+    bool is_delivered = timers[0] != '\0' && strcmp(timers, record->topic) != 0; /* its timer is older than it */
+    int64_t written_ms = number_of(record->object, "timestamp_ms");
+    char name[NAME_SIZE];
+
+    if (is_delivered || written_ms <= 0 || written_ms > wall_clock_ms()) {
+        written_ms = 1;
+    }
+    if (m->key != NULL && number_of(times, "any") >= written_ms) {
         (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(m->key, m->key_size));
-        item->precedes_erasure = number_of(times, "") >= written_ms;
-        item->reason = number_of(times, name) >= written_ms ? REPLAY_HELD_ERASED : item->reason;
+        item->precedes_erasure = true;
+        item->may_be_erased = number_of(times, name) >= written_ms || number_of(times, "unlisted") >= written_ms ||
+                              is_serialized(record, m);
     }
-    return rv;
 }
 
 /* A line without the field "diverged" has no known @since, so only its content can be compared. */
@@ -122,10 +126,7 @@ static int read_diverged(struct replay *r, const struct record_read *record, con
     if (json_object_size(configs) == 0 || (field != NULL ? offsets_differ : compacted || !timed)) {
         item->reason = REPLAY_HELD_UNCOMPARED;
     }
-    if (json_object_size(configs) > 0 || r->holds) {
-        rv = check_erasures(r, record, m, item);
-    }
-    return rv == EXIT_OK ? check_schemas(r, schemas, item) : rv;
+    return check_schemas(r, schemas, item);
 }
 
 /* Written one by one, an overdue record would be delivered before its cancellation arrives, and an old tombstone would
@@ -201,10 +202,19 @@ static int measure(struct replay *r, const char *topic, const struct cairn_messa
     return ok ? EXIT_OK : mirrors_fail("out of memory");
 }
 
-bool replay_takes(const struct replay *r, const struct record_read *record)
+bool replay_takes(struct replay *r, const struct record_read *record, const struct cairn_message *m)
 {
-    return r->holds || r->n > 0 || json_object_get(record->object, "diverged") != NULL ||
-           json_object_get(record->object, "schedule") != NULL;
+    struct replay_item item = {0};
+    const json_t *configs;
+
+    if (r->holds || r->n > 0 || json_object_get(record->object, "diverged") != NULL ||
+        json_object_get(record->object, "schedule") != NULL) {
+        return true;
+    }
+    if (m->key != NULL && replay_describe(r, record->topic, false, &configs) == EXIT_OK) {
+        check_erasures(r, record, m, &item);
+    }
+    return item.may_be_erased;
 }
 
 static bool make_room(struct replay *r)
@@ -237,6 +247,9 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
     }
     if (rv != EXIT_OK) {
         return rv;
+    }
+    if (item.reason != REPLAY_EXCLUDED && item.reason != REPLAY_MOVED) {
+        check_erasures(r, record, m, &item);
     }
     item.range = replay_extend_range(r, record->topic, record->partition, facts.content.since);
     item.text = item.range != NULL && make_room(r) ? malloc(size) : NULL;

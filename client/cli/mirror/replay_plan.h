@@ -19,7 +19,7 @@ enum replay_verdict {
     REPLAY_HELD_UNCOMPARED, /* the target may have got it and deleted it */
     REPLAY_HELD_DERIVED,    /* the job that wrote it probably runs again */
     REPLAY_HELD_SIZE,       /* it is too large for its topic, even alone and compressed */
-    REPLAY_HELD_ERASED,     /* the target has erased a key with the same checksum since it was written */
+    REPLAY_HELD_ERASED,     /* the target may have erased its key since it was written */
     REPLAY_VERDICTS
 };
 

@@ -18,10 +18,10 @@ static void name_key(const struct replay_item *item)
     record_read_close(&record);
 }
 
-bool replay_holds_for_size(const struct replay *r)
+bool replay_has(const struct replay *r, enum replay_verdict verdict)
 {
     for (size_t i = 0; i < r->n; i++) {
-        if (r->lines[i].verdict == REPLAY_HELD_SIZE) {
+        if (r->lines[i].verdict == verdict) {
             return true;
         }
     }
@@ -43,12 +43,12 @@ static void warn_of_erasures(const struct replay *r, const char *topic)
     json_t *times = json_object_get(r->erased, topic);
     char last[HUMAN_SIZE];
 
-    if (json_object_get(times, "") != NULL) {
+    if (json_object_get(times, "any") != NULL) {
         (void)fprintf(stderr,
                       "cairn: warning: %s: the replay can bring back keys that this cluster has erased, last at %s. "
                       "Afterwards, repeat each \"cairn erase key\" since the failover, here and on the standby\n",
-                      escaped(topic), human_utc(number_of(times, ""), last));
-        (void)json_object_del(times, ""); /* once for each topic */
+                      escaped(topic), human_utc(number_of(times, "any"), last));
+        (void)json_object_del(times, "any"); /* once for each topic */
     }
 }
 
@@ -67,14 +67,15 @@ static void explain(const struct replay *r, const char *topic, enum replay_verdi
                                 "again here, and they would be duplicates. If it does not, a transaction that was "
                                 "copied only in part stays incomplete without them",
         [REPLAY_HELD_SIZE] = "they are too large. Later records of their partitions go first, also with the same key",
-        [REPLAY_HELD_ERASED] = "this cluster has erased their keys since, judging by a 16-bit checksum. If another key "
-                               "is among them, use --include, and repeat the erasures afterwards",
+        [REPLAY_HELD_ERASED] = "this cluster may have erased their keys since: a 16-bit checksum matches, or it cannot "
+                               "tell, as for keys with a schema or in JSON. Delete the lines of erased keys, write the "
+                               "others with \"cairn mirror replay --include-erased TOPIC\", and repeat the erasures",
     };
     const char *action = "skipped";
 
     if (verdict >= REPLAY_HELD_SCHEMA) {
         action =
-            r->holds || verdict == REPLAY_HELD_SIZE ? "held" : "written, but \"cairn mirror replay\" would hold them";
+            r->holds || verdict >= REPLAY_HELD_SIZE ? "held" : "written, but \"cairn mirror replay\" would hold them";
     }
     if (n > 0 && verdict == REPLAY_WRITE && r->holds && drops_repeats(json_object_get(r->topics, topic))) {
         (void)fprintf(stderr, "note: %s has once.by: its count includes the records that the broker drops as repeats\n",
@@ -111,8 +112,8 @@ json_t *replay_report(const struct replay *r)
         if (verdict == REPLAY_HELD_SIZE && r->items[i].alone_bytes > r->items[i].limit_bytes) {
             name_large_line(&r->items[i]);
         }
-        if (verdict == REPLAY_HELD_ERASED && line->verdict == verdict && n_erased++ < NAMED_KEYS_MAX) {
-            (void)fprintf(stderr, "Line %llu has an erased key.\n", (unsigned long long)r->items[i].number);
+        if (verdict == REPLAY_HELD_ERASED && n_erased++ < NAMED_KEYS_MAX) {
+            (void)fprintf(stderr, "Line %llu may have an erased key.\n", (unsigned long long)r->items[i].number);
         }
         if (line->verdict == REPLAY_WRITE && r->items[i].precedes_erasure) {
             warn_of_erasures(r, topic);

@@ -449,15 +449,19 @@ static int warn_of_offsets(struct reversal *r)
 
 static int warn_of_erasures(struct reversal *r, const char *topic)
 {
-    ErasedKeys *keys[2] = {NULL, NULL};
+    TopicDescription *here = NULL;
+    TopicDescription *there = NULL;
+    struct cairn_error error;
     char text[ERASED_KEYS_TEXT_SIZE];
-    int rv = mirrors_erased_keys(r->cli, topic, &keys[0]);
 
-    if (rv == EXIT_OK) {
-        rv = mirrors_erased_keys(&r->source, topic, &keys[1]);
+    if (mirrors_describe_topic(r->cli, topic, &here, &error) != 0 ||
+        mirrors_describe_topic(&r->source, topic, &there, &error) != 0) {
+        message_free(here);
+        return cli_fail(&error);
     }
+    const ErasedKeys *keys[] = {here->erased_keys, there->erased_keys};
     const struct erased_keys_side sides[] = {{"the old primary", keys[0], 0}, {"the promoted cluster", keys[1], 0}};
-    for (size_t i = 0; rv == EXIT_OK && i < 2; i++) {
+    for (size_t i = 0; i < 2; i++) {
         if (erased_keys_missing(topic, sides[i], sides[1 - i], text)) {
             (void)fprintf(stderr, "warning: %s: after the reversal, repeat \"cairn erase key\" on %s with those keys\n",
                           text, i == 0 ? "both clusters" : sides[0].cluster);
@@ -467,9 +471,9 @@ static int warn_of_erasures(struct reversal *r, const char *topic)
         (void)fprintf(stderr, "warning: only the newest %d erased keys of %s were compared\n", ERASED_KEYS_COMPARED,
                       topic);
     }
-    message_free(keys[0]);
-    message_free(keys[1]);
-    return rv;
+    message_free(here);
+    message_free(there);
+    return EXIT_OK;
 }
 
 /* ---- the steps ---- */

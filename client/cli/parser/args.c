@@ -91,6 +91,7 @@ static const struct {
     {"mirror switchover", 5, " max-pause strict "},
     {"partition move", 5, " dir from-dir node shard "},
     {"consume", 6, " key-format "},
+    {"mirror replay", 6, " include-erased "},
     {"erase", 6, " fail-if-none request skip-scan until "},
 };
 
