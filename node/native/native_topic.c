@@ -281,6 +281,7 @@ static void add_kept(const struct service *s, Cairn__Native__TopicInfo *info, co
         }
         cairn__native__kept_records__init(&kept[i]);
         kept[i].log_start = end->log_start;
+        kept[i].tombstones_start = end->tombstones_start;
         kept[i].high_watermark = end->high_watermark;
         kept[i].bytes = end->bytes;
         kept[i].oldest_ms = end->time_ms;

@@ -360,6 +360,24 @@ def deliver(side, pending):
     wait_until(f"{pending} timers are left", drained, LIMIT_S, 0.1)
 
 
+def expired_tombstones(side, saved):
+    """Without them, the timers that this cluster has delivered or cancelled look as if it never had them."""
+    before = records(side, "due")
+    side.run("topic create cards --partitions 1 --config cleanup.policy=compact")
+    side.until("produce cards --json", stdin='{"key": "ann", "value": null}')
+    for topic in "timers", "cards":
+        side.run(f"topic alter {topic} --config delete.retention.ms=0 --config segment.ms=1 --yes")
+    for topic in "timers", "cards":
+        wait_until("the tombstones expire", lambda t=topic: None not in [r[2] for r in records(side, t)], LIMIT_S, 0.2)
+    side.run(f"mirror replay {saved}", 1, 'Key "paid" in due may have been delivered, cancelled or deleted here')
+    same("the deliveries", records(side, "due"), before)
+    card = json.dumps({"topic": "cards", "partition": 0, "key": "ann", "value": "old", "diverged": {"since": 0}})
+    side.run("mirror replay", 1, 'Key "ann" in cards', card)
+    side.run("mirror replay --dry-run", 0, stdin=card.replace('"since": 0', '"since": 1'))
+    side.run("mirror replay --dry-run --include cards", 0, stdin=card)
+    side.run("produce --replay", 0, 'Key "ann" in cards', card)
+
+
 def mirror_reverse_schedules(env):
     """Both clusters go on with the same timers. Pauses, not clocks, decide what is cancelled in time."""
     with (
@@ -400,6 +418,7 @@ def mirror_reverse_schedules(env):
                 same(key, west.json(f"schedule show timers {key}")["record"]["content"]["value"], value)
         west.run("schedule show timers dropped", 1, "no pending record")
         check("cancelled" not in [value for _, _, value in records(west, "timers")], "a cancelled record is replayed")
+        expired_tombstones(west, saved)
 
 
 def diverge(east, west):

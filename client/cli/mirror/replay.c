@@ -112,16 +112,18 @@ json_t *replay_extend_range(struct replay *r, const char *topic, int32_t partiti
 struct scan {
     struct replay_plan *plan;
     struct read_range range;
+    int64_t gap; /* the first offset in @range without a record */
 };
 
 static bool see_record(void *data, const struct cairn_record *record, int64_t producer)
 {
-    const struct scan *s = data;
+    struct scan *s = data;
     uint64_t key = key_hash(s->range.topic, s->range.partition, record->key, record->key_size);
     uint64_t contents[2];
 
     content_hashes(key, record->value, record->value_size, record->timestamp_ms, contents);
     replay_plan_see(s->plan, record->offset, contents, key);
+    s->gap += record->offset == s->gap;
     return true;
 }
 
@@ -130,6 +132,7 @@ static bool see_record(void *data, const struct cairn_record *record, int64_t pr
 static int scan_range(struct replay *r, struct replay_plan *plan, json_t *range)
 {
     struct scan s = {.plan = plan,
+                     .gap = number_of(range, "since"),
                      .range = {.topic = text_of(range, "topic"),
                                .partition = (int32_t)number_of(range, "partition"),
                                .begin = number_of(range, "since"),
@@ -145,6 +148,9 @@ static int scan_range(struct replay *r, struct replay_plan *plan, json_t *range)
     }
     if (plan != NULL) {
         rv = range_read_stored(r->cli, s.range);
+        if (s.gap < number_of(range, "end") && json_object_set_new(range, "gap", json_integer(s.gap)) != 0) {
+            return mirrors_fail("out of memory");
+        }
     } else if (cairn_admin_offsets(r->cli->client, s.range.topic, s.range.partition, r->cli->timeout_ms, &offsets,
                                    &error) != 0) {
         rv = cli_fail(&error);
@@ -168,6 +174,47 @@ static int scan_ranges(struct replay *r, struct replay_plan *plan)
 
     json_object_foreach (r->ranges, name, range) {
         rv = rv == EXIT_OK ? scan_range(r, plan, range) : rv;
+    }
+    return rv;
+}
+
+/* Sets "complete" in the ranges of @topic: from this offset on, they have all their tombstones. It follows the scan,
+ * during which some may have expired. */
+static int find_tombstones(struct replay *r, const char *topic)
+{
+    TopicDescription *info;
+    struct cairn_error error;
+    char name[NAME_SIZE];
+
+    if (mirrors_describe_topic(r->cli, topic, &info, &error) != 0) {
+        return cli_fail(&error);
+    }
+    for (size_t i = 0; i < info->topic->n_partitions; i++) {
+        const Cairn__Native__KeptRecords *kept = info->topic->partitions[i]->kept;
+
+        (void)snprintf(name, sizeof name, "%zu %s", i, topic);
+        (void)json_object_set_new(json_object_get(r->ranges, name), "complete",
+                                  json_integer(kept != NULL ? MAX(kept->log_start, kept->tombstones_start) : NEVER));
+    }
+    message_free(info);
+    return EXIT_OK;
+}
+
+/* Once a tombstone has expired, nothing shows that its key was deleted, or its timer delivered or cancelled. */
+static int hold_unless_compared(struct replay *r, struct replay_line *line, struct replay_item *item)
+{
+    const json_t *range = item->key_range;
+    int64_t since = line->timer.hash != 0 ? line->timer.since : line->key.since;
+
+    if (line->verdict != REPLAY_WRITE || json_object_get(range, "gap") == NULL) {
+        return EXIT_OK;
+    }
+    int rv = json_object_get(range, "complete") == NULL ? find_tombstones(r, text_of(range, "topic")) : EXIT_OK;
+    if (MAX(since, number_of(range, "gap")) < number_of(range, "complete")) {
+        item->may_be_outdated = true;
+        item->reason = REPLAY_HELD_UNCOMPARED;
+        line->verdict =
+            r->holds && !is_named(&r->included, text_of(item->range, "topic")) ? item->reason : REPLAY_WRITE;
     }
     return rv;
 }
@@ -218,6 +265,9 @@ int replay_compare(struct replay *r)
         }
     }
     rv = replay_plan_begin(&plan, r->lines, r->n) ? scan_ranges(r, &plan) : mirrors_fail("out of memory");
+    for (size_t i = 0; i < r->n && rv == EXIT_OK; i++) {
+        rv = hold_unless_compared(r, &r->lines[i], &r->items[i]);
+    }
     replay_plan_end(&plan);
     return rv;
 }

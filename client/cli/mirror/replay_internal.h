@@ -18,6 +18,7 @@ struct replay_item {
     char *text;
     size_t size;
     json_t *range;              /* of its partition */
+    json_t *key_range;          /* where a later record of its key would outdate it; NULL: none would */
     int64_t since;              /* the target must have its records from here on; NEVER: it need not */
     enum replay_verdict reason; /* for which it is held, unless it is included */
     uint32_t limit_bytes;       /* of a batch in its topic */
@@ -25,6 +26,7 @@ struct replay_item {
     uint8_t codec;
     bool precedes_erasure; /* of any key in its topic */
     bool may_be_erased;    /* its key was erased since, or would not be recognized */
+    bool may_be_outdated;  /* by a tombstone that has expired */
 };
 
 static inline const char *text_of(const json_t *object, const char *name)

@@ -132,7 +132,7 @@ static int read_diverged(struct replay *r, const struct record_read *record, con
 /* Written one by one, an overdue record would be delivered before its cancellation arrives, and an old tombstone would
  * cancel a newer timer. */
 static int read_schedule(struct replay *r, const struct record_read *record, const struct cairn_message *m,
-                         struct replay_line *line)
+                         struct replay_line *line, struct replay_item *item)
 {
     json_t *field = json_object_get(record->object, "schedule");
     const char *topic;
@@ -148,8 +148,8 @@ static int read_schedule(struct replay *r, const struct record_read *record, con
     struct replay_match match = {key_hash(topic, partition, m->key, m->key_size), since >= 0 ? since : NEVER};
     line->is_schedule = strcmp(topic, record->topic) == 0;
     *(line->is_schedule ? &line->key : &line->timer) = match;
-    json_t *range = replay_extend_range(r, topic, partition, match.since);
-    return json_object_set(range, "schedule", json_true()) == 0 ? EXIT_OK : mirrors_fail("out of memory");
+    item->key_range = replay_extend_range(r, topic, partition, match.since);
+    return json_object_set(item->key_range, "schedule", json_true()) == 0 ? EXIT_OK : mirrors_fail("out of memory");
 }
 
 /* A record that may exceed its topic's limit is compressed, as it probably was at the source. The codec is the topic's
@@ -235,7 +235,7 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
 {
     struct replay_line facts = {.content.since = NEVER};
     struct replay_item item = {.number = number, .size = size, .since = NEVER};
-    int rv = read_schedule(r, record, m, &facts);
+    int rv = read_schedule(r, record, m, &facts, &item);
 
     if (is_named(&r->excluded, record->topic)) {
         item.reason = REPLAY_EXCLUDED;
@@ -252,6 +252,9 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
         check_erasures(r, record, m, &item);
     }
     item.range = replay_extend_range(r, record->topic, record->partition, facts.content.since);
+    if (facts.timer.hash == 0) { /* a tombstone that follows another does no harm */
+        item.key_range = facts.key.hash != 0 && m->value != NULL ? item.range : NULL;
+    }
     item.text = item.range != NULL && make_room(r) ? malloc(size) : NULL;
     if (item.text == NULL) {
         return mirrors_fail("out of memory");

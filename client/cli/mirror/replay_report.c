@@ -5,7 +5,7 @@
 #define NAMED_KEYS_MAX 10
 #define NAMED_KEY_SIZE 100
 
-static void name_key(const struct replay_item *item)
+static void name_key(const struct replay_item *item, const char *before, const char *after)
 {
     struct cairn_message m = {0};
     struct record_read record;
@@ -13,7 +13,7 @@ static void name_key(const struct replay_item *item)
 
     if (record_read_json(&record, item->text, item->size, &m)) {
         (void)snprintf(key, sizeof key, "%.*s", (int)m.key_size, (const char *)m.key);
-        (void)fprintf(stderr, "Skipped key \"%s\" in %s.\n", escaped(key), escaped(record.topic));
+        (void)fprintf(stderr, "%s \"%s\" in %s%s.\n", before, escaped(key), escaped(record.topic), after);
     }
     record_read_close(&record);
 }
@@ -92,6 +92,7 @@ json_t *replay_report(const struct replay *r)
     json_t *topics = json_object();
     unsigned n_named = 0;
     unsigned n_erased = 0;
+    unsigned n_expired = 0;
     const char *topic;
     json_t *counts;
 
@@ -107,7 +108,12 @@ json_t *replay_report(const struct replay *r)
         json_t *count = json_array_get(json_object_get(topics, topic), verdict);
         (void)json_integer_set(count, json_integer_value(count) + 1);
         if (verdict == REPLAY_OUTDATED && (line->is_schedule || line->timer.hash != 0) && n_named++ < NAMED_KEYS_MAX) {
-            name_key(&r->items[i]);
+            name_key(&r->items[i], "Skipped key", "");
+        }
+        if (verdict == REPLAY_HELD_UNCOMPARED && r->items[i].may_be_outdated && n_expired++ < NAMED_KEYS_MAX) {
+            name_key(
+                &r->items[i], "Key",
+                " may have been delivered, cancelled or deleted here: tombstones since the promotion have expired");
         }
         if (verdict == REPLAY_HELD_SIZE && r->items[i].alone_bytes > r->items[i].limit_bytes) {
             name_large_line(&r->items[i]);

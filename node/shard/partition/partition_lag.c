@@ -237,6 +237,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
         return;
     }
     lag->log_start = partition_fsm_log_start(p->fsm);
+    lag->tombstones_start = partition_fsm_marks(p->fsm)->expired;
     lag->high_watermark = partition_fsm_high_watermark(p->fsm);
     FEATURES_TELL(describe, p, &size);
     struct replica_size replica = size_of(p, &size);
