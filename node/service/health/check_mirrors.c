@@ -114,6 +114,13 @@ static struct check_finding *add_note_finding(struct check *c, const Mirror *m, 
         return check_add(c, CHECK_ERROR, "mirror_source_written", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
                          note->text);
     }
+    if (strcmp(note->code, "erasure_missing") == 0) {
+        snprintf(fix, sizeof fix,
+                 "repeat \"cairn erase key\" on the cluster that lacks it. To see all topics: cairn mirror describe %s",
+                 m->name);
+        return check_add(c, CHECK_WARNING, "mirror_erasure_missing", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
+                         note->text);
+    }
     snprintf(fix, sizeof fix, "cairn mirror describe %s", m->name);
     return check_add(c, CHECK_WARNING, "mirror_incomplete", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
                      note->text);

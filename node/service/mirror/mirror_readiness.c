@@ -99,7 +99,8 @@ const char *mirror_readiness_remedy(const struct mirror_note *note)
 /* Partitions and the other jobs report the rest themselves. */
 bool mirror_readiness_is_problem(const struct mirror_note *note)
 {
-    return note->blocks && (strcmp(note->code, "offsets_pinned") == 0 || strcmp(note->code, "groups_hidden") == 0);
+    return strcmp(note->code, "erasure_missing") == 0 ||
+           (note->blocks && (strcmp(note->code, "offsets_pinned") == 0 || strcmp(note->code, "groups_hidden") == 0));
 }
 
 static enum mirror_severity severity_of(const struct mirror_note *note)
