@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 
 uint32_t erased_keys_checksum(const void *key, size_t size)
 {
@@ -39,13 +40,15 @@ static bool concerns(const ErasedKeys *keys, size_t i, const ErasedKeys *other)
     if (erased_keys_count(other) == ERASED_KEYS_KEPT && keys->accepted_ms[i] < other->accepted_ms[0]) {
         return false;
     }
-    return other == NULL || keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other->copied_ms;
+    return other == NULL || (keys->erased_ms[i] == 0 && !MUTANT(ERASED_KEYS_PENDING_IGNORED)) ||
+           keys->erased_ms[i] >= other->copied_ms;
 }
 
 static bool has_since(const ErasedKeys *keys, uint32_t checksum, int64_t since_ms)
 {
     for (size_t i = erased_keys_count(keys); i > 0; i--) {
-        if ((uint16_t)keys->checksums[i - 1] == checksum && keys->accepted_ms[i - 1] >= since_ms) {
+        if ((uint16_t)keys->checksums[i - 1] == checksum &&
+            (keys->accepted_ms[i - 1] >= since_ms || MUTANT(ERASED_KEYS_NOT_COUNTED))) {
             return true;
         }
     }
@@ -61,7 +64,8 @@ static bool is_undone(const ErasedKeys *keys, size_t i, struct erased_keys_side 
         k--;
     }
     return k > 0 && (other.keys->checksums[k - 1] & ERASED_KEYS_UNDONE) != 0 && other.reversed_ms != 0 &&
-           (keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other.reversed_ms);
+           (keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other.reversed_ms) &&
+           !MUTANT(ERASED_KEYS_SURVIVE_REVERSAL);
 }
 
 /* Either cluster may get a command first, and a key may be erased again. So an erasure is missing if the other cluster
