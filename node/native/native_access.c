@@ -335,8 +335,28 @@ static void described(struct service_access *a)
     }
 }
 
+/* Whether the caller has the right on every name. Whoever may describe the cluster can read the rules, and may also learn
+ * that no existing subject is hidden. */
+static bool may_on_all(const struct service *s, const struct service_context *ctx, const Acl *asked)
+{
+    const struct access_list *rules = &service_access_state(s)->tables[ACCESS_ACLS];
+    bool by_subject = asked->resource == ACL_SUBJECT && service_may(s, ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    bool may = by_subject || service_may(s, ctx, asked->operation, asked->resource, ACL_EVERY);
+
+    for (const struct registry_subject *subject = metadata_fsm_registry(service_metadata(s))->subjects;
+         by_subject && may && subject != NULL; subject = subject->hh.next) {
+        may = subject->n == 0 || service_may(s, ctx, asked->operation, ACL_SUBJECT, subject->name);
+    }
+    for (size_t i = 0; !by_subject && may && i < rules->n; i++) {
+        const Acl *rule = (const Acl *)rules->items[i];
+        may = !rule->deny || rule->resource != asked->resource ||
+              service_may(s, ctx, asked->operation, asked->resource, rule->name);
+    }
+    return may;
+}
+
 /* A check without user and host is about the caller, and needs no right: dry runs use it. The caller is reported as an
- * administrator if no rule limits it. */
+ * administrator if no rule limits it. The prefix "*" asks about all names. */
 static int check_own_right(struct native_session *session, struct native_call *call, const Acl *asked)
 {
     Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
@@ -357,13 +377,17 @@ static int check_own_right(struct native_session *session, struct native_call *c
         return 0;
     }
     /* A lack of Describe only hides something, so it is no refusal to log. */
-    int rv = own.operation == ACL_DESCRIBE ? 0 : service_authorize_as(s, &r->ctx, own.operation, own.resource, own.name);
+    bool of_all = own.prefixed && strcmp(own.name, ACL_EVERY) == 0;
+    int rv = own.operation == ACL_DESCRIBE || of_all
+                 ? 0
+                 : service_authorize_as(s, &r->ctx, own.operation, own.resource, own.name);
 
     if (rv != 0) {
         native_fail(r, rv, NULL);
         return 0;
     }
-    response.allowed = service_may(s, &r->ctx, own.operation, own.resource, own.name);
+    response.allowed =
+        of_all ? may_on_all(s, &r->ctx, &own) : service_may(s, &r->ctx, own.operation, own.resource, own.name);
     response.items = &items;
     items.admins = &admins;
     items.n_admins = !service_checks_rights(s, &r->ctx) || service_is_admin(s, &r->ctx);

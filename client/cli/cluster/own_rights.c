@@ -2,6 +2,7 @@
 
 #include <cairn/access.h>
 #include <stdio.h>
+#include <string.h>
 
 int own_right_ask(struct cli *cli, const char *operation, const char *resource, const char *name, bool *allowed,
                   struct cairn_error *error)
@@ -40,4 +41,32 @@ bool own_rights_unlimited(struct cli *cli, uint32_t timeout_ms)
 
     cairn_access_free(answer);
     return unlimited;
+}
+
+bool own_right_on_all(struct cli *cli, const char *operation, const char *resource)
+{
+    const struct cairn_acl asked = {
+        .user = "", .host = "", .operation = operation, .resource = resource, .name = "*", .prefixed = true};
+    struct cairn_access *answer = NULL;
+
+    cli_limit(0); /* the call has its own time limit */
+    bool allowed =
+        cairn_admin_check_access(cli->client, &asked, cli->timeout_ms, &answer, NULL) == 0 && answer->allowed;
+    cairn_access_free(answer);
+    return allowed;
+}
+
+void own_rights_warn_of_list(struct cli *cli, const char *operation, const char *resource)
+{
+    bool sees_all = own_right_on_all(cli, operation, resource);
+
+    if (!sees_all && strcmp(resource, "group") == 0) {
+        (void)own_right_ask(cli, "describe", "cluster", NULL, &sees_all, NULL);
+    }
+    if (!sees_all) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "cairn: the list may be incomplete: to see everything, you need the right to %s every %s\n",
+                      operation, resource);
+    }
 }

@@ -12,5 +12,9 @@ int own_right_check(struct cli *cli, const char *operation, const char *resource
                     struct cairn_error *error);
 /* False if ACLs may hide topics from the user. */
 bool own_rights_unlimited(struct cli *cli, uint32_t timeout_ms);
+/* Whether the user has the right on every name. False also if the cluster does not answer. */
+bool own_right_on_all(struct cli *cli, const char *operation, const char *resource);
+/* After a list that the nodes filter by this right: says on stderr if it may be incomplete. */
+void own_rights_warn_of_list(struct cli *cli, const char *operation, const char *resource);
 
 #endif

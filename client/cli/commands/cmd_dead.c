@@ -5,6 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
 #include "client/cli/groups/queue_print.h"
@@ -388,6 +389,9 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
             printf("%" PRIu64 " more letter%s of the same records %sclosed without a second delivery.\n", s->duplicates,
                    s->duplicates == 1 ? "" : "s", s->args.dry_run ? "would be " : "");
         }
+    }
+    if (rv == EXIT_OK && cli->command == &command_dead_list && s->args.letter == NULL) {
+        own_rights_warn_of_list(cli, "describe", "topic"); /* the group's previous dead-letter topics */
     }
     tell_schemas(s);
     return rv;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/cluster/totals.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
@@ -85,6 +86,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         list_text(cli, list, lags);
     }
     json_decref(lags);
+    own_rights_warn_of_list(cli, "describe", "group");
     if (list->nodes_silent > 0) {
         fprintf(stderr, "cairn: %zu node%s did not answer, or a coordinator has no leader; groups may be missing\n",
                 list->nodes_silent, list->nodes_silent == 1 ? "" : "s");

@@ -6,6 +6,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/disk_moves.h"
 #include "client/cli/cluster/moves.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/src/admin_call.h"
 #include "proto/api/change_review.h"
@@ -392,6 +393,9 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
         table_print(t, cli);
     } else if (rv == EXIT_OK) {
         printf("No partitions.\n");
+    }
+    if (rv == EXIT_OK) {
+        own_rights_warn_of_list(cli, "describe", "topic");
     }
     json_decref(out);
     table_free(t);

@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <string.h>
 
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/cli/schedules/schedules.h"
@@ -172,6 +173,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     } else {
         schedules_print_list(cli, m);
     }
+    own_rights_warn_of_list(cli, "describe", "topic");
     message_free(m);
     return EXIT_OK;
 }

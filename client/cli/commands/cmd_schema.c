@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/cli/schemas/registry.h"
@@ -206,6 +207,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (rv != EXIT_OK) {
         return rv;
     }
+    own_rights_warn_of_list(cli, "read", "subject");
     if (cli->json) {
         json_print(all);
         return EXIT_OK;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/cluster/totals.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
@@ -151,6 +152,9 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     rv = cli_open(cli);
     if (rv == EXIT_OK) {
         rv = list(cli, &p);
+    }
+    if (rv == EXIT_OK) {
+        own_rights_warn_of_list(cli, "describe", "topic");
     }
     if (p.is_regex) {
         name_pattern_close(&p.regex);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 
@@ -111,6 +112,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     } else {
         list_text(cli, list, args.all);
     }
+    own_rights_warn_of_list(cli, "describe", "transactional-id");
     if (list->nodes_silent > 0) {
         fprintf(stderr, "cairn: %zu node%s did not answer, or a coordinator has no leader; transactions may be missing\n",
                 list->nodes_silent, list->nodes_silent == 1 ? "" : "s");
