@@ -130,6 +130,7 @@ static void respond(struct cluster *c, const struct ends_batch *b)
         ends[i].offset = lag->offset;
         ends[i].error = (uint32_t)lag->error;
         ends[i].log_start = lag->log_start;
+        ends[i].unstable_records = lag->unstable_records;
         ends[i].tombstones_start = lag->tombstones_start;
         ends[i].high_watermark = lag->high_watermark;
         ends[i].time_ms = lag->time_ms;
@@ -213,6 +214,7 @@ static void finish_batch(struct ends_batch *b)
         ProtobufCBinaryData traffic = pack_traffic(b, lag);
         end->error = lag->error;
         end->log_start = lag->log_start;
+        end->unstable_records = lag->unstable_records;
         end->tombstones_start = lag->tombstones_start;
         end->high_watermark = lag->high_watermark;
         end->time_ms = lag->time_ms;
@@ -344,6 +346,7 @@ static void answered(struct cluster *c, uint32_t node, const Cairn__Cluster__Log
             if (told->group == end->group) {
                 end->error = (int)told->error;
                 end->log_start = told->log_start;
+                end->unstable_records = told->unstable_records;
                 end->tombstones_start = told->tombstones_start;
                 end->high_watermark = told->high_watermark;
                 end->time_ms = told->time_ms;

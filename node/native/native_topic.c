@@ -281,6 +281,7 @@ static void add_kept(const struct service *s, Cairn__Native__TopicInfo *info, co
         }
         cairn__native__kept_records__init(&kept[i]);
         kept[i].log_start = end->log_start;
+        kept[i].unstable_records = end->unstable_records;
         kept[i].tombstones_start = end->tombstones_start;
         kept[i].high_watermark = end->high_watermark;
         kept[i].bytes = end->bytes;
@@ -331,6 +332,20 @@ static bool add_effective_configs(Cairn__Native__TopicInfo *info, const struct m
     return true;
 }
 
+/* Of the effective configs, leaves only those that a reversal needs, and moves them to @response. */
+static void keep_reversal_configs(Cairn__Native__DescribeTopicResponse *response, Cairn__Native__TopicInfo *info)
+{
+    response->reversal_configs = info->effective_configs;
+    for (size_t i = 0; i < info->n_effective_configs; i++) {
+        const char *key = info->effective_configs[i]->key;
+        if (strcmp(key, "deletion.protection") == 0 || strcmp(key, "cleanup.policy") == 0 ||
+            strcmp(key, "retention.ms") == 0 || strcmp(key, "retention.bytes") == 0) {
+            response->reversal_configs[response->n_reversal_configs++] = info->effective_configs[i];
+        }
+    }
+    info->n_effective_configs = 0;
+}
+
 /* Keys are user data, like the records that they come from. */
 static void complete_traffic(struct cluster_log_ends *ends, bool may_read)
 {
@@ -361,9 +376,14 @@ static void described(struct cluster_log_ends *ends)
     Cairn__Native__KeptRecords *kept = calloc(ends->n, sizeof *kept);
     Cairn__Native__TieredRecords *tiered = calloc(ends->n, sizeof *tiered);
     bool ok = info != NULL && kept != NULL && tiered != NULL;
+    bool sees_configs = ok && service_may(s, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name);
+    bool may_reverse = ok && r->with_erased_keys && service_may(s, &r->request.ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME);
 
-    if (ok && service_may(s, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name)) {
+    if (sees_configs || may_reverse) {
         ok = add_effective_configs(info, t);
+    }
+    if (ok && !sees_configs) {
+        keep_reversal_configs(&response, info);
     }
     if (!ok) {
         native_fail(&r->request, t == NULL ? ERR_UNKNOWN_TOPIC : ERR_NOMEM, NULL);
@@ -372,8 +392,8 @@ static void described(struct cluster_log_ends *ends)
         add_kept(s, info, ends, kept, tiered);
         info->schedule = r->schedules.response != NULL ? r->schedules.response->schedules[0] : NULL;
         response.topic = info;
-        if (r->with_erased_keys && (service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name) ||
-                                    service_may(s, &r->request.ctx, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, t->name))) {
+        if (r->with_erased_keys &&
+            (sees_configs || may_reverse || service_may(s, &r->request.ctx, ACL_READ, ACL_TOPIC, t->name))) {
             response.erased_keys = t->erased_keys;
         }
         native_answer(&r->request, 0, &response.base, NULL);

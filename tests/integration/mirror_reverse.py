@@ -199,6 +199,7 @@ def forced_failover(primary, standby):
     stuck = Producer(primary, "stuck")
     stuck.send("ledger", 0, "late")
     primary.run(reverse_line("east", standby) + " --timeout 3s", status=1, says="run the command again")
+    primary.until(reverse_line("east", standby) + " --timeout 3s", 1, 'transaction "stuck" times out in')
     primary.run("produce pay", stdin="refused\n", status=1, says="read-only")
     primary.run("mirror promote east", status=1, says="not reversed yet")
     primary.run("cluster check", status=None, says="cairn mirror reverse")

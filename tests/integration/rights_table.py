@@ -117,6 +117,7 @@ NATIVE = [
     Case("list_topics metadata", "describe topic", TOPIC),
     Case("list_topics:list_definitions", "describe topic", TOPIC, definitions=1),
     Case("describe_topic metadata", "describe topic, describe-configs topic", "retention.ms"),
+    Case("describe_topic", "describe topic, describe-configs topic | alter cluster", "retention.ms", with_erased_keys=1),
     Case("create_topic", CREATE, name="secret-new"),
     Case("create_topic:validate_topic", CREATE, name="secret-none", validate_only=1),
     Case("create_partitions", "alter topic", partitions=2),

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from cairntest import Cairn, Cluster, check, wait_until
-from mirror_reverse import CONFIG, LIMIT_S, Producer, registry_url, same, wait_equal
+from mirror_reverse import CONFIG, LIMIT_S, Producer, registry_url, same, wait_equal, wait_state
 from mirror_switchover import active_group, interrupt, switch_line
 from wire import Kafka
 
@@ -138,6 +138,49 @@ def standby_permissions(env):
         same("the subjects", west.run("schema list").count("ledger-"), 2)
 
 
+def lists_admit_what_they_hide(side, operator):
+    """The operator may describe all topics and groups, apart from what is denied here."""
+
+    def incomplete(options):
+        lists = "topic", "partition", "schedule", "group", "txn", "schema"
+        return [what for what in lists if "may be incomplete" in side.attempt(f"{what} list {options}").stderr]
+
+    same("an administrator's lists", incomplete(""), [])
+    same("the operator's lists", incomplete(operator), ["txn"])
+    side.run("schema register ledger-value", stdin=SCHEMA)
+    side.run("acl deny operator --describe 'topic:secret-*'")
+    same("those with a deny rule", incomplete(operator), ["topic", "partition", "schedule", "txn", "schema"])
+    side.run(f"group list --profile {profile(side, 'mirror')}", 0, "the right to describe every group")
+
+
+def standby_least_rights(env):
+    """With the manual's permissions, nothing stops a reversal halfway."""
+    with two_clusters(env) as (east, west):
+        east.until("topic create ledger -p 1 -c deletion.protection=true --if-missing")
+        east.run("group reset-offsets billing --topic ledger --to-latest --execute")  # creates the coordinators
+        transaction = Producer(east, "job")
+        west.until(f"mirror create east --from {east.cluster.kafka_bootstrap()}")
+        west.until("topic describe ledger")
+        west.run("mirror promote east --force")
+        wait_state(west, "east", "promoted")
+        transaction.send("ledger", 0, "open")
+        grant = "acl allow operator --alter cluster --describe 'topic:*' --describe 'group:*' --read topic:ledger"
+        for side in east, west:
+            secure(side, grant)
+        west.run("user create back --admin", stdin="secret\n")
+        settings = Path(west.cluster.dir, "mirror.properties")
+        settings.write_text(settings.read_text().replace("username=mirror", "username=back"))
+        operator = f"--profile {profile(east, 'operator')}"
+        line = f"mirror reverse west {operator} --source-profile {profile(west, 'operator')} --source-config {settings}"
+        east.until(f"{line} --timeout 5s", 1, "ledger/0 has an open transaction")
+        east.run("txn abort job")
+        east.run(line, 1, "deletion.protection=false")
+        same("the mirrors", east.json("mirror list"), [])
+        lists_admit_what_they_hide(east, operator)
+        east.run("topic alter ledger -c deletion.protection=false")
+        east.run(line, 0, "Reversed 1 topic")
+
+
 def join_errors(side, topic):
     """Of a new member in each protocol."""
     subscription = b"\0\0\0\0\0\1" + len(topic).to_bytes(2, "big") + topic.encode() + b"\xff" * 4
@@ -232,4 +275,4 @@ def standby_outage(env):
             same("where the old cluster's epochs end", [epoch_end(side, epoch) for epoch in range(1, 6)], [[3]] * 5)
 
 
-TESTS = {test.__name__: test for test in (standby_permissions, standby_pause, standby_outage)}
+TESTS = {test.__name__: test for test in (standby_permissions, standby_least_rights, standby_pause, standby_outage)}

@@ -167,3 +167,16 @@ int mirrors_describe_topic(struct cli *cli, const char *topic, TopicDescription 
     }
     return rv;
 }
+
+const char *mirrors_topic_config(const TopicDescription *topic, const char *key)
+{
+    bool is_hidden = topic->topic->n_effective_configs == 0;
+    Cairn__Native__EffectiveConfig **configs = is_hidden ? topic->reversal_configs : topic->topic->effective_configs;
+
+    for (size_t i = 0; i < (is_hidden ? topic->n_reversal_configs : topic->topic->n_effective_configs); i++) {
+        if (strcmp(configs[i]->key, key) == 0) {
+            return configs[i]->value;
+        }
+    }
+    return "";
+}

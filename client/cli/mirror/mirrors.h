@@ -28,8 +28,10 @@ int mirrors_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* The status of the mirror @name, which is then (*@all)->mirrors[0], or with NULL of all mirrors. Free *@all with
  * message_free(). */
 int mirrors_describe(struct cli *cli, const char *name, Cairn__Native__DescribeMirrorsResponse **all);
-/* With its erased keys, if the user may see them. Returns the call's error. *@out is for message_free(). */
+/* With its erased keys and the configs for a reversal. Returns the call's error. *@out is for message_free(). */
 int mirrors_describe_topic(struct cli *cli, const char *topic, TopicDescription **out, struct cairn_error *error);
+/* The effective value of a config that a reversal needs. "": an older node hides it from the user. */
+const char *mirrors_topic_config(const TopicDescription *topic, const char *key);
 
 /* A request without settings. Free it with message_free(). NULL after an error. */
 MirrorChange *mirrors_request(const char *name, enum mirror_action action);

@@ -4,8 +4,7 @@
 #include <string.h>
 
 #include "client/cli/mirror/reversal.h"
-#include "client/src/admin/admin_answer.h"
-#include "proto/native/native.pb-c.h"
+#include "proto/native/merge.h"
 
 #define CLOCK_SKEW_MS 5000
 
@@ -24,28 +23,25 @@ static bool starts_later(const struct comparison *c, size_t i)
 }
 
 /* -1: no limit. */
-static int64_t limit_of(const struct cairn_topic_info *topic, const char *key)
+static int64_t limit_of(const TopicDescription *topic, const char *key)
 {
-    const Cairn__Native__DescribeTopicResponse *answer = admin_answer_of(topic);
-    int64_t value = -1;
-
-    for (size_t i = 0; i < answer->topic->n_effective_configs; i++) {
-        const Cairn__Native__EffectiveConfig *config = answer->topic->effective_configs[i];
-
-        if (strcmp(config->key, "cleanup.policy") == 0 && strstr(config->value, "delete") == NULL) {
-            return -1;
-        }
-        value = strcmp(config->key, key) == 0 ? strtoll(config->value, NULL, 10) : value;
-    }
-    return value;
+    return strstr(mirrors_topic_config(topic, "cleanup.policy"), "delete") != NULL
+               ? strtoll(mirrors_topic_config(topic, key), NULL, 10)
+               : -1;
 }
 
 /* This and the next function return false after an error. */
 static bool find_retained(struct comparison *c)
 {
-    int64_t ms = limit_of(c->held, "retention.ms");
-    int64_t bytes = limit_of(c->held, "retention.bytes");
+    TopicDescription *topic;
 
+    if (mirrors_describe_topic(c->holder, c->held->name, &topic, &c->error) != 0) {
+        return false;
+    }
+    int64_t ms = limit_of(topic, "retention.ms");
+    int64_t bytes = limit_of(topic, "retention.bytes");
+
+    message_free(topic);
     for (size_t i = 0; i < c->n; i++) {
         const struct cairn_partition_info *other = &c->other->partitions[i];
         int64_t kept = c->held->partitions[i].log_start;

@@ -1,14 +1,87 @@
 /* What cairn mirror reverse and cairn mirror switchover check before they change anything. A right that is missed only
  * later would leave the topics read-only, or the new mirror unable to follow. */
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/mirror/reversal.h"
 #include "client/cli/schemas/registry.h"
 #include "proto/api/mirror_merge.h"
+#include "proto/native/merge.h"
 
 #define LISTED_MAX 20
+#define POLL_US 250000
+
+/* ---- open transactions ---- */
+
+/* Names the open transactions in a partition that the user may see. */
+static int explain_transactions(const struct reversal *r, const char *topic, size_t partition)
+{
+    struct cairn_transaction_list *list = NULL;
+    char place[REVERSAL_PATH_SIZE];
+    char limit[HUMAN_SIZE];
+
+    (void)snprintf(place, sizeof place, "%s/%zu", topic, partition);
+    (void)mirrors_fail("%s has an open transaction, which must end first: let its producer finish it, wait for its "
+                       "timeout, or abort it. Listing and aborting it needs the right to write to its transactional-id",
+                       place);
+    (void)cairn_admin_list_transactions(r->cli->client, NULL, r->cli->timeout_ms, &list, NULL);
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        const struct cairn_transaction_info *t = &list->transactions[i];
+
+        for (size_t k = 0; t->open_ms >= 0 && k < t->partition_count; k++) {
+            if (strcmp(t->partitions[k], place) == 0) {
+                (void)mirrors_fail("transaction \"%s\" times out in %s. To abort it: cairn txn abort ID", escaped(t->id),
+                                   human_time((double)MAX(t->timeout_ms - t->open_ms, 0) / 1000, limit));
+            }
+        }
+    }
+    cairn_transaction_list_free(list);
+    return EXIT_FAILED;
+}
+
+/* A partition with an open transaction that began before it had the end in @first. -1: there is none. */
+static ssize_t find_transaction(const TopicDescription *now, const TopicDescription *first)
+{
+    for (size_t i = 0; i < MIN(now->topic->n_partitions, first->topic->n_partitions); i++) {
+        const Cairn__Native__KeptRecords *kept = now->topic->partitions[i]->kept;
+        const Cairn__Native__KeptRecords *then = first->topic->partitions[i]->kept;
+
+        if (kept != NULL && then != NULL && kept->unstable_records > 0 &&
+            kept->high_watermark - kept->unstable_records < then->high_watermark) {
+            return (ssize_t)i;
+        }
+    }
+    return -1;
+}
+
+/* Waits until the transactions that are open in @topic have ended. The caller reports a topic that cannot be described. */
+static int await_transactions(const struct reversal *r, const char *topic, uint64_t deadline_ns)
+{
+    TopicDescription *first;
+    ssize_t open = mirrors_describe_topic(r->cli, topic, &first, NULL) == 0 ? find_transaction(first, first) : -1;
+
+    while (open >= 0 && clock_ns() < deadline_ns) {
+        TopicDescription *now;
+
+        (void)usleep(POLL_US);
+        open = mirrors_describe_topic(r->cli, topic, &now, NULL) == 0 ? find_transaction(now, first) : open;
+        message_free(now);
+    }
+    message_free(first);
+    return open >= 0 ? explain_transactions(r, topic, (size_t)open) : EXIT_OK;
+}
+
+int prerequisites_explain_wait(const struct reversal *r, const char *topic)
+{
+    if (await_transactions(r, topic, 0) == EXIT_OK) {
+        (void)mirrors_fail("a partition of topic %s has no leader, or a transaction has not finished: see \"cairn "
+                           "cluster check\" and \"cairn txn list\"",
+                           topic);
+    }
+    return EXIT_FAILED;
+}
 
 /* ---- the rights of the command's user ---- */
 
@@ -91,6 +164,9 @@ int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switc
 {
     struct rights here = rights_in(r->cli);
     struct rights there = rights_in(&r->source);
+    /* This user could not end a transaction that holds up the fence. A switchover has --max-pause for that. */
+    bool awaits = switchover == NULL && !own_right_on_all(r->cli, "write", "transactional-id");
+    uint64_t deadline_ns = clock_ns() + (r->cli->timeout_ms * 1000000ull);
 
     require(&here, "alter", "cluster", NULL);
     require(&there, "alter", "cluster", NULL);
@@ -99,6 +175,9 @@ int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switc
 
         require(&here, "describe", "topic", copy->name);
         require(&there, "describe", "topic", copy->name);
+        if (awaits && await_transactions(r, copy->name, deadline_ns) != EXIT_OK) {
+            return mirrors_fail("nothing was changed");
+        }
         if (switchover == NULL && !has_right(&here, "read", "topic", copy->name) && has_diverged_already(r, copy)) {
             require(&here, "read", "topic", copy->name); /* to save the records */
         }

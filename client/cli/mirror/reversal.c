@@ -77,19 +77,23 @@ static int list_topic(struct reversal *r, const MirrorTopic *copy)
     struct reversed_topic *t = &r->topics[r->n_topics];
     struct cairn_topic_info *info;
     struct cairn_error error;
-    uint32_t partitions;
+    TopicDescription *here;
     char id[37];
 
-    if (cairn_admin_describe_topic(r->cli->client, copy->name, r->cli->timeout_ms, &info, &error) != 0) {
+    if (mirrors_describe_topic(r->cli, copy->name, &here, &error) != 0) {
         return error.code == CAIRN_ERR_UNKNOWN_TOPIC ? EXIT_OK : cli_fail(&error); /* the mirror creates it */
     }
-    memcpy(t->id, info->id, sizeof t->id);
-    partitions = info->partition_count;
-    for (size_t i = 0; i < info->config_count; i++) {
-        t->is_protected = t->is_protected || (strcmp(info->configs[i].name, "deletion.protection") == 0 &&
-                                              strcmp(info->configs[i].value, "true") == 0);
+    memcpy(t->id, here->topic->topic_id.data, MIN(here->topic->topic_id.len, sizeof t->id));
+    uint32_t partitions = (uint32_t)here->topic->n_partitions;
+    const char *protection = mirrors_topic_config(here, "deletion.protection");
+    t->is_protected = strcmp(protection, "true") == 0;
+    if (protection[0] == '\0') {
+        (void)fprintf(stderr,
+                      "warning: the deletion.protection and retention of %s are not checked, because before release "
+                      "0.6.0 that needs the right to describe-configs\n",
+                      copy->name);
     }
-    cairn_topic_info_free(info);
+    message_free(here);
     if (partitions > copy->n_partitions) {
         return mirrors_fail(
             "topic %s has %u partitions here, and only %zu in the promoted cluster: add the others there", copy->name,
@@ -300,9 +304,7 @@ static int await_fences(struct reversal *r)
             return rv;
         }
         if (clock_ns() > deadline_ns) {
-            return mirrors_fail("a partition of topic %s has no leader, or an open transaction: see \"cairn txn "
-                                "list\"",
-                                find_unfenced(r));
+            return prerequisites_explain_wait(r, find_unfenced(r));
         }
         usleep(pause_us);
     }

@@ -98,6 +98,8 @@ int reversal_finish(struct reversal *r);
 /* Those of the command's users in both clusters. @switchover is NULL for a reversal. */
 int prerequisites_check_rights(struct reversal *r, const MirrorSwitchover *switchover);
 int prerequisites_check_diverged(const struct reversal *r); /* such records can be saved and replaced */
+/* Says why the partitions of @topic could not be fenced, and returns the exit code. */
+int prerequisites_explain_wait(const struct reversal *r, const char *topic);
 int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__CheckMirrorResponse *seen);
 /* Adds the subjects that only this cluster has to @missing, as keys. The value is true for that of a mirrored topic. */
 int prerequisites_find_subjects(struct reversal *r, json_t *missing);

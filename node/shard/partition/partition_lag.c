@@ -239,6 +239,7 @@ void partition_lag_run(struct shard *shard, struct shard_op *op)
     lag->log_start = partition_fsm_log_start(p->fsm);
     lag->tombstones_start = partition_fsm_marks(p->fsm)->expired;
     lag->high_watermark = partition_fsm_high_watermark(p->fsm);
+    lag->unstable_records = lag->high_watermark - partition_fsm_last_stable(p->fsm);
     FEATURES_TELL(describe, p, &size);
     struct replica_size replica = size_of(p, &size);
     lag->bytes = replica.bytes;
