@@ -179,7 +179,9 @@ static void count_hidden(const struct kafka_request *r, struct kafka_describe_ac
         response->hidden_topics +=
             strncmp(name, "__", 2) != 0 && !service_may(r->service, &r->ctx, ACL_DESCRIBE, ACL_TOPIC, name);
     }
+    response->has_no_schemas = true;
     for (const struct registry_subject *s = metadata_fsm_registry(m)->subjects; s != NULL; s = s->hh.next) {
+        response->has_no_schemas = response->has_no_schemas && s->n == 0;
         response->hidden_subjects += s->n > 0 && !service_may(r->service, &r->ctx, ACL_DESCRIBE, ACL_SUBJECT, s->name);
     }
 }

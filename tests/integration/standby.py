@@ -196,6 +196,22 @@ def join_errors(side, topic):
     return [answer.errors() == [COORDINATOR_LOAD_IN_PROGRESS] for answer in (classic, consumer, share)]
 
 
+def strict_compares_the_clusters(east, west, line):
+    """The mirror copies neither ACLs nor schemas. The rule for the topic "local" is not needed on the standby."""
+    wait_until("no warning of schemas", lambda: "copy schemas" not in west.run("mirror describe east"), LIMIT_S, 0.2)
+    east.run("acl allow billing --write topic:orders --write topic:local")
+    east.run("schema register orders-value", stdin='"string"')
+    west.run("schema register orders-value", stdin='"int"')
+    done = east.attempt(f"{line} --strict")
+    lacks = sorted(re.findall(r"the standby lacks (schema|the ACL.*)", done.stderr))
+    wanted = ["schema", "the ACL that allows billing to write topic:orders from host *"]
+    same("what --strict says", (done.returncode, lacks, east.json("mirror list")), (1, wanted, []))
+    west.until("mirror describe east", says="does not copy schemas")
+    west.run("acl allow billing --write topic:orders")
+    east.run("schema delete orders-value --yes")
+    east.run("schema delete orders-value --permanent --yes")
+
+
 def standby_pause(env):
     with two_clusters(env) as (east, west):
         for topic in "orders", "local":
@@ -205,6 +221,7 @@ def standby_pause(env):
         west.until(f"mirror create east --from {east.cluster.kafka_bootstrap()} --exclude local")
         wait_equal(east, west, "orders")
         line = switch_line("west", west)
+        strict_compares_the_clusters(east, west, line)
 
         transaction = Producer(east, "open")
         transaction.send("orders", 0, "held")

@@ -14,7 +14,7 @@
 static const struct arg switchover_table[] = {
     REVERSE_ARGS("the standby, as for --bootstrap"),
     {"strict", 0, ARG_FLAG, offsetof(struct reverse_args, strict), NULL,
-     "do not begin if the standby lacks users or subjects, has other security settings, or would repeat records"},
+     "do not begin if the standby lacks users, ACLs or schemas, has other security settings, or would repeat records"},
     {"max-pause", 0, ARG_DURATION_MS, offsetof(struct reverse_args, max_pause_ms), "TIME",
      "cancel the switchover if the standby is not promoted this long after writes have stopped (no limit)"},
     {"cancel", 0, ARG_FLAG, offsetof(struct reverse_args, cancel), NULL,
@@ -346,7 +346,7 @@ static int run_switchover(struct cli *cli, const struct command *command, int ar
     }
     json_decref(s.told);
     json_decref(s.topics);
-    json_decref(s.missing_subjects);
+    json_decref(s.missing);
     message_free(s.schedules[0]);
     message_free(s.schedules[1]);
     reversal_close(&s.r);

@@ -8,10 +8,12 @@
 #include "client/cli/mirror/reversal.h"
 #include "client/cli/schemas/registry.h"
 #include "proto/api/mirror_merge.h"
+#include "proto/auth/acl_text.h"
 #include "proto/native/merge.h"
 
 #define LISTED_MAX 20
 #define POLL_US 250000
+#define ITEM_SIZE 4096
 
 /* ---- open transactions ---- */
 
@@ -32,7 +34,8 @@ static int explain_transactions(const struct reversal *r, const char *topic, siz
 
         for (size_t k = 0; t->open_ms >= 0 && k < t->partition_count; k++) {
             if (strcmp(t->partitions[k], place) == 0) {
-                (void)mirrors_fail("transaction \"%s\" times out in %s. To abort it: cairn txn abort ID", escaped(t->id),
+                (void)mirrors_fail("transaction \"%s\" times out in %s. To abort it: cairn txn abort ID",
+                                   escaped(t->id),
                                    human_time((double)MAX(t->timeout_ms - t->open_ms, 0) / 1000, limit));
             }
         }
@@ -56,7 +59,8 @@ static ssize_t find_transaction(const TopicDescription *now, const TopicDescript
     return -1;
 }
 
-/* Waits until the transactions that are open in @topic have ended. The caller reports a topic that cannot be described. */
+/* Waits until the transactions that are open in @topic have ended. The caller reports a topic that cannot be described.
+ */
 static int await_transactions(const struct reversal *r, const char *topic, uint64_t deadline_ns)
 {
     TopicDescription *first;
@@ -260,7 +264,7 @@ int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__Ch
     return n > 0 ? EXIT_FAILED : EXIT_OK;
 }
 
-/* ---- schemas ---- */
+/* ---- what the standby lacks ---- */
 
 /* By the default TopicNameStrategy. */
 static bool belongs_to_mirror(const MirrorStatus *m, const char *subject)
@@ -275,40 +279,107 @@ static bool belongs_to_mirror(const MirrorStatus *m, const char *subject)
     return mirrors_find_topic(m, topic) != NULL;
 }
 
-static int list_subjects(struct cli *cli, json_t **out)
+/* Adds the subjects to @items, each with its name as the value. If no mirror copies schemas, they may differ under the
+ * same name, so each one is listed. */
+static int list_schemas(struct cli *cli, bool by_subject, json_t *items)
 {
+    char text[ITEM_SIZE];
+    json_t *all = NULL;
+
     cli_answered(cli); /* the command may have waited for long */
     cli_limit(0);
-    return registry_ask(cli, "GET", NULL, false, out, "/subjects");
+    int rv = by_subject ? registry_ask(cli, "GET", NULL, false, &all, "/subjects") : registry_list(cli, true, &all);
+    for (size_t i = 0; rv == EXIT_OK && i < json_array_size(all); i++) {
+        json_t *item = json_array_get(all, i);
+        json_t *subject = by_subject ? item : json_object_get(item, "subject");
+
+        if (by_subject) {
+            (void)snprintf(text, sizeof text, "the schemas of subject %s", json_string_value(subject));
+        } else {
+            (void)snprintf(text, sizeof text, "schema %lld (%s) of subject %s",
+                           (long long)json_integer_value(json_object_get(item, "id")),
+                           json_string_value(json_object_get(item, "guid")), json_string_value(subject));
+        }
+        (void)json_object_set_nocheck(items, text, subject);
+    }
+    json_decref(rv == EXIT_OK ? all : NULL);
+    return rv;
 }
 
-int prerequisites_find_subjects(struct reversal *r, json_t *missing)
+/* Not the rules of the mirror's own user, those for topics that stay here, and those that a mirror never copies. */
+static bool is_needed(const MirrorStatus *m, const struct cairn_acl *rule)
 {
-    struct rights rights = rights_in(&r->source);
-    json_t *copied = json_object();
-    json_t *here = NULL;
-    json_t *there = NULL;
-    json_t *subject;
-    size_t i;
-    int rv = list_subjects(r->cli, &here);
+    bool of_topic = strcmp(rule->resource, "topic") == 0;
+    bool covers = !of_topic || (!rule->prefixed && (strcmp(rule->name, "*") == 0 || mirrors_selects(m, rule->name)));
 
-    if (rv == EXIT_OK) {
-        rv = list_subjects(&r->source, &there);
+    for (size_t i = 0; !covers && rule->prefixed && i < m->n_topics; i++) {
+        covers = strncmp(m->topics[i]->name, rule->name, strlen(rule->name)) == 0;
     }
-    json_array_foreach(there, i, subject)
-    {
-        (void)json_object_set_new(copied, json_string_value(subject), json_true());
+    return covers && (m->user[0] == '\0' || strcmp(rule->user, m->user) != 0) &&
+           !(of_topic && rule->deny && strcmp(rule->operation, "write") == 0 && strcmp(rule->user, "*") == 0);
+}
+
+/* Adds the ACLs and the members of roles to @items. */
+static int list_access(struct cli *cli, const MirrorStatus *m, json_t *items)
+{
+    char resource[ACL_RESOURCE_TEXT_SIZE];
+    char text[ITEM_SIZE];
+    struct cairn_access *all;
+    struct cairn_error error;
+    size_t n;
+
+    if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_ACLS | CAIRN_ACCESS_ROLES, cli->timeout_ms, &all, &error) !=
+        0) {
+        return cli_fail(&error);
     }
-    json_array_foreach(here, i, subject)
-    {
-        const char *name = json_string_value(subject);
-        if (rv == EXIT_OK && name != NULL && json_object_get(copied, name) == NULL &&
-            has_right(&rights, "describe", "subject", name)) {
-            (void)json_object_set_new(missing, name, json_boolean(belongs_to_mirror(r->old, name)));
+    for (size_t i = 0; i < all->acl_count; i++) {
+        const struct cairn_acl *a = &all->acls[i];
+
+        if (is_needed(m, a)) {
+            (void)snprintf(text, sizeof text, "the ACL that %s %s%s to %s %s from host %s",
+                           a->deny ? "forbids" : "allows", a->user[0] != '\0' ? a->user : "role ",
+                           cairn_access_acl_role(all, i), a->operation,
+                           acl_resource_text(a->resource, a->name, a->prefixed, resource), a->host);
+            (void)json_object_set_nocheck(items, text, json_null());
         }
     }
-    json_decref(copied);
-    json_decref(here);
-    json_decref(there);
+    const struct cairn_role_member *members = cairn_access_members(all, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (!members[i].deny_only && strcmp(members[i].user, m->user) != 0) {
+            (void)snprintf(text, sizeof text, "the member %s of role %s", members[i].user, members[i].role);
+            (void)json_object_set_nocheck(items, text, json_null());
+        }
+    }
+    cairn_access_free(all);
+    return EXIT_OK;
+}
+
+int prerequisites_find_missing(struct reversal *r, json_t *missing)
+{
+    struct rights rights = rights_in(&r->source);
+    bool copies = r->old->registry[0] != '\0';
+    json_t *items[] = {json_object(), json_object()};
+    int rv = EXIT_OK;
+    const char *text;
+    json_t *value;
+
+    for (size_t i = 0; i < 2 && rv == EXIT_OK; i++) {
+        rv = list_schemas(i == 0 ? r->cli : &r->source, copies, items[i]);
+        rv = rv == EXIT_OK ? list_access(i == 0 ? r->cli : &r->source, r->old, items[i]) : rv;
+    }
+    json_object_foreach (items[0], text, value) {
+        const char *subject = copies ? json_string_value(value) : NULL;
+
+        if (rv == EXIT_OK && json_object_get(items[1], text) == NULL &&
+            (subject == NULL || has_right(&rights, "describe", "subject", subject))) {
+            (void)json_object_set_nocheck(missing, text, json_boolean(subject && belongs_to_mirror(r->old, subject)));
+        }
+    }
+    if (!copies && !own_right_on_all(r->cli, "read", "subject")) {
+        (void)json_object_set(missing, "any schemas that you may not read here, unless they were imported",
+                              json_false());
+    }
+    json_decref(items[0]);
+    json_decref(items[1]);
     return rv != EXIT_OK ? rv : rights.status;
 }

@@ -101,8 +101,9 @@ int prerequisites_check_diverged(const struct reversal *r); /* such records can 
 /* Says why the partitions of @topic could not be fenced, and returns the exit code. */
 int prerequisites_explain_wait(const struct reversal *r, const char *topic);
 int prerequisites_check_mirror(const struct reversal *r, const Cairn__Native__CheckMirrorResponse *seen);
-/* Adds the subjects that only this cluster has to @missing, as keys. The value is true for that of a mirrored topic. */
-int prerequisites_find_subjects(struct reversal *r, json_t *missing);
+/* Adds the schemas, ACLs and members of roles that only this cluster has to @missing, in words, as keys. The value is
+ * true for a mirrored topic's subject that the mirror should have copied. */
+int prerequisites_find_missing(struct reversal *r, json_t *missing);
 
 /* missing_records.c: sets @missing for each of @n partitions in which the log of @other starts after records that
  * @holder still retains, or that one of its groups has not read. */

@@ -10,6 +10,7 @@
 #define SWITCHOVER_CLUSTER_VERSION 10
 #define STRICT_CLUSTER_VERSION 11 /* an older standby compares no users */
 #define RETRY_MAX_NS 60000000000ull
+#define NAMED_MAX 20
 #define LAG_MAX_MS 30000 /* writes would stop until the standby has caught up */
 
 /* A node that has just started reports an old status. Listing the topics makes it catch up first. Their names
@@ -233,31 +234,35 @@ static int check_warnings(struct switchover *s)
     return rv;
 }
 
-/* The mirror's user may not see all subjects, which the mirror cannot always notice. A subject counts as missing only
- * if it still is after another round of the mirror. Adds those that are only warned of to *@n_warnings. */
-static int check_subjects(struct switchover *s, size_t *n_warnings)
+/* The mirror may not copy schemas or ACLs, or not see them all. An item counts as missing only if it still is after
+ * another round of the mirror. Adds those that are only warned of to *@n_warnings. */
+static int check_missing(struct switchover *s, size_t *n_warnings)
 {
     json_t *missing = json_object();
-    int rv = s->r.old->registry[0] != '\0' ? prerequisites_find_subjects(&s->r, missing) : EXIT_OK;
+    int rv = prerequisites_find_missing(&s->r, missing);
     char line[2 * ERRMSG_SIZE];
     bool is_needed = false;
     const char *name;
     json_t *of_topic;
 
-    if (json_object_size(missing) > 0 && s->missing_subjects == NULL) {
-        s->missing_subjects = json_incref(missing);
+    if (json_object_size(missing) > 0 && s->missing == NULL) {
+        s->missing = json_incref(missing);
         s->since_ns = clock_ns();
         s->state.readiness = READINESS_WAITING;
     }
     json_object_foreach (missing, name, of_topic) {
-        if (s->state.readiness == READINESS_READY && json_object_get(s->missing_subjects, name) != NULL) {
-            (void)snprintf(line, sizeof line, "warning: the standby lacks the schemas of subject %.200s", name);
-            switchover_tell(s, line);
+        if (s->state.readiness == READINESS_READY && json_object_get(s->missing, name) != NULL) {
+            (void)snprintf(line, sizeof line, "warning: the standby lacks %.300s", name);
+            switchover_tell(s, *n_warnings < NAMED_MAX ? line : "warning: the standby lacks more schemas or ACLs");
             is_needed = is_needed || json_is_true(of_topic);
             ++*n_warnings;
         }
     }
     json_decref(missing);
+    if (*n_warnings > 0 && !(s->r.old->sync_acls && s->r.old->registry[0] != '\0')) {
+        switchover_tell(
+            s, "To copy ACLs or schemas, run \"cairn mirror alter\" there with --sync-acls or --registry URL.");
+    }
     if (rv == EXIT_OK && is_needed) {
         return mirrors_fail(
             "records of mirrored topics could not be decoded on the standby. Allow its mirror's user Read and "
@@ -272,11 +277,11 @@ static int check_clients(struct switchover *s)
     const MirrorReadiness *report = s->r.old->readiness;
     size_t n = 0;
 
-    if ((s->r.args.strict || s->missing_subjects != NULL) && !readiness_is_newer(report, s->since_ns)) {
+    if ((s->r.args.strict || s->missing != NULL) && !readiness_is_newer(report, s->since_ns)) {
         s->state.readiness = READINESS_WAITING;
         return EXIT_OK;
     }
-    int rv = check_subjects(s, &n);
+    int rv = check_missing(s, &n);
     if (rv != EXIT_OK || s->state.readiness != READINESS_READY) {
         return rv;
     }

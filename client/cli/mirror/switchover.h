@@ -22,7 +22,7 @@ struct switchover {
     Cairn__Native__DescribeSchedulesResponse *schedules[2]; /* here, and on the standby */
     json_t *told;                                           /* the lines that were printed, as keys */
     json_t *topics;                                         /* of this cluster, as keys */
-    json_t *missing_subjects; /* when the standby was first seen to lack some, at @since_ns; NULL: it was not */
+    json_t *missing; /* the schemas and ACLs that the standby lacked at @since_ns; NULL: none so far */
 };
 
 /* Reads the status of both clusters into @s, and fails if a check forbids the switchover. */

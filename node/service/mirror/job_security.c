@@ -136,6 +136,7 @@ static void settings_received(struct task *task, struct mirror_request *request)
         return;
     }
     note_hidden(round, m);
+    ((struct mirror_job *)round->state)->source_lacks_schemas = m->has_no_schemas;
     struct kafka_string text = m->security_settings;
     json_t *there = text.length > 0 ? json_loadb(text.data, (size_t)text.length, 0, NULL) : NULL;
     json_t *here = security_settings(round->service);

@@ -34,8 +34,9 @@ bool mirror_misses_schemas(const struct service *s, const struct metadata_mirror
 {
     const struct metadata_fsm *m = service_metadata(s);
     bool needed = mirror_source_is_cairn(mirror->spec);
+    const struct mirror_job *readiness = mirror_job_state(s, &mirror_readiness_job, mirror);
 
-    if (mirror->spec->registry != NULL) {
+    if (mirror->spec->registry != NULL || (readiness != NULL && readiness->source_lacks_schemas)) {
         return false;
     }
     list_for_each (pos, metadata_fsm_topics(m)) {
