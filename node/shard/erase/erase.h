@@ -92,8 +92,8 @@ struct erase_submit {
     const struct erase_keys *keys;           /* sorted; borrowed */
     const struct partition_erasure *counted; /* without @keys: commit these counts instead */
     int error;
-    const char *text;               /* static */
-    int64_t end;                    /* records from this offset on stay */
+    const char *text; /* static */
+    int64_t end;      /* records from this offset on stay */
     /* This is the call's first submission here, or a record with one of the keys has come after the previous one, and
      * may have been moved to another topic since. */
     bool moved_on;
