@@ -36,7 +36,7 @@ ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 NUMBER = re.compile(r"-?\d[\d.:]*( ?([kMG]?B|[mu]?s|k)\b)?")
 # Options, configuration keys, metrics and events as the pages name them: `linger_ms=2`, `log.max.bytes`, `log_full`.
 NAME = re.compile(r"`([a-z]+(?:[._][a-z]+)+)(?:=[^`]*)?`")
-FILES = (".md", ".py", ".jsonl", ".conf", ".service", ".logrotate", ".crt", ".key", ".sock", ".yml")
+FILES = (".md", ".py", ".jsonl", ".conf", ".service", ".logrotate", ".crt", ".key", ".sock", ".yml", ".pc")
 TEST_PREFIXES = ("sim_", "jepsen_", "integration_", "interop_", "machines_")  # check_manual.py looks these up
 KAFKAS = {"registry_url",  # of the pytest fixture
           "at_least_once", "max.poll.interval.ms", "bootstrap.servers", "enable.idempotence", "exactly.once.source.support",
@@ -47,6 +47,7 @@ KAFKAS = {"registry_url",  # of the pytest fixture
           "linger.ms", "max.request.size", "max.partition.fetch.bytes", "max.poll.records", "use.latest.version", "reconnect.backoff.max.ms", "transaction.timeout.ms",  # settings of Kafka's clients
           "log.dir", "metadata.log.dir", "num.network.threads", "num.io.threads", "max.incremental.fetch.session.cache.slots",
           "rack_id", "replica.selector.class", "remote.fetch.max.wait.ms",
+          "offline_access",  # a scope of OpenID Connect
           "iceberg.control.topic",  # of Iceberg's sink
           "encrypt.dek.expiry.days",  # of Confluent's serializers
           "batch.size", "config.shards",  # of the producer, and of the Helm chart
@@ -204,6 +205,7 @@ def check_names(root, site):
     protos = "".join(p.read_text(encoding="utf-8") for p in (root / "proto").rglob("*.proto"))
     # The API takes its parameters from the fields of messages, and the audit log its calls from a table.
     known |= set(re.findall(r"(\w+) = \d+\b", protos))
+    known |= {word.lower() for word in re.findall(r"\b[A-Z]+_([A-Z_]+) = \d+;", protos)}  # its JSON has enums as words
     known |= set(re.findall(r"^X\(([a-z_]+),", sources, re.M))
     known |= set(re.findall(r"# HELP (\w+)", sources))
     # Tables of metrics leave the prefix out.
