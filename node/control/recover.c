@@ -127,6 +127,16 @@ static void grow(struct control_recover *r)
     propose(r, &command, grown);
 }
 
+/* A recovery leaves one replica, and a term that elections do not reach. */
+bool control_restores_replicas(const struct control *c, const struct metadata_partition *p)
+{
+    uint32_t nodes[METADATA_REPLICAS_MAX];
+    uint64_t term = 0;
+
+    (void)cluster_leader_of(c->cluster, p->group, &term);
+    return term >= group_forced_term(0) && metadata_partition_origin(p, nodes) == 1 && metadata_partition_wanted(p) > 1;
+}
+
 /* ---- 2. and 3. one replica alone -------------------------------------------------------------------------------- */
 
 static void force(struct control_recover *r);

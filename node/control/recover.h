@@ -59,6 +59,9 @@ void control_recover_survey(struct control *c, struct control_recover *r, const 
 /* The copy that a recovery would keep. @node 0: on any node. NULL: nothing is left. */
 const Cairn__Native__PartitionCopy *control_best_copy(const struct control_recover *r, uint32_t node);
 
+/* Whether @p has a move that gives it back the replicas that it lost before a recovery. */
+bool control_restores_replicas(const struct control *c, const struct metadata_partition *p);
+
 /* A recovery can lose data, so nothing may advise it for a group that is only slow or in an election. These and
  * losses.h tell the cases apart. */
 bool control_replica_damaged(const struct control *c, uint64_t group); /* the one on this node */

@@ -54,11 +54,12 @@ static void propose_successor(struct control *c, const struct local *l)
     replace_propose(c, l->group, l->replica, metadata_fsm_node(c->metadata, c->node), &c->replace.proposal);
 }
 
-/* Whether enough replicas are left that could admit a successor. Those that a move has just added may be empty. */
-static bool healable(const struct metadata_partition *p)
+/* Whether enough replicas are left that could admit a successor. Those that a move has just added may be empty, so they
+ * do not count. But the group began the move without them, and a replica that is in no log has no records to keep. */
+static bool healable(const struct metadata_partition *p, const struct metadata_replica *mine, const struct local *l)
 {
     uint32_t nodes[METADATA_REPLICAS_MAX];
-    return metadata_partition_origin(p, nodes) >= 3;
+    return mine->adding || (p->moves && l->untraced) || metadata_partition_origin(p, nodes) >= 3;
 }
 
 /* Without a leader nobody could feed a successor, and the damaged records may be the best that is left. */
@@ -82,11 +83,11 @@ static void replace_corrupt(struct control *c)
         if (mine == NULL || mine->replica != l->replica || mine->removing) {
             continue; /* deleted, already replaced, or about to go */
         }
-        if (healable(p) && is_led(c, l->group)) {
+        if (healable(p, mine, l) && is_led(c, l->group)) {
             propose_successor(c, l);
             return;
         }
-        if (!healable(p) && !l->hopeless_told) {
+        if (!healable(p, mine, l) && !l->hopeless_told) {
             l->hopeless_told = true;
             log_event(c->env->logger, LOG_ERROR, "replica_not_replaceable",
                       "group=%llu topic=%s partition=%u replicas=%u text=\"too few replicas are left to heal it; "

@@ -6,6 +6,7 @@
 
 #include "node/cluster/cluster_limits.h"
 #include "node/cluster/condition.h"
+#include "node/control/recover.h"
 #include "node/service/admin/service_drain.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/peer.h"
@@ -312,7 +313,8 @@ static void judge_partition(struct service *s, struct judgement *j, const struct
             add_voter(j, &rest, r->node, is_level(end, r->node));
         }
     }
-    j->response.behind += (!level && !(added && p->moves)) || !service_node_alive(s, j->node);
+    bool is_extra = added && p->moves && !control_restores_replicas(service_control(s), p);
+    j->response.behind += (!level && !is_extra) || !service_node_alive(s, j->node);
     if (rest.voters == 1 && !added) {
         note_single(j, p);
     } else {

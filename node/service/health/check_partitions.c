@@ -109,6 +109,16 @@ static void check_replication(struct check *c, const struct survey_partition *pa
     }
 }
 
+/* All that lack records are new, which counts only after a recovery. */
+static void check_recovered(struct check *c, const struct survey_partition *part)
+{
+    check_concerns(check_add(c, CHECK_WARNING, part->at_risk ? "at_risk" : "under_replicated",
+                             "stop no node until the copy has ended, and raise the throttle if it is slow: cairn "
+                             "rebalance describe",
+                             "Recovered partitions do not have all their replicas yet"),
+                   part->p);
+}
+
 static bool lacks_room(const struct service *s, const struct metadata_partition *p)
 {
     uint32_t nodes[METADATA_REPLICAS_MAX];
@@ -140,6 +150,8 @@ void check_led_partitions(struct check *c)
             check_concerns(check_add(c, CHECK_ERROR, "at_risk", "free space in the full logs: cairn cluster describe",
                                      "Partitions take no writes, because too few of their replicas have room"),
                            p);
+        } else if (part.under_replicated && lagging_node(&part) == 0) {
+            check_recovered(c, &part);
         } else if (part.under_replicated) {
             check_replication(c, &part);
         }

@@ -7,6 +7,7 @@
 #include "node/cluster/condition.h"
 #include "node/cluster/leaders.h"
 #include "node/control/losses.h"
+#include "node/control/recover.h"
 #include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -338,7 +339,8 @@ static void judge_replicas(const struct service *s, const struct group_health *h
         }
         lacking += is_new || r->renew;
     }
-    out->under_replicated = out->n_level < (origin < wanted ? origin : wanted);
+    bool grows = origin < wanted && !control_restores_replicas(service_control(s), p);
+    out->under_replicated = out->n_level < (grows ? origin : wanted);
     out->at_risk = out->under_replicated && out->n_level <= h->voters / 2 + 1;
     out->left_bytes = h->members > h->voters ? h->left_bytes : lacking * h->log_bytes;
 }

@@ -12,6 +12,7 @@
 #include "node/cluster/cluster_internal.h"
 #include "node/shard/shard_map.h"
 #include "proto/native/operate.pb-c.h"
+#include "proto/native/recover.pb-c.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 static struct cluster *member(unsigned id)
@@ -156,6 +157,42 @@ static void a_quick_return_does_not_hide_the_loss(void **state)
     assert_int_equal(same_advice(), lost);
 }
 
+static void recover(const char *name, uint32_t partition)
+{
+    Cairn__Native__RecoverPartitionRequest m = CAIRN__NATIVE__RECOVER_PARTITION_REQUEST__INIT;
+
+    m.topic = TEXT(name);
+    m.partition = partition;
+    m.accept_data_loss = true;
+    m.timeout_ms = 10000;
+    protobuf_c_message_free_unpacked(
+        ask_node(3, CALL_RECOVER_PARTITION, &m, &cairn__native__recover_partition_response__descriptor), NULL);
+    door_run(&d, 5000);
+}
+
+/* The recovery plans replicas on nodes that are away. After their return, these may have been in the lost logs. */
+static void a_recovery_gets_its_replicas_on_nodes_with_new_logs(void **state)
+{
+    d.sim->oracles_off = FLEET_ORACLE_HISTORY; /* a recovery gives up committed entries */
+    write_records(&topic, 0, 10);
+    lose_log(1, 1);
+    lose_log(2, 1);
+    door_run(&d, 10000);
+    recover("__cluster_metadata", 0);
+    recover("t", 0);
+    assert_true(has_finding("at_risk", "Recovered partitions", "stop no node"));
+    for (unsigned id = 1; id <= 2; id++) {
+        replace(id);
+        door_start(&d, id);
+    }
+    door_run(&d, 30000);
+
+    const struct metadata_partition *p = metadata_fsm_topic(cluster_metadata(member(3)), &topic)->partitions;
+    assert_false(p->moves);
+    assert_int_equal(p->n_replicas, 3);
+    assert_false(has_finding("at_risk", "Recovered partitions", ""));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +200,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lost_vote_makes_no_majority, setup, teardown),
         cmocka_unit_test_setup_teardown(power_fails_during_the_return, setup, teardown),
         cmocka_unit_test_setup_teardown(a_quick_return_does_not_hide_the_loss, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_recovery_gets_its_replicas_on_nodes_with_new_logs, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
