@@ -267,6 +267,23 @@ def keys(cairn):
     check(cairn.run("consume timers --format '%k\\n'").split() == ["c-4"], "the schedule topic has other records")
 
 
+def deleted_copies(cairn):
+    """Keys are not erased from a deleted topic, so both the erasure and the undelete warn."""
+    copies = ["again", "again.timers -c schedule.target=again", "dlq.again -c errors.deadletterqueue.group.enable=true"]
+    for topic in (*copies, "unrelated"):
+        cairn.run(f"topic create {topic} -p 1")
+    for topic in ("again.timers", "again", "dlq.again", "unrelated"):
+        cairn.run(f"topic delete {topic} --yes")
+    cairn.run("topic create again -p 1")
+    plan = cairn.json("erase key again c-1 --dry-run")
+    found = {c["name"]: c["text"] for c in plan["copies"] if c["kind"] == "deleted"}
+    equal(set(found), {"again", "again.timers", "dlq.again"})
+    cairn.run("erase key again c-1", says="cairn topic purge again --id")
+    cairn.run(found["again.timers"].split(": cairn ")[1] + " --yes")
+    cairn.run("topic undelete again --replace", says='were erased in other topics while "again" was deleted')
+    cairn.run("topic undelete dlq.again --as letters", says='while "letters" was deleted')
+
+
 def put(cairn, topic, *lines):
     """Each line is a key's bytes, a value, and perhaps the schema id for a header."""
     text = ""
@@ -553,6 +570,7 @@ def commands():
         encodings(Cairn(cluster))
         repeated_requests(Cairn(cluster))
         results(Cairn(cluster))
+        deleted_copies(Cairn(cluster))
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
         bucket.mkdir()

@@ -473,6 +473,11 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
     if (r->warning[0] != '\0') {
         (void)fprintf(stderr, "cairn: warning: %s\n", escaped(r->warning));
     }
+    for (size_t i = 0; i < r->n_copies; i++) {
+        if (strcmp(r->copies[i]->kind, "deleted") == 0) {
+            (void)fprintf(stderr, "cairn: warning: %s: %s\n", escaped(r->copies[i]->name), escaped(r->copies[i]->text));
+        }
+    }
     if (e->is_unread) {
         (void)fprintf(stderr, "cairn: warning: not all records were read, so other encodings of the keys may stay. "
                               "To find them, run the command with --dry-run\n");
@@ -493,9 +498,12 @@ static void report(const struct erasure *e, const Cairn__Native__EraseResponse *
         (void)fprintf(stderr, "cairn: to see how many were erased: cairn erase describe --request %" PRIu64 "\n",
                       r->request);
     }
-    for (size_t i = 0; i < json_array_size(copies); i++) {
+    for (size_t i = 0, shown = 0; i < json_array_size(copies); i++) {
         const json_t *copy = json_array_get(copies, i);
-        printf("%s  %s: %s\n", i == 0 ? "\nThese may have copies, so erase the keys there too:\n" : "",
+        if (strcmp(json_string_value(json_object_get(copy, "kind")), "deleted") == 0) {
+            continue; /* it has had a warning */
+        }
+        printf("%s  %s: %s\n", shown++ == 0 ? "\nThese may have copies, so erase the keys there too:\n" : "",
                escaped(json_string_value(json_object_get(copy, "name"))),
                escaped(json_string_value(json_object_get(copy, "text"))));
     }

@@ -51,6 +51,7 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     request.name = (char *)(uintptr_t)name;
     request.id = (char *)(uintptr_t)(a.id != NULL ? a.id : "");
     request.new_name = (char *)(uintptr_t)(a.new_name != NULL ? a.new_name : "");
+    int64_t deleted_ms = purge ? 0 : undelete_deletion_ms(cli, name, request.id);
     request.timeout_ms = cli_left_ms(cli);
     request.replace = a.replace;
     if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
@@ -76,6 +77,9 @@ static int run_change(struct cli *cli, const struct command *command, int argc, 
     }
     if (!purge && (answer->replaced || strcmp(name, request.name) != 0)) {
         undelete_warn_of_schedules(cli, name, answer->replaced);
+    }
+    if (!purge) {
+        undelete_warn_of_erasures(cli, name, deleted_ms);
     }
     message_free(answer);
     return rv;

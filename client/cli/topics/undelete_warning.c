@@ -3,16 +3,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/param.h>
 
 #include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/escape.h"
 #include "client/cli/schedules/schedules.h"
 #include "client/src/admin/admin_answer.h"
+#include "client/src/admin_call.h"
+#include "proto/native/erase.pb-c.h"
 #include "proto/native/merge.h"
 #include "proto/schema/json_exact.h"
 #include "proto/schema/write_rules.h"
 
 #define TIMEOUT_MS 10000
+#define ID_TEXT_SIZE 37
 #define BRIEF_TIMEOUT_MS 500 /* once a coordinator is out of reach, many groups may be */
 
 struct warning {
@@ -164,6 +169,67 @@ void undelete_warn_of_new_topic(struct cli *cli, const char *topic)
             topic, topic);
     }
     message_free(answer);
+}
+
+int64_t undelete_deletion_ms(struct cli *cli, const char *name, const char *id)
+{
+    Cairn__Native__DeletedTopicsRequest request = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    Cairn__Native__DeletedTopicsResponse *answer;
+    struct cairn_error error;
+    int64_t ms = 0;
+
+    request.long_answer = true;
+    request.timeout_ms = (cli_left_ms(cli) / 2) + 1; /* the rest is for the undelete */
+    if (admin_deleted_topics(cli->client, &request, &answer, &error) != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < answer->n_topics; i++) {
+        const Cairn__Native__DeletedTopic *t = answer->topics[i];
+        char text[ID_TEXT_SIZE];
+        if (strcmp(t->name, name) != 0 || t->topic_id.len != CAIRN_ID_SIZE) {
+            continue;
+        }
+        id_text(t->topic_id.data, text);
+        if (strcasecmp(text, id) == 0) {
+            ms = t->deleted_ms;
+            break;
+        }
+        ms = ms == 0 ? t->deleted_ms : MIN(ms, t->deleted_ms);
+    }
+    message_free(answer);
+    return ms;
+}
+
+void undelete_warn_of_erasures(struct cli *cli, const char *topic, int64_t deleted_ms)
+{
+    Cairn__Native__EraseRequest request = CAIRN__NATIVE__ERASE_REQUEST__INIT;
+    Cairn__Native__EraseResponse *s;
+    struct cairn_error error;
+    char time[HUMAN_SIZE];
+
+    cli_answered(cli);
+    if (admin_ask(cli->client, &request, cli_left_ms(cli), "erase", (void *)&s, &error) != 0) {
+        if (error.code != CAIRN_ERR_UNKNOWN_CALL) {
+            (void)fprintf(stderr, "Warning: could not check whether keys were erased while \"%s\" was deleted: %s\n",
+                          topic, escaped(error.text));
+        }
+        return;
+    }
+    bool is_listed = false;
+    for (size_t i = 0; i < s->n_requests; i++) {
+        is_listed = is_listed || s->requests[i]->accepted_ms >= deleted_ms;
+    }
+    /* Below cluster version 12, requests are not listed. */
+    if (is_listed ||
+        (s->n_requests == 0 && (s->keys_pending || (s->keys_index != 0 && s->round_began_ms >= deleted_ms)))) {
+        (void)fprintf(stderr,
+                      "Warning: keys %s erased in other topics while \"%s\" was deleted%s%s. If it has records of "
+                      "those keys, they are readable again: see \"cairn erase describe\", and repeat \"cairn erase "
+                      "key\" for this topic.\n",
+                      is_listed && deleted_ms != 0 ? "were" : "may have been", topic, deleted_ms != 0 ? ", since " : "",
+                      deleted_ms != 0 ? human_utc(deleted_ms, time) : "");
+    }
+    message_free(s);
 }
 
 void undelete_warn_renamed(const char *old_name, const char *name)

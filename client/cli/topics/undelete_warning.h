@@ -14,6 +14,12 @@ void undelete_warn_of_retries(struct cli *cli, const char *topic);
 /* After @topic was created for a group's failed records: prints to standard error if a deleted one has its name. */
 void undelete_warn_of_new_topic(struct cli *cli, const char *topic);
 
+/* Before an undelete: when the topic @name with @id ("": any) was deleted. 0: that is not known. */
+int64_t undelete_deletion_ms(struct cli *cli, const char *name, const char *id);
+
+/* After the undelete of @topic: prints to standard error if keys were erased since @deleted_ms, in any topic. */
+void undelete_warn_of_erasures(struct cli *cli, const char *topic, int64_t deleted_ms);
+
 /* Prints to standard error that a topic has kept its id under a new name. */
 void undelete_warn_renamed(const char *old_name, const char *name);
 

@@ -91,10 +91,49 @@ static bool ends_with(const char *name, const char *suffix)
     return strlen(name) > strlen(suffix) && strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
 }
 
+/* Why the deleted topic @t may have the records. NULL: it has none. */
+static const char *deleted_copy_reason(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                                       const struct metadata_topic *t)
+{
+    if (erase_names_topic(request, t)) {
+        return "had this name before";
+    }
+    for (size_t i = 0; i < request->n_topics; i++) {
+        const struct metadata_topic *named = metadata_fsm_topic_named(m, request->topics[i]);
+        if (strcmp(metadata_topic_config(t, "schedule.target"), request->topics[i]) == 0) {
+            return "has scheduled records for these topics";
+        }
+        if (named != NULL && strcmp(metadata_topic_config(named, "schedule.target"), t->name) == 0) {
+            return "has received scheduled records from these topics";
+        }
+    }
+    return strcmp(metadata_topic_config(t, "errors.deadletterqueue.group.enable"), "true") == 0
+               ? "has a group's retries or dead letters"
+               : NULL;
+}
+
+static void find_deleted_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
+                                struct erase_items *copies)
+{
+    list_for_each (pos, metadata_fsm_restorable_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        const char *reason = deleted_copy_reason(m, request, t);
+        char id[UUID_TEXT_SIZE];
+        if (reason != NULL) {
+            uuid_format(&t->id, id);
+            erase_items_add(copies, "deleted", 0, t->name,
+                            "a deleted topic that %s can still be undeleted, and keys are not erased from it. To "
+                            "remove it: cairn topic purge %s --id %s",
+                            reason, t->name, id);
+        }
+    }
+}
+
 /* It names the topics of all groups, because only their coordinators know what they read. The command asks them. */
 void erase_find_copies(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request,
                        struct erase_items *copies)
 {
+    find_deleted_copies(m, request, copies);
     list_for_each (pos, metadata_fsm_topics(m)) {
         const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
         const struct metadata_topic *target = t->rules.schedule.enabled ? schedule_target_of(m, t) : NULL;
