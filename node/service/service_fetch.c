@@ -80,7 +80,7 @@ static void trim(struct service_fetch *f)
         bytes = service_fetch_apply_limits(f);
     }
     for (uint32_t i = 0; i < f->n; i++) {
-        if (f->parts[i].audited && fetch_cursor_bytes(&f->parts[i].cursor) > 0) {
+        if (fetch_cursor_bytes(&f->parts[i].cursor) > 0) {
             service_audit_fetch(f->service, f->ctx, metadata_fsm_topic(service_metadata(f->service), &f->parts[i].topic_id));
         }
     }
@@ -339,7 +339,6 @@ int service_fetch_resolve(const struct service_fetch *f, struct service_fetch_pa
         return ERR_UNKNOWN_TOPIC;
     }
     part->topic_id = last->topic->id;
-    part->audited = last->topic->rules.audits_reads;
     *group = last->topic->partitions[part->partition].group;
     if (!metadata_is_coordinator(*group)) {
         read_replica_choose(f->service, f->ctx, f->any_replica ? NULL : f->rack,

@@ -19,7 +19,6 @@ struct service_fetch_part {
     uint32_t topic_size;
     uint32_t partition;
     bool topic_unknown; /* with ERR_UNKNOWN_TOPIC: the whole topic is missing, not only this partition */
-    bool audited;       /* its topic has audit.reads */
     struct service_offsets_fetch *offsets; /* NULL unless it reads __consumer_offsets */
 };
 

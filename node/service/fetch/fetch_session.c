@@ -63,7 +63,6 @@ static void move_result(struct service_fetch_part *to, struct service_fetch_part
                                       .topic_size = from->topic_size,
                                       .partition = from->partition,
                                       .topic_unknown = from->topic_unknown,
-                                      .audited = from->audited,
                                       .cursor = {.group = from->cursor.group,
                                                  .offset = from->cursor.offset,
                                                  .max_bytes = from->cursor.max_bytes,

@@ -164,6 +164,23 @@ static void a_reader_is_audited_once_an_hour(void **state)
     }
 }
 
+static void a_waiting_fetch_is_audited(void **state)
+{
+    open_cluster(1, 1);
+    open_delegated(k);
+    kafka_socket_open(&clients[1], &d, 1);
+    assert_int_equal(produce_on_thread(k, NULL), 0);
+    kafka_socket_send_fetch(k, kafka_socket_fetch(30000), "t", 1);
+    door_run(&d, 10);
+    set_topic_config("audit.reads", "true");
+    assert_int_equal(d.audited_reads, 0);
+    kafka_socket_send_record(&clients[1], "t", 0, 10);
+    assert_int_equal(kafka_socket_produced(&clients[1], NULL), 0);
+    assert_int_equal(kafka_socket_fetched(k, NULL), 0);
+    door_run(&d, 10);
+    assert_int_equal(d.audited_reads, 1);
+}
+
 static void open_logged_in(void)
 {
     access_offer_logins(&d);
@@ -396,6 +413,7 @@ int main(void)
         TEST(a_revoked_right_ends_with_the_acknowledgement),
         TEST(each_refusal_is_audited_and_counted_once),
         TEST(a_reader_is_audited_once_an_hour),
+        TEST(a_waiting_fetch_is_audited),
         TEST(a_removed_user_ends_with_the_acknowledgement),
         TEST(a_role_begins_and_ends_with_the_acknowledgement),
         TEST(a_login_expires_unless_it_is_renewed),
