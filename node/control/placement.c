@@ -440,7 +440,7 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
         snprintf(text, ERRMSG_SIZE, "no topic has this id");
         return ERR_UNKNOWN_TOPIC;
     }
-    rv = metadata_check_growth(t, text);
+    rv = total > t->n_partitions ? metadata_check_growth(t, text) : 0; /* a repeated script must hear "no increase" */
     rv = rv != 0 ? rv : check_more(c, t, total, text);
     if (rv != 0) {
         return rv;

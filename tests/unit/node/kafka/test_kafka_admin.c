@@ -174,6 +174,10 @@ static void topics_are_created_grown_and_deleted(void **state)
     assert_said("", "Topic already has 4 partition(s).");
     assert_int_equal(more_partitions("a", 3), KAFKA_ERROR_INVALID_PARTITIONS);
     assert_said("", "The topic a currently has 4 partition(s); 3 would not be an increase.");
+    assert_int_equal(set_config_of(2, "b", "once.by", "key", SET), 0);
+    assert_int_equal(more_partitions("b", 1), KAFKA_ERROR_INVALID_PARTITIONS);
+    assert_said("", "Topic already has 1 partition(s).");
+    assert_int_equal(more_partitions("b", 2), KAFKA_ERROR_INVALID_PARTITIONS);
     assert_int_equal(more_partitions("nope", 3), KAFKA_ERROR_UNKNOWN_TOPIC_OR_PARTITION);
     set_cluster_config("delete.topic.enable", "false");
     assert_int_equal(delete_topic(3, "a", NULL), KAFKA_ERROR_TOPIC_DELETION_DISABLED);
