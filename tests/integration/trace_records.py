@@ -126,7 +126,8 @@ def recreated_topic(s):
     s.cairn("topic delete @ --yes")
     s.cairn("topic create @ --partitions 1")
     s.cairn("produce --json --topic @", stdin=json.dumps({"key": "k", "value": "v", "timestamp_ms": failed_ms + 1}))
-    equal(states(s, "@ k"), [])
+    found = trace(s, "@ k")["records"]
+    equal([(r["missing"], [g["state"] for g in r["groups"]]) for r in found], [(True, ["dead_letter"]), (False, [])])
 
 
 def open_transactions(s):
@@ -161,6 +162,7 @@ def timeline(s):
     equal([t["key"] for t in trace(s, "@ --key-format uuid " + uuid)["timers"]], [uuid])
     equal([r["key"] for r in trace(s, "@ --header order=7")["records"]], ["z"])
     check("1 record," in s.cairn("trace @ none k", 1, "could not search the topic none"), "the other topic is left out")
+    s.cairn("trace none* k", 1, 'no topic matches "none*"\n')
     for operands in "@", "@ ''", "@ --header order", "@ x --key-format long":
         s.cairn("trace " + operands, 2)
 

@@ -172,7 +172,7 @@ static void find_records(struct trace *t)
 
 /* ---- what has become of the records ---- */
 
-static void take_response(struct trace *t, TraceResponse *m)
+static void take_response(struct trace *t, const TraceRequest *request, TraceResponse *m)
 {
     for (size_t i = 0; i < m->n_not_searched; i++) {
         need(trace_add_text(t->all, "not_searched", m->not_searched[i]));
@@ -183,7 +183,8 @@ static void take_response(struct trace *t, TraceResponse *m)
     size_t kept = 0;
     for (size_t i = 0; i < m->n_records; i++) {
         TracedRecord *r = m->records[i];
-        if (r->missing && trace_find(t->found->records, t->found->n_records, r->partition, r->offset) != NULL) {
+        if (r->missing && trace_find(t->found->records, t->found->n_records, r->partition, r->offset) != NULL &&
+            trace_find(request->records, request->n_records, r->partition, r->offset) == NULL) {
             message_free(r); /* another request has it */
         } else {
             m->records[kept++] = r;
@@ -224,7 +225,7 @@ static void trace_topic(struct trace *t)
             need(message_move(t->all, t->found, "records"));
             break;
         }
-        take_response(t, response);
+        take_response(t, &m, response);
         at += m.n_records;
         m.header = (ProtobufCBinaryData){0}; /* the first request has found the missing records */
     } while (at < t->found->n_records || form < t->keys.n);

@@ -61,8 +61,8 @@ static int add_matching(struct topic_choice *choice, struct cli *cli, const char
     }
     cairn_topic_list_free(all);
     if (!found) {
-        fprintf(stderr, "cairn: no topic matches \"%s\"%s\n", escaped(pattern),
-                regex == NULL ? "; for a regular expression, use --include" : " as a whole");
+        const char *hint = choice->offers_regex ? "; for a regular expression, use --include" : "";
+        fprintf(stderr, "cairn: no topic matches \"%s\"%s\n", escaped(pattern), regex == NULL ? hint : " as a whole");
         return EXIT_FAILED;
     }
     return rv;
@@ -78,7 +78,7 @@ int topic_choice_open(struct topic_choice *choice, struct cli *cli, const struct
     struct name_pattern compiled;
     int rv = EXIT_OK;
 
-    *choice = (struct topic_choice){0};
+    *choice = (struct topic_choice){.offers_regex = true};
     if (regex != NULL) {
         if (!name_pattern_open(&compiled, regex)) {
             return cli_usage(

@@ -8,6 +8,7 @@ struct topic_choice {
     char **names; /* each topic once */
     uint32_t *partition_counts;
     size_t count;
+    bool offers_regex; /* the command has --include */
 };
 
 /* Chooses the topics in @names, which may contain the wildcards *, ? and [...], and those whose whole name matches

@@ -49,6 +49,7 @@ struct trace {
     struct service_question *q;
     TraceRequest *request; /* its records are in the order of trace_by_place(), like those of @out */
     TraceResponse *out;
+    TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
     uint64_t deadline_ms;
     bool name_is_reused;
     bool out_of_memory;
@@ -237,9 +238,8 @@ static TracedGroup *result_of(struct trace *trace, TracedRecord *r)
 }
 
 /* Keeps the records in order. NULL: out of memory. */
-static TracedRecord *add_record(const struct trace *trace, const TracedRecord *from, bool missing)
+static TracedRecord *add_record(const struct trace *trace, TraceResponse *out, const TracedRecord *from, bool missing)
 {
-    TraceResponse *out = trace->out;
     TracedRecord *r = trace_add_record(out, trace->request->topic, from->partition, from->offset, from->key);
 
     if (r != NULL) {
@@ -306,13 +306,17 @@ static bool add_copy(struct trace *trace, TracedRecord *copy)
     const struct group_trace *g = &trace->group;
     TracedRecord *r = trace_find(trace->out->records, trace->out->n_records, copy->partition, copy->offset);
     TracedGroup *found = copy->groups[0];
-    bool is_of_earlier_topic = r != NULL && trace->name_is_reused && g->steps[g->at].source != SOURCE_SHARED &&
-                               found->last_failure_ms < r->timestamp_ms;
+    TraceResponse *out = trace->out;
 
-    if (is_of_earlier_topic || (found->finished && (r == NULL || r->missing))) {
+    if (r != NULL && trace->name_is_reused && g->steps[g->at].source != SOURCE_SHARED &&
+        found->last_failure_ms < r->timestamp_ms) {
+        out = trace->earlier;
+        r = trace_find(out->records, out->n_records, copy->partition, copy->offset);
+    }
+    if (found->finished && (r == NULL || r->missing)) {
         return true;
     }
-    r = r != NULL ? r : add_record(trace, copy, true);
+    r = r != NULL ? r : add_record(trace, out, copy, true);
     TracedGroup *result = r != NULL ? result_of(trace, r) : NULL;
     if (result != NULL) {
         apply_copy(g, result, found);
@@ -546,6 +550,7 @@ static void trace_next_group(struct task *t, void *data)
             return;
         }
     }
+    trace->out_of_memory |= !message_move(trace->out, trace->earlier, "records");
     task_finish(t);
     trace->q->done(trace->q, trace->out_of_memory ? ERR_NOMEM : 0);
 }
@@ -616,19 +621,20 @@ static void begin(struct task *t, struct service_question *q, const struct metad
     const struct metadata_fsm *m = service_metadata(t->service);
     struct trace *trace = t->state;
 
-    *trace = (struct trace){.q = q,
-                            .request = task_own(t, message_copy(q->request), message_free),
-                            .out = q->answer,
-                            .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
-                            .name_is_reused = name_history_is_reused(m, topic),
-                            .groups =
-                                task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
-    if (trace->request == NULL || trace->groups == NULL) {
+    *trace = (struct trace){
+        .q = q,
+        .request = task_own(t, message_copy(q->request), message_free),
+        .out = q->answer,
+        .earlier = task_own(t, message_new(&cairn__native__trace_response__descriptor), message_free),
+        .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
+        .name_is_reused = name_history_is_reused(m, topic),
+        .groups = task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
+    if (trace->request == NULL || trace->earlier == NULL || trace->groups == NULL) {
         return;
     }
     message_sort(trace->request, "records", trace_by_place, true);
     for (size_t i = 0; i < trace->request->n_records && !trace->out_of_memory; i++) {
-        trace->out_of_memory = add_record(trace, trace->request->records[i], false) == NULL;
+        trace->out_of_memory = add_record(trace, trace->out, trace->request->records[i], false) == NULL;
     }
     if (!service_may(t->service, q->ctx, ACL_DESCRIBE, ACL_GROUP, ACL_EVERY)) {
         note(t, "warnings", "groups that you may not describe are not shown");
