@@ -149,18 +149,20 @@ static void leaders_answered(struct cluster_log_ends *copies)
     kafka_answer(r, &response);
 }
 
-/* Only the leader knows how far a copy is behind. */
+/* Only the leader knows how far a copy is behind, or a replica whose log takes no records. */
 static void measured(struct service_status *status)
 {
     struct state *s = container_of(status, struct state, status);
     const struct kafka_parts *p = s->parts;
+    uint32_t with_room = service_disks_shards_with_room(p->r->service);
 
     for (uint32_t i = 0; i < p->n; i++) {
         const struct metadata_partition *at =
             metadata_fsm_partition_of_group(service_metadata(p->r->service), p->parts->parts[i].op.any.group);
         const struct metadata_replica *own = at != NULL ? metadata_replica_on(at, service_self(p->r->service)) : NULL;
 
-        if (own != NULL && service_replica_is_copying(p->r->service, at, own)) {
+        if (own != NULL && (service_replica_is_copying(p->r->service, at, own) ||
+                            (service_replica_place(p->r->service, at).shard & with_room) == 0)) {
             s->copies.ends[s->copies.n++].group = at->group;
         }
     }

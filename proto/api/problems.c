@@ -70,6 +70,7 @@ static const struct rule rules[] = {
     {"log_full", "mirror_waiting", ANYWHERE, "log_full"},
     {"log_full", "at_risk under_replicated", ANYWHERE, NULL},
     {"metadata_no_quorum", "job_failing backup_behind", ANYWHERE, NULL},
+    {"leaderless", "move_stalled", SAME_FIX, NULL},
     {"leaderless", "job_failing backup_behind", ANYWHERE, NULL},
     {"majority_lost", "job_failing backup_behind", ANYWHERE, NULL},
     {"backup_bucket_full", "backup_failing backup_behind tier_upload_failing", ANYWHERE, NULL},

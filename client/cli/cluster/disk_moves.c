@@ -118,7 +118,8 @@ static int follow(struct cli *cli, Request *request, Response *response)
 
             if (m->error == 0 && m->partition == now->moves[k]->partition &&
                 strcmp(m->topic, now->moves[k]->topic) == 0) {
-                text = strdup("it has not arrived, because the move was cancelled or the target is nearly full");
+                text = strdup("it has not arrived, because the move was cancelled, or the target is nearly full or "
+                              "hangs: cairn cluster check");
                 m->text = text != NULL ? text : m->text; /* the empty default needs no free() */
                 m->error = ERR_CANCELLED;
             }

@@ -30,8 +30,10 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
     char cells[6][NODES_TEXT_SIZE];
     char name[300];
     size_t stalled = 0;
+    bool all_measured = true;
 
     for (const struct cairn_survey_partition *p = s->partitions; p < end; p++) {
+        all_measured &= p->measured;
         snprintf(name, sizeof name, "%s/%u", p->topic, p->partition);
         table_add(t, name, nodes_text(p->origin, cells[0]), nodes_text(p->replicas, cells[1]),
                   p->why[0] != '\0' ? coloured(cli, COLOUR_BAD, "STALLED", cells[2]) : p->move,
@@ -42,7 +44,8 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
     table_print(t, cli);
     table_free(t);
     printf("\nMoves: %zu. Left to copy: %s, at %s/s. Time left: %s.\n", s->partition_count,
-           human_bytes(left_bytes, cells[0]), human_bytes(bytes_per_s, cells[1]),
+           all_measured || left_bytes > 0 ? human_bytes(left_bytes, cells[0]) : "not known",
+           human_bytes(bytes_per_s, cells[1]),
            bytes_per_s >= 1000 ? human_time(left_bytes / bytes_per_s, cells[2]) : "not known");
     for (const struct cairn_survey_partition *p = s->partitions; p < end; p++) {
         if (p->why[0] != '\0' && ++stalled <= CLI_REPEATED_LINES_MAX) {

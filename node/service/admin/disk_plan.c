@@ -7,10 +7,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/cluster/leaders.h"
 #include "node/control/move_plan.h"
 #include "node/fsm/cluster_features.h"
 #include "node/service/admin/service_disks.h"
 #include "node/service/service_internal.h"
+#include "node/shard/disk_watch.h"
 #include "node/shard/log_space.h"
 #include "node/shard/shard_stats.h"
 #include "proto/base/mutant.h"
@@ -176,6 +178,21 @@ static uint32_t best_shard(const struct disk_plan *plan, const struct disk_plan_
     return best;
 }
 
+/* A bit for each shard on a disk that hangs. An idle shard has not noticed that itself. */
+static uint32_t hung_shards(const struct disk_plan *plan)
+{
+    uint32_t shards = 0;
+
+    for (uint32_t i = 0; i < plan->n_shards; i++) {
+        bool is_still = shards_condition(cluster_shards(service_cluster(plan->service)), i).is_still;
+
+        for (uint32_t k = 0; is_still && k < plan->n_shards; k++) {
+            shards |= plan->disk[k] == plan->disk[i] ? 1U << k : 0;
+        }
+    }
+    return shards;
+}
+
 /* Whether the goal of @m, or else that of the partition, has a replica on @node. @r is the one that is there. */
 static bool is_wanted(const struct control_move *m, const struct metadata_replica *r, uint32_t node)
 {
@@ -247,6 +264,12 @@ int disk_plan_place(struct disk_plan *plan, const struct metadata_partition *p, 
         m->disk.placed_replica = local; /* this takes an earlier request back */
         return 0;
     }
+    uint32_t hung = targets & hung_shards(plan);
+    targets &= ~hung;
+    if (hung != 0 && targets == 0) {
+        snprintf(m->text, sizeof m->text, "the target disk hangs: check it (dmesg; iostat -x 1), or choose another");
+        return ERR_IO;
+    }
     if (pending != SHARDS_MAX && has_shard(targets, pending)) {
         m->disk.shard = pending; /* its room is reserved */
         return 0;
@@ -276,6 +299,21 @@ static bool write_command(const struct disk_plan *plan, const struct metadata_pa
                             m->disk.node, is_plain ? "--dir" : "--shard", is_plain ? dir : shard) < size;
 }
 
+/* A replica leaves its disk only while the partition's other nodes are well (node/control/move_plan.c). */
+static bool would_wait(struct service *s, const struct metadata_partition *p)
+{
+    const struct cluster *c = service_cluster(s);
+
+    for (const struct metadata_replica *r = p->replicas; r < p->replicas + p->n_replicas; r++) {
+        if (r->node != service_self(s) &&
+            (!service_node_presumed_alive(s, r->node) || !control_node_steady(service_control(s), r->node) ||
+             (cluster_log_full(c, r->node, p->group) && cluster_node_has_still_log(c, r->node)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, int64_t least_bytes, char *command, size_t size)
 {
     int64_t bytes = 0;
@@ -286,7 +324,7 @@ bool disk_plan_advise(struct disk_plan *plan, uint32_t shards, int64_t least_byt
         struct control_move m = {0};
 
         if (r->size.bytes == 0 || !has_shard(shards, r->shard) || p == NULL || p->moves ||
-            disk_plan_place(plan, p, ~shards, &m) != 0) {
+            would_wait(plan->service, p) || disk_plan_place(plan, p, ~shards, &m) != 0) {
             continue;
         }
         if (bytes == 0 && !write_command(plan, p, &m, command, size)) {

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/cluster/leaders.h"
 #include "node/service/service_internal.h"
 #include "raft/transport/quality.h"
 #include "raft/transport/secure.h"
@@ -39,6 +40,8 @@ const char *advice_for_node(const struct service *s, uint32_t node, const char *
         (void)snprintf(fix, ERRMSG_SIZE, ADVICE_CERTIFICATE);
     } else if (cluster_node_awaits_disk(service_cluster(s), node)) {
         (void)snprintf(fix, ERRMSG_SIZE, "confirm the loss of its disk: cairn node replace %u", node);
+    } else if (state == NODE_STATE_ALIVE && cluster_node_has_still_log(service_cluster(s), node)) {
+        (void)snprintf(fix, ERRMSG_SIZE, "check the disk that hangs on node %u (dmesg; iostat -x 1)", node);
     } else {
         (void)snprintf(fix, ERRMSG_SIZE, "node %u %s", node, advice[state]);
     }

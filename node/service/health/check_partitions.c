@@ -37,12 +37,35 @@ static bool awaits_first_leader(const struct service *s, const struct metadata_p
            control_majority_runs(service_control(s), p);
 }
 
+/* Whether too few replicas of @p can write, although their nodes run. If a disk that hangs is among the causes, *@hung
+ * is its node. Otherwise it is 0, and logs are full. */
+static bool lacks_writers(const struct service *s, const struct metadata_partition *p, uint32_t *hung)
+{
+    uint32_t nodes[METADATA_REPLICAS_MAX];
+    uint32_t n = metadata_partition_origin(p, nodes);
+    uint32_t have_room = 0;
+    uint32_t full = 0;
+
+    *hung = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        bool is_alive = service_node_presumed_alive(s, nodes[i]);
+        bool is_full = is_alive && cluster_log_full(service_cluster(s), nodes[i], p->group);
+        full += is_full;
+        have_room += is_alive && !is_full;
+        *hung = is_full && cluster_node_has_still_log(service_cluster(s), nodes[i]) ? nodes[i] : *hung;
+    }
+    /* Coordinators use the reserve of a full log. */
+    return full > 0 && have_room <= n / 2 && (*hung != 0 || !metadata_is_coordinator(p->group));
+}
+
 static void check_leaderless(struct check *c, const struct metadata_partition *p)
 {
     static const char fix[] = "start their nodes: cairn partition list --leaderless; if replicas are lost or "
                               "damaged: cairn partition recover --all --dry-run";
     uint32_t self = service_self(c->service);
     enum loss loss = control_loss_of(c->survey->losses, p->group);
+    uint32_t hung;
+    char other[ERRMSG_SIZE];
     struct check_finding *f;
 
     if (loss == LOSS_NONE && awaits_first_leader(c->service, p)) {
@@ -51,6 +74,9 @@ static void check_leaderless(struct check *c, const struct metadata_partition *p
     if (loss == LOSS_MAJORITY) {
         f = check_add(c, CHECK_ERROR, "leaderless", "cairn partition recover --all --dry-run",
                       "Partitions have no leader, because too many of their replicas are lost or damaged");
+    } else if (lacks_writers(c->service, p, &hung) && hung != 0) {
+        f = check_add(c, CHECK_ERROR, "leaderless", advice_for_node(c->service, hung, fix, other),
+                      "Partitions have no leader, because a disk of node %u hangs", hung);
     } else if (loss == LOSS_NONE && control_majority_runs(service_control(c->service), p)) {
         f = check_add(c, CHECK_ERROR, "leaderless", CHECK_AWAIT_ELECTION,
                       "Partitions have no leader reachable from node %u, although most of their nodes are running",
@@ -119,25 +145,25 @@ static void check_recovered(struct check *c, const struct survey_partition *part
                    part->p);
 }
 
-static bool lacks_room(const struct service *s, const struct metadata_partition *p)
+static void check_writers(struct check *c, const struct metadata_partition *p, uint32_t hung)
 {
-    uint32_t nodes[METADATA_REPLICAS_MAX];
-    uint32_t n = metadata_partition_origin(p, nodes);
-    uint32_t have_room = 0;
-    uint32_t full = 0;
+    char fix[ERRMSG_SIZE];
 
-    for (uint32_t i = 0; i < n; i++) {
-        bool is_alive = service_node_presumed_alive(s, nodes[i]);
-        bool is_full = is_alive && cluster_log_full(service_cluster(s), nodes[i], p->group);
-        full += is_full;
-        have_room += is_alive && !is_full;
+    if (hung != 0) {
+        check_concerns(check_add(c, CHECK_ERROR, "at_risk", advice_for_node(c->service, hung, "", fix),
+                                 "Partitions take no writes, because a disk of node %u hangs", hung),
+                       p);
+    } else {
+        check_concerns(check_add(c, CHECK_ERROR, "at_risk", "free space in the full logs: cairn cluster describe",
+                                 "Partitions take no writes, because too few of their replicas have room"),
+                       p);
     }
-    return full > 0 && have_room <= n / 2 && !metadata_is_coordinator(p->group); /* coordinators use the reserve */
 }
 
 void check_led_partitions(struct check *c)
 {
     struct survey_partition part;
+    uint32_t hung;
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
         survey_partition(c->survey, p, &part);
@@ -146,10 +172,8 @@ void check_led_partitions(struct check *c)
                                      "Partitions take no writes, because they cannot commit without node %u",
                                      part.size->health.stalled_by),
                            p);
-        } else if (part.size != NULL && lacks_room(c->service, p)) {
-            check_concerns(check_add(c, CHECK_ERROR, "at_risk", "free space in the full logs: cairn cluster describe",
-                                     "Partitions take no writes, because too few of their replicas have room"),
-                           p);
+        } else if (part.size != NULL && lacks_writers(c->service, p, &hung)) {
+            check_writers(c, p, hung);
         } else if (part.under_replicated && lagging_node(&part) == 0) {
             check_recovered(c, &part);
         } else if (part.under_replicated) {

@@ -111,6 +111,16 @@ static void losses_found(void *data)
     release(data);
 }
 
+static bool any_move_lacks_leader(const struct service *s)
+{
+    metadata_for_each_partition (p, service_metadata(s)) {
+        if (p->moves && service_leader_of(s, p->group, NULL) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void ask_shards(struct cluster_barrier *barrier, int error)
 {
     struct service_survey *v = container_of(barrier, struct service_survey, barrier);
@@ -125,7 +135,7 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
         service_ask_shard(v->service, i, &v->shards[i].stats.op);
     }
     compare_certificates(v);
-    if (v->skew && v->fresh && !v->service->ending) {
+    if (v->fresh && !v->service->ending && (v->skew || any_move_lacks_leader(v->service))) {
         v->pending++;
         control_find_losses(service_control(v->service), &v->losses, losses_found, v);
     }
@@ -268,12 +278,22 @@ static bool majority_lives(const struct service *s, const struct metadata_partit
     return alive > n / 2;
 }
 
+/* What lost replicas mean for the election in @p. */
+static enum loss loss_of(const struct service_survey *v, const struct metadata_partition *p)
+{
+    if (service_leader_of(v->service, p->group, NULL) != 0) {
+        return LOSS_NONE;
+    }
+    return p->lost ? LOSS_MAJORITY : control_loss_of(v->losses, p->group);
+}
+
 static enum survey_move judge_move(const struct service_survey *v, struct survey_partition *out)
 {
     const struct group_health *h = out->size != NULL ? &out->size->health : NULL;
     enum survey_move obstacle = judge_targets(v->service, out);
 
-    if (v->stale || (service_leader_of(v->service, out->p->group, NULL) == 0 && !majority_lives(v->service, out->p))) {
+    if (v->stale || loss_of(v, out->p) != LOSS_NONE ||
+        (service_leader_of(v->service, out->p->group, NULL) == 0 && !majority_lives(v->service, out->p))) {
         out->target = 0;
         return SURVEY_MOVE_NO_QUORUM;
     }
@@ -449,6 +469,9 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
         snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM && part->target != 0) {
         explain_delay(v->service, part->target, why, fix);
+    } else if (part->move == SURVEY_MOVE_NO_QUORUM && !v->stale && loss_of(v, part->p) == LOSS_MAJORITY) {
+        snprintf(why, ERRMSG_SIZE, "there is no leader: too many replicas of the partition are lost or damaged");
+        snprintf(fix, ERRMSG_SIZE, "cairn partition recover --all --dry-run");
     } else if (part->move == SURVEY_MOVE_NO_QUORUM) {
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
         snprintf(fix, ERRMSG_SIZE, "%s",

@@ -73,7 +73,7 @@ struct service_survey {
     uint32_t n_shards;
     struct survey_shard shards[SHARDS_MAX];
     struct cluster_log_ends traffic;
-    struct control_losses *losses; /* with @fresh and @skew: of partitions without a leader; may be NULL */
+    struct control_losses *losses; /* with @fresh, if they matter: of partitions without a leader; may be NULL */
     /* used by the service */
     const struct service_context *ctx;
     struct service *service;

@@ -63,6 +63,7 @@ static const struct scene {
     {"all_disks_fail", "majority_lost", "move to 1,2 --wait; cairn node replace --help", {0}},
     {"one_disk_fails", "leaderless", "move t/0 to /b --wait; move to 2,3 --wait; lose /b", {0}},
     {"only_copy_is_lost", "leaderless", "move t/0 to /b --wait; move to 2 --wait; lose /b", {"--all", "t/0 --empty"}},
+    {"move_loses_majority", "leaderless move_stalled", "move t/0 to /b --wait; copy on node 3; lose /b; speed up", {0}},
     {"disk_is_slow", "disk_slow", "load 1; sync 400", {0}},
     {"disk_hangs", "disk_hangs", "load 1; sync 60000", {0}},
     {"bit_flips", "disk_damages_data", "write 4; corrupt 1", {0}},
@@ -72,10 +73,12 @@ static const struct scene {
 /* In this order, each pattern is replaced, until only steps of perform_step() are left. */
 static const char *const phrases[][2] = {
     /* The scenes' abbreviations. */
+    {"copy on node 3", "node 3 to /a --wait; write 20; slow copies; node 3 to /b; wait 3"},
     {"fill until ([a-z_]+)", "load 5; await $; load 0"},
     {"write ([0-9]+)", "load 5; wait $; load 0"},
     {"fill (/.)", "leave 0 in $; wait 3"},
     {"leave node 2", "start node 4; move to 1,3,4 --wait"},
+    {"node 3 to ", "cairn partition move t/0 --node 3 --dir "},
     {"begin a copy", "slow copies; move t/0 to /b; wait 3"},
     {"move (t/.) to /b", "cairn partition move $ --node 2 --dir /b"},
     {"move to ", "cairn partition move t/0 --to "},
@@ -101,7 +104,7 @@ static const char *const phrases[][2] = {
     {"remove other programs' files from that file system|enlarge that disk of node 2|free space on it", "enlarge it"},
     {"enlarge it", "leave 300 in /a; leave 300 in /b"},
     {"check its network, and its disk for a limit of MB/s or IOPS|get a faster volume", "sync 1"},
-    {"check the disk( and what else uses it)?", "sync 1"},
+    {"check the disk( and what else uses it| that hangs on node 2)?", "sync 1"},
     {"[,:.] ((and )?then:? )?", ";"},
 };
 
@@ -378,6 +381,10 @@ static void run_scene(uint64_t seed)
     for (unsigned i = 0; i < door.n; i++) { /* each check asks another node */
         (void)find(NULL);
         DEMAND(advice_checksum(cairn_command_survey) == advice_checksum(s), "%s: the advice differs", scene->name);
+    }
+    if (strstr(scene->findings, "move_stalled") != NULL) {
+        run_command("cairn rebalance describe");
+        DEMAND(cairn_command_survey->partitions[0].why[0] != '\0', "%s: the move is not shown as stalled", scene->name);
     }
     for (const struct cairn_finding *f = s->findings; f < s->findings + s->finding_count; f++) {
         for (char *rest = is_followed(f) ? alternatives(f, text) : NULL; rest != NULL; asked++) {

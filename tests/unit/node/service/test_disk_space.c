@@ -306,6 +306,48 @@ static void a_move_from_a_disk_that_hangs_names_that_cause(void **state)
     assert_true(door_until(&d, has_arrived, TEXT("t"), LIMIT_MS));
 }
 
+static void a_disk_that_hangs_is_no_target_and_is_not_called_full(void **state)
+{
+    Cairn__Native__MoveReplicasRequest two = CAIRN__NATIVE__MOVE_REPLICAS_REQUEST__INIT;
+
+    create("u", LARGE, 0);
+    create("t", SMALL, 0);
+    two.node = 1;
+    two.nodes = (uint32_t[]){1, MOVER};
+    two.n_nodes = 2;
+    assert_int_equal(ask_for_move(two, "t", SMALL), 0);
+    create("v", SMALL, 0);
+    sim_loop_stall_files(shard_env(shards_at(control_of(MOVER)->shards, 1)), sim_world_now(d.world) + (60 * SECOND_NS));
+    write_records(&topic, 0, BATCH_RECORDS); /* a small write would block the shard's loop */
+    door_run(&d, 3000);
+    assert_int_equal(plan("u"), ERR_IO);
+    assert_true(has_finding("at_risk", "a disk of node 2 hangs", "check the disk that hangs on node 2"));
+    assert_false(has_finding("at_risk", "have room", ""));
+}
+
+static void a_full_follower_shows_its_lag_and_is_told_to_move_only_if_it_can(void **state)
+{
+    create("t", LARGE, 0);
+    assert_int_equal(move(MOVER, "t", SMALL), 0);
+    door_run(&d, 20000);
+    for (unsigned i = 0; i < 250; i++) {
+        write_records(&topic, 0, BATCH_RECORDS);
+        door_run(&d, 50);
+    }
+    door_run(&d, 20000);
+    int64_t lag = listed_in(1).offset_lag;
+    assert_in_range(lag, BATCH_RECORDS, 200 * BATCH_RECORDS);
+    write_records(&topic, 0, BATCH_RECORDS);
+    door_run(&d, 1000);
+    assert_int_equal(listed_in(1).offset_lag, lag + BATCH_RECORDS);
+    assert_true(has_finding("at_risk", "", "free space on node 2"));
+    assert_true(has_finding("log_full", SMALL, "cairn partition move t/0"));
+    door_kill(&d, 3);
+    door_run(&d, 10000);
+    assert_true(has_finding("log_full", SMALL, "enlarge"));
+    assert_false(has_finding("log_full", SMALL, "cairn partition move"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_disks, teardown)
 
 int main(void)
@@ -318,6 +360,8 @@ int main(void)
         TEST(a_move_counts_the_room_for_compaction),
         TEST(a_move_counts_copies_under_way_and_replicas_from_other_nodes),
         TEST(a_move_from_a_disk_that_hangs_names_that_cause),
+        TEST(a_disk_that_hangs_is_no_target_and_is_not_called_full),
+        TEST(a_full_follower_shows_its_lag_and_is_told_to_move_only_if_it_can),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
