@@ -308,7 +308,9 @@ static int on_recovered(void *data, struct shards *set, char *errmsg)
     }
     rv = identity_check_wals(&c->id, wals, shards_count(set), errmsg);
     if (rv == ERR_DISK_WIPED && renew_missing_logs(c, set)) {
-        snprintf(c->new_logs_text, sizeof c->new_logs_text, "%s", errmsg);
+        int cause = (int)(strrchr(errmsg, ';') - errmsg); /* its advice is for a log that is not empty */
+        snprintf(c->new_logs_text, sizeof c->new_logs_text,
+                 "%.*s; bring that back, or if it is lost for good, run \"cairn node replace %u\"", cause, errmsg, c->node);
         rv = 0;
     }
     return rv != 0 ? rv : metadata_check_log(c, shard_wal(shards_at(set, 0)), errmsg);

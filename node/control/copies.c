@@ -87,7 +87,8 @@ static void looked(struct shard_op *look)
               : r->damaged                                  ? CAIRN__NATIVE__COPY_STATE__COPY_DAMAGED
                                                             : CAIRN__NATIVE__COPY_STATE__COPY_WHOLE;
     m.replica = r->replica;
-    m.lost = control_replica_damaged(op->control, r->group);
+    m.lost = r->group == METADATA_GROUP ? control_lacks_metadata(op->control)
+                                        : control_replica_damaged(op->control, r->group);
     m.term = r->term;
     m.last = r->last;
     m.last_term = r->last_term;

@@ -57,7 +57,7 @@ static enum loss judge(const struct control_losses *l)
         lost += copy != NULL ? copy->lost : replica < l->issued;
         down += copy != NULL && copy->state == CAIRN__NATIVE__COPY_STATE__COPY_UNREACHABLE;
     }
-    if (2 * lost >= voters) {
+    if (lost > 0 && 2 * lost >= voters) {
         return LOSS_MAJORITY;
     }
     return lost > 0 && 2 * (lost + down) >= voters ? LOSS_POSSIBLE : LOSS_NONE;
@@ -69,17 +69,17 @@ static void ask_next(struct control_losses *l)
 
     l->is_in_loop = true;
     while (!l->is_asking && l->next < l->n && !c->closing && env_now_ms(c->env) < l->survey.deadline_ms) {
-        const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, l->suspects[l->next].group);
+        uint64_t group = l->suspects[l->next++].group;
+        const struct metadata_partition *p = metadata_fsm_stored_partition(c->metadata, group);
 
-        l->next++;
         l->n_listed = 0;
         for (uint32_t i = 0; p != NULL && i < p->n_replicas; i++) {
             l->listed[l->n_listed] = p->replicas[i].replica;
             l->n_listed += !p->replicas[i].adding;
         }
-        if (l->n_listed > 0) {
+        if (l->n_listed > 0 || group == METADATA_GROUP) {
             l->is_asking = true;
-            l->issued = metadata_fsm_issued(c->metadata);
+            l->issued = p != NULL ? metadata_fsm_issued(c->metadata) : 0;
             control_recover_survey(c, &l->survey, p);
         }
     }
@@ -105,12 +105,16 @@ static void surveyed(struct control_recover *r)
 
 static bool is_suspect(const struct control *c, const struct metadata_partition *p)
 {
-    return cluster_leader_of(c->cluster, p->group, NULL) == 0 && control_majority_runs(c, p);
+    uint32_t leader = cluster_leader_of(c->cluster, p->group, NULL);
+
+    return leader != c->node && (leader == 0 || !cluster_node_alive(c->cluster, leader)) && control_majority_runs(c, p);
 }
 
-void control_find_losses(struct control *c, struct control_losses **out, void (*done)(void *data), void *data)
+void control_find_losses(struct control *c, bool is_stale, struct control_losses **out, void (*done)(void *data),
+                         void *data)
 {
-    size_t n = 0;
+    bool suspects_metadata = is_stale && control_metadata_majority_runs(c);
+    size_t n = suspects_metadata ? 1 : 0;
 
     metadata_for_each_partition (p, c->metadata) {
         n += is_suspect(c, p);
@@ -120,6 +124,9 @@ void control_find_losses(struct control *c, struct control_losses **out, void (*
     if (l == NULL) {
         done(data);
         return;
+    }
+    if (suspects_metadata) {
+        l->suspects[l->n++].group = METADATA_GROUP;
     }
     metadata_for_each_partition (p, c->metadata) {
         if (l->n < n && is_suspect(c, p)) {
@@ -143,5 +150,7 @@ enum loss control_loss_of(const struct control_losses *l, uint64_t group)
     if (s == NULL) {
         return LOSS_NONE;
     }
-    return !s->is_judged && l->any_lost ? LOSS_POSSIBLE : s->loss;
+    /* Nodes without the metadata do not know which of their replicas are lost. */
+    bool lacks_metadata = l->suspects[0].group == METADATA_GROUP && l->suspects[0].loss != LOSS_NONE;
+    return s->loss == LOSS_NONE && (lacks_metadata || (!s->is_judged && l->any_lost)) ? LOSS_POSSIBLE : s->loss;
 }

@@ -399,6 +399,14 @@ void control_recover(struct control *c, struct control_recover *r)
     }
 }
 
+/* NULL: this node has no usable replica. */
+static const struct core_config *metadata_members(const struct control *c)
+{
+    const struct group *g = cluster_metadata_group(c->cluster);
+
+    return g == NULL ? NULL : group_config(g);
+}
+
 void control_recover_survey(struct control *c, struct control_recover *r, const struct metadata_partition *p)
 {
     r->control = c;
@@ -406,9 +414,15 @@ void control_recover_survey(struct control *c, struct control_recover *r, const 
     r->error = 0;
     r->n_copies = 0;
     cairn__native__copy_ask__init(&r->question);
-    r->question.group = p->group;
-    for (uint32_t i = 0; i < p->n_replicas; i++) {
+    r->question.group = p != NULL ? p->group : METADATA_GROUP;
+    for (uint32_t i = 0; p != NULL && i < p->n_replicas; i++) {
         add_copy(r, p->replicas[i].node, p->replicas[i].replica);
+    }
+    const struct core_config *config = p == NULL ? metadata_members(c) : NULL;
+    for (uint32_t i = 0; config != NULL && i < config->n && r->n_copies < RECOVER_COPIES_MAX; i++) {
+        if (config->members[i].role == CORE_VOTER) {
+            add_copy(r, group_address_node(config->members[i].address), config->members[i].id);
+        }
     }
     survey(r);
 }
@@ -420,6 +434,11 @@ bool control_replica_damaged(const struct control *c, uint64_t group)
     const struct local *l = reconcile_find(c, group);
 
     return l != NULL && l->state == LOCAL_FAILED && l->corrupt;
+}
+
+bool control_lacks_metadata(const struct control *c)
+{
+    return cluster_formed(c->cluster) && cluster_metadata_group(c->cluster) == NULL;
 }
 
 bool control_majority_runs(const struct control *c, const struct metadata_partition *p)
@@ -441,8 +460,7 @@ bool control_majority_runs(const struct control *c, const struct metadata_partit
 
 bool control_metadata_majority_runs(const struct control *c)
 {
-    const struct group *g = cluster_metadata_group(c->cluster);
-    const struct core_config *config = g == NULL ? NULL : group_config(g);
+    const struct core_config *config = metadata_members(c);
     size_t running = 0;
 
     for (uint32_t i = 0; config != NULL && i < config->n; i++) {

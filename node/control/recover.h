@@ -54,7 +54,8 @@ struct control_recover {
  * majority, the metadata has none, or the wish cannot be met), ERR_BUSY, those of cluster_propose(). */
 void control_recover(struct control *c, struct control_recover *r);
 
-/* Only fill in r->copies for @p, by this node's metadata. A node that has not answered at r->deadline_ms is an error. */
+/* Only fill in r->copies for @p, by this node's metadata. A node that has not answered at r->deadline_ms is an error.
+ * @p NULL: for the voters of the metadata group that this node knows. */
 void control_recover_survey(struct control *c, struct control_recover *r, const struct metadata_partition *p);
 /* The copy that a recovery would keep. @node 0: on any node. NULL: nothing is left. */
 const Cairn__Native__PartitionCopy *control_best_copy(const struct control_recover *r, uint32_t node);
@@ -65,6 +66,7 @@ bool control_restores_replicas(const struct control *c, const struct metadata_pa
 /* A recovery can lose data, so nothing may advise it for a group that is only slow or in an election. These and
  * losses.h tell the cases apart. */
 bool control_replica_damaged(const struct control *c, uint64_t group); /* the one on this node */
+bool control_lacks_metadata(const struct control *c);                  /* this node has given up its replica of it */
 /* Whether most replicas of @p are on running nodes, before and after any move. */
 bool control_majority_runs(const struct control *c, const struct metadata_partition *p);
 bool control_metadata_majority_runs(const struct control *c); /* false also if this node has no usable replica */

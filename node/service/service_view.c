@@ -5,6 +5,7 @@
 
 #include "node/cluster/condition.h"
 #include "node/cluster/outages.h"
+#include "node/control/recover.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/service_internal.h"
 #include "node/service/service_joined.h"
@@ -221,6 +222,9 @@ const char *service_not_started_reason(const struct service *s)
 {
     if (cluster_node_awaits_disk(service_cluster(s), service_self(s))) {
         return "this node has a new disk, and waits for \"cairn node replace\": ask another node, or use its admin.sock";
+    }
+    if (control_lacks_metadata(service_control(s))) {
+        return "this node has no usable copy of the metadata: ask a node that has one, or use its admin.sock";
     }
     return "this node has had no contact with the metadata leader: start the other nodes, or use its admin.sock";
 }

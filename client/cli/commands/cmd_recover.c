@@ -296,6 +296,7 @@ static void print_decommission(struct cli *cli, const struct cairn_node_list *li
     if (down == 0) {
         return;
     }
+    fprintf(out, "If the nodes that are down are gone for good:\n");
     lacking = nodes_lacking(cli, list);
     if (lacking > 0) {
         fprintf(out, "Start %zu new node%s, with a new node.id and this cluster in cluster.seeds. Then run:\n", lacking,
@@ -320,6 +321,7 @@ static void print_next_steps(struct cli *cli)
     struct cairn_error error;
 
     fprintf(out, "\nWhat was recovered has a single copy until other nodes have caught up.\n");
+    fprintf(out, "If a node has only lost a disk and is not back yet, run \"cairn node replace NODE\", and start it.\n");
     if (cairn_admin_list_nodes(cli->client, cli_left_ms(cli), &list, &error) == 0) {
         print_decommission(cli, list, out);
         cairn_node_list_free(list);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/control/losses.h"
 #include "node/control/recover.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -22,6 +23,10 @@
 #define TOPICS_NAMED_MAX 3
 #define START_NODE "read the end of its log, and start it"
 #define RECOVER_ALL "cairn partition recover --all --dry-run"
+/* Not --all: partitions on the other disks of those nodes keep their majority, if the nodes are replaced first. */
+#define RECOVER_METADATA                                                                                               \
+    "if most nodes have no usable copy, send this to one that has (--bootstrap): cairn partition recover "             \
+    "__cluster_metadata/0 --dry-run"
 
 static uint64_t used_percent(const struct shard_stats *s)
 {
@@ -392,13 +397,13 @@ static void check_settings(struct check *c, const struct metadata_fsm *m)
     }
 }
 
-/* Only a node itself knows this. To the others, it looks like a slow voter. */
+/* The others learn this only by asking (node/control/losses.h). */
 void check_metadata_copy(struct check *c)
 {
     uint32_t voters[CORE_MEMBERS_MAX];
 
     if (c->survey->stale && service_metadata_voters(c->service, voters) == 0) {
-        check_add(c, CHECK_ERROR, "metadata_no_quorum", "if most nodes have no usable copy: " RECOVER_ALL,
+        check_add(c, CHECK_ERROR, "metadata_no_quorum", RECOVER_METADATA,
                   "The metadata group does not answer, so topics and nodes cannot change: node %u has no usable copy "
                   "of it",
                   service_self(c->service));
@@ -421,7 +426,15 @@ void check_metadata(struct check *c)
             snprintf(missing + at, sizeof missing - at, "%s%u", at > 0 ? ", " : "", voters[i]);
         }
     }
-    if (c->survey->stale && alive > n / 2 && service_has_fault(c->service)) {
+    enum loss loss = control_loss_of(c->survey->losses, METADATA_GROUP);
+    if (loss != LOSS_NONE) {
+        check_add(c, CHECK_ERROR, "metadata_no_quorum",
+                  loss == LOSS_MAJORITY ? RECOVER_METADATA
+                                        : "start the nodes that are down; if they are gone for good: " RECOVER_ALL,
+                  "The metadata group does not answer, so topics and nodes cannot change: %s of its voters have no "
+                  "usable copy of it",
+                  loss == LOSS_MAJORITY ? "too many" : "some");
+    } else if (c->survey->stale && alive > n / 2 && service_has_fault(c->service)) {
         check_add(c, CHECK_WARNING, "metadata_behind", "send changes and this check to another node",
                   "Node %u cannot use the metadata group, so its view of the cluster may be outdated",
                   service_self(c->service));

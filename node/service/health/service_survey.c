@@ -137,7 +137,7 @@ static void ask_shards(struct cluster_barrier *barrier, int error)
     compare_certificates(v);
     if (v->fresh && !v->service->ending && (v->skew || any_move_lacks_leader(v->service))) {
         v->pending++;
-        control_find_losses(service_control(v->service), &v->losses, losses_found, v);
+        control_find_losses(service_control(v->service), v->stale, &v->losses, losses_found, v);
     }
     if (v->skew && v->fresh && !v->stale && !v->service->ending && check_skew_prepare(v->service, &v->traffic)) {
         v->pending++;

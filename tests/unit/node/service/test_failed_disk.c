@@ -120,6 +120,22 @@ static void a_lost_vote_makes_no_majority(void **state)
     assert_false(cluster_leads_metadata(member(3)));
 }
 
+static void two_lost_votes_need_a_recovery(void **state)
+{
+    create_topic(3);
+    lose_log(1, 0);
+    lose_log(2, 0);
+    door_start(&d, 1);
+    door_run(&d, 20000);
+    assert_int_equal(advised(3, "wait for the election"), 0);
+    door_start(&d, 2);
+    door_run(&d, 20000);
+    for (unsigned id = 1; id <= 3; id++) {
+        assert_int_equal(advised(id, "if most nodes have no usable copy, send this to one that has"), 1);
+        assert_int_equal(advised(id, "wait for the election"), 0);
+    }
+}
+
 /* The registration is committed after about 80 operations on the disk. */
 static void power_fails_during_the_return(void **state)
 {
@@ -198,6 +214,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(two_nodes_keep_their_votes_and_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_vote_makes_no_majority, setup, teardown),
+        cmocka_unit_test_setup_teardown(two_lost_votes_need_a_recovery, setup, teardown),
         cmocka_unit_test_setup_teardown(power_fails_during_the_return, setup, teardown),
         cmocka_unit_test_setup_teardown(a_quick_return_does_not_hide_the_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(a_recovery_gets_its_replicas_on_nodes_with_new_logs, setup, teardown),
