@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/arena.h"
 #include "proto/base/mutant.h"
@@ -33,6 +34,7 @@ struct origin {
 
 struct search {
     const struct queue *queue;
+    const struct partition_erasure *erasure;
     const Cairn__Native__DeadLettersRequest *request;
     const Cairn__Native__QueueCountRequest *known; /* NULL: the hub has not looked at the origins */
     Cairn__Native__DeadLettersResponse response;
@@ -167,8 +169,12 @@ static struct chosen *find_chosen(struct search *s, struct origin origin, int64_
 static void choose(struct search *s, const struct record *record, const struct letter *l)
 {
     struct origin origin = origin_of(l, record);
-    struct chosen *c = find_chosen(s, origin, record->offset);
 
+    if (erasure_covers(s->erasure, record->offset, record->key, record->key_length)) { /* no move would take it */
+        s->response.warning = (char *)(uintptr_t)"dead letters whose key is being erased are not redriven";
+        return;
+    }
+    struct chosen *c = find_chosen(s, origin, record->offset);
     s->stopped = s->known != NULL && queue_find_id(s->known, origin.hash) < 0;
     if (c->origin.hash == 0 && !s->stopped) {
         s->origins[s->response.n_letters] = (int64_t)origin.hash;
@@ -378,6 +384,7 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     int rv;
 
     s.known = op->ask->count;
+    s.erasure = partition_fsm_erasure(d->office->partition->fsm);
     if (m == NULL || m->from == NULL || (s.known != NULL && !queue_has_whole_rows(s.known))) {
         return ERR_MALFORMED;
     }

@@ -5,7 +5,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/queue/queue_office.h"
+#include "proto/base/mutant.h"
 
 #define ADMISSION_GRACE_MS 250 /* how long a slow partition may delay the records of the others */
 
@@ -112,6 +114,15 @@ static uint32_t window_for(const struct queue_desk *d, const struct queue_allowa
     return a->window != 0 && backlog > a->backlog_max ? a->window : UINT32_MAX;
 }
 
+/* A first delivery is a read like any consumer's, and does not pay for the search of all requests. */
+static bool is_erased_retry(const struct queue_desk *d, const struct queue_item *item, const struct record *record)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(d->office->partition->fsm);
+
+    return item->attempts > 0 && erasure_covers(e, record->offset, record->key, record->key_length) &&
+           !MUTANT(ERASE_MOVES_RETRIES);
+}
+
 /* Records that were admitted before the group became read_committed may be of open or aborted transactions. */
 static int choose(struct taking *t, struct queue_change *skipped)
 {
@@ -139,7 +150,8 @@ static int choose(struct taking *t, struct queue_change *skipped)
         if (!queue_read(&reader, item->offset)) {
             break;
         }
-        if (!reader.found || (reader.aborted && t->desk->rules->committed)) {
+        if (!reader.found || (reader.aborted && t->desk->rules->committed) ||
+            is_erased_retry(t->desk, item, &reader.record)) {
             queue_change_mark(skipped, item->offset,
                               reader.found ? QUEUE_DONE : queue_missing_state(&reader, item->offset));
             passed++;

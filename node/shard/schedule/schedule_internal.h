@@ -96,6 +96,7 @@ struct schedule {
     uint64_t unscanned;     /* at most so many records with values were accepted after @position */
     int64_t load_end;       /* it is loaded when @position is here */
     uint64_t load_began_ms;
+    uint64_t erasure_mark; /* of the extract when the load began */
     bool is_loaded;
     bool must_reload;
     bool lacks_memory;   /* since an index did not fit, until a whole one has */

@@ -100,6 +100,7 @@ static void reload(struct schedule *s)
     s->position = partition_fsm_log_start(s->partition->fsm);
     s->load_end = partition_fsm_last_stable(s->partition->fsm);
     s->load_began_ms = s->now_ms;
+    s->erasure_mark = s->partition->index.extract.erasure;
     s->is_loaded = s->must_reload = s->move.left_index = false;
 }
 
@@ -144,6 +145,7 @@ void schedule_scan(struct schedule *s)
 {
     int64_t stable = partition_fsm_last_stable(s->partition->fsm);
 
+    s->must_reload |= s->erasure_mark != s->partition->index.extract.erasure; /* erased records have no tombstones */
     if (s->reader.state == READER_DONE) {
         take_results(s);
     }

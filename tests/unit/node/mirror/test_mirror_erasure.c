@@ -13,6 +13,7 @@
 
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/schedule/schedule_status.h"
 #include "proto/record/record_builder.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/promotion_calls.h"
@@ -266,6 +267,43 @@ static void a_record_that_is_being_erased_gets_no_dead_letter(void **state)
     assert_int_equal(partition_fsm_high_watermark(partition_here("dlq.g", 0)), 1);
 }
 
+static void a_record_that_is_being_erased_is_not_delivered_again(void **state)
+{
+    struct member m;
+
+    (void)create_dead_letters();
+    write_records(&topic, 0, 2);
+    member_open(&m, "g", 0);
+    assert_int_equal(member_poll(&m), 2);
+    erase(1, (const char *[]){"t"}, 1, "0", 1);
+    member_close(&m);
+    door_run(&d, 31000);
+    member_open(&m, "g", 0);
+    assert_int_equal(member_poll(&m), 1);
+    assert_int_equal(m.held[0], 1);
+    member_close(&m);
+}
+
+static void a_dead_letter_that_is_being_erased_is_not_redriven(void **state)
+{
+    Cairn__Native__DeadLettersRequest m = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+
+    (void)create_topic("g.retry", 0, DEAD_LETTERS, "true");
+    (void)create_dead_letters();
+    set_config("group.g.errors.deadletterqueue.copy.record.enable", "true");
+    write_records(&topic, 0, 2);
+    exhaust_deliveries();
+    erase(1, (const char *[]){"dlq.g"}, 1, "0", 1);
+    m.group = TEXT("g");
+    m.action = LETTERS_REDRIVE;
+    Cairn__Native__DeadLettersResponse *r =
+        ask_node(1, CALL_DEAD_LETTERS, &m, &cairn__native__dead_letters_response__descriptor);
+    assert_int_equal(r->n_letters, 1);
+    assert_int_equal(r->letters[0]->original_offset, 1);
+    assert_non_null(strstr(r->warning, "being erased"));
+    cairn__native__dead_letters_response__free_unpacked(r, NULL);
+}
+
 /* @node has the target of a move, and is down. A batch that was sent to it earlier turns up after the request. */
 static void expect_no_late_arrival(const char *const topics[2], const struct queue *q, unsigned node)
 {
@@ -371,6 +409,21 @@ static bool all_are_unreadable(void)
     return result;
 }
 
+static void an_erased_timer_is_not_pending(void **state)
+{
+    struct schedule_status status;
+
+    (void)create_topic("timers", 3, "schedule.target", "t");
+    set_topic_config("timers", "schedule.paused", "true");
+    (void)write_step(TIMERS, 0, BOTH_CUSTOMERS);
+    erase(1, (const char *[]){"timers"}, 1, &(uint32_t){KEY_BASE}, 4);
+    AWAIT(all_are_unreadable());
+    const struct uuid id = topic_here("timers")->id;
+    assert_int_equal(schedule_status(leader_partition(&id), &status), 0);
+    assert_true(status.complete);
+    assert_int_equal(status.pending, 1);
+}
+
 static void delete_all_records(struct uuid id)
 {
     Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
@@ -411,6 +464,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_record_that_is_being_erased_gets_no_dead_letter, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_record_that_is_being_erased_is_not_delivered_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_dead_letter_that_is_being_erased_is_not_redriven, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_erased_timer_is_not_pending, setup, teardown),
         cmocka_unit_test(a_dead_letter_cannot_arrive_late),
         cmocka_unit_test_setup_teardown(a_timer_cannot_arrive_late, setup, teardown),
         cmocka_unit_test_setup_teardown(a_record_that_moves_twice_is_erased_in_both_targets, setup, teardown),
