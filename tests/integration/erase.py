@@ -543,6 +543,22 @@ def results(cairn):
     cairn.run(f"erase status --request {found} --until disks --timeout 120s", says="gone from the disks")
 
 
+def later_copies(cairn):
+    """A consumer reports a record as failed after the request to erase it."""
+    for topic in ("g.failed", "g.retry"):
+        cairn.run(f"topic create {topic} -p 2")
+    cairn.run("produce g.retry -K =", stdin="c-1=his\n")
+    request = cairn.json("erase key g.failed,g.retry c-1")["request"]
+    cairn.run("produce g.failed -K =", stdin="c-1=his\nc-2=hers\n")
+    warning = "1 later record seems to have an erased key, in g.failed. They may"
+    cairn.run("erase now --wait --timeout 120s", says=warning)
+    check(warning in cairn.json(f"erase status --request {request}")["warning"], "the evidence lacks the warning")
+    cairn.run("erase key g.failed,g.retry c-1")
+    erase_now(cairn)
+    equal(cairn.attempt(f"erase status --request {request}").stderr, "")
+    equal(values(cairn, "g.failed"), ["hers"])
+
+
 def least_rights():
     """Alter on the cluster is enough. A command is one event in the audit log, and its output has only the result."""
     with Locksmith.of_new_cluster(BUILD, 1) as smith:
@@ -568,6 +584,7 @@ def commands():
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
         manual(Cairn(cluster))
         encodings(Cairn(cluster))
+        later_copies(Cairn(cluster))
         repeated_requests(Cairn(cluster))
         results(Cairn(cluster))
         deleted_copies(Cairn(cluster))

@@ -7,6 +7,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/group_print.h"
 #include "client/cli/output/json.h"
+#include "client/cli/topics/later_copies.h"
 #include "client/src/admin_call.h"
 #include "proto/api/message_json.h"
 #include "proto/native/erase.pb-c.h"
@@ -131,12 +132,16 @@ static void print_requests(const struct cli *cli, const Status *s)
     }
 }
 
-static void print_status(const struct cli *cli, const Status *s)
+static void print_status(const struct cli *cli, const Status *s, const char *warning)
 {
     char text[HUMAN_SIZE];
 
     if (cli->json) {
-        json_print(message_json(s));
+        json_t *json = message_json(s);
+        if (warning[0] != '\0') {
+            (void)json_object_set_new(json, "warning", json_string(warning));
+        }
+        json_print(json);
         return;
     }
     printf("Deadline  %s\n",
@@ -206,12 +211,19 @@ static bool is_complete(const Status *begun, const Status *s)
 }
 
 /* Prints @s, and returns the exit status. */
-static int conclude(const struct cli *cli, const struct status_args *args, const Status *s)
+static int conclude(struct cli *cli, const struct status_args *args, const Status *s)
 {
+    char warning[LATER_COPIES_TEXT_SIZE] = "";
     const char *problem = NULL;
     uint64_t records = 0;
 
-    print_status(cli, s);
+    if (args->request != 0 || args->wait || args->until != NULL) {
+        later_copies_find(cli, s, args->request != 0, warning);
+    }
+    print_status(cli, s, warning);
+    if (warning[0] != '\0') {
+        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(warning));
+    }
     for (size_t i = 0; args->request != 0 && i < s->n_requests; i++) {
         records += s->requests[i]->records;
         problem = s->requests[i]->incomplete ? "is incomplete: repeat \"cairn erase key\"" : problem;
@@ -258,7 +270,7 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
                               lag_duration(s->bucket_wait_ms, wait));
             }
         } else if (cli->timeout_given && cli_left_ms(cli) <= 3 * POLL_MS) {
-            print_status(cli, s);
+            print_status(cli, s, "");
             (void)fprintf(stderr, "cairn: the %s is not complete within --timeout; the cluster goes on\n",
                           args->wait ? "round" : "erasure");
             rv = EXIT_FAILED;
