@@ -44,32 +44,47 @@ static bool concerns(const ErasedKeys *keys, size_t i, const ErasedKeys *other)
            keys->erased_ms[i] >= other->copied_ms;
 }
 
-static bool has_since(const ErasedKeys *keys, uint32_t checksum, int64_t since_ms)
+struct erasure {
+    int64_t accepted_ms; /* INT64_MIN: there is none */
+    uint32_t flags;
+};
+
+/* The newest of the first @n erasures that has @checksum. */
+static struct erasure newest(const ErasedKeys *keys, size_t n, uint16_t checksum)
 {
-    for (size_t i = erased_keys_count(keys); i > 0; i--) {
-        if ((uint16_t)keys->checksums[i - 1] == checksum &&
-            (keys->accepted_ms[i - 1] >= since_ms || MUTANT(ERASED_KEYS_NOT_COUNTED))) {
-            return true;
-        }
+    while (n > 0 && (uint16_t)keys->checksums[n - 1] != checksum) {
+        n--;
     }
-    return false;
+    return n > 0 ? (struct erasure){keys->accepted_ms[n - 1], keys->checksums[n - 1]} : (struct erasure){INT64_MIN, 0};
 }
 
-/* Whether @other has erased the key only before a reversal, which has copied its records from @keys' cluster again. */
-static bool is_undone(const ErasedKeys *keys, size_t i, struct erased_keys_side other)
+/* Whether @other lacks the erasure at @i, which is the newest one of its key. @is_surplus: @other has erased that
+ * checksum less often. Counting also keeps two keys with one checksum apart. */
+static bool lacks(const ErasedKeys *keys, size_t i, struct erased_keys_side other, bool is_surplus)
 {
-    size_t k = erased_keys_count(other.keys);
+    uint16_t checksum = (uint16_t)keys->checksums[i];
+    struct erasure theirs = newest(other.keys, erased_keys_count(other.keys), checksum);
 
-    while (k > 0 && (uint16_t)other.keys->checksums[k - 1] != (uint16_t)keys->checksums[i]) {
-        k--;
+    /* A reversal has copied the records again since @other erased them. */
+    if ((theirs.flags & ERASED_KEYS_UNDONE) != 0 && other.reversed_ms != 0 &&
+        (keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other.reversed_ms) && !MUTANT(ERASED_KEYS_SURVIVE_REVERSAL)) {
+        return true;
     }
-    return k > 0 && (other.keys->checksums[k - 1] & ERASED_KEYS_UNDONE) != 0 && other.reversed_ms != 0 &&
-           (keys->erased_ms[i] == 0 || keys->erased_ms[i] >= other.reversed_ms) &&
-           !MUTANT(ERASED_KEYS_SURVIVE_REVERSAL);
+    if (theirs.accepted_ms >= keys->accepted_ms[i] ||
+        (theirs.accepted_ms != INT64_MIN && MUTANT(ERASED_KEYS_NOT_COUNTED))) {
+        return false;
+    }
+    /* A standby's first erasure after the primary's is the repetition of that one, whatever came before. */
+    if ((keys->checksums[i] & ERASED_KEYS_ON_COPY) != 0) {
+        return is_surplus && theirs.accepted_ms <= newest(keys, i, checksum).accepted_ms;
+    }
+    /* An erasure ends at the offset at which it was accepted. So a standby that was first keeps what it has copied
+     * between the two commands. The lists have no offsets that could tell whether there was anything. */
+    bool has_copied = (theirs.flags & ERASED_KEYS_ON_COPY) != 0 ||
+                      (other.reversed_ms != 0 && keys->accepted_ms[i] >= other.reversed_ms);
+    return is_surplus || (has_copied && concerns(keys, i, other.keys));
 }
 
-/* Either cluster may get a command first, and a key may be erased again. So an erasure is missing if the other cluster
- * has erased that checksum less often, and not since. Counting also keeps two keys with one checksum apart. */
 bool erased_keys_missing(const char *topic, struct erased_keys_side one, struct erased_keys_side other,
                          char text[ERASED_KEYS_TEXT_SIZE])
 {
@@ -90,8 +105,7 @@ bool erased_keys_missing(const char *topic, struct erased_keys_side one, struct 
     }
     for (size_t i = n; i-- > n - MIN(n, ERASED_KEYS_COMPARED);) {
         uint16_t checksum = (uint16_t)keys->checksums[i];
-        if ((surplus[checksum] > 0 && !has_since(other.keys, checksum, keys->accepted_ms[i])) ||
-            (surplus[checksum] != INT16_MIN && is_undone(keys, i, other))) {
+        if (surplus[checksum] != INT16_MIN && lacks(keys, i, other, surplus[checksum] > 0)) {
             n_missing++;
             first = keys->accepted_ms[i] / 1000;
         }

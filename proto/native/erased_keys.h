@@ -10,8 +10,8 @@
 #define ERASED_KEYS_COMPARED 1000 /* the newest ones of a topic; also the most that one command adds */
 /* The other cluster may have got the same keys in another order. */
 #define ERASED_KEYS_KEPT (2 * (size_t)ERASED_KEYS_COMPARED)
-/* Added to a checksum: a reversal has since replaced partitions, which copy the key's records again. */
-#define ERASED_KEYS_UNDONE 0x10000U
+#define ERASED_KEYS_UNDONE 0x10000U  /* added to a checksum: a reversal has since copied partitions again */
+#define ERASED_KEYS_ON_COPY 0x20000U /* likewise: the topic followed a mirror's source when the key was accepted */
 #define ERASED_KEYS_TEXT_SIZE 512
 
 typedef Cairn__Native__ErasedKeys ErasedKeys;

@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import hashlib
 import json
+import math
 import re
 import subprocess
 import sys
@@ -379,19 +380,21 @@ def standby():
     """Each cluster is told of the erasures that it lacks, through a failover and the way back."""
 
     def missing(side, mirror):
+        codes = "erasure_missing", "erasures_not_compared"
         notes = side.json(f"mirror check {mirror}")["readiness"]["notes"]
-        return [note["text"].split(", which")[0] for note in notes if note["code"].startswith("erasure")]
+        return [note["text"].split(", which")[0] for note in notes if note["code"] in codes]
 
     with Cluster.started(BUILD, nodes=1, config=CONFIG) as one, Cluster.started(BUILD, nodes=1, config=CONFIG) as other:
         east, west = Cairn(one), Cairn(other)
-        for topic in ("orders", "clicks"):
+        east.run("config set erase.deadline.ms=30d")  # so its requests wait for a round
+        for topic in ("orders", "clicks", "kept"):
             east.run(f"topic create {topic} -p 1")
             east.run(f"produce {topic} -K =", stdin="".join(f"c-{i}={i}\n" for i in range(5)))
         east.run("erase key orders c-0")  # the standby never gets these records
         erase_now(east)
         west.run(f"mirror create east --from {one.kafka_bootstrap()}")
         wait_state(west, "east", "following")
-        wait_equal(east, west, "orders", "clicks")
+        wait_equal(east, west, "orders", "clicks", "kept")
         west.run("topic delete-records clicks --before-offset 2", 1, "read-only")
         west.run("mirror alter east --local-configs retention.ms")
         east.run("topic delete-records clicks --before-offset 2")
@@ -409,11 +412,18 @@ def standby():
         east.run("produce clicks", stdin="later\n")
         wait_equal(east, west, "clicks")
         west.run("erase key orders c-1")
+        west.run("erase key kept c-0")
+        east.run("erase key kept c-0")
+        equal(missing(west, "east"), ["the standby lacks the erasure of 1 key from kept"])  # it was first
+        west.run("erase key kept c-0")
+        equal(missing(west, "east"), [])
         erase_now(east)
 
         west.run("mirror promote east --force")
         east.run("produce clicks -K =", stdin="c-3=his\nc-4=hers\n")
         west.until("erase key orders,clicks c-3")
+        west.until("erase key kept c-1")
+        east.run("erase key kept c-1")  # it is counted after the reversal
         erase_now(west)
         one.power_cut()
         one.restart_all()
@@ -430,13 +440,24 @@ def standby():
         back = f"mirror switchover east --source {one.bootstrap()} --from {one.kafka_bootstrap()} --strict"
         west.run(back, 1, "the standby lacks the erasure of 1 key from orders")
         east.run("erase key orders,clicks c-3")
-        erase_now(east)
+        west.run(back, 1, "erased keys of orders stay readable on the standby")
+        equal([r["records"] for r in erase_now(east)["requests"] if r["topic"] == "kept"], [1, 1])
+        check("erasure_pending" not in east.run("mirror describe west --json"), "the warning has not ended")
         equal(missing(east, "west"), [])
         check("erasure_missing" not in east.run("cluster check --json", None), "the finding has not ended")
         equal(records(east, "orders"), [(0, 4, "4")])
         west.run("erase key clicks --keys-file -", stdin="".join(f"absent-{i}\n" for i in range(1500)))
         east.until("erase describe --json", says="only the newest 1000 keys of a topic are, and clicks")
         west.run("produce --replay", 1, "is held", '{"topic": "clicks", "partition": 0, "key": "any", "value": "v"}')
+        other.power_cut()
+        cut = time.monotonic()
+
+        def has_compared_since():
+            return time.monotonic() - cut > (east.json("mirror describe west")["readiness"]["age_seconds"] or math.inf)
+
+        wait_until("a comparison without the primary", has_compared_since, LIMIT_S)
+        east.run("cluster check --json", None, '"mirror_erasure_missing"')
+        east.run("mirror promote west --force --json", says="Erasures are not copied")
 
 
 def deadline(cairn):

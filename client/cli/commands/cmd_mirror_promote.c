@@ -351,6 +351,8 @@ static void print_result(const struct promotion *p)
     if (done && p->args->force) {
         json_object_set_new(document, "repeats",
                             mirrors_warn_of_repeats(p->cli, m, p->chosen, p->before->mirrors[0]->offsets_age_ms));
+        fprintf(stderr, "Erasures are not copied. Repeat those that were requested only on the source with \"cairn "
+                        "erase key\" here, and run \"cairn erase now --until unreadable\" before clients connect.\n");
     }
     /* What a forced promotion has overridden, or what another one has accepted. */
     json_object_set_new(document, "readiness",

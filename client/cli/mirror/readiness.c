@@ -46,8 +46,9 @@ bool readiness_has_note(const MirrorReadiness *report, const Cairn__Native__Mirr
 
 bool readiness_affects_clients(const Cairn__Native__MirrorNote *note)
 {
-    static const char *const codes[] = {"users_missing", "security_differs", "security_hidden",  "subjects_hidden",
-                                        "topics_hidden", "retries_pending",  "once_ids_missing", "erasure_missing"};
+    static const char *const codes[] = {"users_missing",    "security_differs", "security_hidden",
+                                        "subjects_hidden",  "topics_hidden",    "retries_pending",
+                                        "once_ids_missing", "erasure_missing",  "erasure_pending"};
 
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         if (strcmp(note->code, codes[i]) == 0) {

@@ -466,7 +466,7 @@ static int warn_of_erasures(struct reversal *r, const char *topic)
     for (size_t i = 0; i < 2; i++) {
         if (erased_keys_missing(topic, sides[i], sides[1 - i], text)) {
             (void)fprintf(stderr, "warning: %s: after the reversal, repeat \"cairn erase key\" on %s with those keys\n",
-                          text, i == 0 ? "both clusters" : sides[0].cluster);
+                          text, i == 0 ? "the promoted cluster and then here" : sides[0].cluster);
         }
     }
     if (erased_keys_count(keys[0]) >= ERASED_KEYS_COMPARED || erased_keys_count(keys[1]) >= ERASED_KEYS_COMPARED) {

@@ -8,6 +8,7 @@
  * is then a topic that was deleted and created again: the offsets that groups committed here are dropped, and the
  * mirror copies the source's. */
 #include <assert.h>
+#include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
@@ -54,6 +55,20 @@ static bool can_finish(const struct metadata_fsm *m, const struct metadata_topic
     return reply->error == 0;
 }
 
+/* The partitions that stay keep their requests to erase keys, so the results go with @t to its new @id. */
+static void move_erasure_results(struct metadata_erasure *e, const struct metadata_topic *t, const struct uuid *id,
+                                 bool has_diverged)
+{
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        ErasureResult *r = e->results[i];
+        if (memcmp(r->topic_id.data, &t->id, sizeof t->id) == 0) {
+            memcpy(r->topic_id.data, id, sizeof *id);
+            r->first_group = t->partitions[0].group;
+            r->incomplete = r->incomplete || (has_diverged && r->unreadable_ms == 0);
+        }
+    }
+}
+
 static int finish_reversal(struct metadata_fsm *m, struct topic_item *item, const Cairn__Native__ReverseTopic *c,
                            const struct uuid *id, uint64_t index)
 {
@@ -72,6 +87,7 @@ static int finish_reversal(struct metadata_fsm *m, struct topic_item *item, cons
     for (size_t i = 0; c->n_diverged > 0 && i < erased_keys_count(t->erased_keys); i++) {
         t->erased_keys->checksums[i] |= ERASED_KEYS_UNDONE;
     }
+    move_erasure_results(&m->erasure, t, id, c->n_diverged > 0);
     t->id = *id;
     t->created_index = index;
     t->mirroring.state = MIRROR_FOLLOWING;

@@ -37,10 +37,11 @@ static int add_keys(struct metadata_topic *t, const Cairn__Native__ChangeErasure
     int64_t erased_ms[ERASED_KEYS_KEPT];
     size_t n_old = erased_keys_count(old);
     size_t end = n_old + MIN(c->checksums->n_values, ERASED_KEYS_COMPARED);
+    uint32_t flags = topic_follows(&t->mirroring) ? ERASED_KEYS_ON_COPY : 0;
     size_t n = 0;
 
     for (size_t i = end - MIN(end, ERASED_KEYS_KEPT); i < end; i++, n++) {
-        checksums[n] = i < n_old ? old->checksums[i] : (uint16_t)c->checksums->values[i - n_old];
+        checksums[n] = i < n_old ? old->checksums[i] : (uint16_t)c->checksums->values[i - n_old] | flags;
         accepted_ms[n] = i < n_old ? old->accepted_ms[i] : c->time_ms;
         erased_ms[n] = i < n_old ? old->erased_ms[i] : 0;
     }

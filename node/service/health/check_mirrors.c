@@ -116,7 +116,8 @@ static struct check_finding *add_note_finding(struct check *c, const Mirror *m, 
     }
     if (strcmp(note->code, "erasure_missing") == 0) {
         snprintf(fix, sizeof fix,
-                 "repeat \"cairn erase key\" on the cluster that lacks it. To see all topics: cairn mirror describe %s",
+                 "repeat \"cairn erase key\" on the cluster that lacks it, the standby last, and run \"cairn erase now "
+                 "--until unreadable\" there. To see all topics: cairn mirror describe %s",
                  m->name);
         return check_add(c, CHECK_WARNING, "mirror_erasure_missing", fix, "Mirror \"%s\"%s%s: %s", m->name, where, rest,
                          note->text);

@@ -1,5 +1,6 @@
 /* The step of the readiness report that finds the keys which only one of two Cairn clusters has erased. */
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
@@ -23,7 +24,20 @@ static void compare_topic(struct mirror_round *round, const struct metadata_topi
     for (size_t i = 0; i < 2; i++) {
         if (erased_keys_missing(t->name, sides[i], sides[1 - i], text)) {
             mirror_note_set_remedy(round_note(round, "erasure_missing", t->name, -1, "%s", text),
-                                   "repeat \"cairn erase key\" on %s with those keys", sides[1 - i].cluster);
+                                   "repeat \"cairn erase key\" with those keys on %sthe standby, and run \"cairn erase "
+                                   "now --until unreadable\" there",
+                                   i == 0 ? "" : "the primary and then on ");
+        }
+    }
+}
+
+/* A round begins with the notes of the last comparison, which stay if the source does not respond. */
+static void drop_earlier_notes(struct mirror_notes *notes, const char *topic)
+{
+    for (uint32_t i = notes->n; i-- > 0;) {
+        if (strcmp(notes->items[i].code, "erasure_missing") == 0 && strcmp(notes->items[i].topic, topic) == 0) {
+            notes->n--;
+            memmove(notes->items + i, notes->items + i + 1, (notes->n - i) * sizeof *notes->items);
         }
     }
 }
@@ -44,6 +58,9 @@ static void keys_received(struct task *task, struct mirror_request *request)
 
         if (r->erased_keys.length >= 0) {
             source = cairn__native__erased_keys__unpack(NULL, (size_t)r->erased_keys.length, r->erased_keys.data);
+        }
+        if (known != NULL && (r->error_code == 0 || known->source == JOB_SOURCE_GONE)) {
+            drop_earlier_notes(&round->notes, known->name);
         }
         if (r->error_code != 0) {
             obstacle = kafka_error_name(r->error_code);

@@ -2,9 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/service/mirror/mirror_admin.h"
 #include "node/service/mirror/mirror_remedies.h"
 #include "node/service/mirror/mirror_sync.h"
@@ -60,6 +62,7 @@ static const struct meaning {
     {"groups_hidden", NEEDS_OPERATOR, "allow the mirror's user Describe on the cluster or on all groups at the source"},
     {"subjects_hidden", WARNS, "allow the mirror's user Read and DescribeConfigs on all subjects at the source"},
     {"erasure_missing", WARNS, ""},
+    {"erasure_pending", WARNS, ""},
     {"erasures_not_compared", PASSES, ""},
     {"security_hidden", WARNS, ""},
     {"security_differs", WARNS, "set it here as at the source, unless the difference is intended"},
@@ -280,6 +283,29 @@ static void collect_reversing(struct collector *c)
     }
 }
 
+/* With a deadline, an accepted request waits for the next round, and the source may have had its own already. */
+static void collect_pending_erasures(struct collector *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    const struct metadata_erasure *e = metadata_fsm_erasure(m);
+    struct mirror_note note = {.code = "erasure_pending", .partition = -1};
+
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        struct uuid id;
+        memcpy(&id, e->results[i]->topic_id.data, sizeof id);
+        const struct metadata_topic *t = erasure_results_is_first(e, i, UINT64_MAX) ? metadata_fsm_topic(m, &id) : NULL;
+        if (t != NULL && t->mirroring.mirror == c->mirror && topic_follows(&t->mirroring)) {
+            (void)snprintf(note.topic, sizeof note.topic, "%s", t->name);
+            (void)snprintf(
+                note.text, sizeof note.text,
+                "erased keys of %s stay readable on the standby until its next round, or until \"cairn erase "
+                "now --until unreadable\" has run there",
+                t->name);
+            c->take(c, &note);
+        }
+    }
+}
+
 int mirror_readiness_report(struct service *s, const struct metadata_mirror *mirror,
                             Cairn__Native__MirrorReadiness **out)
 {
@@ -295,6 +321,7 @@ int mirror_readiness_report(struct service *s, const struct metadata_mirror *mir
         return ERR_NOMEM;
     }
     collect_reversing(&c);
+    collect_pending_erasures(&c);
     if (cluster_leads_metadata(service_cluster(s))) {
         c.oldest_ms = now_ms;
         collect_other_jobs(&c);
@@ -368,12 +395,26 @@ static bool follows(const struct metadata_topic *t, int64_t wall_ms)
     return topic_follows(&t->mirroring);
 }
 
+/* They matter most when the source is lost, so they stay until job_compare_erasures() has a response for the topic. */
+static void keep_missing_erasures(struct mirror_round *round)
+{
+    const struct mirror_notes *last = &((const struct mirror_job *)round->state)->notes;
+
+    for (uint32_t i = 0; !round->job->ended && i < last->n && round->notes.n < READINESS_NOTES_MAX / 2; i++) {
+        if (strcmp(last->items[i].code, "erasure_missing") == 0 &&
+            round_find_topic(round, kafka_string(last->items[i].topic)) != NULL) {
+            round_copy_note(round, &last->items[i]);
+        }
+    }
+}
+
 static void list_topics(struct task *task)
 {
     struct mirror_round *round = task->state;
 
     round->notes_max = READINESS_NOTES_MAX;
     round_list_topics(round, "comparison_failed", follows);
+    keep_missing_erasures(round);
     round_start(round, round->n_topics > 0 && !round_mirror(round)->spec->paused);
 }
 

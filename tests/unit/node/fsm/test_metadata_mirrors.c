@@ -351,10 +351,13 @@ static void erased_keys_are_compared_from_version_12(void **state)
     assert_lacking(f, true, true);
     erase(f, "west", 0, 1);
     erase(f, "east", 1, 2);
+    assert_lacking(f, false, true); /* the standby was first, and may have copied a record since */
+    erase(f, "west", 1, 2);
     assert_lacking(f, false, false);
     erase(f, "west", 1, 2); /* the customer has returned, and left again */
     assert_lacking(f, true, false);
     erase(f, "east", 1, 2);
+    erase(f, "west", 1, 2);
     f->is_large = true;
     for (uint32_t first = 0; first < 4 * ERASED_KEYS_KEPT; first += 1500) { /* old keys leave the lists */
         erase(f, "east", first, first + 1500);

@@ -11,6 +11,7 @@
 
 #define ITEMS 12
 #define UNDONE ERASED_KEYS_UNDONE
+#define COPY ERASED_KEYS_ON_COPY
 
 struct list {
     size_t n;
@@ -49,6 +50,14 @@ static void edge_cases(void **state)
         {"no erasures", {0}, {.n = 1, {7}, {10}}, 0},
         {"no list; each key counts once", {.n = 3, {0, 0xffff, 0}, {10, 10, 20}}, {0}, 2},
         {"the other cluster was first", {.n = 1, {7}, {20}}, {.n = 1, {7}, {10}}, 0},
+        {"it was first, as a standby", {.n = 1, {7}, {20}}, {.n = 1, {7 | COPY}, {10}}, 1},
+        {"the standby has repeated it", {.n = 1, {7}, {20}}, {.n = 2, {7 | COPY, 7 | COPY}, {10, 30}}, 0},
+        {"which the primary need not", {.n = 2, {7 | COPY, 7 | COPY}, {10, 30}}, {.n = 1, {7}, {20}}, 0},
+        {"erased again on the primary", {.n = 2, {7, 7}, {20, 40}}, {.n = 2, {7 | COPY, 7 | COPY}, {10, 30}}, 1},
+        {"erased again on the standby", {.n = 2, {7 | COPY, 7 | COPY}, {20, 30}}, {.n = 1, {7}, {10}}, 1},
+        {"only on the standby", {.n = 1, {7 | COPY}, {20}}, {0}, 1},
+        {"both before a switchover", {.n = 1, {7 | COPY}, {20}}, {.n = 1, {7}, {10}, .reversed_ms = 30}, 0},
+        {"a switchover between the two", {.n = 1, {7}, {40}}, {.n = 1, {7}, {10}, .reversed_ms = 30}, 1},
         {"erased again, or two keys with one checksum", {.n = 2, {7, 7}, {10, 30}}, {.n = 1, {7}, {20}}, 1},
         {"one later command covers both", {.n = 2, {7, 7}, {10, 30}}, {.n = 1, {7}, {30}}, 0},
         {"complete before the copy began", {.n = 1, {7}, {10}, {19}}, {.copied_ms = 20}, 0},
