@@ -171,8 +171,8 @@ void erase_list_requests(const struct service *s, uint64_t request, ErasureResul
 /* A round covers only what was deleted in this cluster. These notes of its mirrors tell what else may be there. */
 static int list_not_covered(struct service *s, struct erase_items *items)
 {
-    static const char *const codes[] = {"records_kept", "erasure_missing", "erasures_not_compared", "mirror_paused",
-                                        "source_unreachable"};
+    static const char *const codes[] = {"records_kept",  "erasure_missing",    "erasures_not_compared",
+                                        "mirror_paused", "source_unreachable", "comparison_failed"};
     const struct metadata_fsm *m = service_metadata(s);
     int rv = 0;
 
