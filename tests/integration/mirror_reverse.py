@@ -379,6 +379,30 @@ def expired_tombstones(side, saved):
     side.run("produce --replay", 0, 'Key "ann" in cards', card)
 
 
+def erased_timers(primary, standby):
+    """The primary has accepted an erasure and the standby another. No round has run."""
+    primary.run("topic create mail --partitions 1")
+    primary.run("schedule create reminders --target mail")
+    for topic in "mail", "reminders":
+        standby.until(f"topic describe {topic}")
+    standby.run("mirror promote west --force")
+    primary.run("produce mail -K :", stdin="ann:hers\ncat:kept\n")
+    primary.run("produce reminders -K : --deliver-after 1d", stdin="ann:hers\n" + 11 * "bob:his\n")
+    primary.run("erase key mail,reminders ann --yes")
+    standby.until("erase key reminders bob --yes")
+    export = standby.attempt(f"mirror export west --source {primary.cluster.bootstrap()} -t mail -t reminders")
+    check(export.returncode == 0 and "2 of the records may have a key that" in export.stderr, export.stderr)
+    lines = export.stdout.splitlines()
+    same("the marked keys", [r["key"] for r in map(json.loads, lines) if r.get("may_be_erased")], ["ann", "ann"])
+    for command in "mirror replay", "produce --replay", "mirror replay --exclude reminders":
+        done = standby.attempt(command, export.stdout)
+        named = [int(number) for number in re.findall(r"Line (\d+) may have an erased key", done.stderr)]
+        same(command, (done.returncode, named), (1, [1, *range(3, 15)]))
+    same("the replayed records", records(standby, "mail") + records(standby, "reminders"), [(0, 0, "kept")])
+    standby.run("mirror replay --include-erased mail", stdin=lines[0])
+    same("the included record", records(standby, "mail")[-1], (0, 1, "hers"))
+
+
 def mirror_reverse_schedules(env):
     """Both clusters go on with the same timers. Pauses, not clocks, decide what is cancelled in time."""
     with (
@@ -396,7 +420,7 @@ def mirror_reverse_schedules(env):
         west.run(f"mirror create east --from {one.kafka_bootstrap()}")
         wait_equal(east, west, "timers", "due")
         west.until("schedule list", says="standby")
-        west.run("mirror promote east --force")
+        west.run("mirror promote east --force", says="the timers of timers may be delivered again")
 
         write_timers(east, "0s", cancelled="cancelled", east="east")
         write_timers(east, None, cancelled=None, dropped=None)
@@ -411,6 +435,16 @@ def mirror_reverse_schedules(env):
         write_timers(west, "1d", newest="new")
 
         west.run("produce --replay", 1, "were not reached", saved.read_text().splitlines()[-1] + "\nbroken\n")
+        skipped = re.findall(
+            r'key "(\w+)" in (\w+). Line \d+: (.*)', west.attempt(f"mirror replay {saved} --dry-run").stderr
+        )
+        for key, topic, reason in (
+            ("both", "due", "both clusters have delivered"),
+            ("paid", "due", "the old primary delivered"),
+            ("newest", "timers", "this pending timer is dropped"),
+            ("cancelled", "timers", "a later line"),
+        ):
+            check(any(got[:2] == (key, topic) and got[2].startswith(reason) for got in skipped), (key, skipped))
         for _ in range(2):
             west.run(f"produce --replay {saved}", says='Skipped key "paid" in due')
             deliver(west, 3)
@@ -420,6 +454,7 @@ def mirror_reverse_schedules(env):
         west.run("schedule show timers dropped", 1, "no pending record")
         check("cancelled" not in [value for _, _, value in records(west, "timers")], "a cancelled record is replayed")
         expired_tombstones(west, saved)
+        erased_timers(west, east)
 
 
 def diverge(east, west):
@@ -521,6 +556,7 @@ def mirror_replay(env):
         with saved.open() as other_replay:
             fcntl.flock(other_replay, fcntl.LOCK_EX)
             west.run(f"mirror replay {saved}", 1, "another replay")
+        west.run(f"mirror replay {saved} --dry-run", 1, "this value is dropped, because this cluster has written")
         replay("--dry-run", 1, {})
         replay("--include clash", 1, {})
         west.run("schema import", stdin=schema)

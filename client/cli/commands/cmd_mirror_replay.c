@@ -124,7 +124,7 @@ const struct command command_mirror_replay = {
     .notes = "Run it on the promoted cluster, with a file of \"cairn mirror reverse\" or \"cairn mirror export "
              "--source\". It can be repeated, also after an interruption, but two replays must not run at a time. It "
              "holds the records that may be duplicates, such as the output of transactions, and those that lack their "
-             "schema, are too large, or have a key that was erased here. Then it writes the others, and exits with 1. "
+             "schema, are too large, or have a key that may be erased. Then it writes the others, and exits with 1. "
              "It keeps the whole file in memory.",
     .args = replay_table,
     .run = run_replay,

@@ -10,6 +10,7 @@
 #include "client/cli/records/range_reader.h"
 #include "client/cli/records/record_print.h"
 #include "client/src/admin/admin_answer.h"
+#include "proto/native/merge.h"
 #include "proto/native/native.pb-c.h"
 #include "proto/schema/schema_id.h"
 
@@ -158,11 +159,18 @@ static void print_record(struct partition_export *x, const struct cairn_record *
     if (memory != NULL) {
         record_print_json(memory, x->range.topic, x->range.partition, record);
     }
-    if (memory == NULL || fclose(memory) != 0 || size < strlen("}\n") || more == NULL) {
+    /* One object with the members of both. */
+    bool ok = memory != NULL && more != NULL && fseek(memory, -(long)strlen("}\n"), SEEK_CUR) == 0 &&
+              fprintf(memory, "%s%s\n", json_object_size(fields) > 0 ? "," : "", more + strlen("{")) > 0;
+    if (memory == NULL || fclose(memory) != 0 || !ok) {
         x->status = mirrors_fail("out of memory");
-    } else if (x->status == EXIT_OK) { /* one object with the members of both */
+    } else if (x->status == EXIT_OK) {
+        const json_t *times = json_object_get(x->exporter->erasures, x->range.topic);
+        bool is_erased = json_object_size(times) > 0 && replay_may_be_erased(times, line, size);
+
         (void)fwrite(line, 1, size - strlen("}\n"), x->exporter->out);
-        (void)fprintf(x->exporter->out, "%s%s\n", json_object_size(fields) > 0 ? "," : "", more + strlen("{"));
+        (void)fputs(is_erased ? ",\"may_be_erased\":true}\n" : "}\n", x->exporter->out);
+        x->exporter->n_erased += is_erased;
     }
     free(line);
     free(more);
@@ -222,6 +230,24 @@ static void begin_at_source(struct partition_export *x, const MirrorPartition *c
     }
 }
 
+/* The reader serves a key's records until a round has erased them, and the other cluster may not know of that. */
+static int find_erasures(struct exporter *e, const char *topic)
+{
+    TopicDescription *info;
+    struct cairn_error error;
+
+    if (json_object_get(e->erasures, topic) != NULL) {
+        return EXIT_OK;
+    }
+    if (mirrors_describe_topic(e->reader, topic, &info, &error) != 0) {
+        return cli_fail(&error);
+    }
+    e->erasures = e->erasures != NULL ? e->erasures : json_object();
+    int rv = json_object_set_new(e->erasures, topic, replay_erasure_times(info->erased_keys, true));
+    message_free(info);
+    return rv == 0 ? EXIT_OK : mirrors_fail("out of memory");
+}
+
 int exporter_partition(struct exporter *e, const char *topic, int32_t partition, const MirrorPartition *p)
 {
     struct partition_export x = {.exporter = e,
@@ -252,13 +278,21 @@ int exporter_partition(struct exporter *e, const char *topic, int32_t partition,
     }
     x.range.begin = MAX(x.range.begin, offsets.log_start);
     x.range.end = offsets.high_watermark;
-    int rv = range_read(e->reader, e->consumer, &x.range);
+    int rv = find_erasures(e, topic);
+    rv = rv == EXIT_OK ? range_read(e->reader, e->consumer, &x.range) : rv;
     return rv != EXIT_OK ? rv : x.status;
 }
 
 void exporter_close(struct exporter *e)
 {
+    if (e->n_erased > 0) {
+        (void)fprintf(stderr,
+                      "warning: %llu of the records may have a key that their cluster has agreed to erase. Their lines "
+                      "have the field \"may_be_erased\", so a replay holds them. Delete the lines of erased keys\n",
+                      e->n_erased);
+    }
     (void)cairn_consumer_close(e->consumer);
+    json_decref(e->erasures);
     json_decref(e->schemas);
     json_decref(e->targets);
 }

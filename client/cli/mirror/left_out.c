@@ -4,6 +4,7 @@
 
 #include "client/cli/mirror/exporter.h"
 #include "client/cli/mirror/mirrors.h"
+#include "client/cli/schedules/schedules.h"
 #include "client/src/queue_describe.h"
 #include "proto/native/merge.h"
 #include "proto/schema/topic_regex.h"
@@ -186,6 +187,30 @@ static bool warn_of_failure_reports(struct cli *cli, const MirrorStatus *m, cons
     return ok;
 }
 
+/* A timer is pending here until its tombstone is copied, which the source writes after the delivery. */
+static void warn_of_timers(struct cli *cli, const MirrorStatus *m, const json_t *topics)
+{
+    Cairn__Native__DescribeSchedulesResponse *all = NULL;
+    struct cairn_error error;
+
+    if (schedules_describe(cli, NULL, NULL, cli->timeout_ms, &all, &error) != 0) {
+        (void)fprintf(stderr, "warning: if the mirror has schedule topics, their timers may be delivered again.\n");
+        return;
+    }
+    for (size_t i = 0; i < all->n_schedules; i++) {
+        const MirrorTopic *t = mirrors_find_topic(m, all->schedules[i]->name);
+
+        if (t != NULL && (topics == NULL || json_object_get(topics, t->name) != NULL) &&
+            mirror_promotion_of(t->promotion) == PROMOTION_FORCED) {
+            (void)fprintf(stderr,
+                          "warning: the timers of %s may be delivered again: this cluster does not know what the "
+                          "source has delivered or cancelled since the last copied record.\n",
+                          t->name);
+        }
+    }
+    message_free(all);
+}
+
 json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, const json_t *topics, int64_t age_ms)
 {
     json_t *groups = json_array();
@@ -209,6 +234,7 @@ json_t *mirrors_warn_of_repeats(struct cli *promoted, const MirrorStatus *m, con
         }
     }
     ok &= warn_of_failure_reports(promoted, m, topics);
+    warn_of_timers(promoted, m, topics);
     if (!ok || list == NULL || list->nodes_silent > 0) {
         fprintf(stderr, "warning: not all groups could be checked for repeats: see \"cairn group list\".\n");
     }

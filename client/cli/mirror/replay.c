@@ -45,19 +45,23 @@ int replay_schema_guid(struct cli *cli, json_t **cache, const json_t *schema, co
     return rv;
 }
 
-/* See struct replay. The list may be incomplete once it has as many keys as one command adds. */
-static json_t *erasure_times(const ErasedKeys *keys)
+/* The list may be incomplete once it has as many keys as one command adds. */
+json_t *replay_erasure_times(const ErasedKeys *keys, bool only_pending)
 {
     json_t *times = json_object();
     size_t n = erased_keys_count(keys);
+    size_t first = 0;
     char name[NAME_SIZE];
 
-    for (size_t i = 0; i < n; i++) {
+    while (only_pending && first < n && keys->erased_ms[first] != 0) {
+        first++;
+    }
+    for (size_t i = first; i < n; i++) {
         (void)snprintf(name, sizeof name, "%u", (uint16_t)keys->checksums[i]);
         (void)json_object_set_new(times, name, json_integer(keys->accepted_ms[i]));
         (void)json_object_set_new(times, "any", json_integer(keys->accepted_ms[i]));
     }
-    if (n >= ERASED_KEYS_COMPARED) {
+    if (n - first >= ERASED_KEYS_COMPARED) {
         (void)json_object_set_new(times, "unlisted", json_integer(keys->accepted_ms[n - ERASED_KEYS_COMPARED]));
     }
     return times;
@@ -86,7 +90,7 @@ int replay_describe(struct replay *r, const char *topic, bool required, const js
         (void)json_object_set_new(found, t->effective_configs[i]->key, json_string(t->effective_configs[i]->value));
     }
     r->erased = r->erased != NULL ? r->erased : json_object();
-    int rv = json_object_set_new(r->erased, topic, erasure_times(info->erased_keys));
+    int rv = json_object_set_new(r->erased, topic, replay_erasure_times(info->erased_keys, false));
     message_free(info);
     return rv == 0 ? EXIT_OK : mirrors_fail("out of memory");
 }
@@ -111,6 +115,7 @@ json_t *replay_extend_range(struct replay *r, const char *topic, int32_t partiti
 
 struct scan {
     struct replay_plan *plan;
+    json_t *deliveries;
     struct read_range range;
     int64_t gap; /* the first offset in @range without a record */
 };
@@ -120,9 +125,15 @@ static bool see_record(void *data, const struct cairn_record *record, int64_t pr
     struct scan *s = data;
     uint64_t key = key_hash(s->range.topic, s->range.partition, record->key, record->key_size);
     uint64_t contents[2];
+    struct cairn_record_header from;
+    char name[HASH_NAME_SIZE];
 
     content_hashes(key, record->value, record->value_size, record->timestamp_ms, contents);
     replay_plan_see(s->plan, record->offset, contents, key);
+    if (s->deliveries != NULL && cairn_record_find_header(record, "scheduled_from", &from)) {
+        json_t *count = json_object_get(s->deliveries, hash_name(contents[1], name));
+        (void)json_integer_set(count, json_integer_value(count) + 1);
+    }
     s->gap += record->offset == s->gap;
     return true;
 }
@@ -132,6 +143,7 @@ static bool see_record(void *data, const struct cairn_record *record, int64_t pr
 static int scan_range(struct replay *r, struct replay_plan *plan, json_t *range)
 {
     struct scan s = {.plan = plan,
+                     .deliveries = r->deliveries,
                      .gap = number_of(range, "since"),
                      .range = {.topic = text_of(range, "topic"),
                                .partition = (int32_t)number_of(range, "partition"),
@@ -236,6 +248,24 @@ static int check_names(struct replay *r, const struct arg_list *names)
     return rv;
 }
 
+/* Whatever their timestamps, the earlier lines of a key are erased with a later one. If the user deleted only that one,
+ * they would take its place. */
+static int extend_erasures(struct replay *r)
+{
+    json_t *keys = json_object();
+    char name[HASH_NAME_SIZE];
+    bool ok = true;
+
+    for (size_t i = r->n; i-- > 0 && ok;) {
+        if (r->lines[i].key.hash != 0) {
+            r->items[i].may_be_erased |= json_object_get(keys, hash_name(r->lines[i].key.hash, name)) != NULL;
+            ok = !r->items[i].may_be_erased || json_object_set(keys, name, json_true()) == 0;
+        }
+    }
+    json_decref(keys);
+    return ok ? EXIT_OK : mirrors_fail("out of memory");
+}
+
 int replay_compare(struct replay *r)
 {
     struct replay_plan plan;
@@ -244,6 +274,7 @@ int replay_compare(struct replay *r)
     rv = rv == EXIT_OK ? check_names(r, &r->excluded) : rv;
     rv = rv == EXIT_OK ? check_names(r, &r->included_erased) : rv;
     rv = rv == EXIT_OK ? scan_ranges(r, NULL) : rv;
+    rv = rv == EXIT_OK ? extend_erasures(r) : rv;
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -260,7 +291,8 @@ int replay_compare(struct replay *r)
         if (r->lines[i].verdict == REPLAY_WRITE && item->alone_bytes > item->limit_bytes) {
             r->lines[i].verdict = REPLAY_HELD_SIZE;
         }
-        if (item->may_be_erased && !is_named(&r->included_erased, text_of(item->range, "topic"))) {
+        if (item->may_be_erased && item->reason != REPLAY_EXCLUDED && item->reason != REPLAY_MOVED &&
+            !is_named(&r->included_erased, text_of(item->range, "topic"))) {
             r->lines[i].verdict = REPLAY_HELD_ERASED;
         }
     }
@@ -313,4 +345,5 @@ void replay_close(struct replay *r)
     json_decref(r->erased);
     json_decref(r->ranges);
     json_decref(r->schemas);
+    json_decref(r->deliveries);
 }

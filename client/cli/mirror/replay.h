@@ -1,8 +1,9 @@
 /* What "cairn mirror replay" and "cairn produce --replay" share: keeps the saved records in memory, compares them with
- * the target, and writes them as replay_plan.h decides. The exporter adds two fields to a record:
+ * the target, and writes them as replay_plan.h decides. The exporter adds these fields to a record:
  *
  *     "diverged": {"since": OFFSET, "transactional": true, "offsets_differ": true, "schemas": [...]}
  *     "schedule": {"topic": NAME, "partition": N, "since": OFFSET}
+ *     "may_be_erased": true, if the exporting cluster has accepted an erasure that may cover the record
  *
  * The target's records from @since on are newer than the line. With @offsets_differ, it may be among the older ones
  * too. @schedule names the partition that has or has delivered a scheduled record; its @since is -1 if nothing there
@@ -15,6 +16,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/mirror/replay_plan.h"
 #include "client/cli/records/record_read.h"
+#include "proto/native/erased_keys.h"
 
 /* Set the members before @lines, and zero the others. */
 struct replay {
@@ -28,12 +30,11 @@ struct replay {
     struct replay_item *items; /* one for each line */
     size_t n;
     size_t capacity;
-    json_t *topics; /* the target's, by name: their configs */
-    /* By topic and checksum: when the target last accepted that key's erasure. "any": of any key. "unlisted": of a key
-     * whose checksum it may not have. */
-    json_t *erased;
-    json_t *ranges;  /* by partition: what must be read of it */
-    json_t *schemas; /* for replay_schema_guid() */
+    json_t *topics;     /* the target's, by name: their configs */
+    json_t *erased;     /* by topic: the target's replay_erasure_times() */
+    json_t *ranges;     /* by partition: what must be read of it */
+    json_t *schemas;    /* for replay_schema_guid() */
+    json_t *deliveries; /* by the hash of a saved delivery's key and value: how often the target has delivered that */
 };
 
 /* Whether @record must wait for the comparison. After the first one all do, so that they stay in order. */
@@ -53,6 +54,11 @@ bool replay_has(const struct replay *r, enum replay_verdict verdict);
 json_t *replay_report(const struct replay *r);
 void replay_close(struct replay *r);
 
+/* By checksum: when a topic last accepted that key's erasure. "any": of any key. "unlisted": of a key whose checksum it
+ * may not have. @only_pending leaves out the erasures that are complete. */
+json_t *replay_erasure_times(const ErasedKeys *keys, bool only_pending);
+/* Whether one of the erasures in @times may cover the record in @line. */
+bool replay_may_be_erased(const json_t *times, const char *line, size_t size);
 /* Looks up an item of "schemas": {"subject": NAME, "id": N or 0, "guid": TEXT}. *@guid, a hash of the schema's content,
  * belongs to *@cache, and is NULL if @cli has no such schema or may not read it. */
 int replay_schema_guid(struct cli *cli, json_t **cache, const json_t *schema, const char **guid);

@@ -12,6 +12,7 @@
 #include "client/cli/mirror/replay.h"
 
 #define NEVER INT64_MAX /* as an offset "since" */
+#define HASH_NAME_SIZE 17
 
 struct replay_item {
     uint64_t number; /* in its file */
@@ -24,8 +25,10 @@ struct replay_item {
     uint32_t limit_bytes;       /* of a batch in its topic */
     size_t alone_bytes;         /* of a batch with only this record and @codec; 0: it fits into an ordinary batch */
     uint8_t codec;
+    const json_t *delivered_here; /* of a delivery: its item of the replay's @deliveries */
+    bool is_tombstone;
     bool precedes_erasure; /* of any key in its topic */
-    bool may_be_erased;    /* its key was erased since, or would not be recognized */
+    bool may_be_erased;    /* either cluster has erased its key since, or would not recognize it */
     bool may_be_outdated;  /* by a tombstone that has expired */
 };
 
@@ -64,6 +67,12 @@ static inline uint64_t mix(uint64_t hash, const void *bytes, size_t size)
 static inline uint64_t key_hash(const char *topic, int32_t partition, const void *key, size_t size)
 {
     return mix(mix((uint64_t)partition, topic, strlen(topic)), key, size);
+}
+
+static inline const char *hash_name(uint64_t hash, char name[HASH_NAME_SIZE])
+{
+    (void)snprintf(name, HASH_NAME_SIZE, "%llx", (unsigned long long)hash);
+    return name;
 }
 
 /* With and without the timestamp. Headers are left out, because a replay may add some. */

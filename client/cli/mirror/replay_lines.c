@@ -68,11 +68,9 @@ static bool is_serialized(const struct record_read *record, const struct cairn_m
     return has_spellings;
 }
 
-/* After replay_describe(). */
-static void check_erasures(const struct replay *r, const struct record_read *record, const struct cairn_message *m,
+static void check_erasures(const json_t *times, const struct record_read *record, const struct cairn_message *m,
                            struct replay_item *item)
 {
-    const json_t *times = json_object_get(r->erased, record->topic);
     const char *timers = text_of(json_object_get(record->object, "schedule"), "topic");
     bool is_delivered = timers[0] != '\0' && strcmp(timers, record->topic) != 0; /* its timer is older than it */
     int64_t written_ms = number_of(record->object, "timestamp_ms");
@@ -87,6 +85,35 @@ static void check_erasures(const struct replay *r, const struct record_read *rec
         item->may_be_erased = number_of(times, name) >= written_ms || number_of(times, "unlisted") >= written_ms ||
                               is_serialized(record, m);
     }
+    if (json_is_true(json_object_get(record->object, "may_be_erased"))) {
+        item->may_be_erased = true;
+    }
+}
+
+bool replay_may_be_erased(const json_t *times, const char *line, size_t size)
+{
+    struct replay_item item = {0};
+    struct cairn_message m = {0};
+    struct record_read record;
+    bool ok = record_read_json(&record, line, size, &m);
+
+    if (ok) {
+        check_erasures(times, &record, &m, &item);
+    }
+    record_read_close(&record);
+    return !ok || item.may_be_erased;
+}
+
+/* The count of the target's deliveries with @hash, which the comparison fills in. NULL: out of memory. */
+static const json_t *watch_delivery(struct replay *r, uint64_t hash)
+{
+    char name[HASH_NAME_SIZE];
+
+    r->deliveries = r->deliveries != NULL ? r->deliveries : json_object();
+    if (json_object_get(r->deliveries, hash_name(hash, name)) == NULL) {
+        (void)json_object_set_new(r->deliveries, name, json_integer(0));
+    }
+    return json_object_get(r->deliveries, name);
 }
 
 /* A line without the field "diverged" has no known @since, so only its content can be compared. */
@@ -118,6 +145,7 @@ static int read_diverged(struct replay *r, const struct record_read *record, con
     line->content = (struct replay_match){hashes[!timed], offsets_differ && timed ? 0 : since};
     line->identity = json_object_get(record->object, "offset") != NULL ? mix(hashes[0], &offset, sizeof offset) : 0;
     line->key = compacted ? (struct replay_match){key, since} : line->key;
+    item->delivered_here = line->timer.hash != 0 ? watch_delivery(r, hashes[1]) : NULL;
     item->since = since;
     item->reason = judge_origin(record->topic, configs, transactional, m);
     if (item->reason == REPLAY_MOVED || rv != EXIT_OK) {
@@ -212,7 +240,7 @@ bool replay_takes(struct replay *r, const struct record_read *record, const stru
         return true;
     }
     if (m->key != NULL && replay_describe(r, record->topic, false, &configs) == EXIT_OK) {
-        check_erasures(r, record, m, &item);
+        check_erasures(json_object_get(r->erased, record->topic), record, m, &item);
     }
     return item.may_be_erased;
 }
@@ -234,11 +262,13 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
                const struct cairn_message *m)
 {
     struct replay_line facts = {.content.since = NEVER};
-    struct replay_item item = {.number = number, .size = size, .since = NEVER};
+    struct replay_item item = {.number = number, .size = size, .since = NEVER, .is_tombstone = m->value == NULL};
+    const json_t *configs;
     int rv = read_schedule(r, record, m, &facts, &item);
 
     if (is_named(&r->excluded, record->topic)) {
         item.reason = REPLAY_EXCLUDED;
+        rv = rv == EXIT_OK ? replay_describe(r, record->topic, false, &configs) : rv; /* for its erasures */
     } else if (rv == EXIT_OK && (r->holds || json_object_get(record->object, "diverged") != NULL)) {
         rv = read_diverged(r, record, m, &facts, &item);
     }
@@ -248,9 +278,7 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (item.reason != REPLAY_EXCLUDED && item.reason != REPLAY_MOVED) {
-        check_erasures(r, record, m, &item);
-    }
+    check_erasures(json_object_get(r->erased, record->topic), record, m, &item);
     item.range = replay_extend_range(r, record->topic, record->partition, facts.content.since);
     if (facts.timer.hash == 0) { /* a tombstone that follows another does no harm */
         item.key_range = facts.key.hash != 0 && m->value != NULL ? item.range : NULL;

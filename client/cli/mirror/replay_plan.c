@@ -116,6 +116,7 @@ void replay_plan_see(struct replay_plan *plan, int64_t offset, const uint64_t co
     }
     for (line = take(&plan->keys, key, offset); line != NULL; line = take(&plan->keys, key, offset)) {
         line->verdict = line->verdict == REPLAY_PRESENT ? REPLAY_PRESENT : REPLAY_OUTDATED;
+        line->is_overtaken = true;
     }
 }
 

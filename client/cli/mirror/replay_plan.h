@@ -35,6 +35,7 @@ struct replay_line {
     struct replay_match key;   /* only in a compacted or schedule topic */
     struct replay_match timer; /* of a delivery: its key in the schedule topic */
     bool is_schedule;          /* written after all others are acknowledged, or it would outdate its own deliveries */
+    bool is_overtaken;         /* set by the plan: the target has written its key since */
     /* Set it to what applies if the target has nothing new. The plan may change it. */
     enum replay_verdict verdict;
 };

@@ -4,6 +4,7 @@
 
 #define NAMED_KEYS_MAX 10
 #define NAMED_KEY_SIZE 100
+#define REASON_SIZE 200
 
 static void name_key(const struct replay_item *item, const char *before, const char *after)
 {
@@ -16,6 +17,37 @@ static void name_key(const struct replay_item *item, const char *before, const c
         (void)fprintf(stderr, "%s \"%s\" in %s%s.\n", before, escaped(key), escaped(record.topic), after);
     }
     record_read_close(&record);
+}
+
+static const char *why_outdated(const struct replay_line *line, const struct replay_item *item)
+{
+    if (!line->is_overtaken) {
+        return "a later line has the same key";
+    }
+    if (line->timer.hash != 0) {
+        return json_integer_value(item->delivered_here) > 0
+                   ? "both clusters have delivered this timer"
+                   : "the old primary delivered this timer, but this cluster has a later record of its key";
+    }
+    if (line->is_schedule) {
+        return item->is_tombstone ? "this cluster has delivered, cancelled or rescheduled the key itself"
+                                  : "this pending timer is dropped, because this cluster has delivered, cancelled or "
+                                    "rescheduled the key since the promotion";
+    }
+    return item->is_tombstone ? "this deletion is dropped, because this cluster has written the key since the promotion"
+                              : "this value is dropped, because this cluster has written the key since the promotion";
+}
+
+/* Names every line that loses to a record of the target, and the first few timers that the file itself outdates. */
+static void name_outdated(const struct replay_line *line, const struct replay_item *item, unsigned *n_replaced)
+{
+    char reason[REASON_SIZE];
+
+    if (line->is_overtaken || ((line->is_schedule || line->timer.hash != 0) && (*n_replaced)++ < NAMED_KEYS_MAX)) {
+        (void)snprintf(reason, sizeof reason, ". Line %llu: %s", (unsigned long long)item->number,
+                       why_outdated(line, item));
+        name_key(item, "Skipped key", reason);
+    }
 }
 
 bool replay_has(const struct replay *r, enum replay_verdict verdict)
@@ -67,9 +99,10 @@ static void explain(const struct replay *r, const char *topic, enum replay_verdi
                                 "again here, and they would be duplicates. If it does not, a transaction that was "
                                 "copied only in part stays incomplete without them",
         [REPLAY_HELD_SIZE] = "they are too large. Later records of their partitions go first, also with the same key",
-        [REPLAY_HELD_ERASED] = "this cluster may have erased their keys since: a 16-bit checksum matches, or it cannot "
-                               "tell, as for keys with a schema or in JSON. Delete the lines of erased keys, write the "
-                               "others with \"cairn mirror replay --include-erased TOPIC\", and repeat the erasures",
+        [REPLAY_HELD_ERASED] = "this cluster may have erased their keys since, or the other one had agreed to: a "
+                               "16-bit checksum matches, or it cannot tell, as for keys with a schema or in JSON. "
+                               "Delete all lines of erased keys, write the others with \"cairn mirror replay "
+                               "--include-erased TOPIC\", and repeat the erasures",
     };
     const char *action = "skipped";
 
@@ -91,7 +124,6 @@ json_t *replay_report(const struct replay *r)
 {
     json_t *topics = json_object();
     unsigned n_named = 0;
-    unsigned n_erased = 0;
     unsigned n_expired = 0;
     const char *topic;
     json_t *counts;
@@ -107,8 +139,8 @@ json_t *replay_report(const struct replay *r)
         }
         json_t *count = json_array_get(json_object_get(topics, topic), verdict);
         (void)json_integer_set(count, json_integer_value(count) + 1);
-        if (verdict == REPLAY_OUTDATED && (line->is_schedule || line->timer.hash != 0) && n_named++ < NAMED_KEYS_MAX) {
-            name_key(&r->items[i], "Skipped key", "");
+        if (verdict == REPLAY_OUTDATED) {
+            name_outdated(line, &r->items[i], &n_named);
         }
         if (verdict == REPLAY_HELD_UNCOMPARED && r->items[i].may_be_outdated && n_expired++ < NAMED_KEYS_MAX) {
             name_key(
@@ -118,7 +150,8 @@ json_t *replay_report(const struct replay *r)
         if (verdict == REPLAY_HELD_SIZE && r->items[i].alone_bytes > r->items[i].limit_bytes) {
             name_large_line(&r->items[i]);
         }
-        if (verdict == REPLAY_HELD_ERASED && n_erased++ < NAMED_KEYS_MAX) {
+        /* Skipped lines too: they may be written once the user has deleted the others. */
+        if (verdict == REPLAY_HELD_ERASED || (r->items[i].may_be_erased && !is_named(&r->included_erased, topic))) {
             (void)fprintf(stderr, "Line %llu may have an erased key.\n", (unsigned long long)r->items[i].number);
         }
         if (line->verdict == REPLAY_WRITE && r->items[i].precedes_erasure) {

@@ -107,9 +107,9 @@ static bool headers_get(struct record_read *r, const json_t *headers, struct cai
 /* Checks that @object has a value, and only the fields of a record. */
 static bool fields_check(struct record_read *r, json_t *object)
 {
-    static const char *const known[] = {"topic",      "partition", "offset",       "timestamp_ms", "key",
-                                        "key_base64", "value",     "value_base64", "headers",      "schedule",
-                                        "diverged",   NULL};
+    static const char *const known[] = {"topic", "partition",    "offset",  "timestamp_ms", "key",      "key_base64",
+                                        "value", "value_base64", "headers", "schedule",     "diverged", "may_be_erased",
+                                        NULL};
 
     if (!names_check(r, object, known)) {
         return false;
