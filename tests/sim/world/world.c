@@ -155,7 +155,9 @@ void sim_events_discard(struct sim_world *world, bool (*match)(const struct sim_
         }
     }
     world->heap_size = kept;
-    qsort(world->heap, kept, sizeof(*world->heap), item_compare); /* sorted is a heap */
+    if (kept > 0) {
+        qsort(world->heap, kept, sizeof(*world->heap), item_compare); /* sorted is a heap */
+    }
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
