@@ -60,6 +60,10 @@ def renumber(source: Path) -> None:
         for path in source.glob(files):
             if old in path.read_text():
                 path.write_text(path.read_text().replace(old, new))
+    harness = source / "tests/cairntest/cluster.py"  # Its newest_version() reads a header.
+    header = re.search(r'"\.\./\.\./node/fsm/\S+\.h"', harness.read_text())
+    if header:
+        harness.write_text(harness.read_text().replace(header[0], repr(str(ROOT / "node/fsm/cluster_features.h"))))
 
 
 def hide_new_commands(source: Path, release: Release) -> None:
