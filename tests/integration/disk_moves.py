@@ -122,6 +122,7 @@ def move_between_disks(env):
         load.wait_more(500)
         load.end()
         tell(load.finish())
+        wait_until("node 2 has opened its replicas", lambda: len(places(node, "t")) == 6)
         check(places(node, "t") == {p: "a" if p == 1 else "b" for p in range(6)}, "the replicas stay after a restart")
         single_replica(cairn, cluster)
 
