@@ -83,7 +83,7 @@ static int64_t write_step(int which, uint32_t step, enum content content)
     const struct uuid id = topic_here(names[which])->id;
     char due[24];
     struct record_header header = {(const uint8_t *)"deliver_at", (uint8_t *)due, 10, 0};
-    struct door_conn *c = door_connect(&d, door_leader(&d, &id, 0));
+    int rv = ERR_NOT_LEADER; /* a restarted node gets its leaderships back */
     struct record_builder b;
     uint8_t memory[400];
     uint8_t *batch;
@@ -100,8 +100,12 @@ static int64_t write_step(int which, uint32_t step, enum content content)
                          0);
     }
     assert_int_equal(record_builder_finish(&b, &RECORD_BATCH_PLAIN, NULL, &batch, &size), 0);
-    assert_int_equal(door_wait_produce(c, door_send_produce(c, &id, 0, batch, size, 10000), PATIENCE_MS, &offset), 0);
-    door_disconnect(c);
+    for (int attempt = 0; attempt < 10 && rv == ERR_NOT_LEADER; attempt++) {
+        struct door_conn *c = door_connect(&d, door_leader(&d, &id, 0));
+        rv = door_wait_produce(c, door_send_produce(c, &id, 0, batch, size, 10000), PATIENCE_MS, &offset);
+        door_disconnect(c);
+    }
+    assert_int_equal(rv, 0);
     return offset;
 }
 
