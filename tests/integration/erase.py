@@ -372,6 +372,8 @@ def no_replay_writes_erased_keys(side, saved):
         for key, at_ms in ("c-3", 1 << 42), ('{"id": 3}', 1), ("\0\0\0\0\1ab", 1):
             line = {"topic": "clicks", "partition": 0, "key": key, "value": "his", "timestamp_ms": at_ms}
             side.run(command, 1, "1 of the records is held: this cluster may have erased", json.dumps(line))
+    newer = {"topic": "clicks", "partition": 0, "key": "c-3", "value": "his", "timestamp_ms": int(time.time() * 1000)}
+    side.run("mirror replay --dry-run", 0, "the replay can bring back keys", json.dumps(newer))
     check("his" not in values(side, "clicks"), "an erased customer is back")
     equal(side.json(f"mirror replay {saved} --include-erased clicks --dry-run")["topics"][0]["written"], 1)
 

@@ -28,6 +28,7 @@ struct replay_item {
     const json_t *delivered_here; /* of a delivery: its item of the replay's @deliveries */
     bool is_tombstone;
     bool precedes_erasure; /* of any key in its topic */
+    bool has_erased_key;   /* by its checksum, whatever its timestamp is */
     bool may_be_erased;    /* either cluster has erased its key since, or would not recognize it */
     bool may_be_outdated;  /* by a tombstone that has expired */
 };

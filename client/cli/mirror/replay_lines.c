@@ -79,8 +79,11 @@ static void check_erasures(const json_t *times, const struct record_read *record
     if (is_delivered || written_ms <= 0 || written_ms > wall_clock_ms()) {
         written_ms = 1;
     }
-    if (m->key != NULL && number_of(times, "any") >= written_ms) {
+    if (m->key != NULL) { /* the timestamp proves nothing, because the producer's clock may have been ahead */
         (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(m->key, m->key_size));
+        item->has_erased_key = json_object_get(times, name) != NULL;
+    }
+    if (m->key != NULL && number_of(times, "any") >= written_ms) {
         item->precedes_erasure = true;
         item->may_be_erased = number_of(times, name) >= written_ms || number_of(times, "unlisted") >= written_ms ||
                               is_serialized(record, m);
@@ -101,7 +104,7 @@ bool replay_may_be_erased(const json_t *times, const char *line, size_t size)
         check_erasures(times, &record, &m, &item);
     }
     record_read_close(&record);
-    return !ok || item.may_be_erased;
+    return !ok || item.may_be_erased || item.has_erased_key;
 }
 
 /* The count of the target's deliveries with @hash, which the comparison fills in. NULL: out of memory. */

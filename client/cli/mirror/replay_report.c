@@ -154,7 +154,7 @@ json_t *replay_report(const struct replay *r)
         if (verdict == REPLAY_HELD_ERASED || (r->items[i].may_be_erased && !is_named(&r->included_erased, topic))) {
             (void)fprintf(stderr, "Line %llu may have an erased key.\n", (unsigned long long)r->items[i].number);
         }
-        if (line->verdict == REPLAY_WRITE && r->items[i].precedes_erasure) {
+        if (line->verdict == REPLAY_WRITE && (r->items[i].precedes_erasure || r->items[i].has_erased_key)) {
             warn_of_erasures(r, topic);
         }
     }
