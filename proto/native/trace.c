@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/native/merge.h"
 
@@ -28,6 +29,14 @@ TracedRecord *trace_find(TracedRecord *const *records, size_t n, uint32_t partit
         n > 0 ? (void *const *)bsearch(&wanted, (const void *)records, n, sizeof(void *), compare_item) : NULL;
 
     return found != NULL ? *found : NULL;
+}
+
+bool trace_key_fits(const TracedRecord *r, ProtobufCBinaryData key)
+{
+    size_t n = MIN(key.len, TRACE_KEY_MAX_BYTES);
+
+    return n == 0 || r->key.len == 0 ||
+           (MIN(r->key.len, TRACE_KEY_MAX_BYTES) == n && memcmp(r->key.data, key.data, n) == 0);
 }
 
 bool trace_set_key(ProtobufCBinaryData *to, ProtobufCBinaryData key)

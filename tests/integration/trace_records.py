@@ -120,7 +120,8 @@ def deleted_and_lost(s):
 def recreated_topic(s):
     s.cairn(SLOW)
     fail(s, 0, failure_final="1")
-    s.await_count("dead", 1)
+    fail(s, 1, key="old", failure_final="1", order="7")
+    s.await_count("dead", 2)
     equal(states(s, "@ k"), [(0, "@", "dead_letter")])  # although neither the record nor the group exists
     failed_ms = trace(s, "@ k")["records"][0]["groups"][0]["last_failure_ms"]
     s.cairn("topic delete @ --yes")
@@ -128,6 +129,10 @@ def recreated_topic(s):
     s.cairn("produce --json --topic @", stdin=json.dumps({"key": "k", "value": "v", "timestamp_ms": failed_ms + 1}))
     found = trace(s, "@ k")["records"]
     equal([(r["missing"], [g["state"] for g in r["groups"]]) for r in found], [(True, ["dead_letter"]), (False, [])])
+    record = {"key": "new", "value": "v", "timestamp_ms": 1, "headers": [{"key": "order", "value": "7"}]}
+    s.cairn("produce --json --topic @", stdin=json.dumps(record))
+    found = trace(s, "@ --header order=7")["records"]
+    equal([(r["key"], [g["state"] for g in r["groups"]]) for r in found], [("old", ["dead_letter"]), ("new", [])])
 
 
 def open_transactions(s):

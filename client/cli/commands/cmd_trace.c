@@ -183,7 +183,8 @@ static void take_response(struct trace *t, const TraceRequest *request, TraceRes
     size_t kept = 0;
     for (size_t i = 0; i < m->n_records; i++) {
         TracedRecord *r = m->records[i];
-        if (r->missing && trace_find(t->found->records, t->found->n_records, r->partition, r->offset) != NULL &&
+        const TracedRecord *found = trace_find(t->found->records, t->found->n_records, r->partition, r->offset);
+        if (r->missing && found != NULL && trace_key_fits(found, r->key) &&
             trace_find(request->records, request->n_records, r->partition, r->offset) == NULL) {
             message_free(r); /* another request has it */
         } else {

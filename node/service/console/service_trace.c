@@ -308,8 +308,8 @@ static bool add_copy(struct trace *trace, TracedRecord *copy)
     TracedGroup *found = copy->groups[0];
     TraceResponse *out = trace->out;
 
-    if (r != NULL && trace->name_is_reused && g->steps[g->at].source != SOURCE_SHARED &&
-        found->last_failure_ms < r->timestamp_ms) {
+    if (r != NULL && g->steps[g->at].source != SOURCE_SHARED &&
+        (!trace_key_fits(r, copy->key) || (trace->name_is_reused && found->last_failure_ms < r->timestamp_ms))) {
         out = trace->earlier;
         r = trace_find(out->records, out->n_records, copy->partition, copy->offset);
     }

@@ -10,7 +10,6 @@
 #include "proto/native/trace.h"
 
 #define COPIES_MAX 100 /* in one answer */
-#define KEY_MAX_BYTES 1024
 
 /* NULL: the record is finished, or has not been admitted. */
 static const struct queue_item *item_at(const struct queue *q, int64_t offset)
@@ -62,15 +61,16 @@ static bool has_key(const struct record *r, ProtobufCBinaryData key)
     return key.len > 0 && r->key_length == (int64_t)key.len && memcmp(r->key, key.data, key.len) == 0;
 }
 
-/* A copy may lack its key. If it has another one than the record at its origin, it is not of that record. */
+static ProtobufCBinaryData shown_key(const struct record *r)
+{
+    return (ProtobufCBinaryData){(size_t)MIN(MAX(r->key_length, 0), TRACE_KEY_MAX_BYTES), (uint8_t *)(uintptr_t)r->key};
+}
+
 static bool is_wanted(const TraceRequest *m, const struct record *copy, const struct letter *l)
 {
     const TracedRecord *r = trace_find(m->records, m->n_records, (uint32_t)l->original.partition, l->original.offset);
 
-    if (r != NULL) {
-        return r->key.len == 0 || copy->key_length <= 0 || has_key(copy, r->key);
-    }
-    return has_key(copy, m->key) ||
+    return (r != NULL && trace_key_fits(r, shown_key(copy))) || has_key(copy, m->key) ||
            (m->header.len > 0 && record_has_header(*copy, m->header.data, m->header.len, m->header_is_prefix));
 }
 
@@ -108,8 +108,7 @@ static bool list_copy(const struct queue_reader *r, const struct queue *q, const
         !is_wanted(m, &r->record, &l)) {
         return true;
     }
-    const ProtobufCBinaryData key = {(size_t)MIN(MAX(r->record.key_length, 0), KEY_MAX_BYTES),
-                                     (uint8_t *)(uintptr_t)r->record.key};
+    const ProtobufCBinaryData key = shown_key(&r->record);
     TracedGroup *g =
         trace_add_group(trace_add_record(out, "", (uint32_t)l.original.partition, l.original.offset, key), "");
     if (g == NULL) {
