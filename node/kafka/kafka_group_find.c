@@ -24,6 +24,7 @@ static void fill(struct kafka_request *r, const struct service_find_coordinator 
     if (error == 0 && !kafka_endpoint(r, f->node, &out->host, &out->port)) {
         error = ERR_LEADER_NOT_READY;
     }
+    service_identity_note_use(&r->session->who, SERVICE_USE_TOPICS);
     service_note_referral(r->service, &r->ctx, error == 0 ? f->node : 0);
     out->node_id = (int32_t)f->node;
     if (error != 0) {

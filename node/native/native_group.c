@@ -115,6 +115,9 @@ static void find_answer(struct find_request *r)
         native_fail(&r->request, ERR_NOMEM, NULL);
         return;
     }
+    if (r->message->transactional) { /* Members of groups have looked up their topics before. */
+        service_identity_note_use(&session->who, SERVICE_USE_TOPICS);
+    }
     for (size_t i = 0; i < r->message->n_groups; i++) {
         Cairn__Native__CoordinatorInfo *info = infos[i];
         cairn__native__coordinator_info__init(info);

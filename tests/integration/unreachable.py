@@ -14,6 +14,7 @@ from cluster import check, wait_until
 from locked import AUDIENCE, ISSUER
 from locksmith import Locksmith
 from oauth import Key
+from wire import Kafka
 
 PARTITIONS = 6
 AUTHORITY = """[ca]
@@ -239,8 +240,9 @@ def missing_listener(env):
         smith.until("cluster check", "The cluster is healthy")
 
         def clients():
-            words = ["kcat", "-L", "-b", smith.cluster.nodes[1].kafka_address, "-t", "t"]
-            subprocess.run(words, capture_output=True, timeout=120, check=False)
+            """A transactional producer gets no further if its coordinator is on node 3."""
+            with Kafka(smith.cluster.nodes[1]) as client:
+                client.ask("find_coordinator", key_type=1, coordinator_keys="x")
 
         finding = await_finding(smith, "listener_unreachable", "it has no listener with this name", "error", clients)
         check(finding["text"].startswith('Node 3 cannot serve the clients that use the listener "kafka"'), str(finding))
