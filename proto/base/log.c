@@ -9,6 +9,7 @@
 
 #include "proto/base/log_level.h"
 #include "proto/base/log_stamp.h"
+#include "proto/base/utf8.h"
 
 #define LOG_LINE_SIZE 1024 /* bytes with the NUL; longer lines are cut */
 
@@ -48,22 +49,12 @@ void log_level_set(struct logger *logger, enum log_level level)
     __atomic_store_n(&logger->level, level, __ATOMIC_RELAXED);
 }
 
-/* The length of the character at @text if it is a C1 control, breaks the line or changes the direction of the text, and
- * otherwise 0. */
-static size_t special_length(const char *text, unsigned *code)
+/* The length of the character at @text if it is neither ASCII nor printable, and otherwise 0. */
+static size_t special_length(const char *text, uint32_t *code)
 {
-    const unsigned char *c = (const unsigned char *)text;
+    size_t length = (unsigned char)*text < 0x80 ? 0 : utf8_decode((const uint8_t *)text, strnlen(text, 4), code);
 
-    if ((c[0] & 0xe0) == 0xc0 && (c[1] & 0xc0) == 0x80) {
-        *code = (c[0] & 0x1fU) << 6 | (c[1] & 0x3fU);
-        return *code <= 0x9f || *code == 0x61c ? 2 : 0;
-    }
-    if (c[0] != 0xe2 || (c[1] & 0xc0) != 0x80 || (c[2] & 0xc0) != 0x80) {
-        return 0;
-    }
-    *code = 0x2000 | (c[1] & 0x3fU) << 6 | (c[2] & 0x3fU);
-    bool is_mark = *code == 0x200e || *code == 0x200f;
-    return is_mark || (*code >= 0x2028 && *code <= 0x202e) || (*code >= 0x2066 && *code <= 0x2069) ? 3 : 0;
+    return length > 0 && !utf8_is_printable(*code) ? length : 0;
 }
 
 void log_event(struct logger *logger, enum log_level level, const char *event, const char *fmt, ...)
@@ -90,7 +81,7 @@ void log_event(struct logger *logger, enum log_level level, const char *event, c
     }
     /* A value that was not quoted must not be able to fake a second line, or to reorder this one. */
     for (size_t i = 0; i < length; i++) {
-        unsigned code;
+        uint32_t code;
         memset(line + i, '?', special_length(line + i, &code));
         if ((unsigned char)line[i] < 0x20 || line[i] == 0x7f) {
             line[i] = '?';
@@ -114,9 +105,9 @@ const char *log_quote(char *out, size_t out_size, const char *text)
     out[n++] = '"';
     for (; *text != '\0'; text++) {
         unsigned char c = (unsigned char)*text;
-        char piece[sizeof "\\u202e"];
+        char piece[UTF8_ESCAPE_SIZE];
         size_t length = 1;
-        unsigned code = 0;
+        uint32_t code = 0;
         size_t special = special_length(text, &code);
         piece[0] = (char)c;
         if (c == '"' || c == '\\') {
@@ -127,7 +118,7 @@ const char *log_quote(char *out, size_t out_size, const char *text)
             (void)snprintf(piece, sizeof(piece), "\\x%02x", c);
             length = 4;
         } else if (special > 0) {
-            length = (size_t)snprintf(piece, sizeof(piece), "\\u%04x", code & 0xffffU);
+            length = utf8_escape(code, piece);
             text += special - 1;
         }
         /* Never cut inside an escape; 2: the closing quote and the NUL. */

@@ -11,20 +11,10 @@
 /* The length of the printable character at @p, or 0. */
 static size_t printable(const uint8_t *p, size_t left)
 {
-    size_t size = 1 + (size_t)(p[0] >= 0xc0) + (size_t)(p[0] >= 0xe0) + (size_t)(p[0] >= 0xf0);
+    uint32_t code = 0;
+    size_t size = utf8_decode(p, left, &code);
 
-    if (size > left || !utf8_is_valid(p, size) || p[0] < ' ' || p[0] == 0x7f || p[0] == '"' || p[0] == '\\') {
-        return 0;
-    }
-    if (p[0] == 0xc2 && p[1] < 0xa0) { /* C1 controls */
-        return 0;
-    }
-    /* U+2028 to U+202E and U+2066 to U+2069 break lines and change the direction of the text. */
-    if (p[0] == 0xe2 &&
-        ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) || (p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9))) {
-        return 0;
-    }
-    return size;
+    return utf8_is_printable(code) && code != '"' && code != '\\' ? size : 0;
 }
 
 const char *key_text(const Cairn__Native__HeavyKey *key, char out[KEY_TEXT_SIZE])

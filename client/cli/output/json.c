@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/cli/output/escape.h"
 #include "proto/schema/json_printer.h"
 
 void json_print(json_t *document)
@@ -11,7 +12,7 @@ void json_print(json_t *document)
     if (text == NULL) { /* a schema's metadata can have numbers that Jansson cannot write */
         text = json_printer_dump(document, true);
     }
-    puts(text != NULL ? text : "");
+    puts(text != NULL ? escaped_document(text) : "");
     free(text);
     json_decref(document);
 }

@@ -100,6 +100,8 @@ static void quoting_escapes(void **state)
     assert_string_equal(out, "\"\"");
     log_quote(out, sizeof(out), "\xe2\x80\xae-\xe2\x80\xac\xc2\x9b\xe2\x82\xac\xe2\x80");
     assert_string_equal(out, "\"\\u202e-\\u202c\\u009b\xe2\x82\xac\xe2\x80\"");
+    log_quote(out, sizeof(out), "\xe2\x80\x8b\xc2\xad\xf3\xa0\x81\x81\xe2\x80\x8c");
+    assert_string_equal(out, "\"\\u200b\\u00ad\\udb40\\udc41\xe2\x80\x8c\"");
     log_quote(out, sizeof(out), "gr\xc3\xbc\xc3\x9f");
     assert_string_equal(out, "\"gr\xc3\xbc\xc3\x9f\"");
 }
