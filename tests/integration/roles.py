@@ -134,6 +134,10 @@ def administrators(cluster, issuer):
         [{"name": "pia", "admin_role": "ops"}],
     )
     check("pia" not in [user["name"] for user in listed["users"]], "a member of a role is listed as a user")
+    cluster.cairn("acl deny pia --alter cluster")
+    admins = json.loads(cluster.cairn("user list --json", 0, '"admin_role": "ops"'))["role_admins"]
+    check("pia" not in [m["name"] for m in admins], "a blocked member is listed as an administrator")
+    cluster.cairn("acl revoke --deny pia --alter cluster")
     cluster.cairn("role revoke ops pia")
     cluster.cairn("role revoke temps pia")
     blocking = "olga --alter cluster", "--role ops --all cluster", "'*' --alter cluster"

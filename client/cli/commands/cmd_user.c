@@ -326,37 +326,58 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
-/* An object whose keys are the members of administrator roles. */
+/* Maps each member of an administrator role to the first such role, or to null if a deny rule may override it. */
 static json_t *find_candidates(const struct cairn_access *all)
 {
     json_t *roles = json_object();
+    json_t *denied = json_object(); /* "" and "*": the rule is for a role, or for everybody */
     json_t *users = json_object();
     size_t n;
-    const struct cairn_role_member *members = cairn_access_members(all, &n);
+    const struct cairn_role_member *members = cairn_access_members(all, &n); /* sorted by user, and then by role */
 
     for (size_t i = 0; cairn_access_admin_role(all, i) != NULL; i++) {
         json_object_set_new_nocheck(roles, cairn_access_admin_role(all, i), json_true());
     }
-    for (size_t i = 0; i < n; i++) {
-        if (json_object_get(roles, members[i].role) != NULL) {
-            json_object_set_new_nocheck(users, members[i].user, json_true());
+    for (const struct cairn_acl *rule = all->acls; rule != NULL && rule < all->acls + all->acl_count; rule++) {
+        if (rule->deny && strcmp(rule->resource, "cluster") == 0) {
+            json_object_set_new_nocheck(denied, rule->user, json_true());
         }
     }
+    bool doubts_all = json_object_get(denied, "") != NULL || json_object_get(denied, ACL_EVERY) != NULL;
+    for (size_t i = 0; i < n; i++) {
+        const char *user = members[i].user;
+        if (!members[i].deny_only && json_object_get(roles, members[i].role) != NULL &&
+            json_object_get(users, user) == NULL) {
+            bool is_in_doubt = doubts_all || json_object_get(denied, user) != NULL;
+            json_object_set_new_nocheck(users, user, is_in_doubt ? json_null() : json_string_nocheck(members[i].role));
+        }
+    }
+    for (size_t i = 0; i < all->user_count; i++) {
+        if (all->users[i].admin) {
+            json_object_del(users, all->users[i].name);
+        }
+    }
+    json_decref(denied);
     json_decref(roles);
     return users;
 }
 
-/* The role that makes @user an administrator, or "". A deny rule can override it, so the cluster decides. */
+/* The role that makes @user an administrator, or "". The cluster decides whether a deny rule overrides it. */
 static int find_admin_role(struct cli *cli, const json_t *candidates, const char *user,
                            char role[ACCESS_PRINCIPAL_SIZE], struct cairn_error *error)
 {
     const struct cairn_acl asked = {.user = user, .operation = "alter", .resource = "cluster",
                                     .name = ACL_CLUSTER_NAME};
+    const json_t *known = json_object_get(candidates, user);
+    const char *found = json_string_value(known);
     struct cairn_access *verdict = NULL;
-    bool is_candidate = json_object_get(candidates, user) != NULL;
+    int rv = 0;
 
-    int rv = is_candidate ? cairn_admin_check_access(cli->client, &asked, cli_left_ms(cli), &verdict, error) : 0;
-    const char *found = cairn_access_admin_role(verdict, 0);
+    if (json_is_null(known)) {
+        cli_answered(cli);
+        rv = cairn_admin_check_access(cli->client, &asked, cli_left_ms(cli), &verdict, error);
+        found = cairn_access_admin_role(verdict, 0);
+    }
     snprintf(role, ACCESS_PRINCIPAL_SIZE, "%s", found != NULL ? found : "");
     cairn_access_free(verdict);
     return rv;
@@ -405,8 +426,8 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
     if (rv >= 0) {
         return rv;
     }
-    if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_USERS | CAIRN_ACCESS_ROLES, cli_left_ms(cli), &all,
-                                &error) != 0) {
+    if (cairn_admin_list_access(cli->client, CAIRN_ACCESS_USERS | CAIRN_ACCESS_ACLS | CAIRN_ACCESS_ROLES,
+                                cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
     struct table *table = table_new(titles, "lll");
