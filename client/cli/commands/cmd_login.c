@@ -21,6 +21,7 @@
 #include "proto/native/access.pb-c.h"
 
 #define FIRST_PROBE_MS 1000
+#define LOCK_WAIT_MS (PROVIDER_REFRESH_TIMEOUT_MS + 5000) /* a refresh may be under way in the background */
 
 typedef Cairn__Native__WhoamiResponse Whoami;
 
@@ -206,7 +207,7 @@ static int run_device_flow(struct cli *cli, const Whoami *who, json_t *login)
 static int take_saved(const char *path, json_t **login, char *errmsg)
 {
     int lock;
-    int rv = saved_login_lock(path, true, &lock, errmsg);
+    int rv = saved_login_lock(path, LOCK_WAIT_MS, &lock, errmsg);
 
     *login = NULL;
     if (rv == 0) {
@@ -269,7 +270,7 @@ static int save(const char *path, const json_t *login)
     int rv = remove_older(jwks_text(login, "cluster_id"), replaced, errmsg);
 
     if (rv == 0) {
-        rv = saved_login_lock(path, true, &lock, errmsg);
+        rv = saved_login_lock(path, LOCK_WAIT_MS, &lock, errmsg);
     }
     if (rv == 0) {
         json_array_append_new(replaced, json_load_file(path, 0, NULL)); /* of a cluster that had this address */

@@ -10,12 +10,10 @@
 
 #include "client/cli/profiles/profiles.h"
 #include "proto/auth/jwks.h"
-#include "proto/auth/oauth_client.h"
 #include "proto/base/sha256.h"
 
 #define FOLDER "logins/"
 #define NAME_BYTES 16 /* of the hash of the addresses */
-#define LOCK_WAIT_MS (2 * OAUTH_TIMEOUT_MS)
 #define LOCK_POLL_MS 20
 
 /* ---- finding ---- */
@@ -155,7 +153,7 @@ int saved_login_read(const char *path, json_t **out, char *errmsg)
     return 0;
 }
 
-int saved_login_lock(const char *path, bool waits, int *fd, char *errmsg)
+int saved_login_lock(const char *path, uint32_t wait_ms, int *fd, char *errmsg)
 {
     char lock[PATH_MAX];
 
@@ -168,9 +166,10 @@ int saved_login_lock(const char *path, bool waits, int *fd, char *errmsg)
     for (unsigned waited_ms = 0; flock(*fd, LOCK_EX | LOCK_NB) != 0; waited_ms += LOCK_POLL_MS) {
         int rv = errno != EWOULDBLOCK ? file_failed(lock, errmsg) : 0;
 
-        if (rv == 0 && (!waits || waited_ms >= LOCK_WAIT_MS)) {
+        if (rv == 0 && waited_ms >= wait_ms) {
             (void)snprintf(errmsg, ERRMSG_SIZE,
-                           "another cairn command holds %.150s; is it suspended? It may be waiting for the provider",
+                           "another cairn command holds %.120s; is it suspended? It may be waiting for the provider, "
+                           "for up to a minute",
                            lock);
             rv = ERR_BUSY;
         }

@@ -9,6 +9,7 @@
 #include <jansson.h>
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "proto/base/err.h"
 
@@ -26,8 +27,8 @@ json_t *saved_login_list(void) MUST_USE;
 /* Errors, with @errmsg: ERR_NOT_FOUND; ERR_IO; ERR_MALFORMED it is damaged, or others have access to it. */
 int saved_login_read(const char *path, json_t **out, char *errmsg) MUST_USE;
 /* A provider may accept each refresh token only once, so whoever uses, replaces or removes one holds this lock. Closing
- * *@fd releases it. Errors, with @errmsg: ERR_IO; ERR_BUSY another command holds it, with @waits for too long. */
-int saved_login_lock(const char *path, bool waits, int *fd, char *errmsg) MUST_USE;
+ * *@fd releases it. Errors, with @errmsg: ERR_IO; ERR_BUSY another command still holds it after @wait_ms. */
+int saved_login_lock(const char *path, uint32_t wait_ms, int *fd, char *errmsg) MUST_USE;
 /* Replaces the file in one step. Errors, with @errmsg: ERR_IO. */
 int saved_login_write(const char *path, const json_t *login, char *errmsg) MUST_USE;
 int saved_login_remove(const char *path, char *errmsg) MUST_USE;

@@ -108,7 +108,7 @@ static int refresh(const char *path, bool is_early, char *errmsg)
 {
     json_t *login;
     int lock;
-    int rv = saved_login_lock(path, !is_early, &lock, errmsg);
+    int rv = saved_login_lock(path, is_early ? 0 : 2 * OAUTH_TIMEOUT_MS, &lock, errmsg);
 
     if (rv != 0) {
         return is_early && rv == ERR_BUSY ? 0 : rv;
