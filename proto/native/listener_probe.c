@@ -79,11 +79,11 @@ const char *probe_failure_text(const Cairn__Native__ProbedListener *listener, ch
         [PROBE_NOT_KAFKA] = "its listener with this name does not speak Kafka's protocol",
         [PROBE_REQUIRES_TLS] = "it requires TLS, and other nodes do not",
         [PROBE_NO_TLS] = "it has no valid certificate, or TLS is off there",
-        [PROBE_OTHER_CA] = "its certificate lacks an intermediate CA or is from another CA, and handshakes fail",
+        [PROBE_OTHER_CA] = "its certificate lacks an intermediate CA or is from another CA, so handshakes can fail",
         [PROBE_OTHER_CLIENT_CA] = "it does not trust the same CAs for client certificates",
         [PROBE_REQUIRES_LOGIN] = "it requires authentication, and other nodes do not",
         [PROBE_NO_KEYS] = "it has not loaded the OAuth provider's keys (JWKS), so it accepts no token",
-        [PROBE_OTHER_KEYS] = "its OAuth keys (JWKS), issuer or audience differ, and logins fail"};
+        [PROBE_OTHER_KEYS] = "its OAuth keys (JWKS), issuer, audience or user claim differ, so logins can fail"};
 
     if (listener->outcome == PROBE_OTHER_NODE) {
         (void)snprintf(text, PROBE_TEXT_SIZE, "node %u answers there", listener->answered_node);
