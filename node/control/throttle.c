@@ -26,7 +26,8 @@ uint64_t throttle_of_targets(const struct control *c, const struct metadata_part
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[i];
         enum cluster_config id = r->adding ? CLUSTER_CONFIG_FOLLOWER_RATE : CLUSTER_CONFIG_LOG_DIRS_RATE;
-        uint64_t asked = r->adding || r->wanted_shard != 0 ? rate_of(c, id, r->node) : rate;
+        bool is_target = (r->adding || r->wanted_shard != 0) && !r->removing; /* a cancellation keeps the marks */
+        uint64_t asked = is_target ? rate_of(c, id, r->node) : rate;
         rate = asked < rate ? asked : rate;
     }
     return rate;
