@@ -61,9 +61,10 @@ def renumber(source: Path) -> None:
             if old in path.read_text():
                 path.write_text(path.read_text().replace(old, new))
     harness = source / "tests/cairntest/cluster.py"  # Its newest_version() reads a header.
-    header = re.search(r'"\.\./\.\./node/fsm/\S+\.h"', harness.read_text())
-    if header:
-        harness.write_text(harness.read_text().replace(header[0], repr(str(ROOT / "node/fsm/cluster_features.h"))))
+    header = repr(str(ROOT / "node/fsm/cluster_features.h"))
+    text = re.sub(r'"\.\./\.\./node/fsm/\S+\.h"', lambda _: header, harness.read_text())
+    check(header in text, f"{harness} does not read the newest cluster version from a header")
+    harness.write_text(text)
 
 
 def hide_new_commands(source: Path, release: Release) -> None:
