@@ -113,6 +113,7 @@ json_t *api_mirror(struct api_call *c);
 /* api_records.c */
 void api_ask_produce(struct api_call *c);
 void api_ask_trace(struct api_call *c);
+json_t *api_trace(struct api_call *c);
 void api_ask_delete_records(struct api_call *c);
 json_t *api_produced(struct api_call *c);
 json_t *api_records_deleted(struct api_call *c);

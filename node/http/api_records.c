@@ -8,6 +8,7 @@
 #include "node/service/schedule/schedule_delay.h"
 #include "node/service/service_view.h"
 #include "proto/base/base64.h"
+#include "proto/native/trace.h"
 #include "proto/record/record_builder.h"
 
 #define RECORD_MAX_BYTES 500000u /* with its batch and its request, it fits into a call that is passed on */
@@ -199,6 +200,18 @@ void api_ask_trace(struct api_call *c)
     if (decode(c, "key", &m->key, m->key_base64)) {
         api_ask(c, m);
     }
+}
+
+json_t *api_trace(struct api_call *c)
+{
+    const TraceRequest *m = c->request;
+
+    if (m->n_records == 0 && !trace_add_text(c->parts[0].answer, "not_searched",
+                                             "the topic itself: find its records with the route \"search\", and pass "
+                                             "them in \"records\"")) {
+        return NULL;
+    }
+    return message_json(c->parts[0].answer);
 }
 
 /* ---- delete ---- */

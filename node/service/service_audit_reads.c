@@ -35,7 +35,7 @@ void service_audit_read(struct service *s, const struct service_context *ctx, co
 }
 
 /* A table that is full or cannot be allocated causes further events, and never a missing one. */
-static bool is_first(struct service *s, const char *user, const struct uuid *topic)
+static bool is_first(struct service *s, const char *user, const struct uuid *id, const char *topic)
 {
     int64_t hour = env_wall_ms(s->env) / HOUR_MS;
 
@@ -51,7 +51,9 @@ static bool is_first(struct service *s, const char *user, const struct uuid *top
         all->hour = hour;
         env_secure_random(s->env, &all->seed, sizeof all->seed);
     }
-    uint64_t hash = XXH3_64bits_withSeed(user, strlen(user), XXH3_64bits_withSeed(topic, sizeof *topic, all->seed)) | 1;
+    uint64_t hash = XXH3_64bits_withSeed(id, sizeof *id, all->seed);
+    hash = XXH3_64bits_withSeed(topic, strlen(topic), hash); /* an undelete can rename it */
+    hash = XXH3_64bits_withSeed(user, strlen(user), hash) | 1;
     uint32_t at = (uint32_t)(hash >> 32) % SLOTS;
     for (; all->hashes[at] != 0; at = (at + 1) % SLOTS) {
         if (all->hashes[at] == hash) {
@@ -67,7 +69,7 @@ static void note_fetch(struct service *hub, void *data)
 {
     const struct first_fetch *f = data;
 
-    if (is_first(hub, f->ctx.who->principal, &f->id)) {
+    if (is_first(hub, f->ctx.who->principal, &f->id, f->topic)) {
         service_audit_read(hub, &f->ctx, f->topic);
     }
 }
@@ -79,7 +81,7 @@ void service_audit_fetch(struct service *s, const struct service_context *ctx, c
         strcmp(ctx->listener, SERVICE_CONSOLE_LISTENER) == 0) {
         return;
     }
-    if (s->hub != NULL && !is_first(s, ctx->who->principal, &topic->id)) {
+    if (s->hub != NULL && !is_first(s, ctx->who->principal, &topic->id, topic->name)) {
         return;
     }
     struct first_fetch f = {.ctx = *ctx, .id = topic->id};

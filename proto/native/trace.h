@@ -9,6 +9,7 @@
 #define TRACE_RECORDS_MAX 1000u /* of one request */
 #define TRACE_REQUEST_MAX_BYTES (512u << 10)
 #define TRACE_KEY_MAX_BYTES 1024 /* of a copy's key in an answer */
+#define TRACE_HIDDEN_TEXT "an open transaction hides the newest ones; see \"cairn txn list\""
 #define TRACE_STATE(name) CAIRN__NATIVE__TRACE_STATE__TRACE_##name
 
 typedef Cairn__Native__TraceRequest TraceRequest;

@@ -72,6 +72,13 @@ def consumer_group(s):
         return [r["groups"] for r in json.loads(answer.all("body")[0])["records"] if not r["missing"]]
 
     wait_until("the HTTP API shows the same", lambda: shown() == wanted, LIMIT_S)
+    for wrong, status, text in (
+        ({"key": "k"}, 200, "find its records with the route"),
+        ({"records": [{"partition": 1, "offset": 0}]}, 400, "a partition below 1"),
+        ({"records": [{"partition": 0, "offset": -1}]}, 400, "an offset of 0 or more"),
+    ):
+        answer = web.ask("", method="POST", target=f"/api/v1/topics/{s.name}/trace", body=json.dumps(wrong))
+        check(answer.all("status") == [status] and text in repr(answer.all("body")), answer)
 
     s.cairn("dead redrive @")
     check((2, "@", "retrying", 0) in states(s, "@ k", "attempts"), "the redriven record does not wait")
@@ -135,6 +142,19 @@ def recreated_topic(s):
     equal([(r["key"], [g["state"] for g in r["groups"]]) for r in found], [("old", ["dead_letter"]), ("new", [])])
 
 
+def renamed_topic(s):
+    s.cairn(SLOW)
+    s.write("kk")
+    s.cairn("topic alter @ -c audit.reads=true")
+    s.cairn("consume -t @")
+    fail(s, 1, failure_final="1")
+    s.await_count("dead", 1)
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic undelete @ --as @.new")
+    wait_until("the trace follows the topic", lambda: states(s, "@.new k") == [(1, "@", "dead_letter")], LIMIT_S)
+    wait_until("the new name is audited", lambda: f'detail="read topic {s.name}.new"' in s.node.log(), LIMIT_S)
+
+
 def open_transactions(s):
     s.cairn(SLOW)
     commit(s, 0)
@@ -157,7 +177,7 @@ def timeline(s):
     s.write("z", traceparent=f"00-{'b' * 32}-{'b' * 16}-01", order="7")
     for operands, times in (
         ("k", [2000, 3000]),
-        (f"--header traceparent=00-{'a' * 32}-{'b' * 16}-01", [1000, 2000, 3000]),
+        (f"--header traceparent=00-{'A' * 32}-{'b' * 16}-01", [1000, 2000, 3000]),
     ):
         found = trace(s, "@ @.next " + operands)
         equal([r["timestamp_ms"] for r in found["records"]], times)
@@ -248,7 +268,8 @@ def rights_and_audit(s):
     for _, _, path in reads:
         equal(web.ask("", method="POST", target="/api/v1/" + path, body='{"key": "card-7"}').all("status"), [200])
     wanted = [("support", call, "read topic " + topic) for call, topic, _ in reads]
-    wait_until("the reads are audited", lambda: wanted[-1] in audited(s), LIMIT_S)
+    wanted.append(("support", "trace", "read topic dlq." + s.name))
+    wait_until("the reads are audited", lambda: set(wanted) <= set(audited(s)), LIMIT_S)
     equal(set(audited(s)), set(wanted))  # and not the commands above, because the topic has not opted in
     wait_until("they are logged", lambda: "call=list_dead_letters outcome=done" in s.node.log(), LIMIT_S)
     equal(s.node.log().count("call=search outcome=done"), 2)
@@ -263,7 +284,7 @@ def rights_and_audit(s):
         wait_until(f"{command} is audited", lambda event=event: event in audited(s), LIMIT_S)
     s.cairn("topic alter dlq.@ -c audit.reads=true")
     trace(s, "@ card-7", profile=SUPPORT)
-    wait_until("the trace is audited", lambda: ("support", "trace", "read topic dlq." + s.name) in audited(s), LIMIT_S)
+    wait_until("the trace is audited", lambda: audited(s).count(wanted[-1]) > 1, LIMIT_S)
 
 
 def trace_records(env):
@@ -275,6 +296,7 @@ def trace_records(env):
             share_group,
             deleted_and_lost,
             recreated_topic,
+            renamed_topic,
             open_transactions,
             timeline,
             only_the_keys_partition,

@@ -1,4 +1,5 @@
 /* cairn trace. It searches as cairn consume does, and then asks a node what has become of the records. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -70,9 +71,12 @@ static void read_header(struct trace *t)
     const char *id = strncmp(header, TRACEPARENT, strlen(TRACEPARENT)) == 0 ? header + strlen(TRACEPARENT) : "";
 
     id += strncmp(id, "00-", 3) == 0 ? 3 : 0;
-    if (strspn(id, "0123456789abcdef") == TRACE_ID_LENGTH &&
+    if (strspn(id, "0123456789abcdefABCDEF") == TRACE_ID_LENGTH &&
         (id[TRACE_ID_LENGTH] == '\0' || id[TRACE_ID_LENGTH] == '-')) {
         (void)snprintf(t->trace_id, sizeof t->trace_id, TRACEPARENT "00-%.32s-", id);
+        for (char *c = t->trace_id; *c != '\0'; c++) { /* Some tracing systems show it in upper case. */
+            *c = (char)tolower(*c);
+        }
         t->request.header_is_prefix = true;
         header = t->trace_id;
     }
@@ -99,7 +103,7 @@ static bool keep(void *data, int32_t partition, struct cairn_record *record)
     return true;
 }
 
-static void search(struct trace *t, uint32_t partition)
+static bool search(struct trace *t, uint32_t partition)
 {
     struct search_args none = {0};
     struct record_out out = {0}; /* nothing is printed yet */
@@ -123,10 +127,14 @@ static void search(struct trace *t, uint32_t partition)
     s.request.partition = &partition;
     s.request.n_partition = partition != ANY_PARTITION;
     if (search_run(&s) != EXIT_OK || cli_interrupted(t->cli)) {
-        note(t, "not_searched", "some or all records of", "the search has not finished");
-    } else if (s.warned) {
+        note(t, "not_searched", "some or all records of",
+             cli_interrupted(t->cli) ? "the search was interrupted" : "the error on standard error says why");
+        return false;
+    }
+    if (s.warned) {
         note(t, "not_searched", "some records of", "the warning on standard error says why");
     }
+    return true;
 }
 
 /* Only once.by and schedule topics refuse a key in another partition. */
@@ -161,12 +169,14 @@ static void find_records(struct trace *t)
 {
     uint32_t known = partition_of_key(t);
 
-    search(t, known);
-    if (known != ANY_PARTITION && t->found->n_records > 0) {
+    if (!search(t, known) || known == ANY_PARTITION) {
+        return;
+    }
+    if (t->found->n_records > 0) {
         note(t, "warnings", "only the key's partition was searched in",
              "for records from before once.by or once.partitioner was set, add --all-partitions");
-    } else if (known != ANY_PARTITION) {
-        search(t, ANY_PARTITION);
+    } else {
+        (void)search(t, ANY_PARTITION);
     }
 }
 
@@ -259,7 +269,7 @@ static int by_due_time(const void *a, const void *b)
 static void print_group(const TracedGroup *g)
 {
     static const char *const states[] = {"not committed yet", "committed past", "retrying", "dead letter",
-                                         "lost, because its retry or dead letter was deleted"};
+                                         "may be lost, because its retry or dead letter was deleted"};
     char when[HUMAN_SIZE];
 
     printf("    group %s: %s", escaped(g->group), g->state <= TRACE_STATE(LOST) ? states[g->state] : "unknown");
@@ -294,12 +304,14 @@ static void print_timeline(const TraceResponse *m)
     }
     for (size_t i = 0; i < m->n_timers; i++) {
         const Cairn__Native__TracedTimer *timer = m->timers[i];
-        printf("%-23s  %s/%u/%" PRId64 "  key %s\n    pending timer%s\n", human_utc(timer->due_ms, when),
-               escaped(timer->topic), timer->partition, timer->offset, printable(timer->key.data, timer->key.len, key),
-               timer->paused ? ", but delivery is paused" : "");
+        printf("%-23s  %s/%u/%" PRId64 "  key %s\n    pending timer, due at this time%s\n",
+               human_utc(timer->due_ms, when), escaped(timer->topic), timer->partition, timer->offset,
+               printable(timer->key.data, timer->key.len, key), timer->paused ? ", but delivery is paused" : "");
     }
-    printf("%zu record%s, %zu pending timer%s.\n", m->n_records, m->n_records == 1 ? "" : "s", m->n_timers,
-           m->n_timers == 1 ? "" : "s");
+    printf("%zu record%s, %zu pending timer%s.%s\n", m->n_records, m->n_records == 1 ? "" : "s", m->n_timers,
+           m->n_timers == 1 ? "" : "s",
+           m->n_not_searched > 0 ? " The trace is incomplete: it may lack records, retries, dead letters or timers."
+                                 : "");
 }
 
 static int print(const struct cli *cli, TraceResponse *m)

@@ -84,7 +84,7 @@ const again = async row => resend(await read(row), await read(row, {schema: true
 const download = async row => save(`${row.topic}-${row.partition}-${row.offset}.bin`, [bytesOf(await read(row), 'value') ?? ''])
 
 const STATES = {not_committed: 'Not committed yet', committed_past: 'Committed past', retrying: 'Retrying', dead_letter: 'Dead letter',
-  lost: 'Lost, because its retry or dead letter was deleted'}
+  lost: 'May be lost, because its retry or dead letter was deleted'}
 
 const outcome = g => html`<span class="${g.state in {retrying: 1, dead_letter: 1, lost: 1} && 'tag warning'}">${STATES[g.state]}</span> ${[
   g.letter && `${g.state === 'dead_letter' ? '' : 'with a dead letter '}at ${g.letter}`,

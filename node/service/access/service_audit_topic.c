@@ -18,10 +18,12 @@
 #define QUEUE_MAX_BYTES (4u << 20) /* for each partition; beyond it, events are only log lines */
 #define GATHER_MS 50
 #define RETRY_MS 1000
+#define OVERDUE_MS 30000 /* a record has waited for longer than an election takes */
 
 struct queued {
     struct list link;
     int64_t time_ms;
+    uint64_t queued_ms; /* of env_now_ms() */
     size_t size;
     char text[];
 };
@@ -34,6 +36,7 @@ struct queue {
 };
 
 struct audit_topic {
+    struct env *env;
     struct queue queues[PARTITIONS];
 };
 
@@ -245,6 +248,7 @@ static void audit_topic_add(struct service *s, bool change, const char *text)
     }
     list_init(&r->link);
     r->time_ms = wall_ms > 0 ? wall_ms : 0;
+    r->queued_ms = env_now_ms(s->env);
     r->size = size;
     memcpy(r->text, text, size);
     if (job == NULL) {
@@ -267,6 +271,7 @@ struct audit_topic *audit_topic_new(struct service *s)
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         list_init(&t->queues[i].records);
     }
+    t->env = s->env;
     s->hooks.audit_record = audit_topic_add;
     return t;
 }
@@ -277,8 +282,13 @@ void audit_topic_free(struct audit_topic *t)
         return;
     }
     for (uint32_t i = 0; i < PARTITIONS; i++) {
-        while (!list_empty(&t->queues[i].records)) {
-            drop_first(&t->queues[i]);
+        struct queue *q = &t->queues[i];
+        if (!list_empty(&q->records) &&
+            env_now_ms(t->env) - list_entry(q->records.next, struct queued, link)->queued_ms > OVERDUE_MS) {
+            log_event(t->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
+        }
+        while (!list_empty(&q->records)) {
+            drop_first(q);
         }
     }
     free(t);

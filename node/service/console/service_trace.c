@@ -20,6 +20,7 @@
 #define TRACES_MAX 8             /* under way on a node */
 #define TRACE_KEYS_MAX 16u       /* whose timers are looked up */
 #define TRACE_RESULTS_MAX 100000 /* pairs of a record and a group */
+#define TRACE_NAMES_MAX 8        /* that a topic has had */
 #define TRACE_TIMEOUT_MS 8000    /* libcairn asks another node after 10 s */
 #define LEADER_TIMEOUT_MS 3000
 
@@ -42,6 +43,8 @@ struct group_trace {
     } *steps;
     size_t n_steps;
     size_t at;
+    size_t name;               /* the steps run once for each of trace.names */
+    struct uuid audited_topic; /* the last one whose copies an HTTP request has shown */
 };
 
 /* The state of a task. */
@@ -51,6 +54,9 @@ struct trace {
     TraceResponse *out;
     TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
     uint64_t deadline_ms;
+    /* Copies name their topic as it was called then. The present name comes first. */
+    char names[TRACE_NAMES_MAX][METADATA_NAME_MAX + 1];
+    size_t n_names;
     bool name_is_reused;
     bool out_of_memory;
     struct merge_coverage coverage;
@@ -131,8 +137,7 @@ static void timer_received(struct task *t, void *data)
     struct trace *trace = t->state;
 
     if (m == NULL || m->schedules[0]->key_uncertain) {
-        note(t, "not_searched", "the timers in %s: %s", c->topic,
-             m == NULL ? c->pass.text : "an open transaction hides the newest ones");
+        note(t, "not_searched", "the timers in %s: %s", c->topic, m == NULL ? c->pass.text : TRACE_HIDDEN_TEXT);
     }
     const Cairn__Native__ScheduledRecord *r = m != NULL ? m->schedules[0]->record : NULL;
     if (r == NULL) {
@@ -308,8 +313,13 @@ static bool add_copy(struct trace *trace, TracedRecord *copy)
     TracedGroup *found = copy->groups[0];
     TraceResponse *out = trace->out;
 
-    if (r != NULL && g->steps[g->at].source != SOURCE_SHARED &&
-        (!trace_key_fits(r, copy->key) || (trace->name_is_reused && found->last_failure_ms < r->timestamp_ms))) {
+    bool is_of_other_topic = r != NULL && g->steps[g->at].source != SOURCE_SHARED &&
+                             (!trace_key_fits(r, copy->key) ||
+                              ((trace->name_is_reused || g->name > 0) && found->last_failure_ms < r->timestamp_ms));
+    if (g->name > 0 && (r == NULL || is_of_other_topic)) {
+        return true;
+    }
+    if (is_of_other_topic) {
         out = trace->earlier;
         r = trace_find(out->records, out->n_records, copy->partition, copy->offset);
     }
@@ -354,6 +364,20 @@ static void skip_step(struct task *t, const char *why)
     group_of(t)->at++;
 }
 
+/* The keys and reasons of copies are shown. The HTTP API has audited only the traced topic. */
+static void audit_copies(struct task *t, const struct metadata_topic *topic)
+{
+    const struct service_context *ctx = ((struct trace *)t->state)->q->ctx;
+    struct group_trace *g = group_of(t);
+
+    if (strcmp(ctx->listener, SERVICE_CONSOLE_LISTENER) != 0) {
+        service_audit_fetch(t->service, ctx, topic);
+    } else if (g->steps[g->at].source != SOURCE_SHARED && !uuid_equal(&g->audited_topic, &topic->id)) {
+        g->audited_topic = topic->id;
+        service_audit_read(t->service, ctx, topic->name);
+    }
+}
+
 static void copies_received(struct task *t, struct peer_response *response)
 {
     struct trace *trace = t->state;
@@ -368,8 +392,8 @@ static void copies_received(struct task *t, struct peer_response *response)
     for (size_t i = 0; i < count->trace->n_records && !trace->out_of_memory; i++) {
         trace->out_of_memory = count->trace->records[i]->n_groups > 0 && !add_copy(trace, count->trace->records[i]);
     }
-    if (count->trace->n_records > 0 && step_partition(t) != NULL) { /* their keys and reasons are shown */
-        service_audit_fetch(t->service, trace->q->ctx, step_partition(t)->topic);
+    if (count->trace->n_records > 0 && step_partition(t) != NULL) {
+        audit_copies(t, step_partition(t)->topic);
     }
     if (count->trace->n_not_searched > 0 && trace->group.reads) {
         note_step(t, count->trace->not_searched[0]);
@@ -382,12 +406,23 @@ static void ask_leader(struct task *t, int64_t offset)
 {
     Cairn__Native__QueueCountRequest count = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
     struct group_trace *g = group_of(t);
-    const struct trace *trace = t->state;
+    struct trace *trace = t->state;
+    TraceRequest request = *trace->request;
     Cairn__Native__QueueAsk ask;
 
-    for (; g->at < g->n_steps && !trace->out_of_memory; offset = 0) {
+    for (; g->n_steps > 0 && !trace->out_of_memory; offset = 0) {
+        if (g->at == g->n_steps) {
+            g->at = 0;
+            if (++g->name == trace->n_names) {
+                break;
+            }
+        }
         const struct step *step = &g->steps[g->at];
         const struct metadata_partition *p = step_partition(t);
+        if (g->name > 0 && step->source == SOURCE_SHARED) {
+            g->at++;
+            continue;
+        }
         if (p == NULL || is_at_limit(t)) {
             skip_step(t, "the trace is too large or too slow; search that topic with \"cairn consume\"");
             continue;
@@ -397,7 +432,8 @@ static void ask_leader(struct task *t, int64_t offset)
         count.reset_to = -1;
         count.reads = step->source != SOURCE_SHARED;
         count.with_finished = g->reads && (g->lost_retries || g->lost_letters);
-        count.trace = trace->request;
+        request.topic = trace->names[g->name];
+        count.trace = &request;
         queue_request_init(&ask, QUEUE_COUNT, g->lag->group, p);
         ask.offset = offset;
         ask.count = &count;
@@ -615,6 +651,25 @@ static void list_received(struct task *t, void *data)
 
 /* ---- the request ---- */
 
+static void list_names(struct task *t, const struct metadata_topic *topic)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    struct trace *trace = t->state;
+
+    memcpy(trace->names[trace->n_names++], topic->name, sizeof trace->names[0]);
+    for (const struct name_change *c = name_history_before(m, NULL); c != NULL; c = name_history_before(m, c)) {
+        bool is_new = uuid_equal(&c->topic, &topic->id);
+        for (size_t i = 0; is_new && i < trace->n_names; i++) {
+            is_new = strcmp(trace->names[i], c->name) != 0;
+        }
+        if (is_new && trace->n_names == TRACE_NAMES_MAX) {
+            note(t, "not_searched", "the retries and dead letters from when the topic was called %s", c->name);
+        } else if (is_new) {
+            (void)snprintf(trace->names[trace->n_names++], sizeof trace->names[0], "%s", c->name);
+        }
+    }
+}
+
 static void begin(struct task *t, struct service_question *q, const struct metadata_topic *topic)
 {
     Cairn__Native__ListGroupsRequest list = CAIRN__NATIVE__LIST_GROUPS_REQUEST__INIT;
@@ -632,6 +687,7 @@ static void begin(struct task *t, struct service_question *q, const struct metad
     if (trace->request == NULL || trace->earlier == NULL || trace->groups == NULL) {
         return;
     }
+    list_names(t, topic);
     message_sort(trace->request, "records", trace_by_place, true);
     for (size_t i = 0; i < trace->request->n_records && !trace->out_of_memory; i++) {
         trace->out_of_memory = add_record(trace, trace->out, trace->request->records[i], false) == NULL;
@@ -664,6 +720,16 @@ static void trace_cancelled(struct task *t)
     q->done(q, task_new_error(t->service));
 }
 
+static bool has_places(const struct metadata_topic *topic, const TraceRequest *m)
+{
+    for (size_t i = 0; i < m->n_records; i++) {
+        if (m->records[i]->partition >= topic->n_partitions || m->records[i]->offset < 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void service_trace(struct service_question *q)
 {
     static const struct task_kind kind = {.size = sizeof(struct trace), .cancelled = trace_cancelled};
@@ -681,6 +747,9 @@ void service_trace(struct service_question *q)
                protobuf_c_message_get_packed_size(&m->base) > TRACE_REQUEST_MAX_BYTES) {
         question_fail(q, ERR_INVALID, "a trace may name %u records, with %u KiB of keys", TRACE_RECORDS_MAX,
                       TRACE_REQUEST_MAX_BYTES >> 10);
+    } else if (!has_places(topic, m)) {
+        question_fail(q, ERR_INVALID, "each record needs a partition below %u, and an offset of 0 or more",
+                      topic->n_partitions);
     } else if (task_count(q->service, &kind) >= TRACES_MAX) {
         question_fail(q, ERR_BUSY, "too many traces run on this node: try again later");
     } else {

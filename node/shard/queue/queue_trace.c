@@ -144,7 +144,7 @@ int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *
         at = next_listed(q, m, reader.next);
     }
     if (ok && m->reads && end < partition_fsm_high_watermark(o->partition->fsm)) {
-        ok = trace_add_text(out.trace, "not_searched", "an open transaction hides the newest ones");
+        ok = trace_add_text(out.trace, "not_searched", TRACE_HIDDEN_TEXT);
     }
     out.next = at < end ? at : 0;
     answer.count = &out;
