@@ -133,11 +133,12 @@ class Soak:
             self.produce(i % PARTITIONS, self.large_batch)
             # So much that every coordinator cuts its log in each round.
             self.commit(f"busy-{i % 200}", committed_metadata="x" * 4000, partitions=[{}] * 20)
+        early = self.state()  # On a slow machine, some of this expires before the rest is created.
         for i in range(ITEMS):
             self.new_groups(f"{number}-{i}")
         self.cairn.until("backup now")
         self.points = list(self.bucket.glob("*/points/*"))
-        state = self.state()
+        state = {kind: max(count, early[kind]) for kind, count in self.state().items()}
         say(f"round {number} has created {state}")
         check(all(count > 0 for count in state.values()), f"a kind of state was not created: {state}")
 
