@@ -142,14 +142,14 @@ final class Nodes {
         void stop(boolean orderly) throws Exception {
             wanted = false;
             if (process != null) {
+                // When Kafka's shutdown returns, the other brokers know of it.
+                Thread.sleep(orderly ? Math.max(0, (launchedNs - System.nanoTime()) / 1_000_000 + PRESUMED_ALIVE_MS) : 0);
                 checkAlive();
                 (orderly ? process : process.destroyForcibly()).destroy();
                 process.waitFor();
                 Utils.closeAll(relays.toArray(Relay[]::new));
                 relays.clear();
                 process = null;
-                // When Kafka's shutdown returns, the other brokers know of it.
-                Thread.sleep(orderly ? Math.max(0, (launchedNs - System.nanoTime()) / 1_000_000 + PRESUMED_ALIVE_MS) : 0);
             }
         }
 
