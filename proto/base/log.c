@@ -54,7 +54,7 @@ static size_t special_length(const char *text, uint32_t *code)
 {
     size_t length = (unsigned char)*text < 0x80 ? 0 : utf8_decode((const uint8_t *)text, strnlen(text, 4), code);
 
-    return length > 0 && !utf8_is_printable(*code) ? length : 0;
+    return length > 0 && (utf8_is_control(*code) || utf8_is_invisible(*code)) ? length : 0;
 }
 
 void log_event(struct logger *logger, enum log_level level, const char *event, const char *fmt, ...)

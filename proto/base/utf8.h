@@ -50,21 +50,26 @@ static inline size_t utf8_decode(const uint8_t *bytes, size_t size, uint32_t *co
     return length;
 }
 
-/* False for control characters, and for those that are invisible, break the line or change the direction of the text.
- * The joiners U+200C and U+200D are part of ordinary words in several scripts. */
-static inline bool utf8_is_printable(uint32_t code)
+/* Also those that break the line or override the direction of the text. */
+static inline bool utf8_is_control(uint32_t code)
 {
-    static const uint32_t ranges[][2] = {{0, 0x1f},        {0x7f, 0x9f},     {0xad, 0xad},     {0x61c, 0x61c},
-                                         {0x115f, 0x1160}, {0x180e, 0x180e}, {0x200b, 0x200b}, {0x200e, 0x200f},
-                                         {0x2028, 0x202e}, {0x2060, 0x206f}, {0x3164, 0x3164}, {0xfeff, 0xfeff},
-                                         {0xffa0, 0xffa0}, {0xfff9, 0xfffb}, {0xe0000, 0xe007f}};
+    return code < ' ' || (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2066 && code <= 0x2069);
+}
+
+/* They can make two names look alike. The joiners U+200C and U+200D are part of ordinary words in several scripts. */
+static inline bool utf8_is_invisible(uint32_t code)
+{
+    static const uint32_t ranges[][2] = {{0xad, 0xad},     {0x61c, 0x61c},   {0x115f, 0x1160}, {0x180e, 0x180e},
+                                         {0x200b, 0x200b}, {0x200e, 0x200f}, {0x2060, 0x206f}, {0x3164, 0x3164},
+                                         {0xfeff, 0xfeff}, {0xffa0, 0xffa0}, {0xfff9, 0xfffb}, {0xe0000, 0xe007f}};
 
     for (size_t i = 0; i < sizeof ranges / sizeof ranges[0] && code >= ranges[i][0]; i++) {
         if (code <= ranges[i][1]) {
-            return false;
+            return true;
         }
     }
-    return true;
+    return false;
 }
 
 /* Writes @code as JSON does, such as \u202e, and returns the length. */

@@ -14,7 +14,7 @@ static size_t printable(const uint8_t *p, size_t left)
     uint32_t code = 0;
     size_t size = utf8_decode(p, left, &code);
 
-    return utf8_is_printable(code) && code != '"' && code != '\\' ? size : 0;
+    return !utf8_is_control(code) && code != '"' && code != '\\' ? size : 0;
 }
 
 const char *key_text(const Cairn__Native__HeavyKey *key, char out[KEY_TEXT_SIZE])

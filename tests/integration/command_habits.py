@@ -462,6 +462,12 @@ def hostile_names(u):
     u.run(name, HOSTILE_SHOWN, 2)
     shown = u.at_terminal("group list")[1]
     check("\x1b[1mGROUP" in shown and HOSTILE_SHOWN in shown, f"colours of the table: {shown!r}")
+    u.run("group reset-offsets ali\u200bce --topic orders --to-earliest --execute")
+    u.run("group list", "ali\u200bce")
+    check(r"ali\u200bce" in u.at_terminal("group list")[1], "an invisible character is not shown")
+    shown = u.at_terminal("group list --json")[1].removesuffix("<end>")
+    check(shown.isascii() and json.loads(shown) == json.loads(u.run("group list --json")), shown)
+    u.run("group delete ali\u200bce")
 
 
 def hostile_schema(u):

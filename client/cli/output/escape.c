@@ -15,6 +15,12 @@ static struct copy {
     char text[];
 } *copies;
 
+/* Scripts pass names on to other commands, so they get the invisible characters as they are. */
+static bool is_harmless(uint32_t code)
+{
+    return !utf8_is_control(code) && !(utf8_is_invisible(code) && isatty(STDOUT_FILENO));
+}
+
 static void escape(const uint8_t *text, const char *allowed, char *out)
 {
     static const char named[] = "\n\r\t";
@@ -23,7 +29,7 @@ static void escape(const uint8_t *text, const char *allowed, char *out)
         uint32_t code = 0;
         size_t length = utf8_decode(text, strnlen((const char *)text, 4), &code);
 
-        if (length > 0 && (utf8_is_printable(code) || strchr(allowed, *text) != NULL)) {
+        if (length > 0 && (is_harmless(code) || strchr(allowed, *text) != NULL)) {
             out = mempcpy(out, text, length);
         } else if (length > 1) {
             char piece[UTF8_ESCAPE_SIZE];
@@ -63,5 +69,10 @@ const char *escaped(const char *text)
 
 const char *escaped_document(const char *text)
 {
-    return isatty(STDOUT_FILENO) ? escaped_except(text, "\n\t\x7f") : text;
+    return isatty(STDOUT_FILENO) ? escaped_except(text, "\n\t") : text;
+}
+
+const char *escaped_json(const char *text)
+{
+    return isatty(STDOUT_FILENO) ? escaped_except(text, "\n\x7f") : text; /* JSON has no \x7f */
 }

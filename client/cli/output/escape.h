@@ -3,13 +3,14 @@
 #ifndef CAIRN_CLI_ESCAPE_H
 #define CAIRN_CLI_ESCAPE_H
 
-/* @text with control characters, invisible ones and invalid UTF-8 written as \n, \x1b or \u202e. The result lives
- * as long as @text. Tables, cli_fail(), cli_usage() and cli_done() do this themselves. Main thread only. */
+/* @text with control characters, direction overrides and invalid UTF-8 written as \n, \x1b or \u202e, and on a terminal
+ * also invisible characters. The result lives as long as @text. Tables, cli_fail(), cli_usage() and cli_done() do this
+ * themselves. Main thread only. */
 const char *escaped(const char *text);
 
-/* The same for a document on standard output, such as a schema: newlines, tabs and DEL are preserved, so JSON keeps
- * its meaning. If standard output is not a terminal, returns @text itself, so that files and pipes get the exact bytes.
- */
+/* The same for a document on standard output, such as a schema: newlines and tabs are preserved. If standard output is
+ * not a terminal, returns @text itself, so that files and pipes get the exact bytes. */
 const char *escaped_document(const char *text);
+const char *escaped_json(const char *text); /* likewise, and it keeps its meaning */
 
 #endif

@@ -12,7 +12,7 @@ void json_print(json_t *document)
     if (text == NULL) { /* a schema's metadata can have numbers that Jansson cannot write */
         text = json_printer_dump(document, true);
     }
-    puts(text != NULL ? escaped_document(text) : "");
+    puts(text != NULL ? escaped_json(text) : "");
     free(text);
     json_decref(document);
 }
