@@ -101,14 +101,14 @@ def check_transactions(image):
         check(visible == {number <= offset}, f"transaction {number} is visible: {visible}; the offset is {offset}")
 
 
-def compaction(node, flags=(), keys=60):
+def compaction(node, flags=(), keys=60, value_bytes=40000):
     node.start(flags)
     configs = ("cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=100")
     node.create("table", 1, " ".join(f"-c {config}" for config in configs))
     newest = {}
     with node.operation("compaction"):
         for i in range(1, 601):
-            key, size = str(node.rng.randrange(keys)), node.rng.randrange(40000) if i % 5 else None
+            key, size = str(node.rng.randrange(keys)), node.rng.randrange(value_bytes) if i % 5 else None
             older, newest[key] = newest.get(key), node.send("table", 0, size, key)
             for obsolete in filter(None, (older, size is None and newest[key])):
                 obsolete.removed.begin = min(obsolete.removed.begin, newest[key].written.begin)
@@ -120,8 +120,8 @@ def compaction(node, flags=(), keys=60):
 
 
 def segments(node):
-    """In so small a log a segment has 2 MiB, so each pass writes several heads."""
-    compaction(node, ["--log.max.bytes=64M"], 1000)
+    """In so small a log a segment has 4 MiB, so the later passes write several heads."""
+    compaction(node, ["--log.max.bytes=128M"], 1000, 80000)
 
 
 def check_compaction(image):
