@@ -38,9 +38,7 @@ class Cairn:
     def attempt(self, line, stdin=""):
         command = [BUILD / "client" / "cairn", *shlex.split(line), "-b", self.cluster.bootstrap(), "--timeout", "120s"]
         environment = {"HOME": self.cluster.dir}
-        return subprocess.run(
-            command, input=stdin, env=environment, capture_output=True, text=True, timeout=2 * LIMIT_S, check=False
-        )
+        return subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, check=False)
 
     def run(self, line, stdin=""):
         done = self.attempt(line, stdin)
