@@ -77,8 +77,9 @@ class DeviceProvider(http.server.ThreadingHTTPServer):
 
     def grant(self, form):
         if form["grant_type"] == DEVICE_GRANT and form["device_code"] == "a+b&c":
-            challenge = base64.urlsafe_b64encode(hashlib.sha256(form["code_verifier"].encode()).digest()).rstrip(b"=")
-            if challenge.decode() != self.device_form["code_challenge"]:
+            verifier = form.get("code_verifier", "").encode()
+            challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier).digest()).rstrip(b"=")
+            if self.device_form.get("code_challenge") not in (None, challenge.decode()):  # 0.5.0 sends none
                 return {"error": "invalid_grant", "error_description": "PKCE verification failed"}
             if self.polls:
                 return {"error": self.polls.pop(0)}
