@@ -154,7 +154,7 @@ static bool claim_room(struct group *g)
 /* The earlier heads and labels in a piece only keep their places. */
 static int add_copies(struct group *g, struct entry *const *entries, size_t n)
 {
-    struct entry *own[WAL_READ_ENTRIES_MAX];
+    struct entry *own[WAL_READ_ENTRIES_MAX] = {NULL};
     uint32_t made = 0;
 
     for (; made < n; made++) {
