@@ -1,6 +1,7 @@
 """cairn trace and its route, and the reads in the audit log. test_delegate_rights.c counts the events of fetches."""
 
 import json
+import time
 
 from cluster import check, say, wait_until
 from locked import PASSWORD, Http, Locked
@@ -72,6 +73,8 @@ def consumer_group(s):
         return [r["groups"] for r in json.loads(answer.all("body")[0])["records"] if not r["missing"]]
 
     wait_until("the HTTP API shows the same", lambda: shown() == wanted, LIMIT_S)
+    line = f'call=trace outcome=done count=1 detail="read topic dlq.{s.name}"'
+    wait_until("its dead letters are audited without users too", lambda: line in s.node.log(), LIMIT_S)
     for wrong, status, text in (
         ({"key": "k"}, 200, "find its records with the route"),
         ({"records": [{"partition": 1, "offset": 0}]}, 400, "a partition below 1"),
@@ -145,13 +148,23 @@ def recreated_topic(s):
 def renamed_topic(s):
     s.cairn(SLOW)
     s.write("kk")
+    ahead = {"key": "k", "value": "v", "timestamp_ms": int(time.time() * 1000) + HOUR_MS // 2}
+    s.cairn("produce --json --topic @", stdin=json.dumps(ahead))
     s.cairn("topic alter @ -c audit.reads=true")
     s.cairn("consume -t @")
-    fail(s, 1, failure_final="1")
-    s.await_count("dead", 1)
+    for offset in range(3):
+        fail(s, offset, failure_final="1")
+    s.await_count("dead", 3)
+    equal(s.ask("delete_records", name=s.name, offset=1, timeout_ms=60000).errors(), [])
     s.cairn("topic delete @ --yes")
     s.cairn("topic undelete @ --as @.new")
-    wait_until("the trace follows the topic", lambda: states(s, "@.new k") == [(1, "@", "dead_letter")], LIMIT_S)
+    letters = [(offset, "@", "dead_letter") for offset in range(3)]
+    wait_until("the trace follows the topic", lambda: sorted(states(s, "@.new k")) == letters, LIMIT_S)
+    found = trace(s, "@.new k")
+    equal(([r["offset"] for r in found["records"] if r["missing"]], found["warnings"]), ([0], []))
+    s.cairn("topic create @ --partitions 1")
+    wait_until("it warns", lambda: "as was another topic" in repr(trace(s, "@.new k")["warnings"]), LIMIT_S)
+    equal(sorted(states(s, "@.new k")), letters)
     wait_until("the new name is audited", lambda: f'detail="read topic {s.name}.new"' in s.node.log(), LIMIT_S)
 
 
@@ -287,6 +300,19 @@ def rights_and_audit(s):
     wait_until("the trace is audited", lambda: audited(s).count(wanted[-1]) > 1, LIMIT_S)
 
 
+def dropped_audit_records(env):
+    """Without a majority, the topic cannot take the record. The log level hides its line."""
+    with Locked(env.build_dir, nodes=3) as cluster:
+        cluster.begin()
+        cluster.cairn("user create boss --admin")
+        for n in 2, 3:
+            cluster.nodes[n].kill()
+        for _ in range(2):
+            cluster.cairn("node log-level 1 warn")
+        equal(cluster.nodes[1].term(), 0)
+        check("error audit_records_dropped" in cluster.nodes[1].log(), "the node has not reported the loss")
+
+
 def trace_records(env):
     with Locked(env.build_dir) as cluster:
         cluster.shards = 2
@@ -307,6 +333,7 @@ def trace_records(env):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)
+    dropped_audit_records(env)
 
 
 TESTS = {"trace": trace_records}

@@ -10,6 +10,7 @@
 #include "node/service/admin/service_topic.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
+#include "proto/base/log_level.h"
 #include "proto/record/record_builder.h"
 
 #define PARTITIONS 2
@@ -276,6 +277,15 @@ struct audit_topic *audit_topic_new(struct service *s)
     return t;
 }
 
+/* The last records before a stop have their log lines, unless the log level has hidden them. */
+static bool is_worth_an_error(const struct audit_topic *t, const struct queue *q)
+{
+    const struct queued *oldest = list_entry(q->records.next, struct queued, link);
+    bool is_hidden = t->env->logger != NULL && log_level_get(t->env->logger) < LOG_INFO;
+
+    return is_hidden || env_now_ms(t->env) - oldest->queued_ms > OVERDUE_MS;
+}
+
 void audit_topic_free(struct audit_topic *t)
 {
     if (t == NULL) {
@@ -283,8 +293,7 @@ void audit_topic_free(struct audit_topic *t)
     }
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         struct queue *q = &t->queues[i];
-        if (!list_empty(&q->records) &&
-            env_now_ms(t->env) - list_entry(q->records.next, struct queued, link)->queued_ms > OVERDUE_MS) {
+        if (!list_empty(&q->records) && is_worth_an_error(t, q)) {
             log_event(t->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
         }
         while (!list_empty(&q->records)) {

@@ -12,59 +12,18 @@
 
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/schedule_routes.h"
-#include "node/service/console/console_internal.h"
+#include "node/service/console/trace_internal.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_audit.h"
-#include "proto/native/trace.h"
 
 #define TRACES_MAX 8             /* under way on a node */
 #define TRACE_KEYS_MAX 16u       /* whose timers are looked up */
 #define TRACE_RESULTS_MAX 100000 /* pairs of a record and a group */
-#define TRACE_NAMES_MAX 8        /* that a topic has had */
 #define TRACE_TIMEOUT_MS 8000    /* libcairn asks another node after 10 s */
 #define LEADER_TIMEOUT_MS 3000
 
-typedef Cairn__Native__GroupLag GroupLag;
-
-enum source { SOURCE_SHARED, SOURCE_FAILED, SOURCE_RETRY, SOURCE_DEAD, SOURCES }; /* SHARED: the traced topic itself */
 static const enum queue_kind kinds[SOURCES] = {QUEUE_SHARE, QUEUE_FAILED, QUEUE_SHARE, QUEUE_DEAD};
 static const char *const contents[SOURCES] = {"attempts", "failures", "retries", "dead letters"};
-
-struct group_trace {
-    const GroupLag *lag;
-    bool reads; /* the traced topic */
-    /* With such losses, finished copies are listed too, because a report without its retry or letter shows a loss. */
-    bool lost_retries;
-    bool lost_letters;
-    struct task_op op;
-    struct step {
-        enum source source;
-        uint64_t raft_group;
-    } *steps;
-    size_t n_steps;
-    size_t at;
-    size_t name;               /* the steps run once for each of trace.names */
-    struct uuid audited_topic; /* the last one whose copies an HTTP request has shown */
-};
-
-/* The state of a task. */
-struct trace {
-    struct service_question *q;
-    TraceRequest *request; /* its records are in the order of trace_by_place(), like those of @out */
-    TraceResponse *out;
-    TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
-    uint64_t deadline_ms;
-    /* Copies name their topic as it was called then. The present name comes first. */
-    char names[TRACE_NAMES_MAX][METADATA_NAME_MAX + 1];
-    size_t n_names;
-    bool name_is_reused;
-    bool out_of_memory;
-    struct merge_coverage coverage;
-    Cairn__Native__GroupLagResponse *groups;
-    size_t n_traced; /* of these */
-    struct group_trace group;
-    size_t n_results;
-};
 
 /* A native call in the client's name. */
 struct trace_call {
@@ -199,141 +158,6 @@ static void find_timers(struct task *t, const struct metadata_topic *schedule)
     }
 }
 
-/* ---- results ---- */
-
-/* -1: none. */
-static int64_t committed_offset(const struct group_trace *g, const char *topic, uint32_t partition)
-{
-    for (size_t i = 0; i < g->lag->n_partitions; i++) {
-        if (g->lag->partitions[i]->partition == partition && strcmp(g->lag->partitions[i]->topic, topic) == 0) {
-            return g->lag->partitions[i]->offset;
-        }
-    }
-    return -1;
-}
-
-static bool has_failed(const TracedGroup *result)
-{
-    return result->state > TRACE_STATE(COMMITTED_PAST);
-}
-
-static void forget_failure(TracedGroup *result)
-{
-    result->state = result->committed_past ? TRACE_STATE(COMMITTED_PAST) : TRACE_STATE(NOT_COMMITTED);
-    result->attempts = 0;
-    result->last_failure_ms = result->next_attempt_ms = -1;
-    if (result->reason[0] != '\0') {
-        result->reason[0] = '\0';
-    }
-}
-
-/* The groups take turns, so the present one has the last result, or none yet. NULL: out of memory. */
-static TracedGroup *result_of(struct trace *trace, TracedRecord *r)
-{
-    if (r->n_groups > 0 && strcmp(r->groups[r->n_groups - 1]->group, trace->group.lag->group) == 0) {
-        return r->groups[r->n_groups - 1];
-    }
-    TracedGroup *result = trace_add_group(r, trace->group.lag->group);
-    if (result != NULL) {
-        result->committed_past = committed_offset(&trace->group, r->topic, r->partition) > r->offset;
-        forget_failure(result);
-        trace->n_results++;
-    }
-    return result;
-}
-
-/* Keeps the records in order. NULL: out of memory. */
-static TracedRecord *add_record(const struct trace *trace, TraceResponse *out, const TracedRecord *from, bool missing)
-{
-    TracedRecord *r = trace_add_record(out, trace->request->topic, from->partition, from->offset, from->key);
-
-    if (r != NULL) {
-        r->timestamp_ms = missing ? -1 : from->timestamp_ms;
-        r->missing = missing;
-        for (size_t at = out->n_records - 1; at > 0 && trace_by_place(out->records[at - 1], r) > 0; at--) {
-            out->records[at] = out->records[at - 1];
-            out->records[at - 1] = r;
-        }
-    }
-    return r;
-}
-
-static void swap(char **a, char **b)
-{
-    char *text = *a;
-
-    *a = *b;
-    *b = text;
-}
-
-static void take_failure(TracedGroup *result, TracedGroup *copy, Cairn__Native__TraceState state)
-{
-    result->state = state;
-    result->attempts = copy->attempts;
-    result->last_failure_ms = copy->last_failure_ms;
-    result->next_attempt_ms = copy->next_attempt_ms;
-    swap(&result->reason, &copy->reason);
-}
-
-/* A record can have several copies, while it moves or after a replay. The newest failure decides its state. */
-static void apply_copy(const struct group_trace *g, TracedGroup *result, TracedGroup *copy)
-{
-    enum source source = g->steps[g->at].source;
-    bool is_open = has_failed(result) && result->state != TRACE_STATE(LOST);
-
-    if (source == SOURCE_SHARED) {
-        result->committed_past = copy->committed_past;
-        forget_failure(result);
-    }
-    if (!has_failed(copy)) {
-        return;
-    }
-    if (!copy->finished) {
-        if (!is_open || copy->last_failure_ms >= result->last_failure_ms) {
-            take_failure(result, copy, copy->state);
-        }
-        if (copy->letter[0] != '\0') {
-            swap(&result->letter, &copy->letter);
-        }
-    } else if (!is_open && source == SOURCE_FAILED && copy->last_failure_ms >= result->last_failure_ms) {
-        take_failure(result, copy, TRACE_STATE(LOST)); /* unless its successor turns up */
-        if (!(copy->state == TRACE_STATE(DEAD_LETTER) ? g->lost_letters : g->lost_retries)) {
-            forget_failure(result);
-        }
-    } else if (!is_open && source != SOURCE_FAILED && copy->attempts == result->attempts) {
-        forget_failure(result);
-    }
-}
-
-/* False: out of memory. */
-static bool add_copy(struct trace *trace, TracedRecord *copy)
-{
-    const struct group_trace *g = &trace->group;
-    TracedRecord *r = trace_find(trace->out->records, trace->out->n_records, copy->partition, copy->offset);
-    TracedGroup *found = copy->groups[0];
-    TraceResponse *out = trace->out;
-
-    bool is_of_other_topic = r != NULL && g->steps[g->at].source != SOURCE_SHARED &&
-                             (!trace_key_fits(r, copy->key) ||
-                              ((trace->name_is_reused || g->name > 0) && found->last_failure_ms < r->timestamp_ms));
-    if (g->name > 0 && (r == NULL || is_of_other_topic)) {
-        return true;
-    }
-    if (is_of_other_topic) {
-        out = trace->earlier;
-        r = trace_find(out->records, out->n_records, copy->partition, copy->offset);
-    }
-    if (found->finished && (r == NULL || r->missing)) {
-        return true;
-    }
-    r = r != NULL ? r : add_record(trace, out, copy, true);
-    TracedGroup *result = r != NULL ? result_of(trace, r) : NULL;
-    if (result != NULL) {
-        apply_copy(g, result, found);
-    }
-    return result != NULL;
-}
-
 /* ---- asking the leaders ---- */
 
 static void ask_leader(struct task *t, int64_t offset);
@@ -370,7 +194,7 @@ static void audit_copies(struct task *t, const struct metadata_topic *topic)
     const struct service_context *ctx = ((struct trace *)t->state)->q->ctx;
     struct group_trace *g = group_of(t);
 
-    if (strcmp(ctx->listener, SERVICE_CONSOLE_LISTENER) != 0) {
+    if (!ctx->who->one_request) { /* not of HTTP */
         service_audit_fetch(t->service, ctx, topic);
     } else if (g->steps[g->at].source != SOURCE_SHARED && !uuid_equal(&g->audited_topic, &topic->id)) {
         g->audited_topic = topic->id;
@@ -390,10 +214,17 @@ static void copies_received(struct task *t, struct peer_response *response)
         return;
     }
     for (size_t i = 0; i < count->trace->n_records && !trace->out_of_memory; i++) {
-        trace->out_of_memory = count->trace->records[i]->n_groups > 0 && !add_copy(trace, count->trace->records[i]);
+        trace->out_of_memory =
+            count->trace->records[i]->n_groups > 0 && !trace_add_copy(trace, count->trace->records[i]);
     }
     if (count->trace->n_records > 0 && step_partition(t) != NULL) {
         audit_copies(t, step_partition(t)->topic);
+    }
+    const struct traced_name *name = &trace->names[trace->group.name];
+    if (count->trace->n_records > 0 && trace->group.name > 0 && name->is_shared) {
+        note(t, "warnings",
+             "%s was called %s, as was another topic: a retry or dead letter of group \"%s\" may be of that one",
+             trace->request->topic, name->text, trace->group.lag->group);
     }
     if (count->trace->n_not_searched > 0 && trace->group.reads) {
         note_step(t, count->trace->not_searched[0]);
@@ -428,11 +259,11 @@ static void ask_leader(struct task *t, int64_t offset)
             continue;
         }
         count.kind = kinds[step->source];
-        count.position = step->source == SOURCE_RETRY ? committed_offset(g, p->topic->name, p->partition) : -1;
+        count.position = step->source == SOURCE_RETRY ? trace_committed_offset(g, p->topic->name, p->partition) : -1;
         count.reset_to = -1;
         count.reads = step->source != SOURCE_SHARED;
         count.with_finished = g->reads && (g->lost_retries || g->lost_letters);
-        request.topic = trace->names[g->name];
+        request.topic = trace->names[g->name].text;
         count.trace = &request;
         queue_request_init(&ask, QUEUE_COUNT, g->lag->group, p);
         ask.offset = offset;
@@ -553,7 +384,8 @@ static bool begin_group(struct task *t, const GroupLag *lag)
         return false;
     }
     for (size_t i = 0; g->reads && i < trace->out->n_records && !trace->out_of_memory; i++) {
-        trace->out_of_memory = !trace->out->records[i]->missing && result_of(trace, trace->out->records[i]) == NULL;
+        trace->out_of_memory =
+            !trace->out->records[i]->missing && trace_result_of(trace, trace->out->records[i]) == NULL;
     }
     if (g->reads && lag->account != NULL) {
         warn_of_losses(t, lag);
@@ -651,21 +483,45 @@ static void list_received(struct task *t, void *data)
 
 /* ---- the request ---- */
 
+static bool has_other_topic_had(const struct metadata_fsm *m, const struct metadata_topic *topic, const char *name)
+{
+    for (const struct name_change *c = name_history_before(m, NULL); c != NULL; c = name_history_before(m, c)) {
+        if (!uuid_equal(&c->topic, &topic->id) && strcmp(c->name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_former_name(struct task *t, const struct metadata_topic *topic, const char *text)
+{
+    struct trace *trace = t->state;
+
+    for (size_t i = 0; i < trace->n_names; i++) {
+        if (strcmp(trace->names[i].text, text) == 0) {
+            return;
+        }
+    }
+    if (trace->n_names == TRACE_NAMES_MAX) {
+        note(t, "not_searched", "the retries and dead letters from when the topic was called %s", text);
+        return;
+    }
+    struct traced_name *name = &trace->names[trace->n_names++];
+    (void)snprintf(name->text, sizeof name->text, "%s", text);
+    name->is_shared = has_other_topic_had(service_metadata(t->service), topic, text);
+}
+
 static void list_names(struct task *t, const struct metadata_topic *topic)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
     struct trace *trace = t->state;
 
-    memcpy(trace->names[trace->n_names++], topic->name, sizeof trace->names[0]);
+    memcpy(trace->names[0].text, topic->name, sizeof trace->names[0].text);
+    trace->names[0].is_shared = name_history_is_reused(m, topic);
+    trace->n_names = 1;
     for (const struct name_change *c = name_history_before(m, NULL); c != NULL; c = name_history_before(m, c)) {
-        bool is_new = uuid_equal(&c->topic, &topic->id);
-        for (size_t i = 0; is_new && i < trace->n_names; i++) {
-            is_new = strcmp(trace->names[i], c->name) != 0;
-        }
-        if (is_new && trace->n_names == TRACE_NAMES_MAX) {
-            note(t, "not_searched", "the retries and dead letters from when the topic was called %s", c->name);
-        } else if (is_new) {
-            (void)snprintf(trace->names[trace->n_names++], sizeof trace->names[0], "%s", c->name);
+        if (uuid_equal(&c->topic, &topic->id)) {
+            add_former_name(t, topic, c->name);
         }
     }
 }
@@ -682,7 +538,6 @@ static void begin(struct task *t, struct service_question *q, const struct metad
         .out = q->answer,
         .earlier = task_own(t, message_new(&cairn__native__trace_response__descriptor), message_free),
         .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
-        .name_is_reused = name_history_is_reused(m, topic),
         .groups = task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
     if (trace->request == NULL || trace->earlier == NULL || trace->groups == NULL) {
         return;
@@ -690,7 +545,7 @@ static void begin(struct task *t, struct service_question *q, const struct metad
     list_names(t, topic);
     message_sort(trace->request, "records", trace_by_place, true);
     for (size_t i = 0; i < trace->request->n_records && !trace->out_of_memory; i++) {
-        trace->out_of_memory = add_record(trace, trace->out, trace->request->records[i], false) == NULL;
+        trace->out_of_memory = trace_keep_record(trace, trace->out, trace->request->records[i], false) == NULL;
     }
     if (!service_may(t->service, q->ctx, ACL_DESCRIBE, ACL_GROUP, ACL_EVERY)) {
         note(t, "warnings", "groups that you may not describe are not shown");

@@ -1,0 +1,61 @@
+/* The state of a trace, which service_trace.c collects and trace_results.c turns into the answer. */
+#ifndef CAIRN_SERVICE_TRACE_INTERNAL_H
+#define CAIRN_SERVICE_TRACE_INTERNAL_H
+
+#include "node/service/console/console_internal.h"
+#include "proto/native/trace.h"
+
+#define TRACE_NAMES_MAX 8 /* that a topic has had */
+
+typedef Cairn__Native__GroupLag GroupLag;
+
+enum source { SOURCE_SHARED, SOURCE_FAILED, SOURCE_RETRY, SOURCE_DEAD, SOURCES }; /* SHARED: the traced topic itself */
+
+struct group_trace {
+    const GroupLag *lag;
+    bool reads; /* the traced topic */
+    /* With such losses, finished copies are listed too, because a report without its retry or letter shows a loss. */
+    bool lost_retries;
+    bool lost_letters;
+    struct task_op op;
+    struct step {
+        enum source source;
+        uint64_t raft_group;
+    } *steps;
+    size_t n_steps;
+    size_t at;
+    size_t name;               /* the steps run once for each of trace.names */
+    struct uuid audited_topic; /* the last one whose copies an HTTP request has shown */
+};
+
+/* The state of a task. */
+struct trace {
+    struct service_question *q;
+    TraceRequest *request; /* its records are in the order of trace_by_place(), like those of @out */
+    TraceResponse *out;
+    TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
+    uint64_t deadline_ms;
+    /* Copies name their topic as it was called then. The present name comes first. */
+    struct traced_name {
+        char text[METADATA_NAME_MAX + 1];
+        bool is_shared; /* another topic has had it too */
+    } names[TRACE_NAMES_MAX];
+    size_t n_names;
+    bool out_of_memory;
+    struct merge_coverage coverage;
+    Cairn__Native__GroupLagResponse *groups;
+    size_t n_traced; /* of these */
+    struct group_trace group;
+    size_t n_results;
+};
+
+/* The offset of the group in a partition. -1: none. */
+int64_t trace_committed_offset(const struct group_trace *g, const char *topic, uint32_t partition);
+/* The groups take turns, so the present one has the last result, or none yet. NULL: out of memory. */
+TracedGroup *trace_result_of(struct trace *trace, TracedRecord *r);
+/* Keeps the records in order. NULL: out of memory. */
+TracedRecord *trace_keep_record(const struct trace *trace, TraceResponse *out, const TracedRecord *from, bool missing);
+/* Enters a copy that the leader of the present step has listed. False: out of memory. */
+bool trace_add_copy(struct trace *trace, TracedRecord *copy);
+
+#endif
