@@ -159,7 +159,7 @@ class Tour:
         b = self.b
         b.visit("topics/hostile?oldest_first=true")
         b.shows("%d found" % len(HOSTILE), "not UTF-8 ff fe")
-        for i, text in enumerate((MARKUP + " " + MARKUP, "63 61 66 e9 20 ed a0 80", "a‹00›b‹1B›[2Jc‹0D› ‹7F›‹202E›evil", "10 MB, the first",
+        for i, text in enumerate((MARKUP + " " + MARKUP, "63 61 66 e9 20 ed a0 80", "a‹00›b‹1B›[2Jc‹0D› ‹7F›‹202E›evil‹E0041›", "10 MB, the first",
                                   "Key null Value empty", "Key empty Value null", "12345678901234567890", "20 kB", "1,000 more")):
             b.js("document.querySelectorAll('tbody button')[arguments[0]].click()", i)
             b.shows("offset %d" % i, text, where="section")

@@ -25,7 +25,7 @@ def b64(data):
 HOSTILE = [
     {"key": MARKUP, "value": MARKUP, "headers": [{"key": MARKUP, "value": MARKUP}, {"key": "none", "value": None}]},
     {"key_base64": b64(b"\xff\xfe"), "value_base64": b64(b"caf\xe9 \xed\xa0\x80")},
-    {"key": "controls", "value": "a\0b\x1b[2Jc\r\n\x7f\u202eevil"},
+    {"key": "controls", "value": "a\0b\x1b[2Jc\r\n\x7f\u202eevil\U000e0041"},
     {"key": "large", "value": LARGE},
     {"key": None, "value": ""},
     {"key": "", "value": None},
