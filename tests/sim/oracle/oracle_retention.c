@@ -17,6 +17,12 @@ struct batch {
     const struct history_record *end;
 };
 
+/* A transaction begins with a command, which can be some batches before its first record. */
+struct open_transaction {
+    int64_t producer_id;
+    size_t position; /* of the first batch after the command */
+};
+
 /* The committed batches of one partition, in order. */
 struct kept {
     struct history *history;
@@ -24,6 +30,8 @@ struct kept {
     struct batch *batches;
     size_t n;
     size_t begin; /* the first one that is not wholly deleted */
+    struct open_transaction *open; /* oldest first */
+    size_t n_open;
 };
 
 /* A leader may still count erased records until the partition has forgotten the request. The rest of a compressed
@@ -129,14 +137,7 @@ static void check_trim(struct oracle *o, const struct seen_group *g, struct kept
 /* Retention stops at a transaction that may still be committed. */
 static bool begins_with_open_transaction(const struct kept *k)
 {
-    const struct record_batch_header *first = &k->batches[k->begin].header;
-    bool is_open = record_batch_is_transactional(first);
-
-    for (size_t i = k->begin; i < k->n; i++) {
-        const struct record_batch_header *h = &k->batches[i].header;
-        is_open = is_open && !(record_batch_is_control(h) && h->producer_id == first->producer_id);
-    }
-    return is_open;
+    return k->n_open > 0 && k->open[0].position <= k->begin;
 }
 
 static void check_size(struct oracle *o, const struct seen_group *g, const struct kept *k,
@@ -157,6 +158,18 @@ static void check_size(struct oracle *o, const struct seen_group *g, const struc
     o->counts.retention_judged++;
 }
 
+static void end_transaction(struct kept *k, int64_t producer_id)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < k->n_open; i++) {
+        if (k->open[i].producer_id != producer_id) {
+            k->open[n++] = k->open[i];
+        }
+    }
+    k->n_open = n;
+}
+
 static void add_batch(struct kept *k, const struct seen_entry *e)
 {
     struct batch *b = &k->batches[k->n++];
@@ -166,20 +179,26 @@ static void add_batch(struct kept *k, const struct seen_entry *e)
     b->entry = e;
     b->begin = k->history->records + history_find(k->history, b->header.base_offset);
     b->end = k->history->records + history_find(k->history, record_batch_offset_next(&b->header));
+    if (record_batch_is_control(&b->header)) {
+        end_transaction(k, b->header.producer_id);
+    }
 }
 
 static void check_group(struct oracle *o, const struct seen_group *g, const struct metadata_fsm *m)
 {
     const struct metadata_partition *p = metadata_fsm_partition_of_group(m, g->id);
     struct kept k = {.history = oracle_history(o, g->id),
-                     .batches = calloc(place_of(g, g->n_committed) + 1, sizeof *k.batches)};
+                     .batches = calloc(place_of(g, g->n_committed) + 1, sizeof *k.batches),
+                     .open = calloc(place_of(g, g->n_committed) + 1, sizeof *k.open)};
 
-    assert(k.batches != NULL);
+    assert(k.batches != NULL && k.open != NULL);
     for (k.at.index = g->skipped + 1; k.at.index <= g->n_committed; k.at.index++) {
         const struct seen_entry *e = committed_at(g, k.at.index)->entry;
         Cairn__Command__PartitionCommand *c = history_command(e);
         if (e->kind == ENTRY_BATCH) {
             add_batch(&k, e);
+        } else if (c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_BEGIN) {
+            k.open[k.n_open++] = (struct open_transaction){c->begin->producer_id, k.n};
         } else if (c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_COMPACT) {
             k.at = (struct history_moment){k.at.index, c->compact->end, c->compact->expired};
         } else if (c != NULL && c->kind_case == CAIRN__COMMAND__PARTITION_COMMAND__KIND_TRIM) {
@@ -193,6 +212,7 @@ static void check_group(struct oracle *o, const struct seen_group *g, const stru
             check_size(o, g, &k, &rules);
         }
     }
+    free(k.open);
     free(k.batches);
 }
 
