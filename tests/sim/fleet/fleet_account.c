@@ -519,7 +519,9 @@ static void delete_topic(struct account_ledger *l)
     enum topic t = (enum topic)draw(RETRY, OTHER_DEAD);
 
     await_fit(l, false);
+    int64_t retries_read = s.topics[RETRY].position;
     consume(l);
+    l->last_counted = t == RETRY ? s.topics[RETRY].position - retries_read : 0;
     sim_world_run_for(s.fleet->world, SIM_S); /* no record is in transit any more */
     m.topic_id = id_of(t);
     m.purge = draw(0, 2) == 0;

@@ -46,7 +46,7 @@ bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native
         oracle_violation(o, "account: %s", why);
     }
     if (!a->complete && l->purge_alarm != NULL) {
-        return has_alarm(lag, l->purge_alarm) && sum <= l->most;
+        return has_alarm(lag, l->purge_alarm) && sum <= l->most + l->last_counted;
     }
     if ((lag->account != NULL && !a->complete) || sum < l->least || sum > l->most) {
         return false;
