@@ -380,7 +380,10 @@ def expired_tombstones(side, saved):
 
 
 def erased_timers(primary, standby):
-    """The primary has accepted an erasure and the standby another. No round has run."""
+    """The primary has accepted an erasure and the standby another. Both wait for the next round."""
+    for side in primary, standby:  # without a deadline, an erasure begins at once
+        side.run("config set erase.deadline.ms=2592000000")
+        side.run("erase now --wait")
     primary.run("topic create mail --partitions 1")
     primary.run("schedule create reminders --target mail")
     for topic in "mail", "reminders":
