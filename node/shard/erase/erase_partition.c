@@ -400,7 +400,8 @@ static bool may_return_records(const struct partition *p, const struct erase_req
         return r->state == ERASE_UNCOUNTED;
     }
     bool has_none = r->records == 0 && r->state == ERASE_COUNTED && partition_fsm_marks(p->fsm)->end == 0;
-    bool is_erased = (is_removed || p->index.extract.bytes == 0) && p->index.extract.end >= r->end;
+    bool is_erased = p->index.extract.end >= r->end &&
+                     (is_removed || p->index.extract.bytes == 0 || MUTANT(ERASE_TRUSTS_COPIED_EXTRACT));
     return !has_none && !is_erased && r->end > partition_fsm_log_start(p->fsm) && !MUTANT(ERASE_UNREADABLE_EARLY);
 }
 
