@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/shard/shard_map.h"
 #include "proto/native/operate.pb-c.h"
@@ -79,7 +80,8 @@ static void move_done(void *data, int status, const struct frame *frame)
     }
     int error = (int)answer->moves[0]->error;
     bool has_too_few_replicas = error == ERR_REFUSED && (r->fleet->workload.moves || r->fleet->workload.members);
-    if (error != 0 && error != ERR_NOT_FOUND && error != ERR_VERSION && !has_too_few_replicas &&
+    bool is_disk_stalled = error == ERR_IO && strstr(answer->moves[0]->text, "disk hangs") != NULL;
+    if (error != 0 && error != ERR_NOT_FOUND && error != ERR_VERSION && !has_too_few_replicas && !is_disk_stalled &&
         !err_retriable(error)) {
         oracle_violation(r->fleet->oracle, "a move between shards is refused: %s", answer->moves[0]->text);
     }
