@@ -19,14 +19,16 @@
 #define QUEUE_MAX_BYTES (4u << 20) /* for each partition; beyond it, events are only log lines */
 #define GATHER_MS 50
 #define RETRY_MS 1000
-#define OVERDUE_MS 30000 /* a record has waited for longer than an election takes */
+#define QUOTED_SIZE 960 /* fits in a log line */
+#define OVERDUE_MS 10000 /* a record has waited for longer than an election takes */
 
 struct queued {
     struct list link;
     int64_t time_ms;
     uint64_t queued_ms; /* of env_now_ms() */
+    bool has_line;      /* the log level hides the line of an event from warn on */
     size_t size;
-    char text[];
+    char text[]; /* ends with a NUL, which @size does not count */
 };
 
 struct queue {
@@ -109,8 +111,28 @@ static void drop_first(struct queue *q)
     free(r);
 }
 
+static void log_record(struct env *env, const char *text)
+{
+    char quoted[QUOTED_SIZE];
+
+    log_event(env->logger, LOG_ERROR, "audit_record_not_stored", "record=%s", log_quote(quoted, sizeof quoted, text));
+}
+
+/* So a record that may never reach the topic is in the log at any level. */
+static void log_waiting(struct env *env, struct queue *q, uint64_t waited_ms)
+{
+    list_for_each (pos, &q->records) {
+        struct queued *r = list_entry(pos, struct queued, link);
+        if (!r->has_line && env_now_ms(env) - r->queued_ms >= waited_ms) {
+            r->has_line = true;
+            log_record(env, r->text);
+        }
+    }
+}
+
 static void fail_round(struct task *t, const char *what, const char *cause)
 {
+    log_waiting(t->service->env, queue_of(t), OVERDUE_MS);
     job_fail(t, "cannot %s the topic " SERVICE_AUDIT_TOPIC ": %s", what, cause);
     job_end_round(t);
 }
@@ -237,12 +259,16 @@ static void audit_topic_add(struct service *s, bool change, const char *text)
     struct queue *q = &s->access->topic->queues[partition];
     struct job *job = job_find(s, &audit_log_job, partition);
     size_t size = text == NULL ? 0 : strlen(text);
-    struct queued *r = text == NULL || q->bytes + size > QUEUE_MAX_BYTES ? NULL : malloc(sizeof *r + size);
+    struct queued *r = text == NULL || q->bytes + size > QUEUE_MAX_BYTES ? NULL : malloc(sizeof *r + size + 1);
+    bool has_line = s->env->logger == NULL || log_level_get(s->env->logger) >= LOG_INFO;
     int64_t wall_ms = service_wall_ms(s);
 
     if (r == NULL) {
         if (!q->full) {
             log_event(s->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
+        }
+        if (!has_line && text != NULL) {
+            log_record(s->env, text);
         }
         q->full = true;
         return;
@@ -251,7 +277,8 @@ static void audit_topic_add(struct service *s, bool change, const char *text)
     r->time_ms = wall_ms > 0 ? wall_ms : 0;
     r->queued_ms = env_now_ms(s->env);
     r->size = size;
-    memcpy(r->text, text, size);
+    r->has_line = has_line;
+    memcpy(r->text, text, size + 1);
     if (job == NULL) {
         jobs_update_soon(s);
     } else if (list_empty(&q->records)) {
@@ -277,15 +304,6 @@ struct audit_topic *audit_topic_new(struct service *s)
     return t;
 }
 
-/* The last records before a stop have their log lines, unless the log level has hidden them. */
-static bool is_worth_an_error(const struct audit_topic *t, const struct queue *q)
-{
-    const struct queued *oldest = list_entry(q->records.next, struct queued, link);
-    bool is_hidden = t->env->logger != NULL && log_level_get(t->env->logger) < LOG_INFO;
-
-    return is_hidden || env_now_ms(t->env) - oldest->queued_ms > OVERDUE_MS;
-}
-
 void audit_topic_free(struct audit_topic *t)
 {
     if (t == NULL) {
@@ -293,7 +311,9 @@ void audit_topic_free(struct audit_topic *t)
     }
     for (uint32_t i = 0; i < PARTITIONS; i++) {
         struct queue *q = &t->queues[i];
-        if (!list_empty(&q->records) && is_worth_an_error(t, q)) {
+        log_waiting(t->env, q, 0);
+        if (!list_empty(&q->records) &&
+            env_now_ms(t->env) - list_entry(q->records.next, struct queued, link)->queued_ms > OVERDUE_MS) {
             log_event(t->env->logger, LOG_ERROR, "audit_records_dropped", "waiting_bytes=%zu", q->bytes);
         }
         while (!list_empty(&q->records)) {
