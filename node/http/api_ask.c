@@ -171,6 +171,18 @@ void api_ask_group(struct api_call *c)
     api_ask(c, &queues);
 }
 
+void api_ask_letters(struct api_call *c)
+{
+    Cairn__Native__DescribeQueuesRequest queues = CAIRN__NATIVE__DESCRIBE_QUEUES_REQUEST__INIT;
+    const Cairn__Native__DeadLettersRequest *m = c->request;
+
+    queues.group = m->group;
+    api_ask(c, m);
+    if (m->from == NULL && m->dead_topic[0] == '\0') {
+        api_ask(c, &queues);
+    }
+}
+
 static void put_deletion_first(struct api_call *c)
 {
     if (c->n_parts == 2) {

@@ -80,6 +80,7 @@ bool api_add_partitions(struct api_call *c, ProtobufCMessage *request, size_t n)
 const struct metadata_topic *api_find_topic(struct api_call *c, const char *name);
 void api_ask_group(struct api_call *c);
 void api_ask_delete_group(struct api_call *c); /* the second part is its preview, which may have failed */
+void api_ask_letters(struct api_call *c); /* a first page has a second part, with the group's queues */
 void api_ask_history(struct api_call *c);
 void api_ask_offsets(struct api_call *c);
 void api_ask_status(struct api_call *c);
@@ -98,6 +99,7 @@ json_t *api_group_deleted(struct api_call *c);
 json_t *api_groups(struct api_call *c);
 json_t *api_history(struct api_call *c);
 json_t *api_lag(struct api_call *c);
+json_t *api_letters(struct api_call *c);
 json_t *api_offsets(struct api_call *c);
 json_t *api_plan(struct api_call *c);
 json_t *api_rights(struct api_call *c);

@@ -42,6 +42,25 @@ json_t *api_group_deleted(struct api_call *c)
     return message_json(&response);
 }
 
+json_t *api_letters(struct api_call *c)
+{
+    const Cairn__Native__DescribeQueuesResponse *queues = c->parts[1].error == 0 ? c->parts[1].answer : NULL;
+    char text[2 * ERRMSG_SIZE];
+
+    if (!is_whole(c, 1)) {
+        return NULL;
+    }
+    Cairn__Native__DeadLettersResponse response = *(Cairn__Native__DeadLettersResponse *)c->parts[0].answer;
+    if (queues != NULL && queues->n_previous_dead_topics > 0 && response.warning[0] == '\0') {
+        (void)snprintf(text, sizeof text,
+                       "the group also has open letters in its previous dead-letter topic %s, which was not searched. "
+                       "In the HTTP API, name it in dead_topic",
+                       queues->previous_dead_topics[0]);
+        response.warning = text;
+    }
+    return message_json(&response);
+}
+
 json_t *api_done(struct api_call *c)
 {
     return is_whole(c, c->n_parts) ? json_object() : NULL;

@@ -72,7 +72,7 @@ scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails fai
           mirror_replay mirror_reverse mirror_reverse_keeps_history mirror_reverse_schedules restore restore_settings tiered_readers
           give_back kill_follower pause_leader slow_follower terminate start_orders start_deaths grow grow_from_one
           second_cluster schema_import schema_numbers schema_budget command record_files command_no_majority flood
-          blocked_log closed_standard_files idle_clients)
+          blocked_log closed_standard_files idle_clients audit_outage)
 scenarios("" unit_allows_system_calls admin_socket_comes_late pod_addresses rules_in_force)
 scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room compaction
           rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged listed_alone

@@ -1,6 +1,7 @@
 """cairn trace and its route, and the reads in the audit log. test_delegate_rights.c counts the events of fetches."""
 
 import json
+import re
 import time
 
 from cluster import check, say, wait_until
@@ -162,10 +163,142 @@ def renamed_topic(s):
     wait_until("the trace follows the topic", lambda: sorted(states(s, "@.new k")) == letters, LIMIT_S)
     found = trace(s, "@.new k")
     equal(([r["offset"] for r in found["records"] if r["missing"]], found["warnings"]), ([0], []))
-    s.cairn("topic create @ --partitions 1")
-    wait_until("it warns", lambda: "as was another topic" in repr(trace(s, "@.new k")["warnings"]), LIMIT_S)
-    equal(sorted(states(s, "@.new k")), letters)
     wait_until("the new name is audited", lambda: f'detail="read topic {s.name}.new"' in s.node.log(), LIMIT_S)
+
+
+def origins(s, options=""):
+    letters = json.loads(s.cairn("dead list @ --json " + options))["letters"]
+    return [(letter["letter"].replace(s.name, "@"), letter["original_offset"]) for letter in letters]
+
+
+def previewed(s, topic):
+    """The retries and dead letters that a replay from the beginning would meet."""
+    body = json.dumps({"offsets": [{"topic": topic.replace("@", s.name), "partition": 0, "offset": 0}]})
+
+    def complete():
+        found = post(s, "offsets/preview", body)
+        return found["complete"] and found
+
+    found = wait_until("the leaders count", complete, LIMIT_S)
+    return found["waiting_retries"], found["dead_letters"], "former name" in repr(found["warnings"])
+
+
+def post(s, route, body):
+    web = Http(s.node)
+    web.headers["Content-Type"] = "application/json"
+    answer = web.ask("", method="POST", target=f"/api/v1/groups/{s.name}/{route}", body=body)
+    equal(answer.all("status"), [200])
+    return json.loads(answer.all("body")[0])
+
+
+def reused_name(s):
+    """Both topics have the same keys at the same offsets, and timestamps that would mislead."""
+    s.cairn(SLOW)
+    s.write("kkk")
+    commit(s, 3)
+    fail(s, 0, failure_final="1")
+    fail(s, 1)
+    s.await_count("dead", 1)
+    s.await_count("delayed", 1)
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic undelete @ --as @.old")
+    s.cairn("topic create @ --partitions 1")
+    times = 1, 1, int(time.time() * 1000) + HOUR_MS // 2
+    records = (json.dumps({"key": "k", "value": "v", "timestamp_ms": time_ms}) for time_ms in times)
+    s.cairn("produce --json --topic @", stdin="\n".join(records))
+    commit(s, 3)
+    fail(s, 2, failure_final="1")
+    s.await_count("dead", 2)
+
+    equal([row[2] for row in states(s, "@.old k")], ["dead_letter", "retrying", "committed_past"])
+    found = trace(s, "@ k")
+    equal(
+        [(r["offset"], r["missing"], r["groups"][0]["state"]) for r in found["records"]],
+        [
+            (0, True, "dead_letter"),
+            (1, True, "retrying"),
+            (0, False, "committed_past"),
+            (1, False, "committed_past"),
+            (2, False, "dead_letter"),
+        ],
+    )
+    equal(found["warnings"], [])
+    equal((previewed(s, "@.old"), previewed(s, "@")), ((1, 1, False), (0, 1, False)))
+    equal((origins(s, "--topic @.old"), origins(s, "--topic @")), ([("0/0", 0)], [("0/1", 2)]))
+    s.cairn("dead discard @ --topic @ --yes", says="1 dead letter discarded")
+    equal(origins(s), [("0/0", 0)])
+    s.cairn("topic delete @.old --yes")
+    equal(origins(s, "--topic @"), [("0/0", 0)])
+
+
+def renamed_share_topic(s):
+    s.cairn(SLOW)
+    s.write("kk")
+    m = Member(s)
+    m.gets({0: 1}, 1)
+    m.says(0, REJECT)
+    s.await_count("dead", 1)
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic undelete @ --as @.old")
+    s.cairn("topic create @ --partitions 1")
+    m = Member(s, "next")
+    m.gets({1: 1})
+    m.says(1, REJECT)
+    s.await_count("dead", 2)
+    equal((origins(s, "--topic @.old"), origins(s, "--topic @")), ([("0/0", 0), ("0/1", 1)], []))
+
+
+def renamed_letters(s):
+    s.cairn(SLOW)
+    s.write("k")
+    commit(s, 1)
+    fail(s, 0, failure_final="1")
+    s.await_count("dead", 1)
+    wait_until("the letter has arrived", lambda: origins(s), LIMIT_S)
+    s.cairn("topic delete dlq.@ --yes")
+    s.cairn("topic undelete dlq.@ --as dlq.@.old")
+    s.cairn(SLOW)
+    wait_until("it is listed", lambda: origins(s) == [("dlq.@.old/0/0", 0)], LIMIT_S)
+    equal(states(s, "@ k", "letter"), [(0, "@", "dead_letter", f"dlq.{s.name}.old/0/0")])
+    check(f"dlq.{s.name}.old" in post(s, "dead/list", "{}")["warning"], "the HTTP API does not name the topic")
+    s.cairn("dead redrive @", says="1 dead letter redriven")
+
+
+def restored_topic(s):
+    """The backup does not have the topic's former name."""
+    bucket = f"file://{s.cluster.dir}/bucket"
+    s.cairn(SLOW)
+    s.write("k")
+    fail(s, 0, failure_final="1")
+    s.await_count("dead", 1)
+    s.cairn("topic delete @ --yes")
+    s.cairn("topic undelete @ --as @.new")
+    s.cairn("config set bucket.url=" + bucket)
+    s.cairn("backup now")
+    s.cairn("topic delete @.new --purge --yes")
+    s.cairn(f"restore --from {bucket} --topic @.new")
+    s.cairn("restore finish")
+    check("before it was restored" in repr(trace(s, "@.new k")["warnings"]), "the letter is left out silently")
+    equal(previewed(s, "@.new"), (0, 0, True))
+
+
+def erased_key_that_blocks(s):
+    s.cairn(SLOW + " --order key")
+    s.write(["ann", "ann", "bob", "bob"])
+    m = Member(s)
+    m.gets({0: 1, 2: 1})
+    m.says(0, RELEASE)
+    m.says(2, RELEASE)
+
+    def shown():
+        return sorted(re.findall(r'key "(\w*)" has', s.cairn("group describe @")))
+
+    wait_until("it joins", lambda: not s.ask("share_group_heartbeat", subscribed_topic_names=s.name).errors(), LIMIT_S)
+    wait_until("both keys are shown", lambda: shown() == ["ann", "bob"], LIMIT_S)
+    s.cairn("erase key @ ann --yes")
+    check("ann" not in shown(), "the key is shown after the request")
+    s.cairn("erase now --until disks")
+    wait_until("only the other key is shown", lambda: shown() == ["bob"], LIMIT_S)
 
 
 def open_transactions(s):
@@ -300,7 +433,7 @@ def rights_and_audit(s):
     wait_until("the trace is audited", lambda: audited(s).count(wanted[-1]) > 1, LIMIT_S)
 
 
-def dropped_audit_records(env):
+def audit_outage(env):
     """Without a majority, the topic cannot take the record. The log level hides its line."""
     with Locked(env.build_dir, nodes=3) as cluster:
         cluster.begin()
@@ -309,8 +442,10 @@ def dropped_audit_records(env):
             cluster.nodes[n].kill()
         for _ in range(2):
             cluster.cairn("node log-level 1 warn")
+        wait_until("the record is logged", lambda: "audit_record_not_stored" in cluster.nodes[1].log(), LIMIT_S)
+        cluster.cairn("node log-level 1 error")
         equal(cluster.nodes[1].term(), 0)
-        check("error audit_records_dropped" in cluster.nodes[1].log(), "the node has not reported the loss")
+        check(re.search("audit_record_not_stored.*level=error", cluster.nodes[1].log()), "the last record is lost")
 
 
 def trace_records(env):
@@ -323,6 +458,11 @@ def trace_records(env):
             deleted_and_lost,
             recreated_topic,
             renamed_topic,
+            reused_name,
+            renamed_share_topic,
+            renamed_letters,
+            erased_key_that_blocks,
+            restored_topic,
             open_transactions,
             timeline,
             only_the_keys_partition,
@@ -333,7 +473,6 @@ def trace_records(env):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)
         equal(cluster.nodes[1].term(), 0)
-    dropped_audit_records(env)
 
 
-TESTS = {"trace": trace_records}
+TESTS = {"trace": trace_records, "audit_outage": audit_outage}

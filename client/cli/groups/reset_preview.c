@@ -89,7 +89,7 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
         (void)fprintf(stderr,
                       "cairn: warning: retries and dead letters may deliver records once more. They were not "
                       "counted, because the group's coordinator %s\n",
-                      is_old ? "runs a release before 0.6.0" : "did not answer");
+                      is_old ? "runs a release before 0.6.0" : "or the leader of a partition with them did not answer");
     }
     if (response != NULL) {
         cli_answered(cli);

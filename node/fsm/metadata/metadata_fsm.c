@@ -390,6 +390,7 @@ int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct
     if (c == NULL) {
         return ERR_MALFORMED;
     }
+    m->entry_time_ms = entry->time_ms;
     rv = c->version > METADATA_COMMAND_VERSION ? ERR_VERSION : apply_command(m, c, entry->index, reply);
     if (rv == 0 && reply->error == 0) {
         metadata_changes_after(m, c);

@@ -192,6 +192,7 @@ static int put_name_change(const struct name_change *from, struct snapshot *s)
     change.topic_id = uuid_bytes(&from->topic);
     change.released = from->released;
     change.replaced_index = from->replaced_index;
+    change.time_ms = from->time_ms;
     change.name = (char *)(uintptr_t)from->name;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_NAME_CHANGE;
     item.name_change = &change;
@@ -541,8 +542,11 @@ static int take_deleted(struct metadata_fsm *m, const ProtobufCBinaryData *bytes
 
 static int take_name_change(struct metadata_fsm *m, const Cairn__State__NameChange *from)
 {
-    struct name_change change = {
-        .index = from->index, .released = from->released, .replaced_index = from->replaced_index, .name = from->name};
+    struct name_change change = {.index = from->index,
+                                 .released = from->released,
+                                 .replaced_index = from->replaced_index,
+                                 .name = from->name,
+                                 .time_ms = from->time_ms};
     const struct name_change *last = name_history_before(m, NULL);
     bool replaces_last = last != NULL && last->index == from->index && last->released && !from->released;
 

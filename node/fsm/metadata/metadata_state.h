@@ -66,6 +66,7 @@ int cluster_configs_change(struct metadata_fsm *m, Cairn__Command__Setting *cons
 struct metadata_fsm {
     struct uuid cluster_id;
     uint64_t index;
+    int64_t entry_time_ms; /* only while a command is applied */
     uint64_t revision;
     uint64_t access_index;
     uint64_t replica_next;

@@ -18,6 +18,17 @@ struct name_change {
     bool released;           /* the topic was deleted. Otherwise it got the name */
     uint64_t replaced_index; /* when the topic took this name over from another topic; 0: it did not */
     const char *name;
+    /* When the topic got the name. 0: before NAME_TIMES_VERSION; or it was restored or mirrored, and so has had the
+     * name elsewhere. */
+    int64_t time_ms;
+};
+
+/* A time in which a name has meant one topic. It lasts until another topic gets the name. */
+struct name_period {
+    const char *name;
+    int64_t since_ms;
+    int64_t until_ms;
+    bool is_exact; /* false: one end is not known, so it overlaps the period of another topic */
 };
 
 /* Iterate in either direction. NULL begins and ends. Entries are valid until the next apply. */
@@ -34,6 +45,11 @@ const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const c
 const struct name_change *name_history_reversal(const struct metadata_fsm *m, const struct uuid *topic);
 /* Whether the existing topic @t took its name over from another topic, not counting reversals. Scans too. */
 bool name_history_is_reused(const struct metadata_fsm *m, const struct metadata_topic *t);
+/* The periods of all names of the existing topic @t. With @with_deleted, those of the deleted topics that had its
+ * present name count too. Returns how many there are, at most @max + 1. 0: the name alone identifies the topic. Scans
+ * too. */
+size_t name_history_periods(const struct metadata_fsm *m, const struct metadata_topic *t, bool with_deleted,
+                            struct name_period *out, size_t max);
 
 /* ---- for the state machine. Errors: ERR_NOMEM -------------------------------------------------------------------- */
 

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/console/trace_internal.h"
 #include "node/service/queue/service_queue_internal.h"
@@ -202,6 +201,28 @@ static void audit_copies(struct task *t, const struct metadata_topic *topic)
     }
 }
 
+static void warn_of_names(struct task *t, const Cairn__Native__QueueCountResponse *count)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct trace *trace = t->state;
+    const struct group_trace *g = &trace->group;
+    const struct metadata_topic *topic = metadata_fsm_topic_named(m, trace->request->topic);
+
+    if (!trace->names_are_exact && count->trace->n_records > 0 && g->steps[g->at].source != SOURCE_SHARED) {
+        note(t, "warnings",
+             "%s has shared a name with another topic: a retry or dead letter of group \"%s\" may be of that one",
+             trace->request->topic, g->lag->group);
+    }
+    for (size_t i = 0; topic != NULL && i < count->n_other_topics; i++) {
+        if (queue_may_have_had_name(m, topic, count->other_topics[i])) {
+            note(t, "warnings",
+                 "group \"%s\" has a matching retry or dead letter from \"%s\", which is not shown. That may be a name "
+                 "that %s had before it was restored or mirrored: see \"cairn dead list\"",
+                 g->lag->group, count->other_topics[i], topic->name);
+        }
+    }
+}
+
 static void copies_received(struct task *t, struct peer_response *response)
 {
     struct trace *trace = t->state;
@@ -220,12 +241,7 @@ static void copies_received(struct task *t, struct peer_response *response)
     if (count->trace->n_records > 0 && step_partition(t) != NULL) {
         audit_copies(t, step_partition(t)->topic);
     }
-    const struct traced_name *name = &trace->names[trace->group.name];
-    if (count->trace->n_records > 0 && trace->group.name > 0 && name->is_shared) {
-        note(t, "warnings",
-             "%s was called %s, as was another topic: a retry or dead letter of group \"%s\" may be of that one",
-             trace->request->topic, name->text, trace->group.lag->group);
-    }
+    warn_of_names(t, count);
     if (count->trace->n_not_searched > 0 && trace->group.reads) {
         note_step(t, count->trace->not_searched[0]);
     }
@@ -238,22 +254,11 @@ static void ask_leader(struct task *t, int64_t offset)
     Cairn__Native__QueueCountRequest count = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
     struct group_trace *g = group_of(t);
     struct trace *trace = t->state;
-    TraceRequest request = *trace->request;
     Cairn__Native__QueueAsk ask;
 
-    for (; g->n_steps > 0 && !trace->out_of_memory; offset = 0) {
-        if (g->at == g->n_steps) {
-            g->at = 0;
-            if (++g->name == trace->n_names) {
-                break;
-            }
-        }
+    for (; g->at < g->n_steps && !trace->out_of_memory; offset = 0) {
         const struct step *step = &g->steps[g->at];
         const struct metadata_partition *p = step_partition(t);
-        if (g->name > 0 && step->source == SOURCE_SHARED) {
-            g->at++;
-            continue;
-        }
         if (p == NULL || is_at_limit(t)) {
             skip_step(t, "the trace is too large or too slow; search that topic with \"cairn consume\"");
             continue;
@@ -263,11 +268,12 @@ static void ask_leader(struct task *t, int64_t offset)
         count.reset_to = -1;
         count.reads = step->source != SOURCE_SHARED;
         count.with_finished = g->reads && (g->lost_retries || g->lost_letters);
-        request.topic = trace->names[g->name].text;
-        count.trace = &request;
+        count.trace = trace->request;
         queue_request_init(&ask, QUEUE_COUNT, g->lag->group, p);
         ask.offset = offset;
         ask.count = &count;
+        ask.periods = trace->names->periods;
+        ask.n_periods = trace->names->n_periods;
         queue_call_leader(t, &ask, MIN(service_deadline_ms(t->service, LEADER_TIMEOUT_MS), trace->deadline_ms),
                           copies_received, NULL);
         return;
@@ -483,49 +489,6 @@ static void list_received(struct task *t, void *data)
 
 /* ---- the request ---- */
 
-static bool has_other_topic_had(const struct metadata_fsm *m, const struct metadata_topic *topic, const char *name)
-{
-    for (const struct name_change *c = name_history_before(m, NULL); c != NULL; c = name_history_before(m, c)) {
-        if (!uuid_equal(&c->topic, &topic->id) && strcmp(c->name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void add_former_name(struct task *t, const struct metadata_topic *topic, const char *text)
-{
-    struct trace *trace = t->state;
-
-    for (size_t i = 0; i < trace->n_names; i++) {
-        if (strcmp(trace->names[i].text, text) == 0) {
-            return;
-        }
-    }
-    if (trace->n_names == TRACE_NAMES_MAX) {
-        note(t, "not_searched", "the retries and dead letters from when the topic was called %s", text);
-        return;
-    }
-    struct traced_name *name = &trace->names[trace->n_names++];
-    (void)snprintf(name->text, sizeof name->text, "%s", text);
-    name->is_shared = has_other_topic_had(service_metadata(t->service), topic, text);
-}
-
-static void list_names(struct task *t, const struct metadata_topic *topic)
-{
-    const struct metadata_fsm *m = service_metadata(t->service);
-    struct trace *trace = t->state;
-
-    memcpy(trace->names[0].text, topic->name, sizeof trace->names[0].text);
-    trace->names[0].is_shared = name_history_is_reused(m, topic);
-    trace->n_names = 1;
-    for (const struct name_change *c = name_history_before(m, NULL); c != NULL; c = name_history_before(m, c)) {
-        if (uuid_equal(&c->topic, &topic->id)) {
-            add_former_name(t, topic, c->name);
-        }
-    }
-}
-
 static void begin(struct task *t, struct service_question *q, const struct metadata_topic *topic)
 {
     Cairn__Native__ListGroupsRequest list = CAIRN__NATIVE__LIST_GROUPS_REQUEST__INIT;
@@ -538,11 +501,17 @@ static void begin(struct task *t, struct service_question *q, const struct metad
         .out = q->answer,
         .earlier = task_own(t, message_new(&cairn__native__trace_response__descriptor), message_free),
         .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
+        .names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free),
+        .names_are_exact = true,
         .groups = task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
-    if (trace->request == NULL || trace->earlier == NULL || trace->groups == NULL) {
+    if (trace->request == NULL || trace->earlier == NULL || trace->names == NULL || trace->groups == NULL) {
         return;
     }
-    list_names(t, topic);
+    int rv = queue_add_periods(m, topic, false, trace->names, &trace->names_are_exact);
+    trace->out_of_memory = rv == ERR_NOMEM;
+    if (rv == ERR_TOO_BIG) {
+        note(t, "not_searched", "the retries and dead letters under the topic's oldest names");
+    }
     message_sort(trace->request, "records", trace_by_place, true);
     for (size_t i = 0; i < trace->request->n_records && !trace->out_of_memory; i++) {
         trace->out_of_memory = trace_keep_record(trace, trace->out, trace->request->records[i], false) == NULL;

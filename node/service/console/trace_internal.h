@@ -5,8 +5,6 @@
 #include "node/service/console/console_internal.h"
 #include "proto/native/trace.h"
 
-#define TRACE_NAMES_MAX 8 /* that a topic has had */
-
 typedef Cairn__Native__GroupLag GroupLag;
 
 enum source { SOURCE_SHARED, SOURCE_FAILED, SOURCE_RETRY, SOURCE_DEAD, SOURCES }; /* SHARED: the traced topic itself */
@@ -24,7 +22,6 @@ struct group_trace {
     } *steps;
     size_t n_steps;
     size_t at;
-    size_t name;               /* the steps run once for each of trace.names */
     struct uuid audited_topic; /* the last one whose copies an HTTP request has shown */
 };
 
@@ -35,12 +32,8 @@ struct trace {
     TraceResponse *out;
     TraceResponse *earlier; /* records of an earlier topic with this name, at places that records of @out have now */
     uint64_t deadline_ms;
-    /* Copies name their topic as it was called then. The present name comes first. */
-    struct traced_name {
-        char text[METADATA_NAME_MAX + 1];
-        bool is_shared; /* another topic has had it too */
-    } names[TRACE_NAMES_MAX];
-    size_t n_names;
+    Cairn__Native__QueueAsk *names; /* only its periods */
+    bool names_are_exact;
     bool out_of_memory;
     struct merge_coverage coverage;
     Cairn__Native__GroupLagResponse *groups;

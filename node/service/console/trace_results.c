@@ -111,10 +111,9 @@ bool trace_add_copy(struct trace *trace, TracedRecord *copy)
     TracedGroup *found = copy->groups[0];
     TraceResponse *out = trace->out;
 
-    bool is_of_other_topic = r != NULL && g->steps[g->at].source != SOURCE_SHARED &&
-                             (!trace_key_fits(r, copy->key) ||
-                              (trace->names[g->name].is_shared && found->last_failure_ms < r->timestamp_ms));
-    if (is_of_other_topic) {
+    bool may_be_earlier = !trace->names_are_exact && r != NULL && found->last_failure_ms < r->timestamp_ms;
+    bool is_other = r != NULL && (!trace_key_fits(r, copy->key) || may_be_earlier);
+    if (copy->missing || (is_other && g->steps[g->at].source != SOURCE_SHARED)) {
         out = trace->earlier;
         r = trace_find(out->records, out->n_records, copy->partition, copy->offset);
     }

@@ -10,9 +10,10 @@
 #include "node/fsm/queue/letter.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/queue/service_queue_internal.h"
+#include "proto/native/merge.h"
 
 #define RESET_PREVIEWS_MAX 16 /* under way on a node */
-#define WARNINGS_MAX 6
+#define WARNINGS_MAX 7
 #define WARNING_SIZE 1024
 
 enum source { SOURCE_SHARED, SOURCE_FAILED, SOURCE_RETRY, SOURCE_DEAD }; /* SHARED: a topic of a share group */
@@ -40,6 +41,8 @@ struct preview {
     const struct coordinator_fetch *committed;
     struct task_op op;
     Cairn__Native__QueueCountRequest ranges;
+    Cairn__Native__QueueAsk *names; /* only its periods */
+    bool has_unknown_names;
     struct step *steps;
     size_t n_steps;
     size_t at;
@@ -86,11 +89,17 @@ static void respond(struct task *t)
          p->request->delete_group
              ? ". If the group comes back and reads the original records again, a redrive delivers them once more"
              : " for records in the replayed range. A redrive delivers each such record once more, even if the replay "
-               "has processed it: use \"cairn dead discard\" for those");
+               "has processed it: find them by their ORIGIN in \"cairn dead list\", and use \"cairn dead discard\" for "
+               "those");
     warn(p, r->restarted_retries, "record that waits for a retry", "records that wait for a retry",
          " will be delivered as new, with all attempts");
     warn(p, r->skipped_retries, "record that waits for a retry", "records that wait for a retry",
          " will be skipped, without a retry or a dead letter");
+    if (p->has_unknown_names) {
+        (void)snprintf(next_warning(p), WARNING_SIZE,
+                       "some retries or dead letters were not counted, although their topic may be one of these under "
+                       "a former name, from before a restore or a mirror: see \"cairn dead list\"");
+    }
     if (!r->complete) {
         (void)snprintf(next_warning(p), WARNING_SIZE,
                        "some retries or dead letters were not counted: a partition did not answer in time, or you may "
@@ -119,6 +128,20 @@ static void add_counts(struct preview *p, const Cairn__Native__QueueCountRespons
     }
 }
 
+static bool may_be_replayed(const struct task *t, const char *name)
+{
+    const Cairn__Native__PreviewResetRequest *request = ((struct preview *)t->state)->request;
+    const struct metadata_fsm *m = service_metadata(t->service);
+
+    for (size_t i = 0; i < request->n_offsets; i++) {
+        const struct metadata_topic *topic = metadata_fsm_topic_named(m, request->offsets[i]->topic);
+        if (topic != NULL && queue_may_have_had_name(m, topic, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void count_received(struct task *t, struct peer_response *response)
 {
     struct preview *p = t->state;
@@ -127,6 +150,9 @@ static void count_received(struct task *t, struct peer_response *response)
 
     if (count != NULL) {
         add_counts(p, count, response->data != NULL);
+        for (size_t i = 0; i < count->n_other_topics && !p->has_unknown_names; i++) {
+            p->has_unknown_names = may_be_replayed(t, count->other_topics[i]);
+        }
     } else {
         p->response.complete = false;
     }
@@ -161,6 +187,8 @@ static void count_from(struct task *t, int64_t offset)
     ask.partition = partition->partition;
     ask.offset = offset;
     ask.count = &count;
+    ask.periods = p->names->periods;
+    ask.n_periods = p->names->n_periods;
     queue_call_leader(t, &ask, p->deadline_ms, count_received, offset == 0 ? p : NULL);
 }
 
@@ -260,6 +288,20 @@ static void add_previous(struct task *t, Cairn__Native__QueueStatus **queues, si
     }
 }
 
+static void add_periods(struct task *t, const struct metadata_topic *topic)
+{
+    struct preview *p = t->state;
+
+    for (size_t i = 0; i < p->names->n_periods; i++) {
+        if (strcmp(p->names->periods[i]->topic, topic->name) == 0) {
+            return;
+        }
+    }
+    if (queue_add_periods(service_metadata(t->service), topic, false, p->names, NULL) != 0) {
+        p->response.complete = false;
+    }
+}
+
 /* A share group may have finished records beyond its start offset, so its ranges have no end. */
 static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_queues)
 {
@@ -274,7 +316,8 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
     size_t n_ranges = 0;
 
     p->steps = task_alloc(t, n + n_queues + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
-    if (ranges == NULL || p->steps == NULL) {
+    p->names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free);
+    if (ranges == NULL || p->steps == NULL || p->names == NULL) {
         return;
     }
     add_topic(p, failed, SOURCE_FAILED);
@@ -303,6 +346,7 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
             retry_steps[o->partition].reset_to = begin;
             continue;
         }
+        add_periods(t, topic);
         if (p->committed->share) {
             p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, partition->group, -1, begin};
         }

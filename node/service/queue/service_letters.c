@@ -400,6 +400,21 @@ static int check_letters(struct service *s, const struct service_context *ctx,
     return rv;
 }
 
+/* The letters of a deleted topic show its name, and no other topic can select them. False: out of memory. */
+static bool add_periods(struct task *t, const char *name)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+    const struct metadata_topic *topic = metadata_fsm_topic_named(m, name);
+    struct searching *search = t->state;
+    bool is_exact = true;
+    int rv = topic != NULL ? queue_add_periods(m, topic, true, search->ask, &is_exact) : 0;
+
+    if (rv == ERR_TOO_BIG || !is_exact) {
+        search->warning = "the topic has shared a name with another one, and Cairn cannot tell all their letters apart";
+    }
+    return rv != ERR_NOMEM;
+}
+
 void service_dead_letters(struct service *s, const struct service_context *ctx,
                           const Cairn__Native__DeadLettersRequest *request, service_letters_cb done, void *data)
 {
@@ -433,6 +448,10 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
     search->ctx = ctx;
     cairn__native__queue_count_request__init(&search->origins);
     search->ask = task_own(t, message_copy(&to_leader.base), message_free);
+    if (search->ask != NULL && !add_periods(t, m.topic)) {
+        task_cancel(t);
+        return;
+    }
     /* All letters of a record have the same key and topic, so those two filters leave none of them behind. */
     bool takes_all = m.reason[0] == '\0' && m.since_ms == 0 && m.until_ms == 0 && m.max_letters == 0 &&
                      m.from->end_offset != m.from->offset + 1;

@@ -93,6 +93,25 @@ static size_t merge(const struct service *s, const struct describing *d, Cairn__
     return kept;
 }
 
+/* A queue has its topic's name from when it was opened, and an undelete can change that. False: out of memory. */
+static bool use_present_names(const struct service *s, Cairn__Native__QueueAnswer *m)
+{
+    for (size_t i = 0; i < m->n_queues; i++) {
+        Cairn__Native__QueueStatus *q = m->queues[i];
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), q->raft_group);
+        if (p == NULL || q->topic[0] == '\0' || strcmp(q->topic, p->topic->name) == 0) {
+            continue;
+        }
+        char *name = strdup(p->topic->name);
+        if (name == NULL) {
+            return false;
+        }
+        free(q->topic);
+        q->topic = name;
+    }
+    return true;
+}
+
 /* A node that does not respond is no error: the other replicas report its queues. */
 static void status_received(struct task *t, struct peer_response *response)
 {
@@ -100,7 +119,9 @@ static void status_received(struct task *t, struct peer_response *response)
     Cairn__Native__QueueAnswer *m = response->message;
 
     assert(d->n < METADATA_NODES_MAX);
-    if (response->error == 0) {
+    if (response->error == 0 && !use_present_names(t->service, m)) {
+        task_cancel(t);
+    } else if (response->error == 0) {
         response->message = NULL;
         d->total += m->n_queues;
         d->responses[d->n++] = task_own(t, m, message_free);

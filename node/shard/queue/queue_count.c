@@ -1,9 +1,12 @@
 /* Counts what a group has not finished in a partition, for the preview of an offset reset. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "node/shard/queue/queue_office.h"
+
+#define OTHER_TOPICS_MAX 32
 
 typedef Cairn__Native__QueueCountRequest Request;
 typedef Cairn__Native__QueueCountResponse Response;
@@ -44,19 +47,52 @@ bool queue_has_whole_rows(const Request *m)
     return m->n_begins == m->n_partitions && m->n_ends == m->n_partitions;
 }
 
-static bool counts(const Request *m, const struct queue *q, const struct record *record)
+const char *queue_origin_topic(const Cairn__Native__QueueAsk *ask, const struct letter *l, int64_t written_ms)
 {
+    int64_t time_ms = l->first_ms != 0 ? l->first_ms : written_ms;
+    const char *topic = l->original.topic;
+
+    for (size_t i = 0; i < ask->n_periods; i++) {
+        const Cairn__Native__NamePeriod *p = ask->periods[i];
+        if (strcmp(p->name, l->original.topic) == 0 && time_ms >= p->since_ms && time_ms < p->until_ms) {
+            return p->topic;
+        }
+        topic = strcmp(p->topic, l->original.topic) == 0 ? "" : topic;
+    }
+    return topic;
+}
+
+void queue_note_other_topic(Response *out, const struct letter *l)
+{
+    bool is_new = out->n_other_topics < OTHER_TOPICS_MAX;
+
+    for (size_t i = 0; is_new && i < out->n_other_topics; i++) {
+        is_new = strcmp(out->other_topics[i], l->original.topic) != 0;
+    }
+    if (is_new) {
+        memcpy(out->other_topics[out->n_other_topics++], l->original.topic, QUEUE_NAME_SIZE);
+    }
+}
+
+static void count_copy(const Cairn__Native__QueueAsk *ask, const struct queue *q, const struct queue_reader *r,
+                       Response *out)
+{
+    const Request *m = ask->count;
     struct letter l;
 
-    letter_read(q, record, &l);
+    letter_read(q, &r->record, &l);
     if (q->kind == QUEUE_DEAD && !l.ours) {
-        return false; /* groups may share the topic */
+        return; /* groups may share the topic */
     }
+    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
+    ptrdiff_t row = queue_find_id(m, letter_partition_id(topic, (uint32_t)l.original.partition));
     if (m->n_partitions == 0) {
-        return true;
+        out->records++;
+    } else if (row >= 0) {
+        out->records += l.original.offset >= m->begins[row] && l.original.offset < m->ends[row];
+    } else if (topic == l.original.topic) {
+        queue_note_other_topic(out, &l);
     }
-    ptrdiff_t row = queue_find_id(m, letter_partition_id(l.original.topic, (uint32_t)l.original.partition));
-    return row >= 0 && l.original.offset >= m->begins[row] && l.original.offset < m->ends[row];
 }
 
 static void count_reset(const struct queue *q, int64_t log_start, int64_t to, Response *out)
@@ -88,7 +124,13 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     int64_t log_start = partition_fsm_log_start(o->partition->fsm);
     int64_t end = partition_fsm_last_stable(o->partition->fsm);
     struct queue_reader reader = {.office = o};
+    char names[OTHER_TOPICS_MAX][QUEUE_NAME_SIZE];
+    char *other_topics[OTHER_TOPICS_MAX];
 
+    for (size_t i = 0; i < OTHER_TOPICS_MAX; i++) {
+        other_topics[i] = names[i];
+    }
+    out.other_topics = other_topics;
     if (m == NULL || m->kind > QUEUE_DEAD || !queue_has_whole_rows(m)) {
         return ERR_MALFORMED;
     }
@@ -102,7 +144,7 @@ int queue_count(struct queue_office *o, struct queue_op *op)
         if (deleted_group != NULL && m->kind == QUEUE_SHARE && m->position < 0) {
             unopened.next = MIN(deleted_group->next, end);
         }
-        return queue_trace(o, q, op);
+        return queue_trace(o, q, op, &out);
     }
 
     int64_t from = MAX(op->ask->offset, log_start);
@@ -114,7 +156,9 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     int64_t begin = m->reads ? queue_next_unfinished(q, from) : end;
     int64_t at = begin;
     for (; at < end && queue_read(&reader, at); at = queue_next_unfinished(q, reader.next)) {
-        out.records += reader.found && !reader.aborted && counts(m, q, &reader.record);
+        if (reader.found && !reader.aborted) {
+            count_copy(op->ask, q, &reader, &out);
+        }
     }
     if (at < end && at == begin) {
         return QUEUE_LATER;

@@ -35,6 +35,7 @@ struct origin {
 struct search {
     const struct queue *queue;
     const struct partition_erasure *erasure;
+    const Cairn__Native__QueueAsk *ask;
     const Cairn__Native__DeadLettersRequest *request;
     const Cairn__Native__QueueCountRequest *known; /* NULL: the hub has not looked at the origins */
     Cairn__Native__DeadLettersResponse response;
@@ -104,11 +105,13 @@ static bool changes(const Cairn__Native__DeadLettersRequest *m)
 }
 
 /* A letter without its record is not redriven: the group would get an empty one. */
-static bool matches(const Cairn__Native__DeadLettersRequest *m, const struct record *record, const struct letter *l)
+static bool matches(const struct search *s, const struct record *record, const struct letter *l)
 {
+    const Cairn__Native__DeadLettersRequest *m = s->request;
+
     return record->offset >= m->from->offset && strstr(l->reason, m->reason) != NULL && l->last_ms >= m->since_ms &&
            (m->until_ms == 0 || l->last_ms < m->until_ms) && !(l->bare && m->action == LETTERS_REDRIVE) &&
-           (m->topic[0] == '\0' || strcmp(m->topic, l->original.topic) == 0) &&
+           (m->topic[0] == '\0' || strcmp(m->topic, queue_origin_topic(s->ask, l, l->last_ms)) == 0) &&
            (m->key.len == 0 ||
             (record->key_length == (int32_t)m->key.len && memcmp(record->key, m->key.data, m->key.len) == 0));
 }
@@ -192,10 +195,10 @@ static void visit(struct search *s, const struct record *record)
         return; /* groups may share the topic */
     }
     if (s->request->action == LETTERS_REDRIVE) {
-        if (matches(s->request, record, &letter)) {
+        if (matches(s, record, &letter)) {
             choose(s, record, &letter);
         }
-    } else if (matches(s->request, record, &letter)) {
+    } else if (matches(s, record, &letter)) {
         if (s->request->action == LETTERS_DISCARD) {
             s->origins[s->response.n_letters] = (int64_t)origin_of(&letter, record).hash;
         }
@@ -383,6 +386,7 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     int64_t begin, at;
     int rv;
 
+    s.ask = op->ask;
     s.known = op->ask->count;
     s.erasure = partition_fsm_erasure(d->office->partition->fsm);
     if (m == NULL || m->from == NULL || (s.known != NULL && !queue_has_whole_rows(s.known))) {

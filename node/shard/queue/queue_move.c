@@ -26,9 +26,14 @@ static const struct queue_topic *destination(struct queue_desk *d, bool buries)
     return topic;
 }
 
-static void read_letter(const struct queue *q, uint32_t i, const struct record *record, struct letter *letter)
+static void read_letter(const struct queue_desk *d, uint32_t i, const struct record *record, struct letter *letter)
 {
+    const struct queue *q = d->queue;
+
     letter_read(q, record, letter);
+    if (q->kind == QUEUE_SHARE && !letter->ours && d->office->topic[0] != '\0') { /* an undelete can rename it */
+        memcpy(letter->original.topic, d->office->topic, sizeof letter->original.topic);
+    }
     letter_update(letter, q, &q->items[i]);
 }
 
@@ -71,7 +76,7 @@ static void plan(struct queue_desk *d, enum queue_state state, bool buries)
             queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(&reader, offset));
             continue;
         }
-        read_letter(q, i, &reader.record, &letter);
+        read_letter(d, i, &reader.record, &letter);
         target = topic->groups[(uint32_t)letter.original.partition % topic->n];
         if (change.command.target == 0 || change.command.target == target) {
             change.command.target = target;
@@ -111,7 +116,7 @@ static int pack_record(struct queue_desk *d, uint32_t i, const struct record *re
         erasure_covers(partition_fsm_erasure(p->fsm), -1, record->key, record->key_length)) {
         p->moved_keys_end = record->offset + 1;
     }
-    read_letter(q, i, record, &letter);
+    read_letter(d, i, record, &letter);
     letter.bare = letter.bare || (q->buries && !d->rules->copies);
     if (!make_room(d, letter_size_max(&letter, record))) {
         return ERR_NOMEM;

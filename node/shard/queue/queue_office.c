@@ -351,6 +351,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
     }
     switch (op->verb) {
     case QUEUE_TAKE:
+        (void)snprintf(o->topic, sizeof o->topic, "%s", op->topic);
         return q == NULL ? queue_start_share(o, op) : queue_take(q->desk, op);
     case QUEUE_BEGAN:
         return queue_tell_began(o, q, op);

@@ -42,6 +42,7 @@ struct queue_office {
     uint64_t lookup_until_ms; /* before this time, a struct queue_lookup may be under way */
     int64_t inspected;        /* a stray GROUP.failed was searched for failure reports up to this offset, ... */
     uint64_t inspect_ms;      /* ... and is searched again at this time */
+    char topic[QUEUE_NAME_SIZE]; /* from the last QUEUE_TAKE. A queue has the name from when it was opened */
     uint64_t now_ms;
     uint64_t wake_ms;
     struct timer timer;
@@ -79,11 +80,12 @@ struct queue_desk {
     char problem[ERRMSG_SIZE];
     /* the keys with most unfinished records */
     uint64_t blame_ms;
+    uint64_t blame_stamp; /* the keys are read again when it changes */
     struct queue_blamed {
         int64_t offset;
         uint32_t attempts;
         uint32_t records; /* 0: this place is empty */
-        int32_t size;     /* -1: not read yet */
+        int32_t size;     /* -1: not read yet; 0: the record is erased or gone */
         uint8_t key[QUEUE_BLAMED_BYTES];
     } blamed[QUEUE_BLAMED];
 };
@@ -197,13 +199,19 @@ int queue_classify_report(struct queue_desk *d, const struct letter *letter, con
 int queue_resumed(struct queue_desk *d, const struct queue_op *op) MUST_USE;
 int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
 int64_t queue_next_unfinished(const struct queue *q, int64_t at); /* the first offset from @at on that may be */
-int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* for queue_count() */
+int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op,
+                Cairn__Native__QueueCountResponse *out) MUST_USE; /* for queue_count() */
 ptrdiff_t queue_find_id(const Cairn__Native__QueueCountRequest *m, uint64_t id); /* -1: no such row, or @m is NULL */
 bool queue_has_whole_rows(const Cairn__Native__QueueCountRequest *m);
 int queue_match(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_letters(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_tell_letter_states(const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 void queue_blame(struct queue_desk *d);
+
+/* The present name of the topic that a copy came from, as far as @ask tells. Empty: an earlier topic had that name.
+ * @written_ms stands for the first failure of a report that has none yet. */
+const char *queue_origin_topic(const Cairn__Native__QueueAsk *ask, const struct letter *l, int64_t written_ms);
+void queue_note_other_topic(Cairn__Native__QueueCountResponse *out, const struct letter *l); /* @out has the room */
 
 /* Make room for @size more of op->bytes, and return it. NULL: out of memory. */
 uint8_t *queue_op_extend(struct queue_op *op, size_t size) MUST_USE;

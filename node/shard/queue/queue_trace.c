@@ -98,25 +98,32 @@ static void describe_copy(const struct queue_reader *r, const struct queue *q, c
     }
 }
 
-static bool list_copy(const struct queue_reader *r, const struct queue *q, const TraceRequest *m, TraceResponse *out)
+static bool list_copy(const struct queue_reader *r, const struct queue *q, const Cairn__Native__QueueAsk *ask,
+                      Cairn__Native__QueueCountResponse *out)
 {
+    const TraceRequest *m = ask->count->trace;
     char letter[2 * QUEUE_NAME_SIZE] = "";
     struct letter l;
 
     letter_read(q, &r->record, &l);
-    if ((q->kind != QUEUE_FAILED && !l.ours) || strcmp(l.original.topic, m->topic) != 0 ||
-        !is_wanted(m, &r->record, &l)) {
+    if ((q->kind != QUEUE_FAILED && !l.ours) || !is_wanted(m, &r->record, &l)) {
         return true;
     }
-    const ProtobufCBinaryData key = shown_key(&r->record);
-    TracedGroup *g =
-        trace_add_group(trace_add_record(out, "", (uint32_t)l.original.partition, l.original.offset, key), "");
+    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
+    if (topic[0] != '\0' && strcmp(topic, m->topic) != 0) {
+        queue_note_other_topic(out, &l);
+        return true;
+    }
+    TracedRecord *copy =
+        trace_add_record(out->trace, "", (uint32_t)l.original.partition, l.original.offset, shown_key(&r->record));
+    TracedGroup *g = trace_add_group(copy, "");
     if (g == NULL) {
         return false;
     }
+    copy->missing = topic[0] == '\0';
     describe_copy(r, q, &l, g);
     if (q->kind == QUEUE_DEAD && g->state == TRACE_STATE(DEAD_LETTER)) {
-        (void)snprintf(letter, sizeof letter, "%s/%u/%" PRId64, q->topic, q->partition, r->record.offset);
+        (void)snprintf(letter, sizeof letter, "%s/%u/%" PRId64, ask->topic, q->partition, r->record.offset);
     }
     return trace_set_text(&g->reason, l.reason) && trace_set_text(&g->letter, letter);
 }
@@ -126,32 +133,32 @@ static int64_t next_listed(const struct queue *q, const Cairn__Native__QueueCoun
     return m->with_finished ? at : queue_next_unfinished(q, at);
 }
 
-int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op)
+int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op,
+                Cairn__Native__QueueCountResponse *out)
 {
     const Cairn__Native__QueueCountRequest *m = op->ask->count;
     Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
-    Cairn__Native__QueueCountResponse out = CAIRN__NATIVE__QUEUE_COUNT_RESPONSE__INIT;
     struct queue_reader reader = {.office = o};
     int64_t end = partition_fsm_last_stable(o->partition->fsm);
     int64_t from = MAX(op->ask->offset, partition_fsm_log_start(o->partition->fsm));
     int64_t begin = m->reads ? next_listed(q, m, from) : end;
     int64_t at = begin;
 
-    out.trace = message_new(&cairn__native__trace_response__descriptor);
-    bool ok = out.trace != NULL && (m->reads || list_originals(q, m->trace, out.trace));
-    while (ok && at < end && out.trace->n_records < COPIES_MAX && queue_read(&reader, at)) {
-        ok = !reader.found || reader.aborted || list_copy(&reader, q, m->trace, out.trace);
+    out->trace = message_new(&cairn__native__trace_response__descriptor);
+    bool ok = out->trace != NULL && (m->reads || list_originals(q, m->trace, out->trace));
+    while (ok && at < end && out->trace->n_records < COPIES_MAX && queue_read(&reader, at)) {
+        ok = !reader.found || reader.aborted || list_copy(&reader, q, op->ask, out);
         at = next_listed(q, m, reader.next);
     }
     if (ok && m->reads && end < partition_fsm_high_watermark(o->partition->fsm)) {
-        ok = trace_add_text(out.trace, "not_searched", TRACE_HIDDEN_TEXT);
+        ok = trace_add_text(out->trace, "not_searched", TRACE_HIDDEN_TEXT);
     }
-    out.next = at < end ? at : 0;
-    answer.count = &out;
+    out->next = at < end ? at : 0;
+    answer.count = out;
     int rv = ERR_NOMEM;
     if (ok) {
         rv = at < end && at == begin ? QUEUE_LATER : queue_op_answer(op, &answer);
     }
-    message_free(out.trace);
+    message_free(out->trace);
     return rv;
 }

@@ -188,6 +188,7 @@ static void a_replacement_is_one_command_and_can_be_undone(void **state)
     assert_true(released->released && uuid_equal(&released->topic, &second));
     assert_true(!taken->released && uuid_equal(&taken->topic, &topic));
     assert_int_equal(taken->replaced_index, released->index);
+    int64_t replaced_ms = taken->time_ms;
 
     for (int i = 0; i < 40; i++) { /* enough for snapshots */
         set_config("moves.concurrency", i % 2 == 0 ? "3" : "4");
@@ -195,6 +196,17 @@ static void a_replacement_is_one_command_and_can_be_undone(void **state)
     restart_all();
     assert_int_equal(end_of(&topic), 5);
     assert_int_equal(committed(), 3);
+
+    struct name_period periods[2];
+    m = cluster_metadata(node_cluster(d.nodes[0].node));
+    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), false, periods, 1), 2);
+    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), false, periods, 2), 2);
+    assert_true(periods[0].is_exact && periods[1].is_exact);
+    assert_true(periods[1].since_ms == 0 && periods[1].until_ms > 0 && periods[1].until_ms < periods[0].since_ms);
+    assert_true(periods[0].since_ms == replaced_ms && periods[0].until_ms == INT64_MAX);
+    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), true, periods, 2), 1);
+    assert_true(periods[0].since_ms == 0 && periods[0].until_ms == INT64_MAX);
+
     assert_int_equal(replace("t"), 0);
     door_run(&d, 1000);
     assert_int_equal(end_of(&second), 2);
