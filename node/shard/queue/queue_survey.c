@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/shard/queue/queue_office.h"
 
 #define BLAME_EVERY_MS 1000
@@ -24,11 +25,42 @@ static void rank(struct queue_desk *d, const struct queue_item *first)
     }
 }
 
+/* Erasure and compaction remove records that the queue still has. True: the keys must be read again. */
+static bool forget_removed_keys(struct queue_desk *d)
+{
+    const struct partition *p = d->office->partition;
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    const struct batch_extract *x = &p->index.extract;
+    uint64_t newest = e->n_requests > 0 ? e->requests[e->n_requests - 1].keys.secret[0] : 0;
+    uint64_t stamp = newest + e->n_requests + x->erasure + (uint64_t)x->compacted;
+
+    if (stamp == d->blame_stamp) {
+        return false;
+    }
+    d->blame_stamp = stamp;
+    for (struct queue_blamed *b = d->blamed; b < d->blamed + QUEUE_BLAMED; b++) {
+        b->size = -1;
+        memset(b->key, 0, sizeof b->key);
+    }
+    return d->blamed[0].records > 0;
+}
+
+static int32_t shown_size(const struct queue_reader *r)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(r->office->partition->fsm);
+
+    if (!r->found || r->record.key_length <= 0 || erasure_covers(e, r->record.offset, r->record.key, r->record.key_length)) {
+        return 0;
+    }
+    return r->record.key_length < QUEUE_BLAMED_BYTES ? r->record.key_length : QUEUE_BLAMED_BYTES;
+}
+
 /* The queue has only hashes. So the leader reads the worst keys from the log, before anybody asks. */
 void queue_blame(struct queue_desk *d)
 {
     const struct queue *q = d->queue;
 
+    (void)forget_removed_keys(d);
     if (q->counts[QUEUE_BEHIND] == 0) {
         d->blamed[0].records = 0;
         return;
@@ -55,9 +87,8 @@ void queue_blame(struct queue_desk *d)
     for (struct queue_blamed *b = d->blamed; b < d->blamed + QUEUE_BLAMED && b->records > 0; b++) {
         struct queue_reader reader = {.office = d->office};
         if (b->size < 0 && queue_read(&reader, b->offset)) {
-            int32_t size = reader.found && reader.record.key_length > 0 ? reader.record.key_length : 0;
-            b->size = size < QUEUE_BLAMED_BYTES ? size : QUEUE_BLAMED_BYTES;
-            memcpy(b->key, size > 0 ? reader.record.key : (const uint8_t *)"", (size_t)b->size);
+            b->size = shown_size(&reader);
+            memcpy(b->key, b->size > 0 ? reader.record.key : (const uint8_t *)"", (size_t)b->size);
         }
     }
 }
@@ -87,7 +118,7 @@ static void count(const struct partition *p, struct queue *q, Cairn__Native__Que
 }
 
 /* Packed messages in a row are one message with all their queues. */
-static int describe(const struct partition *p, struct queue *q, struct queue_op *op)
+static int describe(struct partition *p, struct queue *q, struct queue_op *op)
 {
     Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
     Cairn__Native__QueueStatus s = CAIRN__NATIVE__QUEUE_STATUS__INIT;
@@ -98,10 +129,16 @@ static int describe(const struct partition *p, struct queue *q, struct queue_op 
 
     count(p, q, &s);
     queue_describe_account(p, q, &s);
+    if (q->desk != NULL && forget_removed_keys(q->desk)) {
+        replica_mark_dirty(&p->replica);
+    }
     for (size_t i = 0; q->desk != NULL && i < QUEUE_BLAMED; i++) {
         struct queue_blamed *b = &q->desk->blamed[i];
         if (b->records == 0 || b->size < 0) {
             break;
+        }
+        if (b->size == 0) {
+            continue;
         }
         cairn__native__queue_key__init(&keys[i]);
         keys[i].key = (ProtobufCBinaryData){(size_t)b->size, b->key};
