@@ -98,6 +98,7 @@ void drill_choose(struct drill_points *points, const struct oracle_backup *backu
          p != NULL && p->self.name.point >= points->newest && p->self.name.point >= backup->promised;
          p = oracle_backup_previous(backup, p)) {
         size_t kind = p->n_commits == 0 ? 0 : 1 + oracle_point_awaits_markers(backup->oracle, p);
+        kind = oracle_point_awaits_offsets(backup->oracle, p) ? DRILL_KINDS - 1 : kind;
         uint64_t seen = points->seen[kind];
         uint64_t place = seen < DRILL_POINTS_OF_KIND ? seen : sim_rng_below(rng, seen + 1);
         if (p->rows[0].index > 0) {

@@ -11,7 +11,8 @@
 #include "tests/sim/oracle/oracle_backup.h"
 #include "tests/sim/world/bucket.h"
 
-#define DRILL_KINDS 3 /* of points: without decided commits, with some, and with some whose markers are missing */
+/* Of points: without decided commits, with some, with some whose markers are missing in a partition, and in a group. */
+#define DRILL_KINDS 4
 #define DRILL_POINTS_OF_KIND 2
 #define DRILL_POINTS ((size_t)DRILL_KINDS * DRILL_POINTS_OF_KIND)
 

@@ -28,6 +28,10 @@ void oracle_note_command(const struct seen_group *g, struct seen_entry *e, const
             bool rolls = save->epoch == 0 && save->last_epoch == TXN_EPOCH_MAX; /* its records have the id before */
             e->txn = (struct seen_txn){crc32c(0, save->id, strlen(save->id)) | 1, save->state == TXN_PREPARE_COMMIT,
                                        rolls ? save->previous_id : save->producer_id, save->number};
+        } else if (c != NULL && c->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND) {
+            e->offsets = (struct seen_offsets){c->pend->producer_id, c->pend->number, true};
+        } else if (c != NULL && c->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_SETTLE) {
+            e->offsets = (struct seen_offsets){c->settle->producer_id, c->settle->number, false};
         }
         cairn__command__consumer_group_command__free_unpacked(c, NULL);
     } else {

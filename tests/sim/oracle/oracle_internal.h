@@ -28,6 +28,13 @@ struct seen_txn {
     int64_t number;
 };
 
+/* A coordinator's entry that holds a transaction's offsets back, or that ends this. */
+struct seen_offsets {
+    int64_t producer_id; /* 0: another entry */
+    int64_t number;
+    bool are_pending;
+};
+
 /* An entry as its leader has proposed it, by (group, index, term). */
 struct seen_entry {
     struct {
@@ -43,6 +50,7 @@ struct seen_entry {
     uint8_t *payload;
     uint64_t event; /* of the world, in which a turn first ended with it; 0: none has */
     struct seen_txn txn;
+    struct seen_offsets offsets;
     bool is_queue_command;
     uint64_t backup_floor; /* that a PointTaken commits; 0: another entry */
     UT_hash_handle hh;

@@ -234,6 +234,29 @@ bool oracle_point_awaits_markers(struct oracle *o, const struct point *point)
     return false;
 }
 
+static bool has_pending_offsets(const struct seen_group *g, uint64_t index, const struct point_commit *commit)
+{
+    for (; index > g->skipped; index--) {
+        const struct seen_offsets *offsets = &committed_at(g, index)->entry->offsets;
+        if (offsets->producer_id == commit->producer_id) {
+            return offsets->are_pending && offsets->number == commit->number;
+        }
+    }
+    return false;
+}
+
+bool oracle_point_awaits_offsets(struct oracle *o, const struct point *point)
+{
+    for (const struct point_row *row = point->rows; row < point->rows + point->n_rows; row++) {
+        for (size_t i = 0; i < point->n_commits; i++) {
+            if (has_pending_offsets(oracle_group(o, row->group), row->index, &point->commits[i])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* @fsm is the source's state at the point. */
 static void check_deleted_records(struct oracle *o, const struct restored_partition *p, const struct point_row *row,
                                   const struct partition_fsm *fsm)

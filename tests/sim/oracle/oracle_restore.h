@@ -29,6 +29,8 @@ struct restored_partition {
 
 /* True if the producer of one of its decided commits has an open transaction in one of its partitions. */
 bool oracle_point_awaits_markers(struct oracle *o, const struct point *point);
+/* True if a coordinator still holds back the offsets of one of its decided commits. */
+bool oracle_point_awaits_offsets(struct oracle *o, const struct point *point);
 
 /* The state must be the one that the source's entries and the ending give. The records must be the source's committed
  * ones at the same offsets, apart from those that retention, compaction or erasure had removed, and those of
