@@ -523,14 +523,25 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
 }
 
 /* Only that of --bank lives through the whole run. */
-static const struct teller *teller_of(const struct fleet *c)
+void drill_copy_teller(struct drill_points *points, const struct fleet *c)
 {
-    return c->n_machines == 1 && c->machines[0].kinds[0] == &client_teller ? c->machines[0].clients[0] : NULL;
+    for (const struct fleet_machine *m = c->machines; c->params->bank && m < c->machines + c->n_machines; m++) {
+        if (m->kinds[0] != &client_teller) {
+            continue;
+        }
+        const struct transfers *transfers = &((const struct teller *)m->clients[0])->transfers;
+        points->teller = malloc(sizeof *points->teller);
+        struct transfer *copy = calloc(transfers->n + 1, sizeof *copy);
+        assert(points->teller != NULL && copy != NULL);
+        memcpy(points->teller, m->clients[0], sizeof *points->teller);
+        points->teller->transfers.v = memcpy(copy, transfers->v, transfers->n * sizeof *copy);
+        return;
+    }
 }
 
-void drill_run(struct drill_points *points, struct fleet *source)
+static void restore_all(struct drill_points *points, struct fleet *source)
 {
-    struct trial t = {.teller = teller_of(source)};
+    struct trial t = {.teller = points->teller};
     size_t left = 0;
 
     for (size_t i = 0; i < DRILL_POINTS; i++) {
@@ -549,4 +560,14 @@ void drill_run(struct drill_points *points, struct fleet *source)
         }
     }
     fleet_free(t.drill.sim);
+}
+
+void drill_run(struct drill_points *points, struct fleet *source)
+{
+    assert(points->teller != NULL || !source->params->bank); /* without it, the restored offsets are not checked */
+    restore_all(points, source);
+    if (points->teller != NULL) {
+        free(points->teller->transfers.v);
+        free(points->teller);
+    }
 }

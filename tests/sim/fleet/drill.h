@@ -27,11 +27,14 @@ struct drill_points {
     struct drill_point chosen[DRILL_POINTS];
     uint64_t newest;            /* the number of the last point that was considered */
     uint64_t seen[DRILL_KINDS]; /* how many were */
+    struct teller *teller;      /* a copy, of which only the group and the transfers are used; NULL: there is no bank */
 };
 
 /* Call it after each oracle_backup_look(). */
 void drill_choose(struct drill_points *points, const struct oracle_backup *backup, struct sim_world *world,
                   struct sim_rng *rng);
+/* After the last point, while the clients still run. */
+void drill_copy_teller(struct drill_points *points, const struct fleet *c);
 /* When the source's nodes are down. Frees what @points holds. */
 void drill_run(struct drill_points *points, struct fleet *source);
 

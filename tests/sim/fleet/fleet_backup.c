@@ -305,6 +305,7 @@ static void verify(struct fleet *c)
     b->on = false;
     await(b, "it is not switched off");
     oracle_backup_look(&b->oracle);
+    drill_copy_teller(&b->drill, c);
     b->over = true;
 }
 

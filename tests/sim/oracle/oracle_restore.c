@@ -347,6 +347,14 @@ static bool lacks_other_half(struct oracle *o, const struct restored_partition *
     return false;
 }
 
+/* Compaction and erasure may have removed both records of the transfer that has committed the offset. */
+static bool lacks_transfer(struct oracle *o, const struct restored_partition *accounts, size_t n, uint64_t self,
+                           uint64_t number)
+{
+    return lacks_other_half(o, accounts, n, (const uint64_t[]){self, number, 0}) &&
+           lacks_other_half(o, accounts, n, (const uint64_t[]){self, number, 1});
+}
+
 void oracle_check_restored_bank(struct oracle *o, const struct restored_partition *accounts, size_t n,
                                 const struct transfers *transfers, int64_t offset)
 {
@@ -373,7 +381,8 @@ void oracle_check_restored_bank(struct oracle *o, const struct restored_partitio
         }
         i += !is_alone;
     }
-    if (transfers != NULL && offset != newest) {
+    if (transfers != NULL && offset != newest &&
+        (offset < newest || !lacks_transfer(o, accounts, n, transfers->self, (uint64_t)offset))) {
         violation(o, accounts, "the group's offset is %" PRId64 ", but its records end with transfer %" PRId64, offset,
                   newest);
     }
