@@ -557,6 +557,7 @@ static void links_closed(void *data)
     if (starts_wait(c, links_closed)) {
         return;
     }
+    cluster_calls_end(c); /* requests that the other parts have ended may have made calls, and no turn reports those */
     identity_close(&c->id);
     cluster_free(c);
     if (closed != NULL) {

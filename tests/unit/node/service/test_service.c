@@ -438,6 +438,36 @@ static void no_request_begins_to_wait_while_its_node_stops(void **state)
     assert_null(wait.done);
 }
 
+struct two_barriers {
+    struct cluster *cluster;
+    struct cluster_barrier barrier;
+    unsigned n_ended;
+};
+
+static void barrier_again(struct cluster_barrier *barrier, int error)
+{
+    struct two_barriers *two = container_of(barrier, struct two_barriers, barrier);
+
+    assert_int_equal(error, ERR_SHUTDOWN);
+    if (++two->n_ended == 1) {
+        cluster_barrier(two->cluster, barrier);
+    }
+}
+
+/* A request that waited for it would keep its connection, and so the process, alive. */
+static void a_call_that_is_made_while_its_node_stops_ends(void **state)
+{
+    struct two_barriers two = {node_cluster(d.nodes[0].node), {.done = barrier_again, .timeout_ms = 60000}, 0};
+
+    door_kill(&d, 2);
+    door_kill(&d, 3);
+    door_run(&d, 5000);
+    cluster_barrier(two.cluster, &two.barrier);
+    door_stop(&d, 1);
+    assert_true(door_until(&d, stopped, &d.nodes[0], 5000));
+    assert_int_equal(two.n_ended, 2);
+}
+
 int main(void)
 {
     static void *soon = (void *)1;
@@ -470,6 +500,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_topic_is_placed_by_current_metadata, open_three, close_all),
         cmocka_unit_test_setup_teardown(the_wrong_node_names_the_leader, open_three, close_all),
         cmocka_unit_test_setup_teardown(stopping_waits_for_nobody, open_three, close_all),
+        cmocka_unit_test_setup_teardown(a_call_that_is_made_while_its_node_stops_ends, open_three, close_all),
         cmocka_unit_test_setup_teardown(a_deposed_or_removed_leader_responds_in_the_epoch_that_did_the_work, open_one,
                                         close_all),
         cmocka_unit_test_setup_teardown(a_fetch_reads_past_many_entries_without_records, open_one, close_all),
