@@ -275,6 +275,12 @@ def restored_topic(s):
     s.cairn("topic undelete @ --as @.new")
     s.cairn("config set bucket.url=" + bucket)
     s.cairn("backup now")
+    s.cairn(f"restore --from {bucket} --topic @.new --as @")  # so either topic may have had the letter
+    s.cairn("restore finish")
+    s.cairn("dead discard @ --topic @.new --yes", says="cannot tell all their letters apart")
+    equal(origins(s), [("0/0", 0)])
+    check("as shared a name" in repr(trace(s, "@.new k")["warnings"]), "the trace does not warn")
+    s.cairn("topic delete @ --purge --yes")
     s.cairn("topic delete @.new --purge --yes")
     s.cairn(f"restore --from {bucket} --topic @.new")
     s.cairn("restore finish")

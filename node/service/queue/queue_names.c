@@ -10,15 +10,23 @@
 #define NAME_PERIODS_MAX 8   /* of a topic */
 #define ALL_PERIODS_MAX 1000 /* in a request */
 
-int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic *topic, bool with_deleted,
+int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic *topic, bool is_filter,
                       Cairn__Native__QueueAsk *ask, bool *is_exact)
 {
     struct name_period periods[NAME_PERIODS_MAX];
-    size_t n = name_history_periods(m, topic, with_deleted, periods, NAME_PERIODS_MAX);
+    size_t n = name_history_periods(m, topic, is_filter, periods, NAME_PERIODS_MAX);
 
     for (size_t i = 0; i < n; i++) {
         if (i == NAME_PERIODS_MAX || ask->n_periods == ALL_PERIODS_MAX) {
             return ERR_TOO_BIG;
+        }
+        bool is_former = strcmp(periods[i].name, topic->name) != 0;
+        /* After a reversal, the topic before it was the same one under another id. */
+        if (is_exact != NULL && !periods[i].is_exact && (is_former || name_history_is_reused(m, topic))) {
+            *is_exact = false;
+        }
+        if (is_filter && is_former && !periods[i].is_exact) {
+            continue; /* a discard must not take another topic's letters */
         }
         Cairn__Native__NamePeriod *p = message_add(ask, "periods");
         if (p == NULL || !trace_set_text(&p->name, periods[i].name) || !trace_set_text(&p->topic, topic->name)) {
@@ -26,11 +34,6 @@ int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic 
         }
         p->since_ms = periods[i].since_ms;
         p->until_ms = periods[i].until_ms;
-        /* After a reversal, the topic before it was the same one under another id. */
-        if (is_exact != NULL && !periods[i].is_exact &&
-            (strcmp(p->name, topic->name) != 0 || name_history_is_reused(m, topic))) {
-            *is_exact = false;
-        }
     }
     return 0;
 }

@@ -410,7 +410,9 @@ static bool add_periods(struct task *t, const char *name)
     int rv = topic != NULL ? queue_add_periods(m, topic, true, search->ask, &is_exact) : 0;
 
     if (rv == ERR_TOO_BIG || !is_exact) {
-        search->warning = "the topic has shared a name with another one, and Cairn cannot tell all their letters apart";
+        search->warning =
+            "the topic has shared a name with another one, and Cairn cannot tell all their letters apart: "
+            "check them with \"cairn dead list\", without a topic";
     }
     return rv != ERR_NOMEM;
 }

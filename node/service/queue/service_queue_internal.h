@@ -33,9 +33,10 @@ int queue_admit_group(struct service *s, const struct service_context *ctx, cons
  * name. INT64_MAX: Cairn cannot tell. It is set when @t is idle. */
 void queue_find_since(struct task *t, const struct metadata_topic *topic, uint32_t partition, const char *group,
                       uint64_t deadline_ms, int64_t *since_ms);
-/* Tells leaders which copies are of @topic; see name_history_periods(). Errors: ERR_TOO_BIG it has had more names than
- * were added; ERR_NOMEM. *is_exact, unless it is NULL, becomes false if they may take another topic's copies for those. */
-int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic *topic, bool with_deleted,
+/* Tells leaders which copies are of @topic. A filter also selects those of deleted topics with its name, but none under a
+ * former name that is in doubt. *is_exact, unless it is NULL, becomes false if any name is in doubt.
+ * Errors: ERR_TOO_BIG it has had more names than were added; ERR_NOMEM. */
+int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic *topic, bool is_filter,
                       Cairn__Native__QueueAsk *ask, bool *is_exact) MUST_USE;
 /* Whether @topic may have had @name before it was restored or mirrored, which does not copy the history of names. */
 bool queue_may_have_had_name(const struct metadata_fsm *m, const struct metadata_topic *topic, const char *name);
