@@ -13,11 +13,11 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/shard.h"
-#include "proto/native/native.pb-c.h"
 #include "raft/group/election/force.h"
 #include "raft/transport/transport.h"
 
 struct cluster;
+struct Cairn__Native__PartitionTraffic;
 
 #define CLUSTER_SEEDS_MAX METADATA_MEMBERS_MAX
 
@@ -309,7 +309,8 @@ struct cluster_log_end {
     int64_t spare_bytes;
     struct once_figures once;
     struct tier_figures tier;
-    Cairn__Native__PartitionTraffic *traffic; /* if it was asked for, and the leader knows the question; else NULL */
+    /* if it was asked for, and the leader knows the question; else NULL */
+    struct Cairn__Native__PartitionTraffic *traffic;
     /* Nodes whose replica votes and is level, as the leader sees it. Filled in also if there is an error, such as
      * ERR_UNKNOWN_TOPIC for the coordinators' groups. */
     uint32_t level[METADATA_REPLICAS_MAX];
