@@ -5,7 +5,6 @@
 #ifndef CAIRN_NODE_KAFKA_H
 #define CAIRN_NODE_KAFKA_H
 
-#include "node/kafka/kafka_all_topics.h"
 #include "node/fsm/coordinator/coordinator.h"
 #include "node/kafka/kafka_reader.h"
 #include "node/service/admin/service_topic.h"
@@ -83,7 +82,6 @@ struct kafka_session {
         uint64_t until_ms;
         uint32_t group_crc;
     } series;                   /* of commits from outside a group; see kafka_offset_commit.c */
-    struct kafka_offset_summary listed; /* the last response with all offsets of a group */
     bool bare_tokens;           /* after SaslHandshake 0, tokens come without a request header */
     size_t waiting_bytes;       /* size of the answers that wait for earlier ones */
     size_t out_bytes;           /* size of the answers that the socket has not taken yet; updated by the connection */

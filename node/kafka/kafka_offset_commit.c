@@ -10,7 +10,6 @@
 struct commit_state {
     struct service_groups *calls;
     struct kafka_offset_commit_request message;
-    bool *is_kept; /* for each partition: it is in GROUP.retry, must not be rewound, and has no part in the call */
 };
 
 static void free_state(struct kafka_request *r)
@@ -33,32 +32,6 @@ static void extend_series(struct kafka_request *r, struct kafka_string group)
     r->session->series.until_ms = service_deadline_ms(r->service, 0) + SERVICE_AUDIT_WINDOW_MS;
 }
 
-static const char *name_of(struct kafka_request *r, const struct kafka_offset_commit_request_topic *topic)
-{
-    const struct metadata_topic *t = r->version >= TOPIC_ID_VERSION_MIN
-                                         ? metadata_fsm_topic(service_metadata(r->service), &topic->topic_id)
-                                         : kafka_find_topic(r, topic->name);
-
-    return t != NULL ? t->name : "";
-}
-
-static uint32_t kept_retries(struct kafka_request *r, const struct kafka_offset_commit_request *m, const char *group)
-{
-    struct kafka_offset_summary set = {0};
-
-    if (m->generation_id_or_member_epoch >= 0 || r->session->listed.n_retry == 0) {
-        return 0;
-    }
-    for (int32_t i = 0; i < m->topics_count; i++) {
-        const char *name = name_of(r, &m->topics[i]);
-        for (int32_t k = 0; k < m->topics[i].partitions_count; k++) {
-            const struct kafka_offset_commit_request_partition *in = &m->topics[i].partitions[k];
-            kafka_summarize_offset(&set, group, name, (uint32_t)in->partition_index, in->committed_offset);
-        }
-    }
-    return kafka_kept_retries(r->service, group, &r->session->listed, &set);
-}
-
 /* The offset of a topic that was deleted is dropped, as if it had been committed just before the deletion. After an
  * error, clients would either retry without end, because they commit before they give a partition up, or retry once
  * they hold the new topic's partition, and store the offset there. */
@@ -78,7 +51,6 @@ static void committed(struct service_groups *g)
     struct kafka_offset_commit_response response;
     int16_t whole = kafka_group_error(commit->request.error);
     uint32_t next = 0;
-    uint32_t seen = 0;
 
     if (commit->unknown_group && r->version >= NEW_GROUPS_VERSION_MIN) {
         whole = KAFKA_ERROR_GROUP_ID_NOT_FOUND;
@@ -96,12 +68,9 @@ static void committed(struct service_groups *g)
             response.topics = NULL;
             break;
         }
-        for (int32_t k = 0; k < in->partitions_count; k++) {
+        for (int32_t k = 0; k < in->partitions_count; k++, next++) {
             out->partitions[k].partition_index = in->partitions[k].partition_index;
-            out->partitions[k].error_code = whole;
-            if (!state->is_kept[seen++]) {
-                out->partitions[k].error_code = code_of(r, &commit->parts[next++], whole);
-            }
+            out->partitions[k].error_code = code_of(r, &commit->parts[next], whole);
         }
     }
     if (response.topics == NULL) {
@@ -113,6 +82,16 @@ static void committed(struct service_groups *g)
         r->ctx.call = g->resets ? &service_call_reset_offsets : r->ctx.call;
     }
     kafka_answer(r, &response);
+}
+
+static void fill_parts(struct coordinator_part *parts, const struct kafka_offset_commit_request_topic *topic,
+                       const char *name)
+{
+    for (int32_t k = 0; k < topic->partitions_count; k++) {
+        const struct kafka_offset_commit_request_partition *in = &topic->partitions[k];
+        parts[k] = kafka_group_offset(name, &topic->topic_id, in->partition_index, in->committed_offset,
+                                      in->committed_leader_epoch, in->committed_metadata);
+    }
 }
 
 int kafka_offset_commit(struct kafka_request *r)
@@ -137,9 +116,8 @@ int kafka_offset_commit(struct kafka_request *r)
         n += (size_t)m->topics[i].partitions_count;
     }
     parts = kafka_alloc(r, n, sizeof *parts);
-    state->is_kept = kafka_alloc(r, n, sizeof *state->is_kept);
-    state->calls = parts != NULL && state->is_kept != NULL ? kafka_group_calls(r, 1, COORDINATOR_COMMIT) : NULL;
-    if (state->calls == NULL) {
+    state->calls = kafka_group_calls(r, 1, COORDINATOR_COMMIT);
+    if (parts == NULL || state->calls == NULL) {
         return ERR_NOMEM;
     }
     r->state = state;
@@ -152,19 +130,11 @@ int kafka_offset_commit(struct kafka_request *r)
     commit->classic_only = r->version < NEW_GROUPS_VERSION_MIN;
     commit->retention_ms = m->retention_time_ms;
     commit->parts = parts;
-    uint32_t kept = ok ? kept_retries(r, m, commit->group) : 0;
-    bool *is_kept = state->is_kept;
+    commit->n_parts = (uint32_t)n;
     for (int32_t i = 0; i < m->topics_count; i++) {
         const char *name = r->version >= TOPIC_ID_VERSION_MIN ? NULL : kafka_group_text(r, m->topics[i].name, &ok);
-        for (int32_t k = 0; k < m->topics[i].partitions_count; k++, is_kept++) {
-            const struct kafka_offset_commit_request_partition *in = &m->topics[i].partitions[k];
-            *is_kept = kept != 0 && kafka_keeps_offset(kept, commit->group, name_of(r, &m->topics[i]), in->partition_index);
-            if (!*is_kept) {
-                parts[commit->n_parts++] = kafka_group_offset(name, &m->topics[i].topic_id, in->partition_index,
-                                                              in->committed_offset, in->committed_leader_epoch,
-                                                              in->committed_metadata);
-            }
-        }
+        fill_parts(parts, &m->topics[i], name);
+        parts += m->topics[i].partitions_count;
     }
     if (!ok) {
         return ERR_NOMEM;

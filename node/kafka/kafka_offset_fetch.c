@@ -76,10 +76,7 @@ static bool fill_all(struct kafka_request *r, const struct coordinator_fetch *fe
         memcpy(parts, fetch->parts, fetch->n_parts * sizeof *parts);
         qsort(parts, fetch->n_parts, sizeof *parts, compare_parts);
     }
-    r->session->listed = (struct kafka_offset_summary){0};
     for (uint32_t i = 0; i < fetch->n_parts; i++) {
-        kafka_summarize_offset(&r->session->listed, fetch->group, parts[i].topic_name, (uint32_t)parts[i].partition,
-                               parts[i].offset);
         if (i == 0 || strcmp(parts[i].topic_name, parts[i - 1].topic_name) != 0) {
             out->topics[out->topics_count].name = kafka_string(parts[i].topic_name);
             out->topics[out->topics_count].topic_id = parts[i].topic;

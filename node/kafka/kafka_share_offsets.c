@@ -187,14 +187,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
         }
     }
     last = "";
-    if (in->topics_count < 0) {
-        r->session->listed = (struct kafka_offset_summary){0};
-    }
     for (size_t i = 0; ok && in->topics_count < 0 && i < n; i++) {
-        if (queues[i]->kind == QUEUE_SHARE) {
-            kafka_summarize_offset(&r->session->listed, queues[i]->group, queues[i]->topic, queues[i]->partition,
-                                   queues[i]->start_offset);
-        }
         if (queues[i]->kind == QUEUE_SHARE && strcmp(queues[i]->topic, last) != 0) {
             struct kafka_describe_share_group_offsets_request_topic topic = {
                 .topic_name = kafka_format(r, "%s", queues[i]->topic)};
@@ -343,21 +336,6 @@ static int confirm(struct changing *c, struct kafka_string group)
     return 0;
 }
 
-static uint32_t kept_retries(struct kafka_request *r, const struct kafka_alter_share_group_offsets_request *m,
-                             const char *group)
-{
-    struct kafka_offset_summary set = {0};
-
-    for (int32_t i = 0; i < m->topics_count; i++) {
-        const struct metadata_topic *t = kafka_find_topic(r, m->topics[i].topic_name);
-        for (int32_t k = 0; t != NULL && k < m->topics[i].partitions_count; k++) {
-            kafka_summarize_offset(&set, group, t->name, (uint32_t)m->topics[i].partitions[k].partition_index,
-                                   m->topics[i].partitions[k].start_offset);
-        }
-    }
-    return kafka_kept_retries(r->service, group, &r->session->listed, &set);
-}
-
 int kafka_alter_share_group_offsets(struct kafka_request *r)
 {
     struct kafka_alter_share_group_offsets_request m;
@@ -381,8 +359,6 @@ int kafka_alter_share_group_offsets(struct kafka_request *r)
     }
     c->response.alter = (struct kafka_alter_share_group_offsets_response){
         .error_message = message_of(0), .responses = topics, .responses_count = m.topics_count};
-    const char *group = kafka_text(r, m.group_id);
-    uint32_t kept = group != NULL ? kept_retries(r, &m, group) : 0;
     for (int32_t i = 0; i < m.topics_count; i++) {
         const struct metadata_topic *t = find_topic(r, m.topics[i].topic_name, &topics[i].topic_id, &rv);
         topics[i].topic_name = m.topics[i].topic_name;
@@ -390,10 +366,6 @@ int kafka_alter_share_group_offsets(struct kafka_request *r)
         topics[i].partitions_count = m.topics[i].partitions_count;
         for (int32_t k = 0; k < m.topics[i].partitions_count; k++, out++) {
             out->partition_index = m.topics[i].partitions[k].partition_index;
-            if (rv == 0 && t != NULL && kafka_keeps_offset(kept, group, t->name, out->partition_index)) {
-                out->error_message = message_of(0);
-                continue;
-            }
             add(c, metadata_topic_partition(t, out->partition_index), m.topics[i].partitions[k].start_offset, rv,
                 (struct result){&out->error_code, &out->error_message});
         }

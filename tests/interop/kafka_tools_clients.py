@@ -113,7 +113,7 @@ def consumer_groups(t):
 
 
 def retry_topics(t):
-    """--all-topics rewinds everything except GROUP.retry, and succeeds."""
+    """The offsets that the tools report are stored, also those of GROUP.retry."""
     fill(t, "paid")
     for group, tool in ("payers", "consumer-groups"), ("sharers", "share-groups"):
         reset = f"{tool} @ {SLOW} --reset-offsets --group {group} --execute"
@@ -122,8 +122,7 @@ def retry_topics(t):
         t.run(f"{reset} --topic paid --topic {group}.retry --to-latest", f"{group}.retry 0 1")
         t.run(f"{reset} --all-topics --to-earliest", "paid 0 0")
         plan = t.cairn.json(f"group reset-offsets {group} --topic paid:0 --topic {group}.retry --to-latest")
-        check([row["committed"] for row in plan["offsets"]] == [0, 1], f"{tool} has left {plan}")
-        t.run(f"{reset} --topic paid --topic {group}.retry --to-earliest", f"{group}.retry 0 0")
+        check([row["committed"] for row in plan["offsets"]] == [0, 0], f"{tool} has left {plan}")
 
 
 def share_groups(t):

@@ -140,8 +140,11 @@ class Ledger:
         same(done.stderr, done.returncode, 0)
         said = re.search(rf"warning: (\d+) processed retr\w+ in {self.retry} will be delivered again", done.stderr)
         same("announced retries", int(said[1]) if said else 0, self.retry_offset)
-        self.allowed.update(self.retries()[: self.retry_offset])
-        self.retry_offset = 0
+        self.retries_rewound(0)
+
+    def retries_rewound(self, offset):
+        self.allowed.update(self.retries()[offset : self.retry_offset])
+        self.retry_offset = offset
 
     def reset_retries(self):
         if self.exists:
@@ -281,8 +284,10 @@ class ConsumerLedger(Ledger):
         wanted = [self.kafka.TopicPartition(p.topic, p.partition, 0) for p in listed]
         done = admin.alter_consumer_group_offsets([request(self.group, wanted)])[self.group].result(LIMIT_S)
         same("refused", [p.topic for p in done.topic_partitions if p.error], [])
+        warning = f'retries_will_repeat group={self.group} text="its retry topic was rewound'
         logs = [node.log() for node in self.cluster.nodes.values()]
-        check(self.retry_offset == 0 or any("retry_topic_not_rewound" in log for log in logs), "no node has warned")
+        check(self.retry_offset == 0 or any(warning in log for log in logs), "no node has warned")
+        self.retries_rewound(0)
         self.rewound([0] * PARTITIONS)
 
 

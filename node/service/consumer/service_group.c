@@ -174,6 +174,22 @@ static void hide_source_epochs(const struct service *s, struct coordinator_part 
     }
 }
 
+/* Kafka's tools cannot show a warning. The group is evaluated before a reset, so its status has the old offsets. */
+static void log_rewound_retries(struct service *s, const struct coordinator_commit *commit)
+{
+    const struct metadata_topic *retry = queue_retry_topic(service_metadata(s), commit->group);
+
+    for (uint32_t i = 0; retry != NULL && i < commit->n_parts; i++) {
+        const struct coordinator_part *p = &commit->parts[i];
+        if (p->error == 0 && uuid_equal(&p->topic, &retry->id) &&
+            p->offset < lag_status_last_offset(s, commit->group, &p->topic, p->partition)) {
+            log_event(service_env(s)->logger, LOG_WARN, "retries_will_repeat",
+                      "group=%s text=\"its retry topic was rewound, so it gets finished retries again\"", commit->group);
+            return;
+        }
+    }
+}
+
 /* From the answer with all offsets of a group, remove those of topics that are deleted or that the client may not see.
  * The lag needs those in a GROUP.retry that can be undeleted. */
 static void drop_hidden_topics(const struct service_groups *g, struct coordinator_fetch *f)
@@ -357,6 +373,9 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
         break;
     case COORDINATOR_COMMIT:
         name_parts(s, op->u.commit.parts, op->u.commit.n_parts);
+        if (op->u.request.error == 0 && op->u.commit.generation < 0 && !s->ending) {
+            log_rewound_retries(s, &op->u.commit);
+        }
         if (op->u.request.error == 0 && !g->resets && !s->ending) {
             lag_status_note_commit(s, op->u.commit.group);
         }

@@ -277,6 +277,11 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     if (rv != 0) {
         return rv;
     }
+    if (op->verb == QUEUE_RESET && old != NULL && queue_is_retry_topic(op->group, op->topic) &&
+        start < queue_start(old)) {
+        log_event(o->shard->env->logger, LOG_WARN, "retries_will_repeat",
+                  "group=%s text=\"its retry topic was rewound, so it gets finished retries again\"", op->group);
+    }
     close_desk(old);
     o->reshaping = true;
     return ends ? QUEUE_PROPOSED : QUEUE_LATER;
