@@ -36,6 +36,7 @@ struct group_status {
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trend trend;
     bool share;
+    struct uuid own_failures;     /* its members subscribe to this topic with its failed records; zero: to none */
     struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */
     struct lag_group_history history;
     int64_t objective_ms;

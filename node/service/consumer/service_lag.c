@@ -10,6 +10,7 @@
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/consumer_internal.h"
+#include "node/service/queue/service_queue.h"
 
 #define PAUSE_MS 1 /* between two requests for all groups: the loop looks after everything else */
 
@@ -352,11 +353,26 @@ static void find_cut_off(struct service_lag *l, uint32_t first, const struct coo
     }
 }
 
+/* GROUP.failed or the dead-letter topic, if the members subscribe to it. Otherwise zero. */
+static struct uuid find_own_failures(struct service *s, const struct coordinator_fetch *f,
+                                     const struct read_topics *topics)
+{
+    const struct queue_rules *rules = service_queue_rules(s, f->group);
+
+    for (const struct read_topic *r = topics->table; r != NULL && f->n_subscriptions > 0; r = r->hh.next) {
+        if ((rules->failed.n > 0 && strcmp(r->topic->name, rules->failed.name) == 0) ||
+            (rules->dead.n > 0 && strcmp(r->topic->name, rules->dead.name) == 0)) {
+            return r->id;
+        }
+    }
+    return (struct uuid){0};
+}
+
 static int take_group(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
     struct read_topics topics;
     struct read_topic *r;
-    const struct group_status *status;
+    struct group_status *status;
     uint32_t n = f->n_parts;
     int rv;
 
@@ -391,6 +407,7 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
     find_cut_off(l, n, f, &topics, status);
     if (status != NULL) {
         take_crash_loops(l, group, f, &topics, status);
+        status->own_failures = find_own_failures(l->service, f, &topics);
     }
     rv = lag_add_queue_parts(l, group, f, n);
 out:

@@ -1,7 +1,9 @@
-/* Share groups whose locks keep expiring, and groups whose topics for failed records cannot be used. */
+/* Share groups whose locks keep expiring, and groups whose topics for failed records cannot be used, or are
+ * read by the group itself. */
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "node/service/consumer/lag_status.h"
 #include "node/service/health/group_remedy.h"
 #include "node/service/health/service_check.h"
 #include "node/service/queue/service_queue.h"
@@ -28,8 +30,26 @@ static void report_expiring(struct check *c, const struct queue_expiring *e)
     }
 }
 
+static void check_subscriptions(struct check *c)
+{
+    const struct service *s = c->service;
+    char quoted[ERRMSG_SIZE];
+
+    for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
+         g = service_next_group_status(s, g)) {
+        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &g->own_failures);
+        if (t != NULL && !service_group_is_muted(s, g->name)) {
+            check_add(c, CHECK_WARNING, "group_reads_own_failures",
+                      "remove the topic from the subscription, or narrow its pattern",
+                      "The group %s processes its failed records twice, because it subscribes to \"%.120s\"",
+                      log_quote(quoted, sizeof quoted, g->name), t->name);
+        }
+    }
+}
+
 void check_queues(struct check *c)
 {
+    check_subscriptions(c);
     for (uint32_t i = 0; i < c->survey->n_shards; i++) {
         const struct survey_shard *shard = &c->survey->shards[i];
         for (uint32_t k = 0; k < shard->n_expiring; k++) {
