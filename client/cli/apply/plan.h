@@ -9,9 +9,8 @@
 #include <cairn/operate.h>
 
 #include "client/cli/apply/live.h"
+#include "client/cli/groups/retry_topics.h"
 #include "proto/api/change_review.h"
-
-#define KEEPS_FAILURES "errors.deadletterqueue.group.enable"
 
 /* In the order in which they are carried out. No state in between loses records or allows more than the first or the
  * last one does. Rights change last, because the caller may need them until then. */

@@ -469,6 +469,27 @@ static void imply_topic(struct plan *p, const struct item *retries, char *name, 
     }
 }
 
+/* To declare KEEPS_FAILURES is to ask for the delivery of the topic's records. */
+static void check_existing_topic(struct plan *p, const struct item *retries, const char *group, const char *suffix)
+{
+    const char *name = apply_format("%s%s", group, suffix);
+    const struct declared_topic *declared = item_value(p->declared->topics, name);
+    const struct item *by = item_find(p->declared->configs, retries->key);
+    const struct node *at = by != NULL ? by->at : NULL;
+    bool is_explicit = declared != NULL && node_get(declared->configs, KEEPS_FAILURES) != NULL;
+    struct existing_records found;
+
+    if (p->live.status != EXIT_OK || item_value(p->live.topics, name) == NULL) {
+        return;
+    }
+    p->live.status = retry_topic_inspect(p->live.cli, group, suffix, &found);
+    if (found.needs_consent && !is_explicit) {
+        problem(at, "%s. If you want that, declare the topic with " KEEPS_FAILURES ": true", found.text);
+    } else if (found.text[0] != '\0') {
+        plan_warn(p, at, "%s", found.text);
+    }
+}
+
 static void imply_topics(struct plan *p, struct item **implied, struct item **new_names)
 {
     const char *prefix = plan_config(p, "errors.deadletterqueue.topic.name.prefix", true);
@@ -481,6 +502,10 @@ static void imply_topics(struct plan *p, struct item **implied, struct item **ne
                 apply_copy(config->key + strlen("group."), strlen(config->key) - strlen("group..retries.enable"));
             const char *dead = plan_config(p, apply_format("group.%s.errors.deadletterqueue.topic.name", group), true);
             bool has_own = dead != NULL && dead[0] != '\0';
+            if (!text_is(plan_config(p, config->key, false), "true") || p->defaults_change) {
+                check_existing_topic(p, config, group, ".failed");
+                check_existing_topic(p, config, group, ".retry");
+            }
             imply_topic(p, config, apply_format("%s.failed", group), implied, new_names);
             imply_topic(p, config, apply_format("%s.retry", group), implied, new_names);
             imply_topic(p, config, apply_format("%s%s", has_own ? "" : prefix, has_own ? dead : group), implied,

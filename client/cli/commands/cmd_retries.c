@@ -3,6 +3,7 @@
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
+#include "client/cli/groups/retry_topics.h"
 #include "client/cli/topics/undelete_warning.h"
 
 #define EVALUATION_MS 3000
@@ -16,6 +17,7 @@ struct retries_args {
     uint32_t numbers[NUMBERS];
     uint32_t partitions;
     const char *order;
+    bool deliver_existing;
 };
 
 static const struct arg args[] = {
@@ -29,6 +31,8 @@ static const struct arg args[] = {
      "share groups: one record of a key at a time (default none)"},
     {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
+    {"deliver-existing", 0, ARG_FLAG, offsetof(struct retries_args, deliver_existing), NULL,
+     "use an existing topic GROUP.failed or GROUP.retry, and deliver its records to the group"},
     {0},
 };
 
@@ -59,7 +63,7 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
 static int make_topic(struct cli *cli, const char *begin, const char *end, uint32_t partitions,
                       struct cairn_error *error)
 {
-    static const struct cairn_setting configs[] = {{"errors.deadletterqueue.group.enable", "true"},
+    static const struct cairn_setting configs[] = {{KEEPS_FAILURES, "true"},
                                                    {"max.message.bytes", "16777216"},
                                                    {"retention.ms", "2592000000"}};
     char name[NAME_SIZE];
@@ -73,6 +77,31 @@ static int make_topic(struct cli *cli, const char *begin, const char *end, uint3
     }
     return rv == CAIRN_ERR_TOPIC_EXISTS ? cairn_admin_alter_topic(cli->client, name, configs, 1, cli->timeout_ms, error)
                                         : rv;
+}
+
+static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a)
+{
+    static const char *const suffixes[] = {".failed", ".retry"};
+    bool needs_consent = false;
+
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        struct existing_records found;
+        int rv = retry_topic_inspect(cli, group, suffixes[i], &found);
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        if (found.text[0] != '\0') {
+            cli_warn(found.text);
+        }
+        needs_consent |= found.needs_consent;
+    }
+    if (needs_consent && !a->deliver_existing) {
+        fprintf(stderr, "cairn: nothing was changed. To deliver these records, add --deliver-existing. If they are "
+                        "obsolete, use \"cairn topic delete-records\" first. If the topic has another purpose, the "
+                        "group needs another name\n");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
 }
 
 /* The node that answers may not have heard of the change yet. */
@@ -100,6 +129,10 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
 
     if (on) {
         rv = set_configs(cli, group, on, a, CAIRN_CONFIG_DRY_RUN, &error);
+        int status = rv == 0 ? check_existing_topics(cli, group, a) : EXIT_OK;
+        if (status != EXIT_OK) {
+            return status;
+        }
         /* With one partition, a repeated report meets the first, also if the record has no key. */
         rv = rv != 0 ? rv : make_topic(cli, group, ".failed", 1, &error);
         rv = rv != 0 ? rv : make_topic(cli, group, ".retry", a->partitions, &error);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_backup.h"
+#include "node/fsm/queue/queue.h"
 #include "node/service/service_internal.h"
 #include "proto/native/merge.h"
 
@@ -67,6 +68,27 @@ ChangeReview *service_review_new_topic(const struct service_topic *t)
     return kept_if(review != NULL && review_warn(review, warning_of_replicas(t->replication)), review);
 }
 
+/* The console switches retries on with the configs alone. False: out of memory. */
+static bool warn_of_delivery(ChangeReview *review, const struct metadata_topic *before,
+                             const struct metadata_topic *after)
+{
+    static const char key[] = "errors.deadletterqueue.group.enable";
+    const char *value = metadata_topic_config_set(after, key);
+    const char *suffix = strrchr(before->name, '.');
+    char text[2 * ERRMSG_SIZE];
+
+    if (value == NULL || strcmp(value, "true") != 0 || strcmp(metadata_topic_config(before, key), "true") == 0) {
+        return true;
+    }
+    if (suffix == NULL || (strcmp(suffix, QUEUE_FAILED_SUFFIX) != 0 && strcmp(suffix, QUEUE_RETRY_SUFFIX) != 0)) {
+        return true;
+    }
+    (void)snprintf(text, sizeof text,
+                   "with retries on, the group \"%.*s\" gets all records of this topic, including the existing ones",
+                   (int)(suffix - before->name), before->name);
+    return review_warn(review, text);
+}
+
 ChangeReview *service_review_topic(const struct service_topic *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
@@ -83,6 +105,7 @@ ChangeReview *service_review_topic(const struct service_topic *t)
                 (struct metadata_setting){(char *)(uintptr_t)k->key, (char *)(uintptr_t)value};
         }
     }
+    review = kept_if(review != NULL && warn_of_delivery(review, before, &after), review);
     return kept_if(review != NULL && review_topic(review, before->name, &change.base), review);
 }
 
