@@ -86,7 +86,7 @@ const struct api_route api_routes[] = {
     {"POST", "groups/{group}/offsets", "Set offsets of a group that has no members", CALL_COMMIT_OFFSETS,
      .fixed = "generation=-1", .takes = "offsets"},
     {"POST", "groups/{group}/offsets/preview", "What new offsets would mean for retries and dead letters",
-     CALL_PREVIEW_RESET, .takes = "offsets delete_group"},
+     CALL_PREVIEW_RESET, .takes = "offsets delete_group rewind"},
     {"POST", "groups/{group}/dead/list", "List dead letters; continue from `next`", CALL_DEAD_LETTERS,
      .takes = LETTER_FIELDS, .reads = "list_dead_letters",
      .ask = api_ask_letters, .answer = api_letters},

@@ -3,6 +3,7 @@ tests/interop/queues.py add the faults."""
 import json
 import os
 import subprocess
+import time
 
 import wire
 from cluster import check, say, wait_until
@@ -463,7 +464,7 @@ def redrive_beside_a_retry(s):
 def reset_preview(s):
     s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
     s.write("abcd")
-    s.write("x", "@.retry")
+    s.write("x", "@.retry", group=s.name, original_topic=s.name, original_offset="3")
     s.cairn("group reset-offsets @ -t @ -t @.retry --to-latest --no-dry-run", says="1 record that waits for a retry will be skipped")
     for offset in range(4):
         s.write("k", "@.failed", failed_at=f"{s.name}/0/{offset}", **{"failure_final": "1"} if offset == 3 else {})
@@ -476,6 +477,86 @@ def reset_preview(s):
     answer = repr(Http(s.node).ask("", method="DELETE", target="/api/v1/groups/" + s.name))
     check("1 processed retry in reset_preview.retry will be delivered again" in answer, answer)
     wait_until("the node logs it", lambda: "retries_will_repeat" in s.node.log(), LIMIT_S)
+
+
+def reset_all_topics(s, share=False):
+    """Records 0 and 1 are from before a deployment, and 2 and 3 from after it."""
+    def retry(*originals):
+        for offset in originals:
+            s.write("k", "@.retry", group=s.name, original_topic=s.name, original_offset=str(offset))
+
+    def resets(options, offsets, repeated=0, **checks):
+        plan = json.loads(s.cairn("group reset-offsets @ --all-topics --json " + options, **checks))
+        equal([row["new"] for row in sorted(plan["offsets"], key=lambda row: row["topic"])], offsets)
+        equal([plan["retries"][key] for key in ("repeated_retries", "retry_offsets_complete")], [repeated, True])
+
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    if share:
+        equal(s.ask("alter_share_group_offsets", start_offset=0).errors(), [])
+    s.write("ab")
+    retry(0)
+    second = int(time.time()) + 1
+    wait_until("the next second has begun", lambda: time.time() > second, LIMIT_S)
+    deployed = time.strftime("--time %Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
+    s.write("cd")
+    retry(2, 1, 3)
+    s.cairn("group reset-offsets @ -t @ --to-latest --no-dry-run")
+    resets(deployed, [2])  # The waiting retries stay.
+    resets("--to-latest --no-dry-run", [4, 4], says="4 records that wait for a retry will be skipped")
+    resets("--to-earliest", [0])
+    resets("--to-offset 2", [2, 2], 2)
+    resets("--shift-by -1", [3, 1], 3)
+    resets(deployed + " --no-dry-run", [2, 2], 2, says="2 processed retries")
+    wait_until("the node logs it", lambda: f"retries_will_repeat group={s.name} " in s.node.log(), LIMIT_S)
+    resets(deployed, [2])
+    resets("--shift-by 1", [3], says="leaves out")
+    s.write("k", "@.failed", failed_at=s.name + "/0/0")
+    s.await_count("delayed", 1)
+    resets("--time 2100-01-01T00:00:00Z", [4, 4], says="not due yet")
+    s.cairn("topic delete-records @ --all --yes")
+    resets("--to-earliest", [4, 0], 2)
+
+
+def share_reset_all_topics(s):
+    reset_all_topics(s, share=True)
+
+
+def existing_topics(s):
+    declared = "groups: [{name: %s, configs: {retries.enable: true}}]\n" % s.name
+    allow = "errors.deadletterqueue.group.enable"
+    for topic in s.name + ".retry", s.name + ".failed":
+        s.cairn(f"topic create {topic} --partitions 3")
+        s.write("abc", topic, failed_at="2026-01-31")
+        found = f'"{topic}" exists already, and has up to 3 records'
+        s.cairn("group retries @ on", 1, found)
+        s.cairn("apply - --name @", 1, found, stdin=declared)
+        s.cairn("apply - --name @ --dry-run", says=found,
+                stdin=declared + "topics: [{name: %s, partitions: 3, configs: {%s: true}}]" % (topic, allow))
+        s.cairn("group reset-offsets @ -t @.retry --to-latest --no-dry-run")  # So that topic is the group's own.
+    s.set("retries.enable=true")
+    s.cairn("group retries @ on", 1, "--deliver-existing")
+    s.cairn(f"topic alter @.failed -c {allow}=true --dry-run", says="including the existing ones")
+    s.read("@.retry", 3)
+    s.cairn("group retries @ on --first-delay 1ms --deliver-existing", says=found)
+    s.read("@.retry", 6)
+    s.cairn("group retries @ off")
+    s.write("d", "@.failed")
+    s.cairn("group retries @ on --first-delay 1ms")
+    s.read("@.retry", 7)
+
+
+def reads_own_failures(s):
+    def warned(group):
+        s.cairn("group lag " + group, None)
+        findings = json.loads(s.cairn("cluster check --json", None))["findings"]
+        return any(f["code"] == "group_reads_own_failures" and f'"{group}"' in f["text"] for f in findings)
+
+    for group, topic, share in ("own1", "own1.failed", 0), ("own2", "dlq.own2", 1):
+        s.cairn(f"group retries {group} on")
+        for topics in [s.name, topic], [s.name, group + ".retry"]:
+            values = {"group": group, "member": "m", "topics": topics, "rebalance_timeout_ms": 600000, "share": share}
+            wait_until("a member joins", lambda: not s.native.ask("consumer_heartbeat", **values).errors(), LIMIT_S)
+            wait_until(f"the check judges {topics}", lambda: warned(group) == (topic in topics), LIMIT_S)
 
 
 def share_reset_preview(s):
@@ -550,6 +631,7 @@ def queues(env):
                      redrive_waits, last_attempt_alone, repeated_reports, harmful_configs, level_changes, rewind,
                      forwarded_headers, redrive_each_origin_once, reset_preview, share_reset_preview, guarantees_stay,
                      recreated_topic, letters_in_two_topics, letters_in_two_partitions, redrive_beside_a_retry,
+                     reset_all_topics, share_reset_all_topics, existing_topics, reads_own_failures,
                      group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)

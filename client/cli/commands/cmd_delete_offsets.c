@@ -129,7 +129,7 @@ static void warn_of_retries(const struct deletion *d)
         deleted[i].offset = -1;
     }
     if (deleted != NULL) {
-        json_decref(group_preview_reset(d->cli, d->group, deleted, d->count));
+        json_decref(group_preview_reset(d->cli, d->group, deleted, d->count, NULL));
     }
     free(deleted);
 }

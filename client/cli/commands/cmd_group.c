@@ -302,7 +302,7 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
     if (rv >= 0) {
         return rv;
     }
-    json_decref(group_preview_reset(cli, name, NULL, 0));
+    json_decref(group_preview_reset(cli, name, NULL, 0, NULL));
     rv = cli_confirm_if_wanted(cli, cli->yes, command->confirm, name);
     if (rv != EXIT_OK) {
         return rv;

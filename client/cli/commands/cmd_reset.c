@@ -34,7 +34,7 @@ static const struct arg reset_table[] = {
     {"topic", 't', ARG_LIST, offsetof(struct reset_args, topics), "NAME[:N,N..]",
      "the topic, or only these of its partitions; can be given more than once"},
     {"all-topics", 0, ARG_FLAG, offsetof(struct reset_args, all_topics), NULL,
-     "all partitions in which the group has an offset, except those of GROUP.retry", ARG_DANGEROUS},
+     "all partitions in which the group has an offset, and GROUP.retry as far as necessary", ARG_DANGEROUS},
     {"to-offset", 0, ARG_TEXT, offsetof(struct reset_args, to_offset), "N", "reset to this offset"},
     {"to-earliest", 0, ARG_FLAG, offsetof(struct reset_args, to_earliest), NULL, "reset to the earliest offset"},
     {"to-latest", 0, ARG_FLAG, offsetof(struct reset_args, to_latest), NULL,
@@ -61,6 +61,8 @@ struct plan_item {
     int32_t partition;
     int64_t before; /* -1: nothing committed */
     int64_t after;
+    int64_t end;
+    bool is_chosen; /* false: it is in GROUP.retry, which --all-topics may leave as it is */
 };
 
 struct reset {
@@ -70,6 +72,7 @@ struct reset {
     const char *group;
     bool share; /* a share group has start offsets in place of committed ones */
     bool is_new;
+    bool rewinds_retries; /* the preview finds the new offsets of GROUP.retry */
     enum reset_kind kind;
     int64_t number; /* an offset, a number of records, or a time in ms */
     struct plan_item *items;
@@ -141,7 +144,8 @@ static bool item_add(struct reset *r, const char *topic, int32_t partition)
         return false;
     }
     r->items = items;
-    items[r->count] = (struct plan_item){.topic = strdup(topic), .partition = partition, .before = -1};
+    items[r->count] = (struct plan_item){
+        .topic = strdup(topic), .partition = partition, .before = -1, .after = -1, .is_chosen = true};
     return items[r->count++].topic != NULL;
 }
 
@@ -229,30 +233,29 @@ static int starts_collect(struct reset *r)
     return rv;
 }
 
-/* The group has processed the retries before its offset there. Their originals are replayed, so they must not be. */
-static void leave_out_retry_topic(struct reset *r)
+/* A group reads all of GROUP.retry, also the partitions in which it has no offset yet. */
+static int retry_topic_add(struct reset *r)
 {
-    const char *retry = NULL;
-    size_t kept = 0;
+    struct cairn_topic_info *info;
+    char name[256];
+    bool ok = true;
 
-    for (size_t i = 0; i < r->count && retry == NULL; i++) {
-        bool is_next_topic = i == 0 || strcmp(r->items[i].topic, r->items[i - 1].topic) != 0;
-        retry = is_next_topic && group_is_retry_topic(r->cli, r->group, r->items[i].topic) ? r->items[i].topic : NULL;
+    if ((size_t)snprintf(name, sizeof name, "%s.retry", r->group) >= sizeof name ||
+        !group_is_retry_topic(r->cli, r->group, name)) {
+        return EXIT_OK;
     }
-    if (retry == NULL) {
-        return;
+    if (cairn_admin_describe_topic(r->cli->client, name, cli_left_ms(r->cli), &info, &r->error) != 0) {
+        return r->error.code == CAIRN_ERR_TIMEOUT ? cli_fail(&r->error) : EXIT_OK; /* it is missing or hidden */
     }
-    for (size_t i = 0; i < r->count; i++) {
-        if (strcmp(r->items[i].topic, retry) != 0) {
-            struct plan_item item = r->items[kept];
-            r->items[kept++] = r->items[i];
-            r->items[i] = item;
-        }
+    for (uint32_t i = 0; ok && i < info->partition_count; i++) {
+        ok = item_add(r, name, (int32_t)i);
     }
-    while (r->count > kept) {
-        free(r->items[--r->count].topic);
+    for (size_t i = 0; ok && i < r->count; i++) {
+        r->items[i].is_chosen = strcmp(r->items[i].topic, name) != 0;
     }
-    group_tell_retry_topic_kept(r->group);
+    r->rewinds_retries = true;
+    cairn_topic_info_free(info);
+    return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* Collects the partitions that the user named, with their present offsets. The group need not exist yet. */
@@ -277,8 +280,8 @@ static int items_collect(struct reset *r)
     if (rv == EXIT_OK) {
         rv = r->share ? starts_collect(r) : committed_collect(r);
     }
-    if (rv == EXIT_OK && r->args.all_topics) {
-        leave_out_retry_topic(r);
+    if (rv == EXIT_OK && r->args.all_topics && r->count > 0) {
+        rv = retry_topic_add(r);
     }
     json_decref(r->index);
     return rv;
@@ -307,8 +310,71 @@ static int item_plan(struct reset *r, struct plan_item *item)
         to = (item->before >= 0 ? item->before : there.log_start) + r->number;
     }
     to = to < there.log_start ? there.log_start : to;
+    item->end = there.high_watermark;
     item->after = to > there.high_watermark ? there.high_watermark : to;
     return EXIT_OK;
+}
+
+/* An offset or a shift means nothing in another topic, so only a time or the end takes GROUP.retry forward. A reset
+ * that changes nothing may repeat a rewind, unless it leaves the group at the end. */
+static void choose_direction(struct reset *r)
+{
+    bool back = false;
+    bool forward = false;
+    bool at_end = true;
+
+    for (const struct plan_item *item = r->items; item < r->items + r->count; item++) {
+        if (item->is_chosen) {
+            back |= item->after < item->before;
+            forward |= item->before >= 0 && item->after > item->before;
+            at_end &= item->after == item->end;
+        }
+    }
+    if (r->kind == TO_LATEST || (r->kind == TO_TIME && !back && (forward || at_end))) {
+        r->rewinds_retries = false;
+        for (size_t i = 0; i < r->count; i++) {
+            r->items[i].is_chosen = true;
+        }
+        group_warn_of_delayed_retries(r->cli, r->group);
+    } else if ((r->kind == TO_OFFSET || r->kind == SHIFT_BY) && !back) {
+        r->rewinds_retries = false;
+        group_tell_retry_topic_kept(r->group);
+    }
+}
+
+static int items_plan(struct reset *r)
+{
+    int rv = EXIT_OK;
+
+    for (size_t i = 0; i < r->count && rv == EXIT_OK; i++) {
+        if (r->items[i].is_chosen && r->items[i].after < 0) {
+            rv = item_plan(r, &r->items[i]);
+        }
+    }
+    return rv;
+}
+
+/* Takes the offsets that the preview has found for GROUP.retry, and removes its other partitions from the plan. */
+static void take_retry_offsets(struct reset *r)
+{
+    const json_t *offsets = json_object_get(r->retries, "retry_offsets");
+    size_t kept = 0;
+
+    for (struct plan_item *item = r->items; item < r->items + r->count; item++) {
+        for (size_t i = 0; !item->is_chosen && i < json_array_size(offsets); i++) {
+            const json_t *row = json_array_get(offsets, i);
+            if (json_integer_value(json_object_get(row, "partition")) == item->partition) {
+                item->after = json_integer_value(json_object_get(row, "offset"));
+                item->is_chosen = true;
+            }
+        }
+        if (item->is_chosen) {
+            r->items[kept++] = *item;
+        } else {
+            free(item->topic);
+        }
+    }
+    r->count = kept;
 }
 
 static void plan_print(const struct reset *r)
@@ -385,20 +451,38 @@ static int plan_execute(struct reset *r, const struct cairn_topic_partition *off
     return rv;
 }
 
+static size_t list_chosen(const struct reset *r, struct cairn_topic_partition *offsets)
+{
+    size_t n = 0;
+
+    for (const struct plan_item *item = r->items; item < r->items + r->count; item++) {
+        if (item->is_chosen) {
+            offsets[n++] =
+                (struct cairn_topic_partition){.topic = item->topic, .partition = item->partition, .offset = item->after};
+        }
+    }
+    return n;
+}
+
 static int preview_and_execute(struct reset *r)
 {
+    Cairn__Native__RetryRewind rewind = CAIRN__NATIVE__RETRY_REWIND__INIT;
     struct cairn_topic_partition *offsets = calloc(r->count, sizeof *offsets);
     int rv = EXIT_OK;
 
     if (offsets == NULL) {
         return EXIT_FAILED;
     }
-    for (size_t i = 0; i < r->count; i++) {
-        offsets[i] = (struct cairn_topic_partition){
-            .topic = r->items[i].topic, .partition = r->items[i].partition, .offset = r->items[i].after};
+    if (r->kind == TO_OFFSET || r->kind == SHIFT_BY) {
+        rewind.since_ms = -1;
+    } else if (r->kind == TO_TIME && r->number > 0) {
+        rewind.since_ms = r->number;
     }
-    r->retries = group_preview_reset(r->cli, r->group, offsets, r->count);
-    if (r->args.execute) {
+    size_t n = list_chosen(r, offsets);
+    r->retries = group_preview_reset(r->cli, r->group, offsets, n, r->rewinds_retries ? &rewind : NULL);
+    take_retry_offsets(r);
+    n = list_chosen(r, offsets);
+    if (r->args.execute && n > 0) {
         rv = cli_confirm_if_wanted(r->cli, r->args.yes, "Reset the offsets of group", r->group);
         rv = rv == EXIT_OK ? plan_execute(r, offsets) : rv;
     }
@@ -416,8 +500,12 @@ static int run_reset(struct cli *cli, const struct command *command, int argc, c
     }
     rv = kind_parse(&r);
     rv = rv == EXIT_OK ? items_collect(&r) : rv;
-    for (size_t i = 0; i < r.count && rv == EXIT_OK; i++) {
-        rv = item_plan(&r, &r.items[i]);
+    if (rv == EXIT_OK) {
+        rv = items_plan(&r);
+    }
+    if (rv == EXIT_OK && r.rewinds_retries) {
+        choose_direction(&r);
+        rv = items_plan(&r);
     }
     if (rv == EXIT_OK && r.is_new && r.count > 0 && !cli->json) {
         (void)fprintf(stderr,
@@ -455,7 +543,9 @@ const struct command command_group_reset_offsets = {
              "record, the group continues at the first record; if it is after the end, at the end. The last 6 ms "
              "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. "
              "A share group gets every record from the new offset on again, with new attempts, and --all-topics "
-             "selects all partitions of the topics that it has read. GROUP.retry is reset only if --topic names it. "
+             "selects all partitions of the topics that it has read. With --all-topics, a rewind takes GROUP.retry back "
+             "to the first later retry whose original is not replayed, and going forward to a time or to the end "
+             "skips its waiting retries. "
              "The command warns of the waiting retries and open dead letters of the records that it replays.",
     .args = reset_table,
     .run = run_reset,

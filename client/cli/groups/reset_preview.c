@@ -7,7 +7,7 @@
 #include "client/src/admin_call.h"
 #include "client/src/queue_describe.h"
 
-#define KIND_SHARE 0 /* QueueStatus.kind */
+enum { KIND_SHARE, KIND_FAILED }; /* QueueStatus.kind */
 
 /* Also if they are switched off now, and have left their queues. */
 static bool may_have_retries(struct cli *cli, const char *group)
@@ -38,21 +38,45 @@ bool group_is_retry_topic(struct cli *cli, const char *group, const char *topic)
 void group_tell_retry_topic_kept(const char *group)
 {
     (void)fprintf(stderr,
-                  "--all-topics leaves out %s.retry, so that old retries are not delivered again. To change "
+                  "--all-topics leaves out %s.retry, so that retries are neither repeated nor skipped. To change "
                   "its offsets too, name it with --topic.\n",
                   escaped(group));
+}
+
+void group_warn_of_delayed_retries(struct cli *cli, const char *group)
+{
+    Cairn__Native__DescribeQueuesResponse *m = NULL;
+    struct cairn_error error;
+    long long count = 0;
+
+    if (admin_describe_queues(cli->client, group, cli_left_ms(cli), &m, &error) != 0) {
+        cli_answered(cli);
+        cli_warn("failed records that are not due for their retry yet are not skipped, and could not be counted");
+        return;
+    }
+    for (size_t i = 0; i < m->n_queues; i++) {
+        count += m->queues[i]->kind == KIND_FAILED ? m->queues[i]->lag : 0;
+    }
+    if (count > 0) {
+        (void)fprintf(stderr,
+                      "cairn: warning: the reset does not skip retries that are not due yet, and %s.failed has %lld. "
+                      "Repeat it when they are due, before the group starts\n",
+                      escaped(group), count);
+    }
+    message_free(m);
 }
 
 /* Of the cluster's answer; otherwise NULL with @error. */
 static Cairn__Native__PreviewResetResponse *ask(struct cli *cli, const char *group,
                                                 const struct cairn_topic_partition *offsets, size_t n,
-                                                struct cairn_error *error)
+                                                Cairn__Native__RetryRewind *rewind, struct cairn_error *error)
 {
     Cairn__Native__PreviewResetRequest m = CAIRN__NATIVE__PREVIEW_RESET_REQUEST__INIT;
     Cairn__Native__PreviewResetResponse *response = NULL;
     Cairn__Native__ResetOffset *items = calloc(n + 1, sizeof *items);
 
     m.group = admin_borrow(group);
+    m.rewind = rewind;
     m.delete_group = offsets == NULL;
     m.offsets = (Cairn__Native__ResetOffset **)calloc(n + 1, sizeof(void *));
     *error = (struct cairn_error){.code = CAIRN_ERR_NOMEM, .text = "out of memory"};
@@ -74,10 +98,11 @@ static Cairn__Native__PreviewResetResponse *ask(struct cli *cli, const char *gro
     return response;
 }
 
-json_t *group_preview_reset(struct cli *cli, const char *group, const struct cairn_topic_partition *offsets, size_t n)
+json_t *group_preview_reset(struct cli *cli, const char *group, const struct cairn_topic_partition *offsets, size_t n,
+                            Cairn__Native__RetryRewind *rewind)
 {
     struct cairn_error error;
-    Cairn__Native__PreviewResetResponse *response = ask(cli, group, offsets, n, &error);
+    Cairn__Native__PreviewResetResponse *response = ask(cli, group, offsets, n, rewind, &error);
     json_t *json = response != NULL ? message_json(response) : json_null();
 
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
@@ -90,6 +115,13 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
                       "cairn: warning: retries and dead letters may deliver records once more. They were not "
                       "counted, because the group's coordinator %s\n",
                       is_old ? "runs a release before 0.6.0" : "or the leader of a partition with them did not answer");
+    }
+    if (rewind != NULL && (response == NULL || !response->retry_offsets_complete)) {
+        (void)fprintf(stderr,
+                      "cairn: warning: records that came as retries may not be replayed, because %s.retry could not be "
+                      "searched. Its nodes must answer in time and run 0.7.0 or later. To rewind it yourself, name it "
+                      "with --topic\n",
+                      escaped(group));
     }
     if (response != NULL) {
         cli_answered(cli);

@@ -62,7 +62,7 @@ async function planReset(offsets, to, value) {
     for (const {partition, committed} of offsets.filter(p => p.topic === topic)) {
       const within = offset => Math.max(starts[partition], Math.min(offset, ends[partition])), from = within(committed ?? 0)
       const offset = within({earliest: 0, latest: Infinity, time: times[partition], offset: +value, shift: from + +value}[to])
-      plan.push({topic, by: offset - from, changes: offset !== committed, item: {topic_id: id, partition, offset}})
+      plan.push({topic, by: offset - from, changes: offset !== committed, atEnd: offset === ends[partition], item: {topic_id: id, partition, offset}})
     }
   }
   return plan
@@ -78,6 +78,23 @@ const previewRetries = (id, g, request) => post(`groups/:${id}/offsets/preview`,
 const hasRetries = g => !!g.dead_topic || !!g.queues?.some(q => q.kind !== SHARE_QUEUE)
 const sentences = texts => texts.map(text => text[0].toUpperCase() + text.slice(1) + '.').join(' ')
 
+// A reset of all topics also moves GROUP.retry, by the rules of cmd_reset.c. Returns the plan and its preview.
+async function withRetryTopic(id, g, retry, plan, to, value) {
+  const preview = (rows, rewind) => previewRetries(id, g, {...rewind && {rewind},
+    offsets: rows.map(({topic, item: {partition, offset}}) => ({topic, partition, offset}))})
+  const offsets = g.offsets.filter(p => p.topic === retry), back = plan.some(p => p.by < 0)
+  if (!offsets.length) return [plan, await preview(plan)]
+  if (to === 'latest' || to === 'time' && !back && (plan.some(p => p.by > 0) || plan.every(p => p.atEnd))) {
+    const all = [...plan, ...await planReset(offsets, to, value)], retries = await preview(all)
+    if (g.queues?.some(q => q.kind !== SHARE_QUEUE && q.delayed > 0)) retries.warnings.push('retries that are not due yet are not skipped')
+    return [all, retries]
+  }
+  const retries = await preview(plan, {since_ms: {earliest: 0, time: Math.max(0, +new Date(value))}[to] ?? -1})
+  if (!retries.retry_offsets_complete) retries.warnings.push(`records that came as retries may not be replayed, because ${retry} could not be searched`)
+  const rewound = await Promise.all((retries.retry_offsets ?? []).map(o => planReset(offsets.filter(p => p.partition === o.partition), 'offset', o.offset)))
+  return [[...plan, ...rewound.flat()], retries]
+}
+
 const reset = ({id, name}) => change({
   title: `Reset offsets of group "${name}"`,
   verb: 'Reset',
@@ -91,15 +108,15 @@ const reset = ({id, name}) => change({
     const [, , input, option] = TARGETS.find(target => target[0] === to)
     if (input && !value) return {}
     const g = await get('groups/:' + id), own = g.offsets.filter(p => p.topic !== name + '.failed') // the nodes read that one
-    const retry = hasRetries(g) && name + '.retry' // old retries come again only if that topic is named
-    const plan = await planReset(own.filter(p => topic ? p.topic === topic : p.topic !== retry), to, value)
-    const retries = await previewRetries(id, g, {offsets: plan.map(p => ({topic: p.topic, partition: p.item.partition, offset: p.item.offset}))})
+    const retry = hasRetries(g) && name + '.retry'
+    const chosen = await planReset(own.filter(p => topic ? p.topic === topic : p.topic !== retry), to, value)
+    const [plan, retries] = await withRetryTopic(id, g, !topic && retry, chosen, to, value)
     const skips = sum(plan, p => Math.max(0, p.by)), items = plan.filter(p => p.changes).map(p => p.item)
     return {
       facts: [['Reprocessed', many(sum(plan, p => Math.max(0, -p.by)), 'record')], ['Skipped', many(skips, 'record')],
         ['Partitions', `${count(items.length)} of ${count(plan.length)} change`],
         ...retry ? [['Waiting retries', count(retries.waiting_retries)], ['Open dead letters', count(retries.dead_letters)]] : [],
-        ...retry && !topic ? [['Not reset', retry]] : []],
+        ...retry && !topic && !plan.some(p => p.topic === retry) ? [['Not reset', retry]] : []],
       warning: sentences(retries.warnings),
       obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) || (!items.length && 'No offset would change.'),
       confirm: skips > 0 && name,

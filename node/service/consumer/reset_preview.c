@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "node/cluster/cluster.h"
 #include "node/fsm/queue/letter.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/queue/service_queue_internal.h"
@@ -23,6 +25,8 @@ struct step {
     uint64_t raft_group;
     int64_t position;
     int64_t reset_to;
+    bool finds_rewind; /* first, which sets @reset_to */
+    int64_t since_ms;  /* for that; 0 once the offset of this time is known */
 };
 
 /* The replayed offsets of one partition. */
@@ -41,7 +45,8 @@ struct preview {
     const struct coordinator_fetch *committed;
     struct task_op op;
     Cairn__Native__QueueCountRequest ranges;
-    Cairn__Native__QueueAsk *names; /* only its periods */
+    struct cluster_log_ends rewound; /* the partitions that go back, with their new offsets */
+    Cairn__Native__QueueAsk *names;  /* only its periods */
     bool has_unknown_names;
     struct step *steps;
     size_t n_steps;
@@ -161,6 +166,48 @@ static void count_received(struct task *t, struct peer_response *response)
     count_from(t, next);
 }
 
+/* False: out of memory. */
+static bool add_retry_offset(struct task *t, const struct metadata_partition *partition, int64_t offset)
+{
+    Cairn__Native__PreviewResetResponse *r = &((struct preview *)t->state)->response;
+    Cairn__Native__ResetOffset *o = task_alloc(t, 1, sizeof *o + sizeof partition->topic->name);
+
+    if (o == NULL) {
+        return false;
+    }
+    cairn__native__reset_offset__init(o);
+    o->topic = memcpy(o + 1, partition->topic->name, sizeof partition->topic->name);
+    o->partition = partition->partition;
+    o->offset = offset;
+    r->retry_offsets[r->n_retry_offsets++] = o;
+    return true;
+}
+
+static void rewind_received(struct task *t, struct peer_response *response)
+{
+    struct preview *p = t->state;
+    struct step *step = &p->steps[p->at];
+    const Cairn__Native__QueueAnswer *m = response->message;
+    const Cairn__Native__QueueCountResponse *count = response->error == 0 ? m->count : NULL;
+    const struct metadata_partition *partition =
+        metadata_fsm_partition_of_group(service_metadata(t->service), step->raft_group);
+
+    if (count == NULL || count->rewind_to == NULL || partition == NULL) {
+        p->response.retry_offsets_complete = false;
+    } else if (step->since_ms > 0 || count->next > 0) {
+        step->since_ms = 0;
+        count_from(t, count->next);
+        return;
+    } else if (count->rewind_to->offset >= 0) {
+        step->reset_to = count->rewind_to->offset;
+        if (!add_retry_offset(t, partition, step->reset_to)) {
+            return;
+        }
+    }
+    step->finds_rewind = false;
+    count_from(t, 0);
+}
+
 static void count_from(struct task *t, int64_t offset)
 {
     static const enum queue_kind kinds[] = {QUEUE_SHARE, QUEUE_FAILED, QUEUE_SHARE, QUEUE_DEAD};
@@ -172,6 +219,9 @@ static void count_from(struct task *t, int64_t offset)
 
     if (partition == NULL || service_deadline_ms(t->service, 0) >= p->deadline_ms) {
         p->response.complete = p->response.complete && p->at == p->n_steps;
+        for (size_t i = p->at; i < p->n_steps; i++) {
+            p->response.retry_offsets_complete &= !p->steps[i].finds_rewind;
+        }
         respond(t);
         return;
     }
@@ -189,6 +239,13 @@ static void count_from(struct task *t, int64_t offset)
     ask.count = &count;
     ask.periods = p->names->periods;
     ask.n_periods = p->names->n_periods;
+    if (step->finds_rewind) {
+        Cairn__Native__RetryRewind rewind = CAIRN__NATIVE__RETRY_REWIND__INIT;
+        rewind.since_ms = step->since_ms;
+        count.rewind = &rewind;
+        queue_call_leader(t, &ask, p->deadline_ms, rewind_received, NULL);
+        return;
+    }
     queue_call_leader(t, &ask, p->deadline_ms, count_received, offset == 0 ? p : NULL);
 }
 
@@ -282,8 +339,10 @@ static void add_previous(struct task *t, Cairn__Native__QueueStatus **queues, si
             metadata_fsm_partition_of_group(service_metadata(t->service), queues[i]->raft_group);
         if (queues[i]->kind == kind && queues[i]->lag > 0 && partition != NULL && partition->topic->deleted_ms == 0 &&
             partition->topic != present && visible(t, partition->topic) != NULL) {
-            p->steps[p->n_steps++] =
-                (struct step){kind == QUEUE_DEAD ? SOURCE_DEAD : SOURCE_FAILED, partition->group, -1, -1};
+            p->steps[p->n_steps++] = (struct step){.source = kind == QUEUE_DEAD ? SOURCE_DEAD : SOURCE_FAILED,
+                                                   .raft_group = partition->group,
+                                                   .position = -1,
+                                                   .reset_to = -1};
         }
     }
 }
@@ -302,6 +361,51 @@ static void add_periods(struct task *t, const struct metadata_topic *topic)
     }
 }
 
+/* @since_ms -1: GROUP.retry is not rewound. */
+static void begin_counting(struct task *t, int64_t since_ms)
+{
+    struct preview *p = t->state;
+
+    for (size_t i = 0; i < p->n_steps && since_ms >= 0; i++) {
+        p->steps[i].finds_rewind = p->steps[i].source == SOURCE_RETRY && p->steps[i].reset_to < 0;
+        p->steps[i].since_ms = since_ms;
+    }
+    count_from(t, 0);
+}
+
+/* The latest time counts. With the earliest, one record of an idle partition would bring back weeks of retries. */
+static void times_received(struct cluster_log_ends *rewound)
+{
+    struct preview *p = container_of(rewound, struct preview, rewound);
+    int64_t since_ms = -1;
+
+    if (!task_op_end(&p->op)) {
+        return;
+    }
+    for (uint32_t i = 0; i < rewound->n; i++) {
+        p->response.retry_offsets_complete &= rewound->ends[i].error == 0;
+        since_ms = MAX(since_ms, rewound->ends[i].time_ms);
+    }
+    begin_counting(p->op.task, p->response.retry_offsets_complete ? since_ms : -1);
+}
+
+static void find_time_and_count(struct task *t, const struct metadata_topic *retry)
+{
+    struct preview *p = t->state;
+    const Cairn__Native__RetryRewind *rewind = p->request->rewind;
+
+    p->response.retry_offsets_complete = retry == queue_retry_topic(service_metadata(t->service), p->request->group);
+    if (rewind == NULL || retry == NULL) {
+        begin_counting(t, -1);
+    } else if (rewind->since_ms >= 0) {
+        begin_counting(t, rewind->since_ms);
+    } else {
+        p->rewound.done = times_received;
+        task_op_begin(t, &p->op, NULL);
+        cluster_log_ends(service_cluster(t->service), &p->rewound);
+    }
+}
+
 /* A share group may have finished records beyond its start offset, so its ranges have no end. */
 static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_queues)
 {
@@ -317,7 +421,10 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
 
     p->steps = task_alloc(t, n + n_queues + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
     p->names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free);
-    if (ranges == NULL || p->steps == NULL || p->names == NULL) {
+    p->rewound.ends = task_alloc(t, n + 1, sizeof *p->rewound.ends);
+    p->response.retry_offsets = (Cairn__Native__ResetOffset **)task_alloc(t, size_of(retry) + 1, sizeof(void *));
+    if (ranges == NULL || p->steps == NULL || p->names == NULL || p->rewound.ends == NULL ||
+        p->response.retry_offsets == NULL) {
         return;
     }
     add_topic(p, failed, SOURCE_FAILED);
@@ -329,7 +436,8 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
     for (size_t i = 0; i < n_queues && p->committed->share && p->request->delete_group; i++) {
         if (queues[i]->kind == QUEUE_SHARE && !queue_is_retry_topic(p->request->group, queues[i]->topic)) {
             int64_t restart = rules->start == QUEUE_START_EARLIEST ? 0 : INT64_MAX;
-            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, queues[i]->raft_group, -1, restart};
+            p->steps[p->n_steps++] = (struct step){
+                .source = SOURCE_SHARED, .raft_group = queues[i]->raft_group, .position = -1, .reset_to = restart};
         }
     }
     for (size_t i = 0; i < n; i++) {
@@ -348,15 +456,20 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
         }
         add_periods(t, topic);
         if (p->committed->share) {
-            p->steps[p->n_steps++] = (struct step){SOURCE_SHARED, partition->group, -1, begin};
+            p->steps[p->n_steps++] = (struct step){
+                .source = SOURCE_SHARED, .raft_group = partition->group, .position = -1, .reset_to = begin};
         }
-        if (committed < 0 || begin < committed) {
+        bool goes_back = committed < 0 || begin < committed;
+        if (goes_back) {
+            p->rewound.ends[p->rewound.n++] = (struct cluster_log_end){.group = partition->group, .offset = begin};
+        }
+        if (goes_back || p->request->rewind != NULL) { /* an earlier reset may have rewound it already */
             ranges[n_ranges++] = (struct range){letter_partition_id(o->topic, o->partition), begin,
                                                 committed < 0 ? INT64_MAX : committed};
         }
     }
     if (set_ranges(t, ranges, n_ranges)) {
-        count_from(t, 0);
+        find_time_and_count(t, retry);
     }
 }
 

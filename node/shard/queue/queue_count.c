@@ -116,6 +116,52 @@ static void count_reset(const struct queue *q, int64_t log_start, int64_t to, Re
     }
 }
 
+static bool original_is_replayed(const Cairn__Native__QueueAsk *ask, const struct queue *q,
+                                 const struct queue_reader *r)
+{
+    struct letter l;
+
+    letter_read(q, &r->record, &l);
+    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
+    ptrdiff_t row = queue_find_id(ask->count, letter_partition_id(topic, (uint32_t)l.original.partition));
+    return row >= 0 && l.original.offset >= ask->count->begins[row];
+}
+
+/* See RetryRewind. The search by time is a step of its own, because its result is not kept while a read waits. */
+static int find_rewind(struct queue_office *o, const struct queue *q, struct queue_op *op)
+{
+    Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
+    Cairn__Native__ResetOffset to = CAIRN__NATIVE__RESET_OFFSET__INIT;
+    Response out = CAIRN__NATIVE__QUEUE_COUNT_RESPONSE__INIT;
+    struct queue_reader reader = {.office = o};
+    int64_t log_start = partition_fsm_log_start(o->partition->fsm);
+    int64_t begin = MAX(op->ask->offset, log_start);
+    int64_t end = MIN(q->next, partition_fsm_last_stable(o->partition->fsm));
+    int64_t at = begin;
+
+    to.offset = -1;
+    out.rewind_to = &to;
+    answer.count = &out;
+    if (op->ask->count->rewind->since_ms > 0) {
+        return queue_read_time(o, op->ask->count->rewind->since_ms, &out.next) ? queue_op_answer(op, &answer)
+                                                                               : QUEUE_LATER;
+    }
+    for (; at < end && queue_read(&reader, at); at = reader.next) {
+        int64_t offset = reader.record.offset;
+        if (reader.found && !reader.aborted && queue_next_unfinished(q, offset) != offset &&
+            !original_is_replayed(op->ask, q, &reader)) {
+            to.offset = MIN(offset, queue_next_unfinished(q, log_start)); /* a share group finishes out of order */
+            at = end;
+            break;
+        }
+    }
+    if (at < end && at == begin) {
+        return QUEUE_LATER;
+    }
+    out.next = at < end ? at : 0;
+    return queue_op_answer(op, &answer);
+}
+
 int queue_count(struct queue_office *o, struct queue_op *op)
 {
     const Request *m = op->ask->count;
@@ -139,6 +185,9 @@ int queue_count(struct queue_office *o, struct queue_op *op)
     (void)snprintf(unopened.topic, sizeof unopened.topic, "%s", op->topic);
     const struct queue *q = queues_find(o->queues, op->group, unopened.kind);
     q = q != NULL ? q : &unopened;
+    if (m->rewind != NULL) {
+        return find_rewind(o, q, op);
+    }
     if (m->trace != NULL) {
         const struct queue *deleted_group = queues_find(o->queues, op->group, QUEUE_RETIRED);
         if (deleted_group != NULL && m->kind == QUEUE_SHARE && m->position < 0) {

@@ -166,6 +166,7 @@ bool queue_read(struct queue_reader *r, int64_t offset) MUST_USE;
 enum queue_state queue_missing_state(const struct queue_reader *r, int64_t offset);
 /* Find the first record that is at most @age_ms old, or the end. False: as above. */
 bool queue_read_age(struct queue_office *o, int64_t age_ms, int64_t *offset) MUST_USE;
+bool queue_read_time(struct queue_office *o, int64_t time_ms, int64_t *offset) MUST_USE; /* the same, by timestamp */
 void queue_reads_tidy(struct queue_office *o, bool all);
 void queue_reads_free(struct list *reads);
 

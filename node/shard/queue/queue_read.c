@@ -14,13 +14,18 @@
 #define UNUSED_MAX 8                /* reads of a partition that are under way, or wait for their step */
 #define KEEP_MS 100
 
+struct wanted {
+    enum { BY_OFFSET, BY_AGE, BY_TIME } by; /* the first is a fetch, and the others are searches */
+    int64_t ms;
+};
+
 struct read {
     struct list link;
     struct queue_office *office; /* NULL: an orphan */
     enum { READ_BEGINS, READ_WAITS, READ_ENDED, READ_USED } state;
     uint64_t ended_ms;
     int64_t expired; /* compaction's mark at the beginning; with the next one, aborted transactions are forgotten */
-    int64_t age_ms;  /* not -1: it is @search */
+    struct wanted wanted;
     struct partition_fetch fetch;
     struct partition_list_offsets search;
 };
@@ -63,7 +68,7 @@ static void begin(struct read *r, int64_t offset)
 {
     struct queue_office *o = r->office;
 
-    if (r->age_ms < 0) {
+    if (r->wanted.by == BY_OFFSET) {
         r->fetch.group = o->partition->replica.id;
         r->fetch.offset = offset;
         r->fetch.max_bytes = READ_BYTES;
@@ -72,7 +77,7 @@ static void begin(struct read *r, int64_t offset)
         shard_run_own(o->shard, &r->fetch.op, partition_fetch_run);
     } else {
         r->search.group = o->partition->replica.id;
-        r->search.time_ms = office_wall_ms(o) > r->age_ms ? office_wall_ms(o) - r->age_ms : 0;
+        r->search.time_ms = MAX(r->wanted.by == BY_AGE ? office_wall_ms(o) - r->wanted.ms : r->wanted.ms, 0);
         r->search.op.done = searched;
         shard_run_own(o->shard, &r->search.op, partition_list_offsets_run);
     }
@@ -88,7 +93,7 @@ static bool has_left_disk(const struct read *r, int64_t offset)
 
 /* Find a read, or begin it. One that has failed is found too, so the next attempt comes after KEEP_MS. NULL: it has not
  * ended. */
-static struct read *get(struct queue_office *o, int64_t offset, int64_t age_ms, size_t *spent_bytes)
+static struct read *get(struct queue_office *o, int64_t offset, struct wanted wanted, size_t *spent_bytes)
 {
     int64_t expired = partition_fsm_marks(o->partition->fsm)->expired;
     uint32_t unused = 0;
@@ -96,7 +101,7 @@ static struct read *get(struct queue_office *o, int64_t offset, int64_t age_ms, 
 
     list_for_each (pos, &o->reads) {
         r = list_entry(pos, struct read, link);
-        if (r->age_ms == age_ms && r->expired == expired && !has_left_disk(r, offset) &&
+        if (r->wanted.by == wanted.by && r->wanted.ms == wanted.ms && r->expired == expired && !has_left_disk(r, offset) &&
             (offset == r->fetch.offset || (offset > r->fetch.offset && offset < r->fetch.position))) {
             return r->state == READ_WAITS ? NULL : r;
         }
@@ -109,16 +114,16 @@ static struct read *get(struct queue_office *o, int64_t offset, int64_t age_ms, 
     }
     r->office = o;
     r->expired = expired;
-    r->age_ms = age_ms;
+    r->wanted = wanted;
     *spent_bytes += READ_COST_BYTES;
     list_push_front(&o->reads, &r->link);
     begin(r, offset);
     return r->state == READ_WAITS ? NULL : r;
 }
 
-bool queue_read_age(struct queue_office *o, int64_t age_ms, int64_t *offset)
+static bool search(struct queue_office *o, struct wanted wanted, int64_t *offset)
 {
-    struct read *r = get(o, 0, age_ms, &(size_t){0});
+    struct read *r = get(o, 0, wanted, &(size_t){0});
 
     if (r == NULL || r->search.error != 0) {
         return false;
@@ -126,6 +131,16 @@ bool queue_read_age(struct queue_office *o, int64_t age_ms, int64_t *offset)
     r->state = READ_USED;
     *offset = r->search.offset >= 0 ? r->search.offset : r->search.where.high_watermark;
     return true;
+}
+
+bool queue_read_age(struct queue_office *o, int64_t age_ms, int64_t *offset)
+{
+    return search(o, (struct wanted){BY_AGE, age_ms}, offset);
+}
+
+bool queue_read_time(struct queue_office *o, int64_t time_ms, int64_t *offset)
+{
+    return search(o, (struct wanted){BY_TIME, time_ms}, offset);
 }
 
 void queue_reads_tidy(struct queue_office *o, bool all)
@@ -234,7 +249,7 @@ static bool open_batch(struct queue_reader *r, int64_t offset)
         replica_mark_dirty(&o->partition->replica);
         return false;
     }
-    read = get(o, offset, -1, &r->spent_bytes);
+    read = get(o, offset, (struct wanted){BY_OFFSET, 0}, &r->spent_bytes);
     if (read == NULL || read->fetch.n == 0) {
         return false;
     }
