@@ -113,6 +113,11 @@ static void describe(const struct service *s, struct listed_partition *l)
         m->requests_per_s = l->part.size->traffic.requests_per_s;
         m->leading_ms = l->part.size->traffic.leading_ms;
         m->top_key_share = l->part.size->top_key_share;
+        m->disk_bytes = l->part.size->disk_bytes;
+        m->has_sustained = true;
+        m->sustained_bytes_in_per_s = l->part.size->sustained.bytes_in_per_s;
+        m->sustained_bytes_out_per_s = l->part.size->sustained.bytes_out_per_s;
+        m->sustained_requests_per_s = l->part.size->sustained.requests_per_s;
     }
 }
 
@@ -250,6 +255,7 @@ static void surveyed(struct service_survey *v)
     for (uint32_t i = 0; i < v->n_shards; i++) {
         response.log_bytes += v->shards[i].stats.stats.log_bytes;
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;
+        response.log_dead_bytes += v->shards[i].freeable_bytes;
     }
     if ((m->whole && !list_nodes(r, &response)) ||
         ((m->partitions || m->moving) && !(list_partitions(r, m, &response) && list_decisions(r, &response))) ||

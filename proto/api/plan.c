@@ -20,6 +20,9 @@ static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s
                                             .usable = n->answered && !n->leaving,
                                             .log_bytes = n->answered ? n->log_bytes : 0,
                                             .log_bytes_max = n->answered ? n->log_bytes_max : 0};
+        if (n->log_bytes <= n->log_bytes_max) { /* a full log refuses records, however much of it is dead */
+            plan->nodes[i].log_bytes -= n->log_dead_bytes;
+        }
         for (uint32_t k = 0; k < plan->n_nodes && n->rack[0] != '\0'; k++) {
             plan->nodes[i].rack |= (set128)(strcmp(n->rack, s->nodes[k]->rack) == 0) << k;
         }

@@ -153,6 +153,8 @@ struct wal_space {
     bool by_disk; /* the disk's free space is the limit, not size_max_bytes */
 };
 void wal_space(const struct wal *wal, struct wal_space *space);
+/* The part of @own_dead_bytes that the cleaner frees when the space is needed. It visits every file. */
+uint64_t wal_freeable_bytes(const struct wal *wal);
 /* New records must leave room for a write of @bytes, which may also use half of the reserve. It replaces the last call.
  */
 void wal_keep_room(struct wal *wal, uint64_t bytes);

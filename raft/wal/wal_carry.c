@@ -3,6 +3,7 @@
  * group through all of them, so what it writes is sorted. A step is one read, and a part of one flush. */
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
@@ -21,9 +22,24 @@ static bool nearly_full(const struct wal_space *space)
 static unsigned percent_worth(const struct wal_space *space)
 {
     if (nearly_full(space)) {
-        return WAL_CARRY_LIVE_PERCENT_FULL;
+        return WAL_CLEAN_LIVE_FULL;
     }
-    return space->own_dead_bytes > space->own_bytes / 3 ? WAL_CARRY_LIVE_PERCENT : 0;
+    return space->own_dead_bytes > space->own_bytes / 100 * WAL_CLEAN_DEAD ? WAL_CLEAN_LIVE : 0;
+}
+
+uint64_t wal_freeable_bytes(const struct wal *wal)
+{
+    struct wal_usage own = wal_own_usage(wal);
+    uint64_t bytes = own.used_bytes - own.live_bytes;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        const struct wal_file *file = wal->slots[s];
+        if (file != NULL && file->state == WAL_FILE_SEALED && file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL) {
+            uint64_t dead_bytes = file->size - MIN(file->size, file->live_bytes);
+            bytes -= MIN(bytes, dead_bytes);
+        }
+    }
+    return bytes;
 }
 
 /* How many live bytes are carried together. If they fill whole files, they do not mix with new entries that die much
@@ -99,7 +115,7 @@ static void choose_scattered(struct wal *wal, const struct wal_space *space, uin
     for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
         struct wal_file *file = oldest_scattered(wal, now_ms);
         if (file == NULL || now_ms - file->closed_ms < (n == 0 ? age_ms : age_ms / 2) ||
-            used + file->live_bytes > space->limit_bytes / 4 * 3) {
+            used + file->live_bytes > space->limit_bytes / 100 * WAL_LEVEL_SORT) {
             return;
         }
         used += file->live_bytes;
@@ -218,7 +234,7 @@ static uint64_t round_bytes(const struct wal *wal)
         return wal->quiet ? WAL_CARRY_ROUND_BYTES : 1;
     }
     wal_space(wal, &space);
-    return space.used_bytes > space.limit_bytes / 5 * 4 ? WAL_CARRY_HURRY_BYTES : WAL_CARRY_ROUND_BYTES;
+    return space.used_bytes > space.limit_bytes / 100 * WAL_LEVEL_WARN ? WAL_CARRY_HURRY_BYTES : WAL_CARRY_ROUND_BYTES;
 }
 
 /* Old files are replaced in single small steps with pauses, so that appends rarely share a flush with one, and then not
@@ -288,7 +304,7 @@ static bool sorting_must_end(const struct wal *wal)
     struct wal_space space;
 
     wal_space(wal, &space);
-    return space.used_bytes > space.limit_bytes / 8 * 7;
+    return space.used_bytes > space.limit_bytes / 100 * WAL_LEVEL_BEHIND;
 }
 
 bool wal_cleaner_is_behind(const struct wal *wal)
@@ -296,8 +312,8 @@ bool wal_cleaner_is_behind(const struct wal *wal)
     struct wal_space space;
 
     wal_space(wal, &space);
-    if (space.used_bytes + wal->queue_bytes <= space.limit_bytes / 8 * 7 || space.used_bytes > space.limit_bytes ||
-        space.dead_bytes < space.limit_bytes / 5) {
+    if (space.used_bytes + wal->queue_bytes <= space.limit_bytes / 100 * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes ||
+        space.dead_bytes < space.limit_bytes / 100 * WAL_CLEAN_DEAD_BEHIND) {
         return false;
     }
     return wal_cleaner_is_busy(wal);

@@ -50,7 +50,7 @@
 #define WAL_CARRY_ENTRIES 256u                /* per step */
 #define WAL_CARRY_STEPS_MAX 64u               /* steps at the same time, ... */
 #define WAL_CARRY_ROUND_BYTES (2u << 20)      /* ... and their bytes */
-#define WAL_CARRY_HURRY_BYTES (16u << 20)     /* ... when four fifths of the space are in use */
+#define WAL_CARRY_HURRY_BYTES (16u << 20)     /* ... from WAL_LEVEL_WARN on */
 #define WAL_CARRY_ROOM_SHARE 12u              /* this part of the free space is carried together */
 #define WAL_CARRY_FILES_MAX 64u               /* that are emptied together */
 #define WAL_CARRY_GAP_MS 1000u                /* from some files to the next: for so long the cleaner still counts as busy */
@@ -59,8 +59,6 @@
 #define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
 #define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
-#define WAL_CARRY_LIVE_PERCENT 25u      /* a file of which less is live is emptied, when a third of the log is dead */
-#define WAL_CARRY_LIVE_PERCENT_FULL 85u /* ... from WAL_LEVEL_CLEAN on */
 #define WAL_COALESCE_ENTRY_BYTES (6u << 10)   /* batches are coalesced if they are smaller on average, ... */
 #define WAL_COALESCE_PIECES_MIN 4u            /* ... and lie in at least so many pieces ... */
 #define WAL_COALESCE_PIECE_BYTES (32u << 10)  /* ... that are shorter than this */

@@ -19,13 +19,23 @@ enum wal_share {
 enum wal_level {
     WAL_LEVEL_SHORT = 65,      /* live: tiered partitions give up what is in the bucket */
     WAL_LEVEL_PURGE_LIVE = 75, /* live: deleted topics are purged early */
+    WAL_LEVEL_SORT = 75,       /* the cleaner begins to sort only files whose copies fit below it */
     WAL_LEVEL_CLEAN = 77,      /* the cleaner also takes files that are mostly live */
     WAL_LEVEL_COALESCE = 78,   /* small batches are no longer coalesced */
     WAL_LEVEL_CALM = 78,       /* below it, the warning ends */
     WAL_LEVEL_WARN = 80,       /* the log is nearly full: groups free what they can, and mirrors stop */
+    WAL_LEVEL_BEHIND = 87,     /* sorting ends, and producers wait for a cleaner that has much to free */
     WAL_LEVEL_COPY = 90,       /* mirrors stop only here if the directory has tiered replicas */
     WAL_LEVEL_PURGE_USED = 90, /* deleted topics are purged early, even if the cleaner could free enough */
     WAL_LEVEL_AGAIN = 95,      /* below it, a log that was full has room again */
+};
+
+/* Which files the cleaner empties, in percent. */
+enum wal_clean {
+    WAL_CLEAN_DEAD = 33,        /* when so much of a log is dead, ... */
+    WAL_CLEAN_LIVE = 25,        /* ... the files of which at most so much is live */
+    WAL_CLEAN_LIVE_FULL = 85,   /* the same from WAL_LEVEL_CLEAN on: the dead rest of a fuller file is not freed */
+    WAL_CLEAN_DEAD_BEHIND = 20, /* producers wait at WAL_LEVEL_BEHIND only if so much of the limit is dead */
 };
 
 #endif

@@ -4,6 +4,7 @@
 #include "client/cli/cluster/survey.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/mirror/setup.h"
+#include "client/src/admin/admin_answer.h"
 #include "proto/native/merge.h"
 
 static const struct arg check_table[] = {
@@ -45,13 +46,15 @@ static int ask_free_space(struct cli *cli, int64_t *bytes)
     if (rv != EXIT_OK) {
         return rv;
     }
+    const Cairn__Native__SurveyResponse *answer = admin_answer_of(survey);
     *bytes = 0;
-    for (size_t i = 0; i < survey->node_count && *bytes >= 0; i++) {
-        const struct cairn_survey_node *n = &survey->nodes[i];
+    for (size_t i = 0; i < answer->n_nodes && *bytes >= 0; i++) {
+        const Cairn__Native__SurveyNode *n = answer->nodes[i];
+        int64_t live_bytes = n->log_bytes - n->log_dead_bytes;
         if (!n->answered) {
             *bytes = -1;
-        } else if (!n->leaving && n->log_bytes_max > n->log_bytes) {
-            *bytes += (int64_t)(n->log_bytes_max - n->log_bytes);
+        } else if (!n->leaving && n->log_bytes_max > live_bytes) {
+            *bytes += n->log_bytes_max - live_bytes;
         }
     }
     cairn_survey_free(survey);

@@ -18,6 +18,7 @@
 #include "node/shard/queue/queue_op.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
+#include "raft/wal/wal.h"
 
 #define FRESH_TIMEOUT_MS 3000
 #define THROTTLED_MS 3000 /* a copy that comes no closer for so long is stalled if the throttle explains it, ... */
@@ -43,6 +44,7 @@ static void run_on_shard(struct shard *shard, struct shard_op *op)
     struct survey_shard *part = container_of(op, struct survey_shard, stats.op);
 
     wal_stats(shard_wal(shard), &part->wal);
+    part->freeable_bytes = wal_freeable_bytes(shard_wal(shard));
     group_host_stats(shard_host(shard), &part->host);
     part->sizes = partition_sizes(shard, &part->n_sizes);
     if (part->n_sizes > 0) {

@@ -48,6 +48,7 @@ struct survey_partition {
 struct survey_shard {
     struct shard_stats_op stats;
     struct wal_stats wal;
+    uint64_t freeable_bytes; /* see wal_freeable_bytes() */
     struct group_host_stats host;
     struct partition_size *sizes; /* of what the shard leads, sorted by group */
     uint32_t n_sizes;

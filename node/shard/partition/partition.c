@@ -165,8 +165,10 @@ static void count_batch(struct partition *p, const struct entry *entry, bool own
     int64_t age_ms = own ? 0 : group_entry_time(p->replica.group) - entry->time_ms;
     int64_t now_ms = (int64_t)(shard_turn_ns(p->replica.shard) / 1000000);
     int64_t records = partition_fsm_high_watermark(p->fsm) - entry->base_offset;
+    int64_t appended_ms = age_ms > 0 ? now_ms - age_ms : now_ms;
 
-    traffic_count(&p->traffic.in, age_ms > 0 ? now_ms - age_ms : now_ms, entry->length, (uint64_t)records);
+    traffic_count(&p->traffic.in, appended_ms, entry->length, (uint64_t)records);
+    sustained_write(&p->sustained, appended_ms, entry->length);
     shard_partitions(p->replica.shard)->compactor.applied_ms = (uint64_t)now_ms;
     replay_applied(p->replica.shard, own ? entry->length : 0, (uint64_t)now_ms);
 }
@@ -286,6 +288,7 @@ static void on_leadership(struct replica *r, const struct replica_leadership *be
     if (r->ready && !before->ready) {
         partition_fsm_begin_leading(p->fsm);
         p->moved_keys_end = partition_fsm_high_watermark(p->fsm);
+        sustained_lead(&p->sustained);
         traffic_lead(&p->traffic, (int64_t)env_now_ms(r->shard->env));
     }
     if (r->ready && p->recovered) {
@@ -346,6 +349,7 @@ static struct replica *partition_new(struct shard *shard)
     }
     batch_index_init(&p->index);
     p->traffic.in.at_ms = (int64_t)env_now_ms(shard->env);
+    p->sustained.begin_ms = p->traffic.in.at_ms;
     list_init(&p->compaction_link);
     list_init(&p->held_link);
     list_init(&p->duplicates);

@@ -434,11 +434,14 @@ static void fetch_read_done(struct wal_read *read, int status)
         int64_t position = fetch->position;
         uint64_t next = read->first + read->n;
         uint32_t bytes = fetch->bytes;
+        uint32_t first = fetch->n;
         read_well(p, read);
         status = fetch_keep(fetch, p == NULL ? 0 : end_for(p, fetch));
         status = p == NULL ? ERR_UNKNOWN_TOPIC : status;
         if (status == 0 && fetch->position > position) {
             partition_count_served(p, fetch->bytes - bytes, 0);
+            sustained_read(&p->sustained, group_entry_time(p->replica.group) - fetch->entries[first]->time_ms,
+                           fetch->bytes - bytes);
             remember_reader(p, fetch, fetch->index_next);
         } else if (status == 0 && position < end_for(p, fetch)) {
             remember_reader(p, fetch, next); /* all of them come before the requested offset */

@@ -9,6 +9,7 @@
 #include "node/shard/partition/partition_feature.h"
 #include "node/shard/partition/partition_unread.h"
 #include "node/shard/partition/replay.h"
+#include "node/shard/partition/sustained.h"
 #include "node/shard/partition/traffic.h"
 #include "node/shard/shard_internal.h"
 
@@ -54,6 +55,7 @@ struct partition {
         int64_t age_ms;    /* of the producers' table at that time */
     } quiet;
     struct traffic traffic;
+    struct sustained sustained;
     struct group_proposal retention_proposal;
     struct list compaction_link;   /* in compactor.waiting */
     struct list held_link;         /* in compactor.held or held_for_cleaner */

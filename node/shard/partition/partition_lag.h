@@ -10,6 +10,7 @@
 #include "node/shard/inspect.h"
 #include "node/shard/partition/partition_seek.h"
 #include "node/shard/partition/partition_unread.h"
+#include "node/shard/partition/sustained.h"
 #include "node/shard/partition/traffic.h"
 #include "node/shard/shard.h"
 #include "raft/bucket/tier/segment_waiter.h"
@@ -72,6 +73,8 @@ struct partition_size {
     struct once_figures once;
     struct tier_figures tier;
     struct traffic_rates traffic; /* zero until the leader is ready */
+    struct sustained_rates sustained;
+    uint64_t disk_bytes; /* of all that it has in the log */
     struct heavy_key *keys;       /* in: room for HEAVY_KEYS, or NULL */
     uint32_t n_keys;
     float top_key_share;

@@ -11,6 +11,7 @@
 
 #include "node/service/health/service_check.h"
 #include "node/shard/keys/key_sketch.h"
+#include "node/shard/partition/sustained.h"
 #include "node/shard/partition/traffic.h"
 #include "proto/native/key_text.h"
 #include "proto/native/merge.h"
@@ -197,6 +198,47 @@ static void a_steady_rate_is_right_from_the_start_and_fades(void **state)
     assert_int_equal(traffic_rates(&t, INT64_MAX / 2).bytes_in_per_s, 0);
 }
 
+/* Writes @bytes in each second, which two consumers read at once. Returns the time afterwards. */
+static int64_t write_and_read(struct sustained *s, int64_t now_ms, int64_t minutes, uint64_t bytes)
+{
+    for (int64_t end_ms = now_ms + (minutes * 60000); now_ms < end_ms; now_ms += 1000) {
+        sustained_write(s, now_ms, bytes);
+        sustained_read(s, 10, 2 * bytes);
+    }
+    return now_ms;
+}
+
+static void assert_sustained(const struct sustained *s, int64_t now_ms, uint64_t bytes)
+{
+    assert_in_range(sustained_rates(*s, now_ms).bytes_in_per_s, bytes * 99 / 100, bytes * 101 / 100);
+    assert_in_range(sustained_rates(*s, now_ms).bytes_out_per_s, bytes * 198 / 100, bytes * 202 / 100);
+}
+
+static void bursts_replays_and_elections_do_not_change_the_sustained_rates(void **state)
+{
+    struct sustained s = {0};
+    int64_t now_ms = write_and_read(&s, 0, 1, 1000);
+
+    assert_sustained(&s, now_ms, 1000);
+    now_ms = write_and_read(&s, now_ms, 20, 1000);
+    sustained_read(&s, 60000, 1U << 30);
+    assert_sustained(&s, now_ms, 1000);
+    assert_sustained(&s, now_ms + SUSTAINED_PERIOD_MS, 1000); /* the producer pauses */
+    sustained_lead(&s);
+    now_ms = write_and_read(&s, now_ms, 4, 50000);
+    assert_sustained(&s, now_ms, 1000);
+    now_ms = write_and_read(&s, now_ms, 6, 50000);
+    assert_sustained(&s, now_ms, 50000);
+    assert_sustained(&s, INT64_MAX / 2, 0);
+}
+
+static void a_new_replica_learns_the_sustained_rate_from_its_copy(void **state)
+{
+    struct sustained s = {.begin_ms = 3600000};
+
+    assert_sustained(&s, write_and_read(&s, 0, 60, 1000), 1000);
+}
+
 static void the_sketch_finds_heavy_keys_among_many(void **state)
 {
     struct key_sketch sketch = {0};
@@ -239,6 +281,8 @@ int main(void)
         TEST(only_readers_see_keys),
         TEST(a_new_leader_knows_the_incoming_rate),
         cmocka_unit_test(a_steady_rate_is_right_from_the_start_and_fades),
+        cmocka_unit_test(bursts_replays_and_elections_do_not_change_the_sustained_rates),
+        cmocka_unit_test(a_new_replica_learns_the_sustained_rate_from_its_copy),
         cmocka_unit_test(the_sketch_finds_heavy_keys_among_many),
         cmocka_unit_test(keys_are_printed_as_text),
     };
