@@ -35,6 +35,7 @@ struct cluster_call {
     uint32_t hint;     /* the leader that the last node named */
     int waiting_for;   /* the reason for waiting; decides the error at the time limit */
     int error;
+    bool creates; /* the command creates a topic or partitions */
     bool has_reply;
     bool detached; /* its caller was already answered, but the group still uses it */
     struct metadata_reply reply;

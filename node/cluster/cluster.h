@@ -199,6 +199,8 @@ struct cluster_proposal {
     void *impl[24];
 };
 void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command, struct cluster_proposal *p);
+/* Whether this node has proposed a topic or partitions that its metadata may not have yet. */
+bool cluster_is_creating(const struct cluster *c);
 /* For proposals with @everywhere: @enforce passes the applied metadata on to the shards, and returns whether they have
  * all of it. It is called again in later turns until they have. */
 void cluster_on_enforce(struct cluster *c, bool (*enforce)(void *data), void *data);

@@ -449,6 +449,18 @@ void cluster_propose(struct cluster *c, Cairn__Command__MetadataCommand *command
     }
     call->command = packed;
     call->proposal = p;
+    call->creates = command->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CREATE_TOPIC ||
+                    command->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CREATE_PARTITIONS;
+}
+
+bool cluster_is_creating(const struct cluster *c)
+{
+    for (struct list *pos = c->calls.active.prev; pos != &c->calls.active; pos = pos->prev) {
+        if (list_entry(pos, struct cluster_call, link)->creates) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void cluster_barrier_describe(struct cluster *c, struct cluster_barrier *b, struct cluster_quorum *quorum)

@@ -116,20 +116,6 @@ static bool extend(struct round *r, const struct metadata_partition *p, struct c
            find(r, m->nodes[m->n_nodes++])->alive;
 }
 
-/* The preferred leader goes: the node with the fewest leaderships follows it. */
-static void prefer(struct round *r, struct control_move *m)
-{
-    for (uint32_t i = 1; i < m->n_nodes; i++) {
-        const struct placement_node *first = find(r, m->nodes[0]);
-        const struct placement_node *other = find(r, m->nodes[i]);
-        if (other->alive && (!first->alive || other->leaders < first->leaders)) {
-            m->nodes[0] = other->node;
-            m->nodes[i] = first->node;
-        }
-    }
-    find(r, m->nodes[0])->leaders++;
-}
-
 /* The goal of @p with another node in place of @node. False: there is none. */
 static bool goal_without(struct round *r, const struct metadata_partition *p, uint32_t node, struct control_move *m)
 {
@@ -143,7 +129,7 @@ static bool goal_without(struct round *r, const struct metadata_partition *p, ui
         return false;
     }
     if (p->replicas[0].node == node) {
-        prefer(r, m);
+        placement_prefer(r->nodes, r->n, m->nodes, m->n_nodes);
     }
     return true;
 }
@@ -227,6 +213,7 @@ static void propose_moves(struct control *c, struct control_move *moves, uint32_
 static void move_some(struct control *c, struct round *r)
 {
     struct control_move moves[CONTROL_EVACUATE_BATCH];
+    const struct metadata_topic *counted = NULL;
     uint32_t running = 0;
     uint32_t n = 0;
 
@@ -238,7 +225,14 @@ static void move_some(struct control *c, struct round *r)
     }
     metadata_for_each_stored_partition (p, c->metadata) {
         uint32_t node = n + (p->moves ? 0 : running) < CONTROL_EVACUATE_BATCH ? next_to_go(r, p) : 0;
-        if (node != 0 && is_led(c, p) && goal_without(r, p, node, &moves[n])) {
+        if (node == 0 || !is_led(c, p)) {
+            continue;
+        }
+        if (counted != p->topic) {
+            counted = p->topic;
+            placement_begin_topic(r->nodes, r->n, counted);
+        }
+        if (goal_without(r, p, node, &moves[n])) {
             n++;
         }
     }

@@ -80,6 +80,7 @@ static const struct metadata_partition *partition_of(const struct control *c, co
 struct nodes {
     struct placement_node all[METADATA_NODES_MAX];
     uint32_t n;
+    const struct metadata_topic *topic; /* whose replicas they count */
 };
 
 static void keep_wanted_nodes(const struct metadata_partition *p, struct control_move *m)
@@ -100,6 +101,10 @@ static int choose(const struct control *c, const struct metadata_partition *p, s
     }
     if (nodes->n == 0) {
         nodes->n = placement_gather(c, nodes->all);
+    }
+    if (nodes->topic != p->topic) {
+        nodes->topic = p->topic;
+        placement_begin_topic(nodes->all, nodes->n, p->topic);
     }
     keep_wanted_nodes(p, m);
     if (m->replicas <= m->n_nodes) {

@@ -9,10 +9,10 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
+#include "proto/base/node_rank.h"
 #include "raft/env/env_uuid.h"
 
-#define LARGE_CLUSTER_PARTITIONS 2000 /* from this size on, the load of the nodes is read from the metadata ... */
-#define RECOUNT_MS 1000               /* ... only this often */
+#define RECOUNT_MS 10000 /* the nodes' load is read from the metadata at least this often */
 
 /* How many of the chosen nodes are in the same rack as @node. */
 static uint32_t rack_uses(const struct placement_node *nodes, uint32_t node, const uint32_t *chosen, uint32_t n_chosen)
@@ -37,49 +37,66 @@ static bool is_chosen(const uint32_t *chosen, uint32_t n, uint32_t node)
     return false;
 }
 
-/* A node's rank. Fields are compared in order; smaller is better. */
-struct rank {
-    uint32_t fields[4];
-};
-
-static bool better(const struct rank *a, const struct rank *b)
+static struct rank_facts facts_of(const struct placement_node *p)
 {
-    for (size_t i = 0; i < 4; i++) {
-        if (a->fields[i] != b->fields[i]) {
-            return a->fields[i] < b->fields[i];
-        }
+    struct rank_facts facts = {.state = p->alive ? RANK_UP : RANK_DOWN,
+                               .room = p->full ? RANK_ROOM_NONE : RANK_ROOM_ENOUGH,
+                               .drained = p->drained,
+                               .topic_replicas = p->topic_replicas,
+                               .topic_leaders = p->topic_leaders,
+                               .replicas = p->replicas,
+                               .leaders = p->leaders};
+
+    if (p->leaving) {
+        facts.state = RANK_LEAVING;
     }
-    return false;
+    return facts;
 }
 
-static uint32_t unfit(const struct placement_node *p)
+static node_rank leader_rank(const struct placement_node *p)
 {
-    return p->leaving ? 2 : !p->alive;
+    struct rank_facts facts = facts_of(p);
+
+    return node_rank_leader(&facts);
 }
 
-static struct rank rank_of(const struct placement_node *nodes, uint32_t node, const uint32_t *chosen, uint32_t n_chosen)
+static node_rank replica_rank(const struct placement_node *nodes, uint32_t node, const uint32_t *others,
+                              uint32_t n_others, bool leads)
 {
-    const struct placement_node *p = &nodes[node];
-    if (n_chosen == 0) {
-        return (struct rank){{unfit(p), 2u * p->full + p->drained, p->leaders, p->replicas}};
-    }
-    return (struct rank){{unfit(p), 2 * rack_uses(nodes, node, chosen, n_chosen) + p->full, p->replicas, p->leaders}};
+    struct rank_facts facts = facts_of(&nodes[node]);
+
+    facts.in_rack = rack_uses(nodes, node, others, n_others);
+    facts.leads = leads;
+    return node_rank_replica(&facts);
 }
 
+static void count_replica(struct placement_node *p, int change)
+{
+    p->replicas += (uint32_t)change;
+    p->topic_replicas += (uint32_t)change;
+}
+
+static void count_leader(struct placement_node *p)
+{
+    p->leaders++;
+    p->topic_leaders++;
+}
+
+/* The first of a partition's nodes is its preferred leader. */
 static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const uint32_t *chosen, uint32_t n_chosen,
                           uint64_t salt)
 {
     uint32_t best = UINT32_MAX;
-    struct rank best_rank = {{0}};
+    node_rank best_rank = NODE_RANK_WORST;
+    uint32_t first = (uint32_t)(salt % n); /* among equal nodes the first wins, so begin at another one each time */
 
-    for (uint32_t k = 0; k < n; k++) {
-        /* among equal nodes the first wins, so begin at another one each time */
-        uint32_t i = (uint32_t)((salt + k) % n);
+    for (uint32_t k = first; k < first + n; k++) {
+        uint32_t i = k < n ? k : k - n;
         if (is_chosen(chosen, n_chosen, i)) {
             continue;
         }
-        struct rank rank = rank_of(nodes, i, chosen, n_chosen);
-        if (best == UINT32_MAX || better(&rank, &best_rank)) {
+        node_rank rank = n_chosen == 0 ? leader_rank(&nodes[i]) : replica_rank(nodes, i, chosen, n_chosen, false);
+        if (rank < best_rank || (rank == best_rank && nodes[i].leaders < nodes[best].leaders)) {
             best = i;
             best_rank = rank;
         }
@@ -120,11 +137,22 @@ bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, u
     for (uint32_t r = kept; r < replication; r++) {
         uint32_t best = best_node(nodes, n, chosen, r, salt);
         chosen[r] = best;
-        nodes[best].replicas++;
-        nodes[best].leaders += r == 0;
+        count_replica(&nodes[best], 1);
+        if (r == 0) {
+            count_leader(&nodes[best]);
+        }
         out[r] = nodes[best].node;
     }
     return true;
+}
+
+/* The places in @nodes of all @replicas except the one at @skipped. */
+static void list_others(const struct placement_node *nodes, uint32_t n, const uint32_t *replicas, uint32_t n_replicas,
+                        uint32_t skipped, uint32_t others[METADATA_REPLICAS_MAX])
+{
+    for (uint32_t i = 0; i < n_replicas - 1; i++) {
+        others[i] = index_of(nodes, n, replicas[i + (i >= skipped)]);
+    }
 }
 
 void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
@@ -133,36 +161,82 @@ void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *repli
         uint32_t others[METADATA_REPLICAS_MAX];
         uint32_t own = index_of(nodes, n, replicas[r]);
 
-        for (uint32_t i = 0; i < replication - 1; i++) {
-            others[i] = index_of(nodes, n, replicas[i + (i >= r)]);
-        }
+        list_others(nodes, n, replicas, replication, r, others);
+        count_replica(&nodes[own], -1);
         uint32_t best = best_node(nodes, n, others, replication - 1, 0);
-        if (nodes[best].replicas + 1 < nodes[own].replicas) {
-            nodes[own].replicas--;
-            nodes[best].replicas++;
-            replicas[r] = nodes[best].node;
+        if (replica_rank(nodes, best, others, replication - 1, false) <
+            replica_rank(nodes, own, others, replication - 1, false)) {
+            own = best;
         }
+        count_replica(&nodes[own], 1);
+        replicas[r] = nodes[own].node;
     }
 }
 
-uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
+void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
+{
+    struct placement_node *first = &nodes[index_of(nodes, n, replicas[0])];
+
+    for (uint32_t i = 1; i < replication; i++) {
+        struct placement_node *other = &nodes[index_of(nodes, n, replicas[i])];
+        if (leader_rank(other) < leader_rank(first)) {
+            replicas[0] = other->node;
+            replicas[i] = first->node;
+            first = other;
+        }
+    }
+    count_leader(first);
+}
+
+uint32_t placement_shrink(struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
                           uint32_t n_replicas, uint32_t replication)
 {
+    uint32_t leader = replicas[0];
+
     while (n_replicas > replication) {
         uint32_t worst = 0;
-        struct rank worst_rank = {{0}};
+        node_rank worst_rank = 0;
         for (uint32_t i = 0; i < n_replicas; i++) {
-            const struct placement_node *p = &nodes[index_of(nodes, n, replicas[i])];
-            struct rank rank = {{unfit(p), i > 0, p->replicas, p->leaders}};
-            if (i == 0 || better(&worst_rank, &rank)) {
+            uint32_t others[METADATA_REPLICAS_MAX];
+            list_others(nodes, n, replicas, n_replicas, i, others);
+            node_rank rank =
+                replica_rank(nodes, index_of(nodes, n, replicas[i]), others, n_replicas - 1, replicas[i] == leader);
+            if (rank > worst_rank) {
                 worst = i;
                 worst_rank = rank;
             }
         }
+        count_replica(&nodes[index_of(nodes, n, replicas[worst])], -1);
         n_replicas--;
         memmove(&replicas[worst], &replicas[worst + 1], (n_replicas - worst) * sizeof replicas[0]);
     }
+    if (replicas[0] != leader) {
+        placement_prefer(nodes, n, replicas, n_replicas);
+    }
     return n_replicas;
+}
+
+void placement_count_in_topic(struct placement_node *nodes, uint32_t n, uint32_t node, bool leads)
+{
+    uint32_t i = index_of(nodes, n, node);
+
+    if (i < n) {
+        nodes[i].topic_replicas++;
+        nodes[i].topic_leaders += leads;
+    }
+}
+
+void placement_begin_topic(struct placement_node *nodes, uint32_t n, const struct metadata_topic *t)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        nodes[i].topic_replicas = nodes[i].topic_leaders = 0;
+    }
+    for (uint32_t i = 0; t != NULL && i < t->n_partitions; i++) {
+        const struct metadata_partition *p = &t->partitions[i];
+        for (uint32_t r = 0; r < metadata_partition_wanted(p); r++) {
+            placement_count_in_topic(nodes, n, p->replicas[r].node, r == 0);
+        }
+    }
 }
 
 /* ---- from the metadata to a command -------------------------------------------------------------------------- */
@@ -188,14 +262,13 @@ uint32_t placement_gather(const struct control *c, struct placement_node nodes[M
 }
 
 /* The metadata does not count topics that were placed but are not committed yet. Many that are created together would
- * all go to the same nodes, so a large cluster goes on from its own count for a while. */
-static struct placement_load *current_load(struct control *c)
+ * all go to the same nodes, so this node goes on from its own count while it waits for any. @t: NULL for a new topic. */
+static struct placement_load *current_load(struct control *c, const struct metadata_topic *t)
 {
     struct placement_load *load = &c->load;
     struct placement_node nodes[METADATA_NODES_MAX];
     uint32_t n = placement_gather(c, nodes);
-    bool usable = n == load->n && env_now_ms(c->env) < load->until_ms &&
-                  metadata_fsm_partition_count(c->metadata) >= LARGE_CLUSTER_PARTITIONS;
+    bool usable = n == load->n && env_now_ms(c->env) < load->until_ms && cluster_is_creating(c->cluster);
 
     for (uint32_t i = 0; usable && i < n; i++) {
         usable = nodes[i].node == load->nodes[i].node;
@@ -209,6 +282,7 @@ static struct placement_load *current_load(struct control *c)
     }
     memcpy(load->nodes, nodes, n * sizeof nodes[0]);
     load->n = n;
+    placement_begin_topic(load->nodes, n, t);
     return load;
 }
 
@@ -367,7 +441,7 @@ int control_place_topic(struct control *c, const char *name, uint32_t partitions
         return ERR_NOMEM;
     }
     rv = add_partitions(command->create_topic->partitions, &command->create_topic->n_partitions, partitions,
-                        current_load(c), replication, salt);
+                        current_load(c, NULL), replication, salt);
     if (rv != 0) {
         snprintf(text, ERRMSG_SIZE, "place the partitions: %s", err_text(rv));
         cairn__command__metadata_command__free_unpacked(command, NULL);
@@ -451,7 +525,7 @@ int control_place_partitions(struct control *c, const struct uuid *topic, uint32
         return ERR_NOMEM;
     }
     rv = add_partitions(command->create_partitions->partitions, &command->create_partitions->n_partitions,
-                        total - t->n_partitions, current_load(c), t->replication, salt);
+                        total - t->n_partitions, current_load(c, t), t->replication, salt);
     if (rv != 0) {
         snprintf(text, ERRMSG_SIZE, "place the partitions: %s", err_text(rv));
         cairn__command__metadata_command__free_unpacked(command, NULL);

@@ -1,4 +1,4 @@
-/* Chooses nodes for a new topic's replicas. Pure, so tests can pass in any cluster. */
+/* Chooses nodes for replicas by proto/base/node_rank.h, without knowing sizes. Pure, so tests can pass in any cluster. */
 #ifndef CAIRN_CONTROL_PLACEMENT_H
 #define CAIRN_CONTROL_PLACEMENT_H
 
@@ -16,24 +16,30 @@ struct placement_node {
     uint32_t leaders;  /* partitions that prefer the node as leader */
     bool leaving;      /* it is chosen last, even after dead nodes */
     bool full;         /* one of its disks is full, and a new replica might land on that one */
+    /* Of the topic that is being placed. */
+    uint32_t topic_replicas;
+    uint32_t topic_leaders;
 };
 
-/* Choose @replication of @nodes for one partition, the preferred leader first. The preferred leader is the node alive
- * with the fewest leaderships that is neither drained nor full. The other replicas go first to racks that hold none yet,
- * then to nodes that are not full, then to those with few replicas. Nodes that are not alive are chosen only if there
- * are no others. @salt spreads the choice among equal nodes. Returns false if there are not enough nodes, or if no
- * majority of the chosen ones would be alive. */
+/* Call it before the partitions of each topic. It counts those that @t has; NULL: the topic is new. */
+void placement_begin_topic(struct placement_node *nodes, uint32_t n, const struct metadata_topic *t);
+/* Counts one more replica of that topic, which these functions have not placed. */
+void placement_count_in_topic(struct placement_node *nodes, uint32_t n, uint32_t node, bool leads);
+/* Choose @replication of @nodes for one partition, the preferred leader first. Nodes that are not alive are chosen only
+ * if there are no others. @salt spreads the choice among equal nodes. Returns false if there are not enough nodes, or if
+ * no majority of the chosen ones would be alive. */
 bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX]);
 /* The same, if the first @kept nodes are already in @out. */
 bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX]);
-/* For each of several partitions, after all were placed: moves a follower to a node that is as suitable and has at least
- * two replicas fewer. Such nodes remain because the last leaders are chosen without regard to their replicas. */
+/* For each of several partitions, after all were placed: moves a follower to a node with a better rank.
+ * Such nodes remain because the last leaders are chosen without regard to their replicas. */
 void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
-/* Drop nodes until @replication are left: first dead ones, then those with many replicas, last the preferred leader
- * (replicas[0]). Returns how many are left. */
-uint32_t placement_shrink(const struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
+/* The partition has lost its preferred leader: puts the best of @replicas first. */
+void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
+/* Drop the worst nodes until @replication are left. Returns how many are left. */
+uint32_t placement_shrink(struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
                           uint32_t n_replicas, uint32_t replication);
 
 struct control;

@@ -37,6 +37,7 @@ static void compare_sizes(struct task *t)
     space_plan_init(&round->plan, t->service, round->reports.nodes, round->reports.n, WAL_LEVEL_AGAIN, true);
     list_for_each (pos, metadata_fsm_topics(service_metadata(t->service))) {
         const struct metadata_topic *topic = list_entry(pos, struct metadata_topic, link);
+        placement_begin_topic(round->plan.nodes, round->plan.n, NULL);
         for (uint32_t i = 0; i < topic->n_partitions && !topic->rules.without_backup; i++) {
             uint32_t nodes[METADATA_REPLICAS_MAX] = {0};
             space_plan_place(&round->plan, group++, space_of_partition(l->base, &topic->partitions[i]), nodes,

@@ -213,6 +213,9 @@ void space_plan_place(struct space_plan *plan, uint64_t group, uint64_t bytes, u
     }
     for (uint32_t r = 0; r < replication; r++) {
         space_plan_add(plan, nodes[r], group, (int64_t)bytes);
+        if (fits) {
+            placement_count_in_topic(plan->nodes, plan->n, nodes[r], r == 0);
+        }
     }
 }
 

@@ -33,6 +33,7 @@ static int check_space(struct task *t, struct restore_forecast *f, struct space_
     space_plan_init(plan, t->service, f->reports.nodes, f->reports.n, restore_fill_percent(f->spec), false);
     for (const struct metadata_topic *topic = next_topic(f, NULL); topic != NULL; topic = next_topic(f, topic)) {
         uint32_t replication = restore_replication(t->service, topic);
+        placement_begin_topic(plan->nodes, plan->n, NULL);
         for (uint32_t i = 0; i < topic->n_partitions; i++) {
             uint32_t nodes[METADATA_REPLICAS_MAX] = {0};
             space_plan_place(plan, group++, space_of_partition(f->saved->point, &topic->partitions[i]), nodes,

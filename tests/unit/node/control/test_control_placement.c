@@ -78,10 +78,54 @@ static void new_topics_go_where_there_is_less(void **state)
     nodes[0].replicas = nodes[0].leaders = 10;
     nodes[1].replicas = 10;
     for (uint32_t p = 0; p < 8; p++) {
+        placement_begin_topic(nodes, 3, NULL);
         assert_true(placement_choose(nodes, 3, 1, p, out));
         assert_int_not_equal(out[0], 1);
     }
     assert_int_equal(nodes[1].leaders + nodes[2].leaders, 8);
+}
+
+static void an_empty_node_gets_only_its_share_of_a_new_topic(void **state)
+{
+    struct placement_node nodes[4];
+    uint32_t out[12][METADATA_REPLICAS_MAX];
+
+    make(nodes, 4, NULL);
+    for (uint32_t i = 0; i < 3; i++) {
+        nodes[i].replicas = 90;
+        nodes[i].leaders = 30;
+    }
+    for (uint32_t p = 0; p < 12; p++) {
+        assert_true(placement_choose(nodes, 4, 3, p, out[p]));
+    }
+    for (uint32_t p = 0; p < 12; p++) {
+        placement_improve(nodes, 4, out[p], 3);
+    }
+    assert_int_equal(nodes[3].leaders, 3);
+    assert_int_equal(nodes[3].replicas, 9);
+}
+
+static void fewer_replicas_keep_all_racks_and_the_leader(void **state)
+{
+    static const char *const racks[6] = {"a", "b", "c", "a", "b", "c"};
+    struct placement_node nodes[6];
+    uint32_t out[24][METADATA_REPLICAS_MAX];
+
+    make(nodes, 6, racks);
+    for (uint32_t p = 0; p < 24; p++) {
+        assert_true(placement_choose(nodes, 6, 5, p, out[p]));
+    }
+    for (uint32_t p = 0; p < 24; p++) {
+        uint32_t leader = out[p][0];
+        assert_int_equal(placement_shrink(nodes, 6, out[p], 5, 3), 3);
+        assert_int_equal(out[p][0], leader);
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_string_not_equal(racks[out[p][i] - 1], racks[out[p][(i + 1) % 3] - 1]);
+        }
+    }
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_in_range(nodes[i].replicas, 11, 13);
+    }
 }
 
 static void a_node_with_a_full_disk_is_chosen_only_if_it_must_be(void **state)
@@ -184,6 +228,8 @@ int main(void)
         cmocka_unit_test(leaders_and_replicas_are_even),
         cmocka_unit_test(a_second_pass_leaves_no_difference),
         cmocka_unit_test(new_topics_go_where_there_is_less),
+        cmocka_unit_test(an_empty_node_gets_only_its_share_of_a_new_topic),
+        cmocka_unit_test(fewer_replicas_keep_all_racks_and_the_leader),
         cmocka_unit_test(a_node_with_a_full_disk_is_chosen_only_if_it_must_be),
         cmocka_unit_test(racks_are_spread_before_counts),
         cmocka_unit_test(more_replicas_than_racks_still_spread),

@@ -86,6 +86,46 @@ static void the_leaders_of_a_node_spread_over_its_shards(void **state)
     fleet_close(&cl);
 }
 
+#define TOPICS_AT_ONCE 19
+
+static void created(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    assert_int_equal(error, 0);
+}
+
+static void create_at_once(struct env *env, void *data)
+{
+    static struct cluster_proposal proposals[TOPICS_AT_ONCE];
+
+    for (uint32_t i = 0; i < TOPICS_AT_ONCE; i++) {
+        Cairn__Command__MetadataCommand *command;
+        char text[ERRMSG_SIZE];
+        char name[16];
+        snprintf(name, sizeof name, "small-%u", i);
+        assert_int_equal(control_place_topic(data, name, 1, 3, &command, text), 0);
+        proposals[i].done = created;
+        cluster_propose(control_cluster(data), command, &proposals[i]);
+        cairn__command__metadata_command__free_unpacked(command, NULL);
+    }
+}
+
+static void topics_of_one_request_spread_over_all_nodes(void **state)
+{
+    struct placement_node nodes[METADATA_NODES_MAX];
+    struct fleet cl;
+
+    fleet_form(&cl, 64, 5);
+    assert_int_equal(fleet_create_topic(&cl, 1, "first", 1, 3), 0);
+    assert_true(sim_node_call(fleet_node(&cl, 1)->machine, create_at_once, fleet_node(&cl, 1)->control));
+    fleet_run(&cl, 2000);
+    assert_int_equal(placement_gather(fleet_node(&cl, 1)->control, nodes), 5);
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(nodes[i].leaders, 4);
+        assert_in_range(nodes[i].replicas, 11, 13);
+    }
+    fleet_close(&cl);
+}
+
 static void a_node_that_was_away_founds_and_deletes_what_it_missed(void **state)
 {
     struct fleet cl;
@@ -1092,6 +1132,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(topics_are_founded_on_all_replicas_and_deleted),
         cmocka_unit_test(the_leaders_of_a_node_spread_over_its_shards),
+        cmocka_unit_test(topics_of_one_request_spread_over_all_nodes),
         cmocka_unit_test(a_node_that_was_away_founds_and_deletes_what_it_missed),
         cmocka_unit_test(deleted_topics_stay_deleted_over_restarts),
         cmocka_unit_test(deaths_while_groups_are_made_and_deleted),
