@@ -191,7 +191,7 @@ static void rot_extracts(struct fleet *c, const struct metadata_partition *p, bo
         x->print += equal ? 0 : i;
         spots[n] = (struct spot){.node = &c->nodes[p->replicas[i].node - 1],
                                  .index = x->now.first + (place + i) % (x->now.end - x->now.first)};
-        oracle_get_replica(c->oracle, spots[n].node->i, p->group)->rotted_extract = x->now.end;
+        oracle_get_replica(c->oracle, spots[n].node->i, p->group)->rotted_extract = spots[n].index;
         n += rot_spot(c, &spots[n], groups[i], restart);
         wal_cache_shrink(groups[i]->host->wal, 0);
     }

@@ -72,7 +72,6 @@ static void check_extract(struct oracle *o, const struct seen_replica *r, const 
 {
     const struct group_extract *x = &g->extracts.now;
     struct history *h = oracle_history(o, g->id);
-    bool is_rotten = o->rotten[r->key.node] || x->end == r->rotted_extract;
     struct holding holding = {.who = "an extract",
                               .next = h->local_start,
                               .committed_end = p->index.extract.compacted,
@@ -81,6 +80,8 @@ static void check_extract(struct oracle *o, const struct seen_replica *r, const 
 
     for (uint64_t n = 0; n < x->end - x->first + x->rest_end - x->rest_first; n++) {
         uint64_t i = x->first + n < x->end ? x->first + n : x->rest_first + (x->first + n - x->end);
+        /* The heads that a pass or a merge writes on its way still name a damaged entry that it has not reached. */
+        bool is_rotten = o->rotten[r->key.node] || i == r->rotted_extract;
         struct entry header;
         uint8_t *bytes = peek_entry(&g->extracts.log->index, i, is_rotten, &header);
         if (bytes == NULL && !is_rotten) {

@@ -14,6 +14,7 @@
 #include "proto/record/record_builder.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/oracle/oracle_internal.h"
 #include "tests/unit/node/fixture/node_fleet.h"
 
 #define VICTIM 3
@@ -751,6 +752,54 @@ static void a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compac
     fleet_close(&cl);
 }
 
+static bool is_half_rewritten(struct fleet *fleet, void *group)
+{
+    return group_extract(group)->rest_end != 0;
+}
+
+static bool pass_has_met_corruption(struct fleet *fleet, void *data)
+{
+    const struct partition *p = data;
+
+    return p->compaction_error == ERR_CORRUPT;
+}
+
+/* The oracles are told of this one entry only, and a head that the pass has written still names it. */
+static void a_half_rewritten_extract_with_a_corrupt_entry_is_repaired(void **state)
+{
+    char path[ENV_PATH_MAX];
+
+    build();
+    struct partition *p = partition_find(shards_at(fleet_node(&cl, VICTIM)->control->shards, 0), partition);
+    struct group *g = p->replica.group;
+    uint64_t id = g->replica;
+    uint64_t index = group_extract(g)->end - 1;
+    g->host->params.snapshots.segment_bytes = 8 << 10;
+    p->compaction_pause = UINT8_MAX;
+    write_batches(2 * BATCHES);
+    p->compaction_pause = 0;
+    assert_true(sim_node_call(fleet_node(&cl, VICTIM)->machine, compact, fleet_node(&cl, VICTIM)->control));
+    assert_true(fleet_run_until(&cl, is_half_rewritten, g, 60000));
+
+    assert_int_equal(wal_page_need(g->host->wal, *wal_index_page(&g->extracts.log->index, index)), 0);
+    struct wal_item item = *wal_index_at(&g->extracts.log->index, index);
+    wal_path(g->host->wal, "wal", g->host->wal->slots[item.file]->sequence, path);
+    oracle_get_replica(cl.sim->oracle, VICTIM - 1, partition)->rotted_extract = index;
+    oracle_counts(cl.sim->oracle)->entries_rotted++;
+    assert_true(sim_node_flip_bit(fleet_node(&cl, VICTIM)->machine, path, item.position + WAL_ENTRY_OVERHEAD + 99, 0));
+    wal_cache_shrink(g->host->wal, 0);
+    assert_true(fleet_run_until(&cl, pass_has_met_corruption, p, 5000));
+    assert_true(is_half_rewritten(&cl, g));
+
+    fleet_kill(&cl, VICTIM, SIM_END_POWER);
+    fleet_start(&cl, VICTIM);
+    fleet_run(&cl, 15000);
+    assert_true(oracle_counts(cl.sim->oracle)->compaction_skipped > 0); /* the oracle has met the entry */
+    assert_int_equal(replica(VICTIM, partition)->replica, id);
+    assert_true(group_extract_oldest(group_extract(replica(VICTIM, partition))) > index);
+    fleet_close(&cl);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -759,6 +808,7 @@ int main(void)
         cmocka_unit_test(rot_in_a_running_node_heals_in_place),
         cmocka_unit_test(two_replicas_leap_over_an_entry_that_the_third_has_cut_off),
         cmocka_unit_test(a_peers_extract_replaces_a_corrupt_entry_that_the_others_have_compacted),
+        cmocka_unit_test(a_half_rewritten_extract_with_a_corrupt_entry_is_repaired),
         cmocka_unit_test(rot_that_was_found_and_has_no_copy_stops_no_start),
         cmocka_unit_test(producers_wait_for_a_pass_and_lose_nothing),
         cmocka_unit_test(producers_wait_for_the_cleaner_and_are_not_refused),
