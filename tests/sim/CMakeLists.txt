@@ -96,6 +96,7 @@ sim_long(backup 10 --extra=--backup)
 sim_test(queues_libcairn "" --seeds 10 "--extra=--queues libcairn")
 sim_long(queues_libcairn 40 "--extra=--queues libcairn")
 sim_test(full_logs default --seeds 10 --extra=--full) # the first two scenes, for each kind of topic
+sim_test(full_after_catching_up "" --from 63 --seeds 1 --extra=--full) # once.by, and the small node returns early
 sim_long(full_logs 40 --extra=--full)
 sim_test(grow default --seeds 4 --seconds 8 "--extra=--light --grow")
 sim_long(grow 40 --seconds 8 "--extra=--light --grow")

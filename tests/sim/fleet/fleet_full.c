@@ -307,6 +307,17 @@ static void write_until(struct full *f, int64_t lane_bytes)
     f->lane_bytes = 0;
 }
 
+static bool small_node_refuses_or_has_all(const struct full *f)
+{
+    bool has_all = true;
+
+    for (unsigned i = 0; i < f->partitions && has_all; i++) {
+        const struct partition *p = partition_on(f, f->small, i);
+        has_all = p != NULL && partition_fsm_bytes(p->fsm) >= f->lanes[i].bytes;
+    }
+    return has_all || small_node_refuses(f);
+}
+
 static void fill_while_away(struct full *f)
 {
     struct fleet *c = f->fleet;
@@ -316,10 +327,19 @@ static void fill_while_away(struct full *f)
     write_until(f, (int64_t)2 * SNAPSHOT_BYTES);
     sim_world_run_for(c->world, 100 * SIM_MS);
     sim_node_kill(c->nodes[f->small].machine, SIM_END_POWER);
-    /* Of once.by only the index goes, so the records must fit. */
-    write_until(f, f->kind == ONCE ? f->room_bytes / 100 * 60 : bytes / f->partitions);
+    if (f->kind == ONCE) { /* only its index goes, so the records must fit */
+        bool returns_early = c->params->seed / KINDS / SCENES % 3 == 1;
+        bytes = f->room_bytes / 100 * (returns_early ? 20 : 60);
+    }
+    write_until(f, bytes / f->partitions);
     fleet_node_start(&c->nodes[f->small]);
+    /* The index is written when the records are applied, so the node may store them all before it is full. */
+    if (f->kind == ONCE) {
+        await(f, small_node_refuses_or_has_all, "the small node neither catches up nor refuses");
+        f->lane_bytes = INT64_MAX;
+    }
     await(f, small_node_refuses, "the small node refuses nothing");
+    f->lane_bytes = 0;
 }
 
 static void fill_while_following(struct full *f)
