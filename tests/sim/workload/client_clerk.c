@@ -223,7 +223,8 @@ static void operate(struct hand *h)
     redrive.max_letters = 3;
     if (dice < 2) {
         ask(h, CALL_DESCRIBE_QUEUES, &describe.base, NULL, 0, &cairn__native__describe_queues_response__descriptor);
-    } else if (dice == 2) {
+    } else if (dice == 2 && !(h->clerk->done && h->clerk->books.w->stop)) {
+        /* Even a redrive of nothing is a command, and replicas become equal only when their log rests. */
         ask(h, CALL_DEAD_LETTERS, &redrive.base, NULL, 0, &cairn__native__dead_letters_response__descriptor);
     }
 }

@@ -66,6 +66,7 @@ add_custom_command(OUTPUT hello_job.c DEPENDS ${task_readme} VERBATIM
 target_sources(test_task PRIVATE hello_job.c)
 cairn_test(test_job_cancel SOURCES service/test_job_cancel.c LIBS promotion_calls TIMEOUT 600)
 cairn_test(test_failed_disk SOURCES service/test_failed_disk.c LIBS queue_calls)
+cairn_test(test_convergence SOURCES service/test_convergence.c LIBS queue_calls)
 cairn_test(test_recover_compacted SOURCES service/test_recover_compacted.c LIBS queue_calls)
 cairn_test(test_disk_space SOURCES service/test_disk_space.c LIBS queue_calls)
 cairn_test(test_backup SOURCES service/test_backup.c LIBS queue_calls)
