@@ -80,6 +80,7 @@ static bool fill_aborted(struct kafka_request *r, const struct partition_fetch *
     }
     out->aborted_transactions = kafka_alloc(r, op->n_aborted, sizeof *out->aborted_transactions);
     for (uint32_t i = 0; out->aborted_transactions != NULL && i < op->n_aborted; i++) {
+        assert(!partition_fetch_skips_marker(op, &op->aborted[i])); /* the client would drop committed records */
         out->aborted_transactions[i].producer_id = op->aborted[i].producer_id;
         out->aborted_transactions[i].first_offset = op->aborted[i].first_offset;
         out->aborted_transactions_count++;

@@ -8,6 +8,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
+#include "proto/record/record_batch.h"
 
 struct open_item {
     struct transaction transaction;
@@ -203,6 +204,17 @@ int transactions_find_aborted(const struct transactions *t, int64_t begin, int64
     qsort(found, *n, sizeof *found, compare_first);
     *out = found;
     return 0;
+}
+
+bool transactions_include(const struct aborted_transaction *all, uint32_t n, const struct record_batch_header *h)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (all[i].producer_id == h->producer_id && h->base_offset >= all[i].first_offset &&
+            h->base_offset < all[i].marker_offset) {
+            return record_batch_is_transactional(h) && !record_batch_is_control(h);
+        }
+    }
+    return false;
 }
 
 uint32_t transactions_digest(const struct transactions *t, uint32_t crc)

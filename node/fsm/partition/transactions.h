@@ -27,6 +27,7 @@ struct aborted_transaction {
     int64_t stable_offset; /* the last stable offset after the marker */
 };
 
+struct record_batch_header;
 struct transactions;
 struct transactions *transactions_new(void);
 void transactions_free(struct transactions *t);
@@ -52,6 +53,8 @@ size_t transactions_first_ending_from(const struct transactions *t, int64_t offs
  * on it. The caller frees *out (NULL: none). Errors: ERR_NOMEM. */
 int transactions_find_aborted(const struct transactions *t, int64_t begin, int64_t end,
                               struct aborted_transaction **out, uint32_t *n) MUST_USE;
+/* Whether the batch @h has records of one of these @n transactions. */
+bool transactions_include(const struct aborted_transaction *all, uint32_t n, const struct record_batch_header *h);
 uint32_t transactions_digest(const struct transactions *t, uint32_t crc);
 
 /* What the producer will have open when everything in flight is applied. False: nothing. */

@@ -148,7 +148,7 @@ struct partition_fetch {
     uint32_t n_aborted;
     int64_t named_end; /* @aborted is complete for the batches before this offset */
     uint32_t pause_ms; /* the answer should wait so long (replay.h) */
-    bool is_closed;    /* it has reached a lost segment, and takes no more batches */
+    bool is_closed;    /* it takes no more batches, because an abort marker may be missing among them */
     /* the partition's */
     int64_t position;       /* the next offset to read */
     uint32_t reading_bytes; /* counted for the read under way */
@@ -168,6 +168,8 @@ struct partition_fetch {
 };
 void partition_fetch_run(struct shard *shard, struct shard_op *op);
 void partition_fetch_release(struct partition_fetch *fetch);
+/* Whether its batches go past the end of @a without having its marker. Any thread. */
+bool partition_fetch_skips_marker(const struct partition_fetch *fetch, const struct aborted_transaction *a);
 /* Keep only the first @n batches, at least one. Any thread. */
 void partition_fetch_truncate(struct partition_fetch *fetch, uint32_t n);
 /* A control batch in the place of the offsets [@begin, @end). Readers skip it, and continue after it. Any thread. NULL:

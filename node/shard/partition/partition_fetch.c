@@ -89,18 +89,6 @@ static int name_aborted(const struct partition *p, struct partition_fetch *fetch
     return rv;
 }
 
-static bool is_aborted(const struct partition_fetch *fetch, const struct record_batch_header *h)
-{
-    for (uint32_t i = 0; i < fetch->n_aborted; i++) {
-        const struct aborted_transaction *a = &fetch->aborted[i];
-        if (a->producer_id == h->producer_id && h->base_offset >= a->first_offset &&
-            h->base_offset < a->marker_offset) {
-            return record_batch_is_transactional(h) && !record_batch_is_control(h);
-        }
-    }
-    return false;
-}
-
 struct entry *partition_placeholder(int64_t begin, int64_t end)
 {
     static const struct record_marker nothing = {.producer_id = -1, .producer_epoch = -1, .commit = true};
@@ -118,15 +106,20 @@ struct entry *partition_placeholder(int64_t begin, int64_t end)
     return entry;
 }
 
-/* If nothing is left, the reader still has to learn where it continues. */
-static int drop_aborted(struct partition_fetch *fetch)
+/* Drops the batches of the aborted transactions from number @first on. If nothing is left, the reader still has to
+ * learn where it continues. */
+static int drop_aborted(struct partition_fetch *fetch, uint32_t first)
 {
     uint32_t n = 0;
 
+    if (first == fetch->n_aborted) {
+        return 0;
+    }
     for (uint32_t i = 0; i < fetch->n; i++) {
         struct entry *entry = fetch->entries[i];
         struct record_batch_header h;
-        if (record_batch_peek(entry->data, entry->length, &h) == 0 && is_aborted(fetch, &h)) {
+        if (record_batch_peek(entry->data, entry->length, &h) == 0 &&
+            transactions_include(fetch->aborted + first, fetch->n_aborted - first, &h)) {
             fetch->bytes -= entry->length;
             entry_release(entry);
         } else {
@@ -146,12 +139,55 @@ static int drop_aborted(struct partition_fetch *fetch)
     return 0;
 }
 
+static int compare_with_batch(const void *offset, const void *entry)
+{
+    int64_t wanted = *(const int64_t *)offset;
+    int64_t base_offset = (*(struct entry *const *)entry)->base_offset;
+
+    return (wanted > base_offset) - (wanted < base_offset);
+}
+
+bool partition_fetch_skips_marker(const struct partition_fetch *fetch, const struct aborted_transaction *a)
+{
+    struct record_marker marker;
+    struct entry **found = (struct entry **)bsearch(&a->marker_offset, (const void *)fetch->entries, fetch->n,
+                                                    sizeof *fetch->entries, compare_with_batch);
+
+    if (found == NULL) {
+        return a->marker_offset < fetch->position;
+    }
+    return record_marker_read((*found)->data, (*found)->length, &marker) != 0 || marker.producer_id != a->producer_id;
+}
+
+int partition_fetch_drop_unmarked(struct partition_fetch *fetch, int64_t expired)
+{
+    uint32_t n_listed = 0;
+
+    for (uint32_t i = 0; i < fetch->n_aborted; i++) {
+        struct aborted_transaction a = fetch->aborted[i];
+        if (a.marker_offset >= fetch->position && a.marker_offset < expired) {
+            fetch->is_closed = true; /* it could not tell whether further batches belong to this transaction */
+        } else if (!partition_fetch_skips_marker(fetch, &a) || MUTANT(FETCH_LISTS_UNMARKED_ABORT)) {
+            fetch->aborted[i] = fetch->aborted[n_listed];
+            fetch->aborted[n_listed++] = a;
+        }
+    }
+    int rv = drop_aborted(fetch, n_listed);
+    fetch->n_aborted = n_listed;
+    return rv;
+}
+
 static void fetch_finish(struct partition_fetch *fetch, int error)
 {
     struct partition *p = partition_find(fetch->op.shard, fetch->group);
     if (fetch->stable && fetch->n > 0) {
         int rv = name_aborted(p, fetch);
-        rv = rv == 0 && fetch->drop_aborted && fetch->n_aborted > 0 ? drop_aborted(fetch) : rv;
+        if (rv == 0 && fetch->drop_aborted) {
+            rv = drop_aborted(fetch, 0);
+        } else if (rv == 0) {
+            bool is_local = p != NULL && !partition_is_tiered_at(p, fetch->offset);
+            rv = partition_fetch_drop_unmarked(fetch, is_local ? group_extract(p->replica.group)->expired : 0);
+        }
         error = rv != 0 ? rv : error;
     }
     if (error == 0 && p == NULL) {

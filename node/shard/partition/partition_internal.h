@@ -164,6 +164,10 @@ void partition_fetch_give_up(struct partition_fetch *fetch);
 int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch) MUST_USE;
 /* Whether @fetch may read its next batch, which has about @bytes: see its @oversized_read. */
 bool partition_fetch_take_oversized(struct partition_fetch *fetch, uint64_t bytes);
+/* A Kafka client drops a listed producer's batches until it sees an abort marker, so without one it loses committed
+ * records. But the list comes from the state, and the extract may be newer: it may lack the markers before @expired.
+ * This removes the transactions without markers from the list, and their batches too. Errors: ERR_NOMEM. */
+int partition_fetch_drop_unmarked(struct partition_fetch *fetch, int64_t expired) MUST_USE;
 /* Add one of the batches after fetch->named_end, in the order of first offsets. Errors: ERR_NOMEM. */
 int partition_fetch_add_aborted(struct partition_fetch *fetch, const struct aborted_transaction *a) MUST_USE;
 

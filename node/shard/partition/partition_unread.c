@@ -89,9 +89,7 @@ static bool is_readable(const struct partition *p, const struct record_batch_hea
     }
     if (readable && record_batch_is_transactional(h) &&
         partition_fsm_aborted(p->fsm, h->base_offset, h->base_offset + 1, &aborted, &n) == 0) {
-        for (uint32_t i = 0; i < n; i++) {
-            readable = readable && aborted[i].producer_id != h->producer_id;
-        }
+        readable = !transactions_include(aborted, n, h);
         free(aborted);
     }
     return readable;

@@ -189,17 +189,6 @@ static const struct entry *batch_at(const struct partition_fetch *fetch, int64_t
     return fetch->entries[first];
 }
 
-static bool is_among(const struct record_batch_header *h, const struct aborted_transaction *all, uint32_t n)
-{
-    for (uint32_t i = 0; i < n; i++) {
-        if (all[i].producer_id == h->producer_id && h->base_offset >= all[i].first_offset &&
-            h->base_offset < all[i].marker_offset) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int find_aborted(struct queue_reader *r, const struct partition_fetch *fetch)
 {
     const struct record_batch_header *h = &r->iter.batch;
@@ -210,10 +199,10 @@ static int find_aborted(struct queue_reader *r, const struct partition_fetch *fe
     if (!record_batch_is_transactional(h)) {
         r->aborted = false;
     } else if (h->base_offset < fetch->named_end && !MUTANT(TIER_QUEUE_FORGETS_ABORTS)) { /* it came from the bucket */
-        r->aborted = is_among(h, fetch->aborted, fetch->n_aborted);
+        r->aborted = transactions_include(fetch->aborted, fetch->n_aborted, h);
     } else {
         rv = partition_fsm_aborted(r->office->partition->fsm, h->base_offset, record_batch_offset_next(h), &all, &n);
-        r->aborted = is_among(h, all, n);
+        r->aborted = transactions_include(all, n, h);
         free(all);
     }
     return rv;

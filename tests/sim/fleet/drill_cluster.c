@@ -1,5 +1,6 @@
 #include "tests/sim/fleet/drill_cluster.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "node/shard/coordinator/coordinator_replica.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
+#include "tests/sim/oracle/abort_filter.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
@@ -288,6 +290,31 @@ static void on_fetched(struct shard_op *op)
     container_of(op, struct reading, fetch.op)->done = true;
 }
 
+/* Adds the batches that a client would hand to its application. */
+static void add_visible(const struct partition_fetch *fetch, struct entry_list *batches)
+{
+    struct kafka_fetch_response_partition response = {0};
+    struct abort_filter filter = {.response = &response};
+
+    response.aborted_transactions = calloc((size_t)fetch->n_aborted + 1, sizeof *response.aborted_transactions);
+    assert(response.aborted_transactions != NULL);
+    for (uint32_t i = 0; i < fetch->n_aborted && !fetch->drop_aborted; i++) {
+        response.aborted_transactions[i].producer_id = fetch->aborted[i].producer_id;
+        response.aborted_transactions[i].first_offset = fetch->aborted[i].first_offset;
+        response.aborted_transactions_count++;
+    }
+    for (uint32_t i = 0; i < fetch->n; i++) {
+        struct entry *entry = fetch->entries[i];
+        struct record_batch_header h;
+        int rv = record_batch_peek(entry->data, entry->length, &h);
+        assert(rv == 0);
+        if (!abort_filter_hides(&filter, entry->data, &h)) {
+            entry_list_add(batches, entry_acquire(entry));
+        }
+    }
+    free(response.aborted_transactions);
+}
+
 static void fetch_all(struct reading *r, struct entry_list *batches)
 {
     drill_await(r->drill, has_leader, r, "a restored partition has a leader");
@@ -301,15 +328,15 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
             .offset = offset,
             .max_bytes = 1u << 20,
             .stable = true,
-            .drop_aborted = true,
+            .drop_aborted = r->drill->source->params->seed % 4 == 0, /* as for libcairn */
         };
         run_op(r, &r->fetch.op);
         if (r->fetch.error != 0 && !err_retriable(r->fetch.error)) {
             oracle_violation(r->drill->source->oracle, "restore: offset %" PRId64 " of group %" PRIu64 ": %s", offset,
                              r->group, err_text(r->fetch.error));
         }
-        for (uint32_t i = 0; i < r->fetch.n && r->fetch.error == 0; i++) {
-            entry_list_add(batches, entry_acquire(r->fetch.entries[i]));
+        if (r->fetch.error == 0) {
+            add_visible(&r->fetch, batches);
         }
         offset = r->fetch.error == 0 ? r->fetch.position : offset;
         partition_fetch_release(&r->fetch);

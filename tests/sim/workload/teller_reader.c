@@ -10,6 +10,7 @@
 #include "proto/kafka/messages/metadata.h"
 #include "proto/kafka/messages/offset_fetch.h"
 #include "tests/sim/fleet/fleet_topics.h"
+#include "tests/sim/oracle/abort_filter.h"
 #include "tests/sim/workload/removed.h"
 #include "tests/sim/workload/teller.h"
 
@@ -99,23 +100,6 @@ void teller_look(struct teller *t)
 
 /* ---- records ----------------------------------------------------------------------------------------------------- */
 
-/* As Kafka's reader does it: a producer's records are aborted from the first offset up to its next marker. */
-static bool is_aborted(const struct kafka_fetch_response_partition *p, const struct record_batch_header *h,
-                       int64_t *marked, size_t n_marked)
-{
-    for (int32_t i = 0; i < p->aborted_transactions_count; i++) {
-        bool over = (size_t)i < n_marked && marked[i] != 0;
-        if (!over && p->aborted_transactions[i].producer_id == h->producer_id &&
-            p->aborted_transactions[i].first_offset <= h->base_offset) {
-            if (record_batch_is_control(h)) {
-                marked[i] = 1;
-            }
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The reader goes on to @end. What it has not got before that must have been removed, or its transfer is torn. */
 static void pass_over(struct teller *t, int64_t end)
 {
@@ -132,12 +116,11 @@ static void read_batches(struct teller *t, const struct kafka_fetch_response_par
 {
     const uint8_t *at = p->records.data;
     size_t left = p->records.length > 0 ? (size_t)p->records.length : 0;
-    int64_t *marked = calloc((size_t)p->aborted_transactions_count + 1, sizeof *marked);
+    struct abort_filter filter = {.response = p};
     struct record_batch_header h;
 
-    assert(marked != NULL);
     while (left > 0 && record_batch_peek(at, left, &h) == 0) {
-        bool aborted = is_aborted(p, &h, marked, (size_t)p->aborted_transactions_count);
+        bool is_hidden = abort_filter_hides(&filter, at, &h);
         struct record_iter it;
         struct record record;
         if (record_batch_offset_next(&h) > p->last_stable_offset) {
@@ -145,7 +128,7 @@ static void read_batches(struct teller *t, const struct kafka_fetch_response_par
                              "teller: account %u: read up to %" PRId64 ", the last stable offset is %" PRId64,
                              t->account, record_batch_offset_next(&h), p->last_stable_offset);
         }
-        if (h.base_offset >= t->offset[t->account] && !record_batch_is_control(&h) && !aborted) {
+        if (h.base_offset >= t->offset[t->account] && !is_hidden) {
             int rv = record_iter_init(&it, at, h.size, NULL);
             assert(rv == 0);
             while (record_iter_next(&it, &record)) {
@@ -156,7 +139,6 @@ static void read_batches(struct teller *t, const struct kafka_fetch_response_par
         at += h.size;
         left -= h.size;
     }
-    free(marked);
 }
 
 static void on_fetched(struct teller *t, const void *response)

@@ -15,6 +15,7 @@
 #include "node/service/health/service_check.h"
 #include "node/service/task/job.h"
 #include "node/service/txn/service_txn.h"
+#include "node/shard/partition/partition_internal.h"
 #include "proto/kafka/messages/add_offsets_to_txn.h"
 #include "proto/kafka/messages/add_partitions_to_txn.h"
 #include "proto/kafka/messages/api_versions.h"
@@ -31,6 +32,7 @@
 #include "proto/native/backup.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "raft/wal/wal.h"
+#include "tests/sim/oracle/abort_filter.h"
 #include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_calls.h"
 
@@ -200,6 +202,7 @@ static int32_t read_committed(int64_t offset, int64_t *stable)
 {
     struct fetch f = {.offset = offset, .leader_epoch = -1, .isolation_level = 1};
     struct kafka_fetch_response_partition p = fetch(&f);
+    struct abort_filter filter = {.response = &p};
     const uint8_t *at = p.records.data;
     size_t left = p.records.length > 0 ? (size_t)p.records.length : 0;
     int32_t n = 0;
@@ -208,15 +211,9 @@ static int32_t read_committed(int64_t offset, int64_t *stable)
     *stable = p.last_stable_offset;
     while (left > 0) {
         struct record_batch_header h;
-        bool aborted = false;
         assert_int_equal(record_batch_peek(at, left, &h), 0);
         assert_true(record_batch_offset_next(&h) <= p.last_stable_offset);
-        for (int32_t i = 0; i < p.aborted_transactions_count; i++) {
-            /* as in Kafka's reader: up to the producer's next marker, and there is only one per test */
-            aborted = aborted || (p.aborted_transactions[i].producer_id == h.producer_id &&
-                                  p.aborted_transactions[i].first_offset <= h.base_offset);
-        }
-        n += !record_batch_is_control(&h) && !aborted ? h.count : 0;
+        n += abort_filter_hides(&filter, at, &h) ? 0 : h.count;
         at += h.size;
         left -= h.size;
     }
@@ -1605,6 +1602,88 @@ static void a_restore_commits_what_lacked_its_marker(void **state)
     }
 }
 
+static struct partition *first_partition(void)
+{
+    uint64_t group = metadata_fsm_topic(service_metadata(k.session.service), &topic)->partitions[0].group;
+
+    return partition_find(shards_of_group(cluster_shards(node_cluster(d.nodes[0].node)), group), group);
+}
+
+static bool markers_have_expired(void *data)
+{
+    return group_extract(first_partition()->replica.group)->expired > 0;
+}
+
+/* Offset 0 is aborted, 1 is in no transaction, 2 is the abort marker, 3 is committed, and 4 is its marker. */
+static void abort_and_commit(void)
+{
+    struct producer p = {-1, -1, {0, 0}};
+
+    assert_int_equal(init(&k, 3, &p), 0);
+    for (int commits = 0; commits <= 1; commits++) {
+        assert_int_equal(add(&k, &p), 0);
+        assert_int_equal(write_in(&k, &p, 0), 0);
+        if (!commits) {
+            produce_one(0, 10, 1);
+        }
+        assert_int_equal(end(&k, 3, &p, commits), 0);
+        await_markers();
+    }
+}
+
+/* The backup has a snapshot from before the abort marker expired, and an extract from afterwards. */
+static void a_restore_shows_what_was_committed_after_an_expired_abort(void **state)
+{
+    size_t n_aborted;
+    int64_t stable;
+
+    assert_int_equal(set_config("retention.ms", "-1", SET), 0);
+    abort_and_commit();
+    assert_int_equal(set_config("segment.ms", "1000", SET), 0);
+    assert_int_equal(set_config("delete.retention.ms", "1000", SET), 0);
+    assert_int_equal(set_config("cleanup.policy", "compact", SET), 0);
+    assert_true(door_until(&d, markers_have_expired, NULL, 10 * TIMEOUT_MS));
+    assert_int_equal(read_committed(0, &stable), 2);
+
+    struct door_conn *admin = door_connect_admin(&d, 1);
+    assert_int_equal(access_wait(admin, access_send_config(admin, "bucket.url", URL)), 0);
+    take_point(admin);
+    restore_topic(admin);
+    door_disconnect(admin);
+    (void)transactions_aborted(partition_fsm_transactions(first_partition()->fsm), &n_aborted);
+    assert_int_equal(n_aborted, 1); /* as in the topics that earlier releases have restored */
+    assert_int_equal(read_committed(0, &stable), 2);
+
+    struct fetch before_marker = {.leader_epoch = -1, .isolation_level = 1, .part_max_bytes = 1};
+    assert_int_equal(fetch(&before_marker).aborted_transactions_count, 0);
+}
+
+static void note_fetched(struct shard_op *op)
+{
+    op->done = NULL;
+}
+
+/* Compaction may remove the marker between two reads of one fetch, and an operator may give up a corrupt one. */
+static void aborted_records_without_their_marker_are_left_out(void **state)
+{
+    struct partition_fetch f = {.op = {.run = partition_fetch_run, .done = note_fetched}, .stable = true};
+
+    abort_and_commit();
+    f.group = first_partition()->replica.id;
+    shards_submit(cluster_shards(node_cluster(d.nodes[0].node)), f.group, &f.op);
+    door_run(&d, 1000);
+    assert_true(f.op.done == NULL && f.n == 5 && f.n_aborted == 1);
+    entry_release(f.entries[2]);
+    f.entries[2] = f.entries[3];
+    f.entries[3] = f.entries[--f.n];
+
+    assert_int_equal(partition_fetch_drop_unmarked(&f, 0), 0);
+    assert_int_equal(f.n_aborted, 0);
+    assert_int_equal(f.n, 3);
+    assert_int_equal(f.entries[0]->base_offset, 1);
+    partition_fetch_release(&f);
+}
+
 static void an_abort_and_a_list_can_be_cancelled_at_any_point(void **state)
 {
     int32_t listed = -1;
@@ -1840,6 +1919,8 @@ int main(void)
         TEST(a_fetch_session_follows_the_last_stable_offset),
         TEST(records_count_from_the_commit_on),
         TEST(aborted_records_never_count),
+        TEST(aborted_records_without_their_marker_are_left_out),
+        TEST(a_restore_shows_what_was_committed_after_an_expired_abort),
         TEST(aborted_records_do_not_outlive_their_deletion),
         TEST(aborted_records_from_disk_do_not_outlive_their_deletion),
         TEST(a_new_producer_ends_what_the_old_one_left_open),

@@ -19,6 +19,7 @@
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/kafka/messages/produce.h"
 #include "proto/record/record_builder.h"
+#include "tests/sim/oracle/abort_filter.h"
 #include "tests/sim/world/bucket.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 #include "tests/unit/proto/base/check.h"
@@ -279,30 +280,11 @@ struct reader {
     unsigned errors;
 };
 
-/* As Kafka's consumer does it: a producer's batches are hidden from a listed offset to its next marker. */
-static bool is_hidden(const struct kafka_fetch_response_partition *p, const struct record_batch_header *h,
-                      int32_t *next, int64_t aborting[2])
-{
-    int64_t *slot = &aborting[aborting[0] == h->producer_id ? 0 : 1];
-
-    for (; *next < p->aborted_transactions_count && p->aborted_transactions[*next].first_offset <= h->base_offset;
-         ++*next) {
-        assert_true(aborting[0] < 0 || aborting[1] < 0);
-        aborting[aborting[0] < 0 ? 0 : 1] = p->aborted_transactions[*next].producer_id;
-        slot = &aborting[aborting[0] == h->producer_id ? 0 : 1];
-    }
-    if (record_batch_is_control(h) && *slot == h->producer_id) {
-        *slot = -1;
-    }
-    return record_batch_is_control(h) || (record_batch_is_transactional(h) && *slot == h->producer_id);
-}
-
 static void take_records(struct reader *r, const struct kafka_fetch_response_partition *p)
 {
     int64_t *offset = &r->offsets[p->partition_index];
-    int64_t aborting[2] = {-1, -1};
+    struct abort_filter filter = {.response = p};
     struct record_batch_header h;
-    int32_t next = 0;
 
     if (p->error_code != 0) {
         assert_int_equal(p->error_code, KAFKA_ERROR_NOT_LEADER_OR_FOLLOWER);
@@ -319,7 +301,7 @@ static void take_records(struct reader *r, const struct kafka_fetch_response_par
         }
         assert_int_equal(h.base_offset, *offset);
         if (r->committed) {
-            assert_int_equal(is_hidden(p, &h, &next, aborting), written[*offset].is_hidden);
+            assert_int_equal(abort_filter_hides(&filter, p->records.data + at, &h), written[*offset].is_hidden);
         }
         ++*offset;
     }
