@@ -9,8 +9,8 @@
 #include "node/service/health/health_internal.h"
 #include "proto/base/mutant.h"
 
-/* The peers report a listener as reached for up to 8 s after their last success. */
-#define REACHED_LAG_MS 4000
+/* The peers report a failure only after 8 s, so a client that has just connected may have come after it began. */
+#define FAILURE_LAG_MS 4000
 
 typedef Cairn__Native__ProbedListener Listener;
 typedef Cairn__Native__ListenerUsage Usage;
@@ -218,8 +218,8 @@ static void review_probes(struct review *v, struct reviewed_listener *l, bool is
             cause.outcome = PROBE_LOOPBACK;
         }
         v->note = cause;
-    } else if (cause.outcome == PROBE_REACHED) {
-        e->cleared_ms = e->now_ms - REACHED_LAG_MS;
+    } else { /* also before the first result: a port can be blocked after a client came, and before any probe did */
+        e->cleared_ms = e->now_ms - FAILURE_LAG_MS;
     }
     e->here = clients_here(v, is_on_network && leads_here ? NEED_NETWORK : NEED_CONNECTION, !leads_here);
     decide(v, &c, &l->verdicts[NEED_CONNECTION], cause);

@@ -230,18 +230,93 @@ static void a_response_names_the_node_only_to_its_own_cluster(void **state)
     assert_int_equal(probe_decode_response(response, 2, "kafka").outcome, PROBE_OTHER_PROGRAM);
 }
 
-static void open_cluster(void)
+static void enable_probes(void)
 {
-    door_open(&d, 3);
     for (unsigned i = 0; i < d.n; i++) {
         service_probes_enable(node_service(d.nodes[i].node), NULL);
     }
+}
+
+static void open_cluster(void)
+{
+    door_open(&d, 3);
+    enable_probes();
     door_run(&d, 10000);
 }
 
 static bool is_unreachable(void *data)
 {
     return (cluster_node_condition(node_cluster(d.nodes[2].node), 3) & NODE_LISTENER_UNREACHABLE) != 0;
+}
+
+/* Returns a partition of the new topic "t" that node 3 leads. */
+static uint32_t open_with_topic(struct uuid *topic)
+{
+    uint32_t partition = 0;
+
+    door_defaults(&d);
+    door_open(&d, 3);
+    assert_int_equal(door_create_topic(&d, "t", 6, 3, topic), 0);
+    while (door_leader(&d, topic, partition) != 3) {
+        partition++;
+        assert_true(partition < 6);
+    }
+    return partition;
+}
+
+static void a_new_producer_looks_for_leaders(void)
+{
+    Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
+    struct door_conn *c = door_connect(&d, 1);
+
+    m.topics = (char *[]){(char[]){"t"}};
+    m.n_topics = 1;
+    m.for_records = true;
+    struct door_answer *answer = door_wait(c, door_send(c, CALL_METADATA, &m.base, NULL, 0), 1000);
+
+    assert_non_null(answer);
+    door_answer_free(answer);
+}
+
+/* A client from before the firewall proves nothing, whether or not a probe had reached the port by then. */
+static void a_blocked_port_is_a_fault_once_a_client_is_sent_there(void **state)
+{
+    for (uint64_t open_ms = 0; open_ms <= 4 * (uint64_t)PROBE_ROUND_MS; open_ms += PROBE_ROUND_MS / 2) {
+        struct uuid topic;
+        uint32_t partition = open_with_topic(&topic);
+
+        enable_probes();
+        door_run(&d, open_ms);
+        assert_int_equal(door_produce(door_connect(&d, 3), &topic, partition, 10), 0);
+        sim_net_block_port(d.world, d.nodes[2].machine, 9092);
+        assert_false(door_until(&d, is_unreachable, NULL, 20000));
+
+        a_new_producer_looks_for_leaders();
+        assert_true(door_until(&d, is_unreachable, NULL, 10000));
+        door_run(&d, 3000);
+        assert_int_not_equal(door_leader(&d, &topic, partition), 3);
+        door_close(&d);
+    }
+}
+
+/* Probes are small, so they do not show it either. */
+static void a_small_mtu_is_a_fault_once_a_large_packet_is_sent(void **state)
+{
+    struct uuid topic;
+    uint32_t partition = open_with_topic(&topic);
+    struct door_conn *c = door_connect(&d, 3);
+    uint8_t batch[4200];
+
+    enable_probes();
+    sim_net_limit_mtu(d.world, d.nodes[2].machine, d.nodes[0].machine, 1400);
+    sim_net_limit_mtu(d.world, d.nodes[2].machine, d.nodes[1].machine, 1400);
+    door_run(&d, 20000);
+    assert_int_equal(door_produce(c, &topic, partition, 10), 0);
+
+    (void)door_send_produce(c, &topic, partition, batch, door_batch(batch, sizeof batch, -1, 0, 0, 4000, 1), 5000);
+    door_run(&d, 15000); /* I5 */
+    assert_int_equal(door_produce(door_connect(&d, door_leader(&d, &topic, partition)), &topic, partition, 4000), 0);
+    door_close(&d);
 }
 
 static void only_malformed_probes_are_logged(void **state)
@@ -307,6 +382,8 @@ int main(void)
         cmocka_unit_test(a_suspicion_holds_while_other_nodes_change),
         cmocka_unit_test(a_short_outage_is_not_suspected),
         cmocka_unit_test(a_response_names_the_node_only_to_its_own_cluster),
+        cmocka_unit_test(a_blocked_port_is_a_fault_once_a_client_is_sent_there),
+        cmocka_unit_test(a_small_mtu_is_a_fault_once_a_large_packet_is_sent),
         cmocka_unit_test(only_malformed_probes_are_logged),
         cmocka_unit_test(a_node_at_its_connection_limit_is_not_probed),
         cmocka_unit_test(a_node_without_probes_is_not_probed),
