@@ -107,6 +107,8 @@ foreach(scene blocked_port wrong_address expired_certificate two_cuts all_ports_
               unused_wrong_address only_clients_admitted)
     sim_test(partial_${scene} "" --seeds 1 "--extra=--partial ${scene}")
 endforeach()
+# Without its Kafka clients, this mix would draw unused_port_blocked.
+sim_test(partial_kafka_in_use slow --from 668692710 --seeds 1 "--extra=--mix --features queues,schedule")
 sim_test(partial_cut_link default --from 2 --seeds 3 "--extra=--partial cut_link")
 sim_test(partial_flapping default --from 2 --seeds 2 "--extra=--partial flapping")
 sim_long(partial 40 "--extra=--partial any")

@@ -437,12 +437,35 @@ static void start(struct fleet *c)
     sim_world_run_for(c->world, fleet_draw(c, 2000, 4000) * SIM_MS);
 }
 
+/* A blocked port is no fault until a client is sent there, and neither is a small MTU until a large packet is sent.
+ * So the victim is the next node that leads a partition of the producers. */
+static bool finds_loaded_victim(struct partial *p)
+{
+    struct cluster *cluster = partial_cluster(p->victim);
+    const struct metadata_topic *t = metadata_fsm_topic_named(cluster_metadata(cluster), "t0");
+
+    for (unsigned i = 0; i < p->fleet->n; i++) {
+        uint32_t node = ((p->victim->i + i) % p->fleet->n) + 1;
+        for (const struct metadata_partition *part = t->partitions; part < t->partitions + t->n_partitions; part++) {
+            if (!part->moves && part->preferred_node == node && cluster_leader_of(cluster, part->group, NULL) == node) {
+                p->victim = &p->fleet->nodes[node - 1];
+                p->loaded_group = part->group;
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void endure(struct partial *p)
 {
     struct fleet *c = p->fleet;
     const struct scene *scene = p->scene;
     uint64_t leads_until_ns = scene->leads_until_ns != 0 ? scene->leads_until_ns : WRITE_LIMIT_NS;
 
+    if (scene->finding != NULL) {
+        await(p, finds_loaded_victim, "no partition has a settled leader");
+    }
     p->revoke_at_ns = fleet_draw(c, 0, 1) * REVOKE_AT_NS;
     p->begin_ns = now_ns(p);
     p->begin_index = oracle_committed(c->oracle, METADATA_GROUP);
@@ -468,7 +491,9 @@ static void endure(struct partial *p)
         }
         check_rights(p);
         check_blocked_shard(p);
-        if (!check_blame(p) && scene->finding != NULL && elapsed_ns >= NAMING_LIMIT_NS && !p->has_struck) {
+        if (check_blame(p)) {
+            p->loaded_group = 0;
+        } else if (scene->finding != NULL && elapsed_ns >= NAMING_LIMIT_NS && !p->has_struck) {
             oracle_violation(c->oracle, "%s: no finding %s names node %u", scene->name, scene->finding,
                              p->victim->i + 1);
         }
@@ -516,8 +541,13 @@ static const struct scene *choose_scene(const struct fleet_params *params)
     if (params->scene != NULL) {
         return partial_scene(params->scene, params->seed);
     }
+    bool uses_kafka = params->bank || params->once || params->schedule || params->streams;
+
     for (uint64_t i = params->seed;; i++) {
         const struct scene *s = partial_scene("any", i);
+        if (s->needs_idle_kafka && uses_kafka) {
+            continue;
+        }
         if (!s->has_client_tls && s->nodes == 0 && !(s->has_operator && (params->moves || params->renewals))) {
             return s;
         }

@@ -27,6 +27,7 @@ struct scene {
     bool may_deafen;                 /* the victim may hear no peer, so it cannot know that a user was deleted */
     bool has_operator;               /* who drains and restarts a node meanwhile: fleet_partial_operator.c */
     uint64_t leads_until_ns;         /* with @ends_leaderships: how long it may take; 0: as I5 allows */
+    bool needs_idle_kafka;           /* no client may use the Kafka listener */
 };
 
 struct partial {
@@ -49,6 +50,7 @@ struct partial {
     uint64_t operate_at_ns;     /* after this much of the fault, the operator begins */
     struct fleet_node *to_stop; /* by the operator; NULL: none */
     bool has_lost_node;         /* a node has stopped */
+    uint64_t loaded_group;      /* the victim leads it, and no operator moves it until the fault has shown; 0: none */
 };
 
 extern const struct client_kind client_partial_kafka;

@@ -371,11 +371,18 @@ static void block_unused_port(struct partial *p)
     sim_net_block_port(p->fleet->world, p->victim->machine, KAFKA_PORT);
 }
 
+/* A mix has more machines, and can add some later. */
+static void admit_clients(struct partial *p)
+{
+    for (unsigned i = 0; i < p->fleet->n_machines; i++) {
+        sim_net_pass_firewalls(p->fleet->machines[i].machine);
+    }
+}
+
 /* The native clients keep their connections, and the Kafka client makes new ones. */
 static void admit_only_clients(struct partial *p)
 {
-    sim_net_pass_firewalls(p->fleet->machines[0].machine);
-    sim_net_pass_firewalls(p->fleet->machines[1].machine);
+    admit_clients(p);
     sim_net_block_port(p->fleet->world, p->victim->machine, fleet_draw(p->fleet, 0, 1) == 0 ? NATIVE_PORT : KAFKA_PORT);
 }
 
@@ -506,9 +513,10 @@ static const struct scene scenes[] = {
     {"fast_clock", fast_clock, .changes_clocks = true},
     {"fast_candidate", fast_candidate, .changes_clocks = true},
     {"slow_clock", slow_clock, .changes_clocks = true},
-    {"unused_port_blocked", block_unused_port, .note = "listener_unreachable"},
-    {"unused_wrong_address", advertise_wrong_address, .note = "listener_unreachable"},
-    {"only_clients_admitted", admit_only_clients, .note = "listener_unreachable", .has_kafka_client = true},
+    {"unused_port_blocked", block_unused_port, .note = "listener_unreachable", .needs_idle_kafka = true},
+    {"unused_wrong_address", advertise_wrong_address, .note = "listener_unreachable", .needs_idle_kafka = true},
+    {"only_clients_admitted", admit_only_clients, admit_clients, .note = "listener_unreachable",
+     .has_kafka_client = true},
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 

@@ -8,6 +8,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/crc32c.h"
 #include "tests/sim/fleet/fleet_bank.h"
+#include "tests/sim/fleet/fleet_partial.h"
 #include "tests/sim/workload/removed.h"
 
 #define TICK_MS 100
@@ -93,6 +94,9 @@ const struct metadata_partition *fleet_pick_movable(const struct fleet *c, uint6
 {
     const struct metadata_partition *p = fleet_pick_partition(c, random);
 
+    if (p != NULL && c->partial != NULL && p->group == c->partial->loaded_group) {
+        return NULL;
+    }
     return p == NULL || (c->pinned != NULL && strcmp(p->topic->name, c->pinned) == 0) ? NULL : p;
 }
 
