@@ -32,7 +32,7 @@ from crash_node import DIRS, History, Image, Node
 from crash_scenarios import SCENARIOS
 from release import RELEASES
 
-PREVIOUS_RELEASE = "bfa84f50"
+PREVIOUS_RELEASE = "93ee1c2a"
 MOUNTS = [Path(folder).parent for folder in DIRS]
 
 
