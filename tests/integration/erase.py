@@ -369,13 +369,47 @@ def no_replay_writes_erased_keys(side, saved):
     """Key c-3 was erased from "clicks". A JSON key or one with a schema may be among the erased ones too."""
     for command in "mirror replay --include clicks", "produce --replay":
         side.run(f"{command} {saved}", 1, "Line 1 may have an erased key")
-        for key, at_ms in ("c-3", 1 << 42), ('{"id": 3}', 1), ("\0\0\0\0\1ab", 1):
-            line = {"topic": "clicks", "partition": 0, "key": key, "value": "his", "timestamp_ms": at_ms}
-            side.run(command, 1, "1 of the records is held: this cluster may have erased", json.dumps(line))
+    for command, key, at_ms in (
+        ("produce --replay", "c-3", 1 << 42),
+        ("mirror replay --include clicks", "c-3", 1 << 42),
+        ("mirror replay --include clicks", '{"id": 3}', 1),
+        ("mirror replay --include clicks", "\0\0\0\0\1ab", 1),
+    ):
+        line = {"topic": "clicks", "partition": 0, "key": key, "value": "his", "timestamp_ms": at_ms}
+        side.run(command, 1, "1 of the records is held: this cluster may have erased", json.dumps(line))
     newer = {"topic": "clicks", "partition": 0, "key": "c-3", "value": "his", "timestamp_ms": int(time.time() * 1000)}
     side.run("mirror replay --dry-run", 0, "the replay can bring back keys", json.dumps(newer))
     check("his" not in values(side, "clicks"), "an erased customer is back")
     equal(side.json(f"mirror replay {saved} --include-erased clicks --dry-run")["topics"][0]["written"], 1)
+
+
+def dumps():
+    """The replay of a dump holds the records of an erased customer in each encoding, and those of no other."""
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        cairn = Cairn(cluster)
+        schema = {"type": "record", "name": "Key", "fields": [{"name": "id", "type": "int"}]}
+        prefix = b"\0" + cairn.json("schema register avro-key", stdin=json.dumps(schema))["id"].to_bytes(4, "big")
+        topics = {
+            "json": ("--key-format json", (b'{"id":17}', "his"), (b'{ "id" :17}', "his"), (b'{"id":18}', "hers")),
+            "avro": ("--key-schema avro-key", (prefix + b'"', "his"), (b'"', "his", prefix), (prefix + b"$", "hers")),
+        }
+        saved = {}
+        for topic, (option, *written) in topics.items():
+            cairn.run(f"topic create {topic} -p 1")
+            put(cairn, topic, *written)
+            saved[topic] = cairn.run(f"consume {topic} --json").splitlines()
+            cairn.run(f"""erase key {topic} '{{"id": 17}}' {option}""")
+        erase_now(cairn)
+        for topic, lines in saved.items():
+            cairn.run("produce --replay", 0, "can bring back", lines[2])
+            cairn.run("produce --replay", 1, "2 of the records are held", "\n".join(lines))
+            equal(values(cairn, topic), ["hers"] * 3)
+            cairn.run(f"produce --replay --include-erased {topic}", 0, "can bring back", lines[0])
+            untimed = json.loads(lines[0]) | {"value": "new"}
+            del untimed["timestamp_ms"]
+            cairn.run("produce --replay", 0, "can bring back", json.dumps(untimed))
+            equal(values(cairn, topic)[3:], ["his", "new"])
+        cairn.run("produce json --include-erased json", 2, "needs --replay")
 
 
 def standby():
@@ -450,7 +484,9 @@ def standby():
         equal(records(east, "orders"), [(0, 4, "4")])
         west.run("erase key clicks --keys-file -", stdin="".join(f"absent-{i}\n" for i in range(1500)))
         east.until("erase describe --json", says="only the newest 1000 keys of a topic are, and clicks")
-        west.run("produce --replay", 1, "is held", '{"topic": "clicks", "partition": 0, "key": "any", "value": "v"}')
+        unlisted = '{"topic": "clicks", "partition": 0, "key": "any", "value": "v", "timestamp_ms": 1}'
+        west.run("mirror replay", 1, "is held: this cluster may have erased", unlisted)
+        west.run("produce --replay", 0, "can bring back", unlisted)
         other.power_cut()
         cut = time.monotonic()
 
@@ -687,6 +723,6 @@ def space():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        scenarios = (codecs, loss, restarts, commands, space, standby)
+        scenarios = (codecs, loss, restarts, commands, space, standby, dumps)
         {scenario.__name__: scenario for scenario in scenarios}[name]()
         say("ok " + name)

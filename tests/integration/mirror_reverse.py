@@ -405,6 +405,13 @@ def erased_timers(primary, standby):
     standby.run("mirror replay --include-erased mail", stdin=lines[0])
     same("the included record", records(standby, "mail")[-1], (0, 1, "hers"))
 
+    primary.run("produce mail -K =", stdin='{"id":1}=his\n{"id":2}=other\n')
+    primary.run("""erase key mail '{"id": 1}' --key-format json --yes""")
+    lines = standby.run(f"mirror export west --source {primary.cluster.bootstrap()} -t mail").splitlines()[-2:]
+    standby.run("mirror replay", 1, "2 of the records are held", "\n".join(lines))
+    standby.run("produce --replay", 1, "keys that the other cluster has erased", "\n".join(lines))
+    same("the records with JSON keys", records(standby, "mail")[2:], [(0, 2, "other")])
+
 
 def mirror_reverse_schedules(env):
     """Both clusters go on with the same timers. Pauses, not clocks, decide what is cancelled in time."""

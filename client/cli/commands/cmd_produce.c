@@ -33,6 +33,7 @@ struct produce_args {
     const char *delimiter;
     bool key_optional;
     bool replay;
+    struct arg_list included_erased;
     const char *input;
     const char *partition;
     const char *compression;
@@ -51,6 +52,8 @@ static const struct arg produce_table[] = {
     {"topic", 't', ARG_TEXT, offsetof(struct produce_args, topic), "NAME", "the topic to write to (required)"},
     {"replay", 0, ARG_FLAG, offsetof(struct produce_args, replay), NULL,
      "instead of --topic: each line is a JSON record, and goes to the topic and the partition that it names"},
+    {"include-erased", 0, ARG_LIST, offsetof(struct produce_args, included_erased), "TOPIC",
+     "with --replay: do not hold its records for erased keys, and so bring those back; may be repeated", ARG_DANGEROUS},
     {"fixed-key", 'k', ARG_TEXT, offsetof(struct produce_args, fixed_key), "KEY",
      "the key of every record that does not get one from its line"},
     {"key-delimiter", 'K', ARG_TEXT, offsetof(struct produce_args, delimiter), "TEXT",
@@ -773,6 +776,10 @@ static int run_produce(struct cli *cli, const struct command *command, int argc,
     if (a.replay && a.fixed_key != NULL) {
         return cli_usage(command, "--replay keeps the key of each record, so it allows no --fixed-key");
     }
+    if (!a.replay && a.included_erased.count > 0) {
+        return cli_usage(command, "--include-erased needs --replay");
+    }
+    replay.included_erased = a.included_erased;
     warn_of_key(operands, argv);
     a.input = a.replay ? "json" : a.input;
     if (a.topic == NULL && !a.replay) {
@@ -822,7 +829,7 @@ const struct command command_produce = {
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
         "is missing or 0 means now. With --replay, 0 is kept, and the records of a reversal or an export are compared "
         "as by \"cairn mirror replay\", but those that it would hold are written, with a warning, unless they are too "
-        "large or their key may be erased. "
+        "large. Any record is held if a key with the same checksum was erased after its timestamp. "
         "Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. Blank "
         "lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key delimiter.",
     .args = produce_table,

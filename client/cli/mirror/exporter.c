@@ -148,6 +148,28 @@ static json_t *fields_of(struct partition_export *x, const struct cairn_record *
     return fields;
 }
 
+/* The fields that mark the record in @line if a pending erasure may cover it, or "". Its timestamp does not clear a
+ * key that matches, because the producer's clock may have been ahead. */
+static const char *erasure_fields(struct partition_export *x, const char *line, size_t size)
+{
+    const json_t *times = json_object_get(x->exporter->erasures, x->range.topic);
+    struct replay_erasure e = {.is_undecided = true};
+    struct cairn_message m = {0};
+    struct record_read record;
+
+    if (json_object_size(times) == 0) {
+        return "";
+    }
+    if (record_read_json(&record, line, size, &m)) {
+        e = replay_check_erasures(x->exporter->reader, &x->exporter->coded, times, &record, &m);
+    }
+    record_read_close(&record);
+    if (e.matches) {
+        return ",\"may_be_erased\":true";
+    }
+    return e.is_undecided ? ",\"may_be_erased\":true,\"checksum_matches\":false" : "";
+}
+
 static void print_record(struct partition_export *x, const struct cairn_record *record, bool transactional)
 {
     json_t *fields = fields_of(x, record, transactional);
@@ -165,12 +187,11 @@ static void print_record(struct partition_export *x, const struct cairn_record *
     if (memory == NULL || fclose(memory) != 0 || !ok) {
         x->status = mirrors_fail("out of memory");
     } else if (x->status == EXIT_OK) {
-        const json_t *times = json_object_get(x->exporter->erasures, x->range.topic);
-        bool is_erased = json_object_size(times) > 0 && replay_may_be_erased(times, line, size);
+        const char *marks = erasure_fields(x, line, size);
 
         (void)fwrite(line, 1, size - strlen("}\n"), x->exporter->out);
-        (void)fputs(is_erased ? ",\"may_be_erased\":true}\n" : "}\n", x->exporter->out);
-        x->exporter->n_erased += is_erased;
+        (void)fprintf(x->exporter->out, "%s}\n", marks);
+        x->exporter->n_erased += marks[0] != '\0';
     }
     free(line);
     free(more);
@@ -292,6 +313,7 @@ void exporter_close(struct exporter *e)
                       e->n_erased);
     }
     (void)cairn_consumer_close(e->consumer);
+    coded_free(e->coded);
     json_decref(e->erasures);
     json_decref(e->schemas);
     json_decref(e->targets);

@@ -14,6 +14,7 @@ struct exporter {
     bool (*wanted)(void *data, const struct cairn_record *record); /* NULL: all records are written */
     void *data;
     struct cairn_consumer *consumer;
+    struct coded *coded;
     json_t *schemas;  /* for replay_schema_guid() */
     json_t *targets;  /* of the topics that were described; null: it is not a schedule topic */
     json_t *erasures; /* by topic: the reader's pending ones, as replay_erasure_times() */

@@ -82,14 +82,15 @@ int replay_describe(struct replay *r, const char *topic, bool required, const js
         return mirrors_fail("out of memory");
     }
     *configs = found;
+    r->erased = r->erased != NULL ? r->erased : json_object();
     if (mirrors_describe_topic(r->cli, topic, &info, &error) != 0) {
+        (void)json_object_set_new(r->erased, topic, json_object());
         return required ? cli_fail(&error) : EXIT_OK;
     }
     const Cairn__Native__TopicInfo *t = info->topic;
     for (size_t i = 0; i < t->n_effective_configs; i++) {
         (void)json_object_set_new(found, t->effective_configs[i]->key, json_string(t->effective_configs[i]->value));
     }
-    r->erased = r->erased != NULL ? r->erased : json_object();
     int rv = json_object_set_new(r->erased, topic, replay_erasure_times(info->erased_keys, false));
     message_free(info);
     return rv == 0 ? EXIT_OK : mirrors_fail("out of memory");
@@ -341,6 +342,7 @@ void replay_close(struct replay *r)
     }
     free(r->items);
     free(r->lines);
+    coded_free(r->coded);
     json_decref(r->topics);
     json_decref(r->erased);
     json_decref(r->ranges);

@@ -4,6 +4,7 @@
  *     "diverged": {"since": OFFSET, "transactional": true, "offsets_differ": true, "schemas": [...]}
  *     "schedule": {"topic": NAME, "partition": N, "since": OFFSET}
  *     "may_be_erased": true, if the exporting cluster has accepted an erasure that may cover the record
+ *     "checksum_matches": false, if that is only because it cannot tell
  *
  * The target's records from @since on are newer than the line. With @offsets_differ, it may be among the older ones
  * too. @schedule names the partition that has or has delivered a scheduled record; its @since is -1 if nothing there
@@ -15,6 +16,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/mirror/replay_plan.h"
+#include "client/cli/records/coded.h"
 #include "client/cli/records/record_read.h"
 #include "proto/native/erased_keys.h"
 
@@ -30,8 +32,9 @@ struct replay {
     struct replay_item *items; /* one for each line */
     size_t n;
     size_t capacity;
+    struct coded *coded;
     json_t *topics;     /* the target's, by name: their configs */
-    json_t *erased;     /* by topic: the target's replay_erasure_times() */
+    json_t *erased;     /* by topic: the target's replay_erasure_times(), and "warned" after the warning */
     json_t *ranges;     /* by partition: what must be read of it */
     json_t *schemas;    /* for replay_schema_guid() */
     json_t *deliveries; /* by the hash of a saved delivery's key and value: how often the target has delivered that */
@@ -57,8 +60,16 @@ void replay_close(struct replay *r);
 /* By checksum: when a topic last accepted that key's erasure. "any": of any key. "unlisted": of a key whose checksum it
  * may not have. @only_pending leaves out the erasures that are complete. */
 json_t *replay_erasure_times(const ErasedKeys *keys, bool only_pending);
-/* Whether one of the erasures in @times may cover the record in @line. */
-bool replay_may_be_erased(const json_t *times, const char *line, size_t size);
+/* What the erasures in @times, and the exporter's fields, say about a record. */
+struct replay_erasure {
+    bool matches;      /* a key with its checksum was erased at some time */
+    bool is_erased;    /* that was after the record was written */
+    bool precedes_any; /* some key of its topic was erased after it was written */
+    bool is_undecided; /* that may have been its key, although no checksum shows it */
+};
+/* *@coded is NULL at first, and caches the keys' schemas until coded_free(). */
+struct replay_erasure replay_check_erasures(struct cli *cli, struct coded **coded, const json_t *times,
+                                            const struct record_read *record, const struct cairn_message *m);
 /* Looks up an item of "schemas": {"subject": NAME, "id": N or 0, "guid": TEXT}. *@guid, a hash of the schema's content,
  * belongs to *@cache, and is NULL if @cli has no such schema or may not read it. */
 int replay_schema_guid(struct cli *cli, json_t **cache, const json_t *schema, const char **guid);

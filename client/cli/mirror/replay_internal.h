@@ -27,10 +27,9 @@ struct replay_item {
     uint8_t codec;
     const json_t *delivered_here; /* of a delivery: its item of the replay's @deliveries */
     bool is_tombstone;
-    bool precedes_erasure; /* of any key in its topic */
-    bool has_erased_key;   /* by its checksum, whatever its timestamp is */
-    bool may_be_erased;    /* either cluster has erased its key since, or would not recognize it */
-    bool may_be_outdated;  /* by a tombstone that has expired */
+    bool needs_warning;   /* writing it can bring back an erased key */
+    bool may_be_erased;   /* it is held for that, unless --include-erased names its topic */
+    bool may_be_outdated; /* by a tombstone that has expired */
 };
 
 static inline const char *text_of(const json_t *object, const char *name)
@@ -87,5 +86,6 @@ static inline void content_hashes(uint64_t key, const void *value, size_t size, 
 int replay_describe(struct replay *r, const char *topic, bool required, const json_t **configs);
 /* Notes that a partition must be read from @since on. NULL: out of memory. */
 json_t *replay_extend_range(struct replay *r, const char *topic, int32_t partition, int64_t since);
+void replay_warn_of_erasures(const struct replay *r, const char *topic); /* once for each topic */
 
 #endif

@@ -1,5 +1,6 @@
 /* Reads each line of a replay, and finds the reasons to hold it that do not depend on the target's records. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "client/cli/mirror/replay_internal.h"
 #include "proto/record/record_builder.h"
@@ -51,60 +52,93 @@ static int check_schemas(struct replay *r, const json_t *schemas, struct replay_
     return EXIT_OK;
 }
 
-/* Whether @m's key may have been erased as JSON or with a schema. That erasure has the checksum of the user's text. */
-static bool is_serialized(const struct record_read *record, const struct cairn_message *m)
+/* When a key with the checksum of these bytes was last erased; 0: never. */
+static int64_t bytes_erased_ms(const json_t *times, const void *bytes, size_t size)
+{
+    char name[NAME_SIZE];
+
+    (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(bytes, size));
+    return number_of(times, name);
+}
+
+/* The erasure of a JSON key has the checksum of the user's text, so the usual spellings are tried. */
+static int64_t json_erased_ms(const json_t *times, const json_t *key)
+{
+    static const size_t spellings[] = {0, JSON_COMPACT, JSON_SORT_KEYS, JSON_COMPACT | JSON_SORT_KEYS};
+    int64_t erased_ms = 0;
+
+    if (json_is_string(key)) {
+        erased_ms = bytes_erased_ms(times, json_string_value(key), json_string_length(key));
+    }
+    for (size_t i = 0; key != NULL && i < sizeof spellings / sizeof spellings[0]; i++) {
+        char *text = json_dumps(key, spellings[i] | JSON_ENCODE_ANY);
+        if (text != NULL) {
+            erased_ms = MAX(erased_ms, bytes_erased_ms(times, text, strlen(text)));
+        }
+        free(text);
+    }
+    return erased_ms;
+}
+
+/* Returns whether @m's key has a schema or several spellings. *@json is NULL unless it can be read as JSON. */
+static bool read_key(struct cli *cli, struct coded **coded, const struct record_read *record,
+                     const struct cairn_message *m, json_t **json)
 {
     const struct cairn_header *id = last_header(m, "__key_schema_id");
     bool has_schemas = json_object_get(json_object_get(record->object, "diverged"), "schemas") != NULL;
     struct schema_payload payload;
+    size_t size = 0;
 
-    if (schema_payload_read(m->key, m->key_size, id != NULL ? id->value : NULL, id != NULL ? id->value_size : 0, true,
-                            &payload)) {
-        return has_schemas || !payload.may_be_plain;
+    if (!schema_payload_read(m->key, m->key_size, id != NULL ? id->value : NULL, id != NULL ? id->value_size : 0, true,
+                             &payload)) {
+        *json = json_loadb(m->key, m->key_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+        return *json != NULL && !json_is_integer(*json);
     }
-    json_t *json = json_loadb(m->key, m->key_size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    bool has_spellings = json != NULL && !json_is_integer(json);
-    json_decref(json);
-    return has_spellings;
+    if (*coded == NULL) {
+        *coded = coded_new(cli, false, AVRO_BYTES_GUESS);
+    }
+    char *text = *coded != NULL ? coded_decode_key(*coded, record->topic, &payload, &size) : NULL;
+    *json = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    free(text);
+    return has_schemas || !payload.may_be_plain;
 }
 
-static void check_erasures(const json_t *times, const struct record_read *record, const struct cairn_message *m,
-                           struct replay_item *item)
+/* 1: the record's age is unknown, so it counts as older than all erasures. */
+static int64_t written_ms(const struct record_read *record)
 {
     const char *timers = text_of(json_object_get(record->object, "schedule"), "topic");
     bool is_delivered = timers[0] != '\0' && strcmp(timers, record->topic) != 0; /* its timer is older than it */
-    int64_t written_ms = number_of(record->object, "timestamp_ms");
-    char name[NAME_SIZE];
+    int64_t ms = number_of(record->object, "timestamp_ms");
 
-    if (is_delivered || written_ms <= 0 || written_ms > wall_clock_ms()) {
-        written_ms = 1;
+    if (json_object_get(record->object, "timestamp_ms") == NULL) {
+        return INT64_MAX; /* it is written now, after all erasures, whatever this machine's clock says */
     }
-    if (m->key != NULL) { /* the timestamp proves nothing, because the producer's clock may have been ahead */
-        (void)snprintf(name, sizeof name, "%u", erased_keys_checksum(m->key, m->key_size));
-        item->has_erased_key = json_object_get(times, name) != NULL;
-    }
-    if (m->key != NULL && number_of(times, "any") >= written_ms) {
-        item->precedes_erasure = true;
-        item->may_be_erased = number_of(times, name) >= written_ms || number_of(times, "unlisted") >= written_ms ||
-                              is_serialized(record, m);
-    }
-    if (json_is_true(json_object_get(record->object, "may_be_erased"))) {
-        item->may_be_erased = true;
-    }
+    return is_delivered || ms <= 0 || ms > wall_clock_ms() ? 1 : ms;
 }
 
-bool replay_may_be_erased(const json_t *times, const char *line, size_t size)
+struct replay_erasure replay_check_erasures(struct cli *cli, struct coded **coded, const json_t *times,
+                                            const struct record_read *record, const struct cairn_message *m)
 {
-    struct replay_item item = {0};
-    struct cairn_message m = {0};
-    struct record_read record;
-    bool ok = record_read_json(&record, line, size, &m);
+    struct replay_erasure e = {0};
 
-    if (ok) {
-        check_erasures(times, &record, &m, &item);
+    if (json_is_true(json_object_get(record->object, "may_be_erased"))) {
+        e.is_undecided = json_is_false(json_object_get(record->object, "checksum_matches"));
+        e.is_erased = !e.is_undecided;
     }
-    record_read_close(&record);
-    return !ok || item.may_be_erased || item.has_erased_key;
+    if (m->key == NULL || json_object_get(times, "any") == NULL) {
+        return e;
+    }
+    json_t *json;
+    bool is_serialized = read_key(cli, coded, record, m, &json);
+    int64_t erased_ms = MAX(bytes_erased_ms(times, m->key, m->key_size), json_erased_ms(times, json));
+    int64_t record_ms = written_ms(record);
+
+    json_decref(json);
+    e.matches = erased_ms != 0;
+    e.precedes_any = number_of(times, "any") >= record_ms;
+    e.is_erased |= erased_ms >= record_ms;
+    e.is_undecided |= (is_serialized && e.precedes_any) || number_of(times, "unlisted") >= record_ms;
+    return e;
 }
 
 /* The count of the target's deliveries with @hash, which the comparison fills in. NULL: out of memory. */
@@ -235,17 +269,22 @@ static int measure(struct replay *r, const char *topic, const struct cairn_messa
 
 bool replay_takes(struct replay *r, const struct record_read *record, const struct cairn_message *m)
 {
-    struct replay_item item = {0};
     const json_t *configs;
 
     if (r->holds || r->n > 0 || json_object_get(record->object, "diverged") != NULL ||
         json_object_get(record->object, "schedule") != NULL) {
         return true;
     }
-    if (m->key != NULL && replay_describe(r, record->topic, false, &configs) == EXIT_OK) {
-        check_erasures(json_object_get(r->erased, record->topic), record, m, &item);
+    if (m->key == NULL || replay_describe(r, record->topic, false, &configs) != EXIT_OK) {
+        return false;
     }
-    return item.may_be_erased;
+    struct replay_erasure e =
+        replay_check_erasures(r->cli, &r->coded, json_object_get(r->erased, record->topic), record, m);
+
+    if (!e.is_erased && (e.is_undecided || e.matches)) {
+        replay_warn_of_erasures(r, record->topic);
+    }
+    return e.is_erased;
 }
 
 static bool make_room(struct replay *r)
@@ -281,7 +320,11 @@ int replay_add(struct replay *r, uint64_t number, const char *line, size_t size,
     if (rv != EXIT_OK) {
         return rv;
     }
-    check_erasures(json_object_get(r->erased, record->topic), record, m, &item);
+    struct replay_erasure e =
+        replay_check_erasures(r->cli, &r->coded, json_object_get(r->erased, record->topic), record, m);
+
+    item.may_be_erased = e.is_erased || (e.is_undecided && r->holds);
+    item.needs_warning = e.precedes_any || e.matches || e.is_undecided;
     item.range = replay_extend_range(r, record->topic, record->partition, facts.content.since);
     if (facts.timer.hash == 0) { /* a tombstone that follows another does no harm */
         item.key_range = facts.key.hash != 0 && m->value != NULL ? item.range : NULL;

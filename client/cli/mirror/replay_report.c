@@ -70,17 +70,19 @@ static void name_large_line(const struct replay_item *item)
                       : "allow compression (compression.type), or shorten, split or delete the line, and replay again");
 }
 
-static void warn_of_erasures(const struct replay *r, const char *topic)
+void replay_warn_of_erasures(const struct replay *r, const char *topic)
 {
     json_t *times = json_object_get(r->erased, topic);
+    bool is_here = json_object_get(times, "any") != NULL;
     char last[HUMAN_SIZE];
 
-    if (json_object_get(times, "any") != NULL) {
+    if (json_object_get(times, "warned") == NULL) {
         (void)fprintf(stderr,
-                      "cairn: warning: %s: the replay can bring back keys that this cluster has erased, last at %s. "
-                      "Afterwards, repeat each \"cairn erase key\" since the failover, here and on the standby\n",
-                      escaped(topic), human_utc(number_of(times, "any"), last));
-        (void)json_object_del(times, "any"); /* once for each topic */
+                      "cairn: warning: %s: the replay can bring back keys that %s%s. Afterwards, repeat each \"cairn "
+                      "erase key\" since these records were first written, here and on any standby\n",
+                      escaped(topic), is_here ? "this cluster has erased, last at " : "the other cluster has erased",
+                      is_here ? human_utc(number_of(times, "any"), last) : "");
+        (void)json_object_set(times, "warned", json_true());
     }
 }
 
@@ -100,9 +102,9 @@ static void explain(const struct replay *r, const char *topic, enum replay_verdi
                                 "copied only in part stays incomplete without them",
         [REPLAY_HELD_SIZE] = "they are too large. Later records of their partitions go first, also with the same key",
         [REPLAY_HELD_ERASED] = "this cluster may have erased their keys since, or the other one had agreed to: a "
-                               "16-bit checksum matches, or it cannot tell, as for keys with a schema or in JSON. "
-                               "Delete all lines of erased keys, write the others with \"cairn mirror replay "
-                               "--include-erased TOPIC\", and repeat the erasures",
+                               "16-bit checksum matches. (\"cairn mirror replay\" also holds what it cannot tell, such "
+                               "as keys with a schema or in JSON.) Delete all lines of erased keys, write the other "
+                               "held lines with --include-erased TOPIC, and repeat the erasures",
     };
     const char *action = "skipped";
 
@@ -154,8 +156,8 @@ json_t *replay_report(const struct replay *r)
         if (verdict == REPLAY_HELD_ERASED || (r->items[i].may_be_erased && !is_named(&r->included_erased, topic))) {
             (void)fprintf(stderr, "Line %llu may have an erased key.\n", (unsigned long long)r->items[i].number);
         }
-        if (line->verdict == REPLAY_WRITE && (r->items[i].precedes_erasure || r->items[i].has_erased_key)) {
-            warn_of_erasures(r, topic);
+        if (line->verdict == REPLAY_WRITE && r->items[i].needs_warning) {
+            replay_warn_of_erasures(r, topic);
         }
     }
     json_object_foreach (topics, topic, counts) {

@@ -13,6 +13,7 @@
 #include "proto/schema/write_rules.h"
 
 #define SUBJECT_SIZE 264
+#define KEY_LOOKUPS_MAX 10000 /* binary keys can each look like another schema id */
 #define RULES_MAX_AGE_NS 1000000000U
 #define RAW_AVRO_CLUSTER_VERSION 9
 #define AVRO_BYTES_CLUSTER_VERSION 11
@@ -32,6 +33,7 @@ struct coded {
     enum schema_view view;
     enum avro_bytes avro_bytes;
     struct known *known;
+    size_t n_known;
     char *texts[2]; /* by part */
     struct known *used[2];
     const char *subjects[2]; /* of @used */
@@ -183,6 +185,7 @@ static struct known *remember(struct coded *c, struct schema_id id, const json_t
         k->error = k->schema == NULL ? ERR_INVALID : 0;
         k->next = c->known;
         c->known = k;
+        c->n_known++;
     }
     return k;
 }
@@ -228,6 +231,19 @@ bool coded_payload(struct cairn_record record, bool key, struct schema_payload *
     }
     return schema_payload_read(key ? record.key : record.value, key ? record.key_size : record.value_size, named.value,
                                named.value_size, key, out);
+}
+
+char *coded_decode_key(struct coded *c, const char *topic, const struct schema_payload *key, size_t *size)
+{
+    char subject[SUBJECT_SIZE];
+    char *text = NULL;
+
+    snprintf(subject, sizeof subject, "%s-key", topic);
+    struct known *k = c->n_known < KEY_LOOKUPS_MAX ? find(c, &key->id, subject) : NULL;
+    if (k == NULL || k->schema == NULL) {
+        return NULL;
+    }
+    return schema_payload_decode(k->schema, c->view, c->avro_bytes, key, &text, size) == 0 ? text : NULL;
 }
 
 /* Warn if the id of this record comes from another registry. A search tells that to anyone who may read the topic. */

@@ -37,6 +37,8 @@ bool coded_payload(struct cairn_record record, bool key, struct schema_payload *
  * @decoded already, names no schema, or cannot be decoded. */
 void coded_read(struct coded *c, const char *topic, int32_t partition, struct cairn_record *record,
                 const bool decoded[2]);
+/* The JSON of a key in @topic, which the caller frees. NULL: it cannot be decoded. */
+char *coded_decode_key(struct coded *c, const char *topic, const struct schema_payload *key, size_t *size);
 /* Print how many records could not be decoded, if any, and whether one can be read in two ways.
  * Unless it is @final, only the first time. */
 void coded_report(struct coded *c, bool final);

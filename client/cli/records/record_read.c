@@ -109,7 +109,7 @@ static bool fields_check(struct record_read *r, json_t *object)
 {
     static const char *const known[] = {"topic", "partition",    "offset",  "timestamp_ms", "key",      "key_base64",
                                         "value", "value_base64", "headers", "schedule",     "diverged", "may_be_erased",
-                                        NULL};
+                                        "checksum_matches", NULL};
 
     if (!names_check(r, object, known)) {
         return false;
