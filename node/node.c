@@ -206,6 +206,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     n->open_files = params->open_files;
     conns_params.places = params->descriptors_max != 0 ? client_places : NULL;
     conns_params.take_outage = params->keeps_connections ? NULL : take_outage;
+    conns_params.kafka.reconnects_producers = params->reconnects_producers;
     conns_params.data = n;
     conns_params.io = n->io;
     conns_params.delegate_after = params->io.threshold_bytes_per_s == 0 ? 1 : CONN_DELEGATE_AFTER;

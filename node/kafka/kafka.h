@@ -28,6 +28,7 @@
 /* Settings from the configuration; all sessions borrow them. */
 struct kafka_settings {
     bool auto_create_topics;
+    bool reconnects_producers; /* WORKAROUND_RECONNECT_AFTER_OUTAGE is also for them, and for idle consumers */
     struct service_auto_create auto_create;
     uint32_t default_partitions;
     uint32_t default_replication;

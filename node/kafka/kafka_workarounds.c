@@ -49,6 +49,11 @@ bool kafka_needs(const struct kafka_request *r, enum kafka_workaround workaround
  * its group's session or its transaction would time out meanwhile. */
 bool kafka_session_needs_reconnect(const struct kafka_session *session)
 {
+    /* A client that is fetching reconnects at once, and loses nothing. An idle one, such as a paused consumer, reports
+     * that all brokers are down. What happens to a producer's records depends on settings that no request shows. */
+    if (list_empty(&session->fetches) && !session->settings->reconnects_producers) {
+        return false;
+    }
     return session->carries_records && !session->must_stay &&
            (recognize(session) & rows[WORKAROUND_RECONNECT_AFTER_OUTAGE].software) != 0;
 }

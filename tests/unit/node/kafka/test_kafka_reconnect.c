@@ -24,10 +24,11 @@ static struct kafka_socket *const k = &clients[0];
 static unsigned survivor; /* it leads partition 0 */
 static unsigned victim;   /* it leads partition 1 */
 
-static void open_cluster(void)
+static void open_cluster(bool reconnects_producers)
 {
     door_defaults(&d);
     d.io_threads = 2;
+    d.reconnects_producers = reconnects_producers;
     door_open(&d, 3);
     assert_int_equal(door_create_topic(&d, "t", 3, 3, &topic), 0);
     door_run(&d, 5000);
@@ -88,7 +89,7 @@ static void only_librdkafka_is_disconnected_after_a_power_loss(void **state)
     struct kafka_produce_request_topic t = {.name = kafka_string("t"), .partition_data = &p, .partition_data_count = 1};
     uint8_t batch[256];
 
-    open_cluster();
+    open_cluster(true);
     open_fetching(&clients[0], "librdkafka", "2.0.2");
     open_fetching(&clients[1], "confluent-kafka-go", "2.16.0");
     open_fetching(&clients[2], "karafka", "v2.4.0-rdkafka-ruby-v0.15.1");
@@ -113,12 +114,34 @@ static void only_librdkafka_is_disconnected_after_a_power_loss(void **state)
     assert_int_equal(stats().failover_closed, 3);
 }
 
+static void by_default_only_fetching_consumers_are_disconnected(void **state)
+{
+    struct kafka_socket *producer = &clients[1];
+    struct kafka_fetch_request long_poll = kafka_socket_fetch(60000);
+
+    open_cluster(false);
+    open_fetching(&clients[2], "librdkafka", "2.16.0"); /* it is paused from now on */
+    open_fetching(k, "librdkafka", "2.16.0");
+    long_poll.min_bytes = 100000;
+    long_poll.max_bytes = 100000;
+    kafka_socket_send_fetch(k, long_poll, "t", 0);
+    open_as(producer, "librdkafka", "2.16.0");
+    cut_power();
+    for (int ms = 0; ms < 2 * NOTICE_MS; ms += 500) {
+        kafka_socket_send_record(producer, "t", 0, 10);
+        assert_int_equal(kafka_socket_produced(producer, NULL), 0);
+        door_run(&d, 500);
+    }
+    assert_true(k->conn->ended);
+    assert_int_equal(stats().failover_closed, 1);
+}
+
 static void check_each_written_record_is_acknowledged(bool on_thread)
 {
     struct kafka_produce_response r;
     int64_t acknowledged = 0;
 
-    open_cluster();
+    open_cluster(true);
     conns()->params.delegate_after = on_thread ? 1 : UINT32_MAX - 1;
     open_fetching(k, "librdkafka", "2.16.0");
     cut_power();
@@ -169,7 +192,7 @@ static bool is_victim_listed_for(const char *software)
 
 static void an_unreachable_listener_counts_as_an_outage(void **state)
 {
-    open_cluster();
+    open_cluster(true);
     open_fetching(k, "librdkafka", "2.16.0");
     cluster_set_listener_verdict(node_cluster(d.nodes[victim - 1].node), true, true);
     assert_true(door_until_ended(k->conn, 15000));
@@ -184,7 +207,7 @@ static void an_unreachable_node_that_still_leads_stays_listed(void **state)
 {
     struct uuid single;
 
-    open_cluster();
+    open_cluster(true);
     assert_int_equal(door_create_topic(&d, "single", 3, 1, &single), 0);
     door_run(&d, 5000);
     open_fetching(k, "librdkafka", "2.16.0");
@@ -200,7 +223,7 @@ static bool victim_is_down(void *unused)
 
 static void a_stop_or_a_crash_closes_nothing(void **state)
 {
-    open_cluster();
+    open_cluster(true);
     open_fetching(k, "librdkafka", "2.16.0");
     door_stop(&d, victim);
     assert_true(door_until(&d, victim_is_down, NULL, 20000));
@@ -218,7 +241,7 @@ static void a_flapping_node_closes_connections_less_and_less_often(void **state)
 {
     unsigned outages = 0;
 
-    open_cluster();
+    open_cluster(true);
     open_fetching(k, "librdkafka", "2.16.0");
     for (uint64_t end_ns = sim_world_now(d.world) + 400 * SIM_S; sim_world_now(d.world) < end_ns;) {
         if (door_leader(&d, &topic, 1) == victim) {
@@ -240,6 +263,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_librdkafka_is_disconnected_after_a_power_loss),
+        TEST(by_default_only_fetching_consumers_are_disconnected),
         TEST(each_written_record_is_acknowledged_on_the_hub),
         TEST(each_written_record_is_acknowledged_on_an_io_thread),
         TEST(an_unreachable_listener_counts_as_an_outage),
