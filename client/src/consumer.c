@@ -51,6 +51,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
     int done_by = 0;
     int isolation = 0;
     int protocol = 0;
+    int on_lost = 0;
     uint32_t finish_ms = UINT32_MAX; /* not set */
     const struct option_field fields[] = {
         {.name = "done_by", .kind = OPTION_CHOICE, .target = &done_by, .choices = "poll|record"},
@@ -78,6 +79,8 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
          .target = &g->max_poll_interval_ms,
          .min = 100,
          .max = 86400000},
+        {.name = "max_poll_records", .kind = OPTION_U64, .target = &c->records.count_max, .min = 1, .max = INT_MAX},
+        {.name = "on_lost", .kind = OPTION_CHOICE, .target = &on_lost, .choices = "warn|error"},
         {.name = "on_out_of_range", .kind = OPTION_CHOICE, .target = &policy, .choices = "error|earliest|latest"},
         {.name = "on_damaged", .kind = OPTION_CHOICE, .target = &damaged, .choices = "retry|skip"},
         {.name = "fetch_max_bytes",
@@ -109,6 +112,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
     }
     c->config.on_out_of_range = (enum consumer_policy)policy;
     c->records.skip_damaged = damaged == 1;
+    c->loss_is_error = on_lost == 1;
     g->managed = protocol == 1;
     g->from_latest = from == 1;
     g->auto_commit = auto_commit == 1;
@@ -137,6 +141,7 @@ int cairn_consumer_open(struct cairn_client *client, const struct cairn_options 
     c->host.unlock = host_unlock;
     c->host.changed = host_changed;
     codec_scratch_init(&c->records.scratch, 0);
+    c->records.count_max = UINT64_MAX;
     consumer_config_init(&c->config);
     rv = consumer_options(c, options, error);
     if (rv != 0) {
@@ -352,6 +357,7 @@ int cairn_consumer_position(struct cairn_consumer *c, const char *topic, int32_t
     p = consumer_find(c->engine, topic, (uint32_t)partition);
     if (p != NULL) {
         *offset = p->position;
+        records_note_position(c, p);
     }
     uv_mutex_unlock(&c->mutex);
     return p != NULL ? 0 : ERR_NOT_FOUND;
@@ -399,9 +405,9 @@ int cairn_consumer_done(struct cairn_consumer *c, const char *topic, int32_t par
 static void records_set_aside(struct cairn_consumer *c, bool *wake)
 {
     struct cairn_records *r = &c->records;
-    struct consumer_partition *p = r->chunk != NULL ? consumer_find(c->engine, r->topic, (uint32_t)r->partition) : NULL;
+    struct consumer_partition *p = records_partition(c);
 
-    if (p != NULL && p->generation == r->generation) {
+    if (p != NULL) {
         consumer_refetch(c->engine, p, r->wanted, wake);
     }
     records_drop(r);
@@ -460,9 +466,9 @@ static int poll_chunk(struct cairn_consumer *c, struct chunk *chunk, struct cair
 void consumer_records_mark(struct cairn_consumer *c)
 {
     struct cairn_records *r = &c->records;
-    struct consumer_partition *p = r->chunk != NULL ? consumer_find(c->engine, r->topic, (uint32_t)r->partition) : NULL;
+    struct consumer_partition *p = records_partition(c);
 
-    if (p != NULL && p->generation == r->generation && (r->left == 0 || r->wanted > r->chunk->begin)) {
+    if (p != NULL && (r->left == 0 || r->wanted > r->chunk->begin)) {
         consumer_processed(p, r->left == 0 ? r->chunk->end : r->wanted);
     }
 }
@@ -478,19 +484,6 @@ static void records_done(struct cairn_consumer *c)
     }
 }
 
-/* Returns the records of the last poll that the program did not take. Locked. */
-static bool poll_rest(struct cairn_consumer *c)
-{
-    const struct cairn_records *r = &c->records;
-    struct consumer_partition *p;
-
-    if (r->chunk == NULL || r->err != 0) {
-        return false;
-    }
-    p = consumer_find(c->engine, r->topic, (uint32_t)r->partition);
-    return p != NULL && p->generation == r->generation && !p->paused;
-}
-
 /* Checks once whether there are records, an event or an error. True: the result is in *records or *rv. Locked. */
 static bool poll_once(struct cairn_consumer *c, struct cairn_records **records, bool *wake, int *rv,
                       struct cairn_error *error)
@@ -504,7 +497,7 @@ static bool poll_once(struct cairn_consumer *c, struct cairn_records **records, 
     if (*rv != 0) {
         return true;
     }
-    if (poll_rest(c)) {
+    if (records_have_rest(c)) {
         *records = &c->records;
         return true;
     }
@@ -562,6 +555,7 @@ int cairn_consumer_poll(struct cairn_consumer *c, uint32_t timeout_ms, struct ca
     if (c->engine->group != NULL) {
         membership_polled(c->engine->group, now_ns, true, &wake);
     }
+    atomic_store(&c->records.interrupted, false);
     records_done(c);
     if (c->records.err != 0) {
         rv = poll_broken(c, error);
@@ -569,8 +563,12 @@ int cairn_consumer_poll(struct cairn_consumer *c, uint32_t timeout_ms, struct ca
     if (rv == 0) {
         rv = poll_wait(c, now_ns + timeout_ms * NS_PER_MS, records, &wake, error);
     }
+    now_ns = driver_now_ns();
+    if (*records != NULL) {
+        records_begin(c, now_ns);
+    }
     if (c->engine->group != NULL) {
-        membership_polled(c->engine->group, driver_now_ns(), false, &wake);
+        membership_polled(c->engine->group, now_ns, false, &wake);
     }
     consumer_ready_update(c);
     c->polling = false;

@@ -21,6 +21,16 @@ struct cairn_records {
     int64_t broken; /* if err is set: the first record that was not returned */
     bool skip_damaged;
     bool done_by_record;
+    /* A poll can end before its chunk does (records.c). */
+    uint64_t count;                /* of records that this poll has returned */
+    uint64_t count_max;            /* max_poll_records */
+    const struct membership *group; /* NULL: the consumer has not subscribed, so its polls have no time limit */
+    uv_thread_t thread;            /* that has polled */
+    uint64_t polled_ns;            /* when the poll returned */
+    uint64_t deadline_ns;          /* of the work on this poll; set with its first record */
+    atomic_bool interrupted;       /* cairn_consumer_wakeup() was called since the poll began */
+    bool end_is_known;             /* the program has read the position, which was the chunk's end; under the mutex */
+    bool ended_early;              /* the position has moved back to @wanted; written under the mutex */
 };
 
 struct cairn_consumer {
@@ -35,6 +45,7 @@ struct cairn_consumer {
     bool polling;      /* a thread is in poll, unsubscribe or close; under the mutex */
     struct cairn_records records;
     bool in_callback; /* of a rebalance */
+    bool loss_is_error; /* on_lost=error */
     void (*rebalanced)(void *arg, struct cairn_consumer *consumer, enum cairn_rebalance what,
                        const struct cairn_topic_partition *partitions, size_t count);
     void *rebalanced_arg;
@@ -57,6 +68,19 @@ int consumer_enter(struct cairn_consumer *c, const char *what, struct cairn_erro
 
 /* Unlock the consumer's mutex. If @wake, the engine then takes a turn. */
 void consumer_unlock_and_wake(struct cairn_consumer *c, bool wake);
+
+/* records.c. The caller holds the mutex. */
+
+/* The partition of the last poll's records. NULL: there are none, or it was given up or its position moved since. */
+struct consumer_partition *records_partition(const struct cairn_consumer *c);
+/* True if the next poll can continue with the records of the last one. */
+bool records_have_rest(const struct cairn_consumer *c);
+/* A poll returns c->records. */
+void records_begin(struct cairn_consumer *c, uint64_t now_ns);
+/* The program reads the position of @p. */
+void records_note_position(struct cairn_consumer *c, const struct consumer_partition *p);
+/* The offset to commit when the program asks for @asked. */
+int64_t records_limit_commit(const struct cairn_consumer *c, const struct cairn_topic_partition *asked);
 
 /* The records that cairn_records_next has returned now count as processed. Locked. */
 void consumer_records_mark(struct cairn_consumer *c);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/src/consumer.h"
 
@@ -174,6 +175,42 @@ static void event_tell(struct cairn_consumer *c, const struct membership_event *
     free(partitions);
 }
 
+struct loss {
+    const struct cairn_client *client;
+    struct cairn_error error;
+};
+
+/* On the background thread, where a closed pipe raises no signal. */
+static void task_warn(struct engine *engine, void *arg)
+{
+    const struct loss *loss = arg;
+
+    if (loss->client->on_event == NULL) {
+        (void)dprintf(STDERR_FILENO, "libcairn: %s\n", loss->error.text);
+    }
+}
+
+/* The member was removed from its group, and joins again. Many programs exit on any error of a poll, so that is only
+ * an error if they ask for it. Locked, but not throughout. */
+static int tell_loss(struct cairn_consumer *c, bool as_error, struct cairn_error *error)
+{
+    const struct membership *g = c->engine->group;
+    struct loss loss = {.client = c->client};
+
+    error_set(as_error ? error : &loss.error, ERR_UNKNOWN_MEMBER,
+              "group \"%.60s\": the consumer lost its partitions, so uncommitted records are processed again: %s",
+              g->config.id, g->lost_reason != NULL ? g->lost_reason : "it has to join again");
+    if (as_error) {
+        return ERR_UNKNOWN_MEMBER;
+    }
+    if (c->rebalanced == NULL) {
+        uv_mutex_unlock(&c->mutex);
+        driver_run(&c->client->driver, task_warn, &loss);
+        uv_mutex_lock(&c->mutex);
+    }
+    return 0;
+}
+
 int consumer_group_events(struct cairn_consumer *c, bool *wake, struct cairn_error *error)
 {
     struct membership *g = c->engine->group;
@@ -185,8 +222,13 @@ int consumer_group_events(struct cairn_consumer *c, bool *wake, struct cairn_err
     }
     e = membership_take(c->engine, &rv, wake);
     if (e != NULL) {
+        bool is_loss = e->kind == MEMBERSHIP_LOST;
+
         event_tell(c, e);
         membership_done(c->engine, wake);
+        if (is_loss && g->failure == 0) {
+            return tell_loss(c, c->loss_is_error, error);
+        }
     } else if (rv != 0) {
         return error_set(error, rv, "take partitions of group %.100s: %s", g->config.id, err_text(rv));
     }
@@ -228,6 +270,7 @@ void cairn_consumer_assignment(struct cairn_consumer *c, struct cairn_topic_part
     uv_mutex_lock(&c->mutex);
     all = partitions_list(c, count);
     if (all != NULL && partitions != NULL && max > 0) {
+        records_note_position(c, records_partition(c));
         memcpy(partitions, all, (*count < max ? *count : max) * sizeof *all);
     }
     uv_mutex_unlock(&c->mutex);
@@ -299,7 +342,7 @@ static int offsets_collect(struct offsets_task *t, struct membership_offsets **o
     }
     for (size_t i = 0; i < t->count && rv == 0; i++) {
         rv = membership_parts_add(g->engine, &o->parts, t->offsets[i].topic, (uint32_t)t->offsets[i].partition,
-                                  t->offsets[i].offset);
+                                  records_limit_commit(t->c, &t->offsets[i]));
     }
     if (rv != 0) {
         membership_offsets_free(o);
@@ -479,6 +522,9 @@ static void tell_revoked(struct cairn_consumer *c)
         tell(c, lost ? CAIRN_REBALANCE_LOST : CAIRN_REBALANCE_REVOKED, partitions, count);
     }
     free(partitions);
+    if (lost && g->failure == 0 && count > 0) {
+        (void)tell_loss(c, false, NULL);
+    }
 }
 
 void consumer_group_leave(struct cairn_consumer *c)

@@ -54,7 +54,7 @@ void consumer_ready_update(struct cairn_consumer *c)
     bool event = g != NULL && g->event.kind != MEMBERSHIP_NO_EVENT && !g->event.taken;
     bool finishing = event && membership_finishing(c->engine, driver_now_ns());
 
-    if (!finishing && (event || c->records.chunk != NULL || consumer_has(c->engine))) {
+    if (!finishing && (event || records_have_rest(c) || consumer_has(c->engine))) {
         consumer_ready_set(c);
     } else {
         ready_clear(c);
@@ -85,6 +85,7 @@ void cairn_consumer_wakeup(struct cairn_consumer *c)
     if (c == NULL || fork_guard_forked(&c->client->fork)) {
         return;
     }
+    atomic_store(&c->records.interrupted, true);
     atomic_store(&c->woken, true);
     ready_write(c->ready_fd);
     errno = saved;

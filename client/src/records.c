@@ -1,7 +1,114 @@
-/* Returns the records of a poll one by one, decoded in the caller's thread. Also reads the headers of a record. */
+/* Returns the records of a poll one by one, decoded in the caller's thread. Also reads the headers of a record.
+ *
+ * A chunk can hold hours of slow work, and a group commits and rebalances only in a poll. So a poll ends early when its
+ * time is up, and the next one continues with the chunk. To the program, this must look as if the chunk had been
+ * smaller: both polls have at least one record, the last record stays valid, and the position is the offset after it. */
+#include <assert.h>
 #include <string.h>
 
 #include "client/src/consumer.h"
+
+struct consumer_partition *records_partition(const struct cairn_consumer *c)
+{
+    const struct cairn_records *r = &c->records;
+
+    if (r->chunk == NULL) {
+        return NULL;
+    }
+    struct consumer_partition *p = consumer_find(c->engine, r->topic, (uint32_t)r->partition);
+    return p != NULL && p->generation == r->generation ? p : NULL;
+}
+
+bool records_have_rest(const struct cairn_consumer *c)
+{
+    const struct consumer_partition *p = records_partition(c);
+
+    return p != NULL && !p->paused && c->records.err == 0;
+}
+
+void records_begin(struct cairn_consumer *c, uint64_t now_ns)
+{
+    struct cairn_records *r = &c->records;
+    const struct membership *g = c->engine->group;
+    struct consumer_partition *p = records_partition(c);
+
+    assert(p != NULL);
+    if (r->ended_early && p->position == r->wanted) {
+        p->position = r->chunk->end;
+    }
+    r->ended_early = false;
+    r->end_is_known = false;
+    r->count = 0;
+    r->group = g != NULL && g->state != MEMBERSHIP_IDLE ? g : NULL;
+    r->thread = uv_thread_self();
+    r->polled_ns = now_ns;
+}
+
+void records_note_position(struct cairn_consumer *c, const struct consumer_partition *p)
+{
+    uv_thread_t self = uv_thread_self();
+
+    /* Other threads, which report the lag for example, do not know which poll a position belongs to. */
+    if (p != NULL && p == records_partition(c) && !c->records.ended_early && uv_thread_equal(&self, &c->records.thread)) {
+        c->records.end_is_known = true;
+    }
+}
+
+int64_t records_limit_commit(const struct cairn_consumer *c, const struct cairn_topic_partition *asked)
+{
+    const struct cairn_records *r = &c->records;
+
+    if (r->ended_early && r->end_is_known && records_partition(c) != NULL && asked->offset == r->chunk->end &&
+        asked->partition == r->partition && strcmp(asked->topic, r->topic) == 0) {
+        return r->wanted; /* the position that the program has read would now skip the rest */
+    }
+    return asked->offset;
+}
+
+/* Ends the poll before its next record, unless the program may rely on getting all of them. Returns true if it did. */
+static __attribute__((noinline)) bool records_end_early(struct cairn_records *r)
+{
+    struct cairn_consumer *c = container_of(r, struct cairn_consumer, records);
+
+    if (fork_guard_forked(&c->client->fork)) {
+        return r->count >= r->count_max; /* a child cannot poll for the rest */
+    }
+    /* A program that has read the position may store it after the last record. So it gets all records up to there,
+     * unless that would cost the consumer its partitions. */
+    uint64_t latest_ns = r->polled_ns + c->config.group.max_poll_interval_ms * NS_PER_MS / 4 * 3;
+
+    uv_mutex_lock(&c->mutex);
+    r->ended_early = !r->end_is_known || r->count >= r->count_max || driver_now_ns() >= latest_ns;
+    struct consumer_partition *p = records_partition(c);
+    if (r->ended_early && p != NULL && p->position == r->chunk->end) {
+        p->position = r->wanted;
+    }
+    uv_mutex_unlock(&c->mutex);
+    return r->ended_early;
+}
+
+/* True if the poll should end before its next record. */
+static inline bool records_are_due(const struct cairn_records *r)
+{
+    if (r->count >= r->count_max) {
+        return true;
+    }
+    if (r->group == NULL || r->count == 0) {
+        return false;
+    }
+    return atomic_load_explicit(&r->group->clock_ns, memory_order_relaxed) >= r->deadline_ns ||
+           atomic_load_explicit(&r->group->event_waits, memory_order_relaxed) ||
+           atomic_load_explicit(&r->interrupted, memory_order_relaxed);
+}
+
+/* The time runs from the first record, or a program that is slow to begin would get one record from each poll. */
+static inline void records_count(struct cairn_records *r)
+{
+    if (__builtin_expect(r->count == 0, 0) && r->group != NULL) {
+        r->deadline_ns = driver_now_ns() + membership_poll_work_ns(&r->group->config);
+    }
+    r->count++;
+}
 
 /* The records from r->wanted on cannot be read (r->err). This moves the position at once: back to them, so that they
  * do not count as read, or after them if a damaged batch must be skipped. */
@@ -30,7 +137,7 @@ static void records_broken(struct cairn_records *r)
     consumer_unlock_and_wake(c, wake);
 }
 
-/* Opens the next batch that has wanted records. Returns false if there is none, or if r->err is set. */
+/* Opens the next batch that has wanted records. Returns false if this poll has none, or if r->err is set. */
 static bool records_open(struct cairn_records *r)
 {
     struct record_batch_header h;
@@ -50,6 +157,9 @@ static bool records_open(struct cairn_records *r)
             r->next += h.size;
             r->left -= h.size;
             continue;
+        }
+        if (h.count > 0 && records_are_due(r) && records_end_early(r)) {
+            return false;
         }
         r->err = record_iter_init(&r->iter, batch, h.size, &r->scratch);
         r->in_batch = r->err == 0;
@@ -81,7 +191,10 @@ bool cairn_records_next(struct cairn_records *r, struct cairn_record *out)
 {
     struct record record;
 
-    if (r == NULL || out == NULL) {
+    if (r == NULL || out == NULL || r->ended_early) {
+        return false;
+    }
+    if (__builtin_expect(records_are_due(r), 0) && r->in_batch && r->iter.left > 0 && records_end_early(r)) {
         return false;
     }
     for (;;) {
@@ -108,6 +221,7 @@ bool cairn_records_next(struct cairn_records *r, struct cairn_record *out)
                 }
             }
             r->wanted = record.offset + 1;
+            records_count(r);
             out->offset = record.offset;
             out->timestamp_ms = record.timestamp;
             out->key = record.key;

@@ -7,6 +7,7 @@
 #include "client/examples/common/writer.h"
 
 #define BATCH_MAX 2000
+#define BATCH_MAX_US 1000000 /* with slow work, a full batch would outlast its transaction */
 #define COMMIT_EVERY_MS 250
 
 static void end_batch(struct reader *r)
@@ -30,8 +31,9 @@ static void read_batch(struct reader *r, uint32_t wait_ms)
     struct cairn_records *records;
     struct cairn_record record;
     struct cairn_error error;
+    int64_t deadline_us = steady_us() + BATCH_MAX_US;
 
-    for (size_t count = 0; count < BATCH_MAX; wait_ms = 0) {
+    for (size_t count = 0; count < BATCH_MAX && steady_us() < deadline_us; wait_ms = 0) {
         cluster_check(cairn_consumer_poll(r->consumer, wait_ms, &records, &error), &error);
         if (records == NULL) {
             break;

@@ -108,12 +108,14 @@ CAIRN_API int cairn_consumer_resume(struct cairn_consumer *consumer, const char 
  * Errors: CAIRN_ERR_OFFSET_OUT_OF_RANGE (only with on_out_of_range=error; seek to continue), CAIRN_ERR_UNKNOWN_TOPIC.
  * CAIRN_ERR_CORRUPT, CAIRN_ERR_MALFORMED and CAIRN_ERR_UNSUPPORTED_CODEC mean that a batch cannot be read; the text
  * names its partition and offset. The next polls fetch the batch again or, with the option on_damaged=skip, continue
- * after it. CAIRN_ERR_AUTHENTICATION means that the client's login has been refused for several seconds. */
+ * after it. CAIRN_ERR_AUTHENTICATION means that the client's login has been refused for several seconds.
+ * CAIRN_ERR_UNKNOWN_MEMBER (only with on_lost=error): the consumer has lost its partitions; poll again to rejoin. */
 CAIRN_API int cairn_consumer_poll(struct cairn_consumer *consumer, uint32_t timeout_ms, struct cairn_records **records,
                                   struct cairn_error *error);
 
 /* Makes the poll that is waiting now return at once, with 0 and no records. If none is waiting, the next poll that
- * would wait returns at once instead. Any thread, also in a signal handler. NULL is allowed. */
+ * would wait returns at once instead. In a member of a group, it also ends the records of the current poll (see
+ * cairn_records_next). Any thread, also in a signal handler. NULL is allowed. */
 CAIRN_API void cairn_consumer_wakeup(struct cairn_consumer *consumer);
 
 /* A file descriptor that is readable while cairn_consumer_poll has records or an error to return. Use it with poll(),
@@ -135,12 +137,18 @@ CAIRN_API int cairn_consumer_done(struct cairn_consumer *consumer, const char *t
                                   int64_t offset);
 
 /* Gives the records one after the other. Returns false after the last one, and if @records is NULL. Allocates no
- * memory, except for eight bytes per record with done_by=record. */
+ * memory, except for eight bytes per record with done_by=record.
+ *
+ * Slow work must not hold up commits and rebalances. So for a member of a group, this also returns false when a
+ * rebalance waits, after cairn_consumer_wakeup, and about 3 s after the poll's first record (a quarter of
+ * max_poll_interval_ms, if that is less). It never does so before the first record. The position then moves back to
+ * the first remaining record, which the next poll returns. The option max_poll_records works in the same way. */
 CAIRN_API bool cairn_records_next(struct cairn_records *records, struct cairn_record *record);
 /* If @records is NULL, the next three functions return "", -1 and 0. */
 CAIRN_API const char *cairn_records_topic(const struct cairn_records *records);
 CAIRN_API int32_t cairn_records_partition(const struct cairn_records *records);
-/* The number of bytes that came over the network, so compressed if the batches are compressed. */
+/* The number of bytes that came over the network, so compressed if the batches are compressed. A poll that continues
+ * with the remaining records of the last one reports the same number again. */
 CAIRN_API size_t cairn_records_size(const struct cairn_records *records);
 
 /* Gives the next header of a record that cairn_records_next returned, and removes it from @record. To keep all
@@ -153,7 +161,11 @@ CAIRN_API bool cairn_record_find_header(const struct cairn_record *record, const
 
 /* @offset becomes the offset of the next record that poll returns. After an error for a batch that cannot be read, it
  * is the offset of that batch. It is CAIRN_OFFSET_EARLIEST or CAIRN_OFFSET_LATEST until the consumer has learned the
- * number from the cluster. Any thread. Errors: CAIRN_ERR_NOT_FOUND (not assigned). */
+ * number from the cluster. Any thread. Errors: CAIRN_ERR_NOT_FOUND (not assigned).
+ *
+ * Read it after cairn_records_next has returned false. If the polling thread reads it earlier, here or with
+ * cairn_consumer_assignment, the poll returns all records up to it. Only max_poll_records, or three quarters of
+ * max_poll_interval_ms, can then end it early; committing that position commits only the returned records. */
 CAIRN_API int cairn_consumer_position(struct cairn_consumer *consumer, const char *topic, int32_t partition,
                                       int64_t *offset);
 /* @offset becomes the offset after the last committed record, as the last fetch reported it; -1: nothing was fetched

@@ -61,7 +61,8 @@
  * A program that gives records to several threads sets done_by=record and calls cairn_consumer_done for each record
  * (client/examples/workers.c). With auto_commit=false the program commits by itself.
  *
- * The program must keep polling. After max_poll_interval_ms without a poll, its partitions go to other members.
+ * The program must keep polling. After max_poll_interval_ms without a poll, its partitions go to other members, and
+ * the option on_lost says how the program is told. cairn_records_next ends a slow poll long before that.
  * Use a consumer from one thread at a time, except for functions marked "any thread". */
 #ifndef CAIRN_GROUP_H
 #define CAIRN_GROUP_H

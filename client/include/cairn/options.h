@@ -78,6 +78,7 @@
  *   prefetch_max_bytes       how much the consumer fetches ahead of the program's polls, for each partition.
  *                            Default: 8388608
  *   fetch_max_wait_ms        how long a node waits for new records before it sends an empty answer. Default: 500
+ *   max_poll_records         the most records that one poll returns. Default: no limit
  *   done_by                  when a record counts as processed: poll when the program polls again, record when it
  *                            calls cairn_consumer_done for the record. Default: poll
  *   isolation                which records of transactions the consumer gets. committed: only those of committed ones;
@@ -100,6 +101,10 @@
  *   heartbeat_interval_ms    how often a member sends heartbeats. Default: 3000
  *   max_poll_interval_ms     a member that does not poll for this long loses its partitions. A rebalance waits for it
  *                            equally long. Default: 300000
+ *   on_lost                  what happens when the member was removed from its group, besides the callbacks for
+ *                            rebalances and events. warn: a program with neither callback gets a line on standard
+ *                            error; error: one poll returns CAIRN_ERR_UNKNOWN_MEMBER. Either way the consumer joins
+ *                            again. Default: warn
  *   finish_timeout_ms        with done_by=record: how long a rebalance waits for records that are not done; at most
  *                            half of max_poll_interval_ms. Default: 30000
  *   auto_commit              true: the consumer commits automatically; false: the program commits. Default: true

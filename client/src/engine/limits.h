@@ -91,6 +91,7 @@
 #define MEMBERSHIP_SESSION_TIMEOUT_MS 45000    /* default */
 #define MEMBERSHIP_HEARTBEAT_INTERVAL_MS 3000  /* default */
 #define MEMBERSHIP_MAX_POLL_INTERVAL_MS 300000 /* default */
+#define MEMBERSHIP_POLL_WORK_MS 3000           /* for so long the program gets the records of one poll */
 #define MEMBERSHIP_COMMIT_INTERVAL_MS 5000     /* default, of automatic commits */
 #define MEMBERSHIP_FINISH_TIMEOUT_MS 30000     /* default */
 /* for automatic commits, and for requests for committed offsets; then they are sent again */

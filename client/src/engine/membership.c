@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/engine/consumer.h"
 #include "client/src/engine/events.h"
@@ -180,7 +181,8 @@ void membership_fenced(struct membership *g, bool keep_id)
 
 void membership_left_behind(struct membership *g, int err)
 {
-    membership_trouble(g, err, "the group continued without this member: other members have its partitions now");
+    g->lost_reason = "the group continued without this member: other members have its partitions now";
+    membership_trouble(g, err, g->lost_reason);
     membership_fenced(g, err == ERR_ILLEGAL_GENERATION);
 }
 
@@ -520,8 +522,9 @@ static void membership_check_poll(struct membership *g)
         return;
     }
     g->away = true;
-    membership_trouble(g, ERR_TIMEOUT,
-                       "no poll within max_poll_interval_ms: other members get the partitions until the next poll");
+    g->lost_reason = "no poll within max_poll_interval_ms: other members get the partitions until the next poll";
+    g->trouble = 0; /* an earlier timeout must not hide this one */
+    membership_trouble(g, ERR_TIMEOUT, g->lost_reason);
     leave_send(g);
     membership_fenced(g, false);
 }
@@ -570,6 +573,21 @@ static void membership_check_calls(struct membership *g)
     }
 }
 
+uint64_t membership_poll_work_ns(const struct membership_config *config)
+{
+    return MIN(MEMBERSHIP_POLL_WORK_MS, config->max_poll_interval_ms / 4) * NS_PER_MS;
+}
+
+/* Lets a program that is busy with the records of a poll notice that it must poll again. */
+static void membership_publish(struct membership *g)
+{
+    atomic_store(&g->clock_ns, g->engine->now_ns);
+    atomic_store(&g->event_waits, g->event.kind != MEMBERSHIP_NO_EVENT && !g->event.taken);
+    if (g->state != MEMBERSHIP_IDLE) {
+        engine_wake_at(g->engine, g->engine->now_ns + membership_poll_work_ns(&g->config) / 4);
+    }
+}
+
 void membership_follow(struct membership *g)
 {
     enum membership_state before;
@@ -586,6 +604,7 @@ void membership_follow(struct membership *g)
     membership_heartbeat(g);
     membership_check_calls(g);
     membership_commit_automatic(g);
+    membership_publish(g);
     consumer_unlock(g->consumer);
     membership_offsets_turn(g);
 }
@@ -675,6 +694,7 @@ struct membership_event *membership_take(struct consumer *c, int *err, bool *wak
         }
     }
     e->taken = true;
+    atomic_store(&g->event_waits, false);
     return e;
 }
 

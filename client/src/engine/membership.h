@@ -7,6 +7,7 @@
 #ifndef CAIRN_CLIENT_MEMBERSHIP_H
 #define CAIRN_CLIENT_MEMBERSHIP_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -190,6 +191,10 @@ struct membership {
     int failure;      /* 0, or why the state is MEMBERSHIP_FAILED */
     char failure_text[ERRMSG_SIZE];
     int trouble; /* the last temporary problem that was reported to the program; 0: none since everything worked */
+    const char *lost_reason; /* why the member was last removed from the group; NULL: it never was */
+    /* The program's thread reads these for each record, without the lock. */
+    _Atomic uint64_t clock_ns; /* the time of the last turn: reading the real clock would cost more than the record */
+    atomic_bool event_waits;   /* membership_take() has an event */
 };
 
 void membership_config_init(struct membership_config *config);
@@ -218,6 +223,8 @@ struct membership_event *membership_take(struct consumer *c, int *err, bool *wak
  * program gets no records until it has, or until event.finish_ns. Do not call membership_take() meanwhile. */
 bool membership_finishing(struct consumer *c, uint64_t now_ns);
 void membership_done(struct consumer *c, bool *wake);
+/* For how long a member's program gets the records of one poll, before it has to poll again. */
+uint64_t membership_poll_work_ns(const struct membership_config *config);
 /* The program has begun (@inside) or ended a poll. */
 void membership_polled(struct membership *g, uint64_t now_ns, bool inside, bool *wake);
 
@@ -250,7 +257,7 @@ void membership_end(struct membership *g, int err, const char *text);
 void membership_trouble(struct membership *g, int err, const char *text);
 /* The coordinator has removed this member. @keep_id: only the generation is over, and the member keeps its id. */
 void membership_fenced(struct membership *g, bool keep_id);
-void membership_left_behind(struct membership *g, int err); /* the same after a heartbeat; tells the program */
+void membership_left_behind(struct membership *g, int err); /* the same, and tells the program */
 /* Finds what an assignment changes. Partitions are first given up, then added. Errors: ERR_MALFORMED, ERR_NOMEM. */
 int membership_assignment_apply(struct membership *g, const uint8_t *bytes, size_t size) MUST_USE;
 void membership_beat_join(struct membership *g);

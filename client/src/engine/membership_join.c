@@ -27,7 +27,11 @@ static void join_failed(struct membership *g, int status, const struct engine_ca
         membership_trouble(g, status, text);
     }
     if (status == ERR_UNKNOWN_MEMBER || status == ERR_ILLEGAL_GENERATION) {
-        membership_fenced(g, status == ERR_ILLEGAL_GENERATION);
+        if (g->assigned.count > 0) {
+            membership_left_behind(g, status);
+        } else {
+            membership_fenced(g, status == ERR_ILLEGAL_GENERATION);
+        }
         join_later(g);
         g->state = MEMBERSHIP_STABLE; /* from where it rejoins */
         return;
