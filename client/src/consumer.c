@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/src/consumer.h"
 
@@ -52,6 +53,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
     int isolation = 0;
     int protocol = 0;
     int on_lost = 0;
+    uint64_t total_bytes = 0;        /* not set */
     uint32_t finish_ms = UINT32_MAX; /* not set */
     const struct option_field fields[] = {
         {.name = "done_by", .kind = OPTION_CHOICE, .target = &done_by, .choices = "poll|record"},
@@ -93,6 +95,7 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
          .target = &c->config.prefetch_max_bytes,
          .min = 1024,
          .max = 1ull << 40},
+        {.name = "prefetch_total_bytes", .kind = OPTION_U64, .target = &total_bytes, .min = 1024, .max = 1ull << 40},
         {.name = "fetch_max_wait_ms",
          .kind = OPTION_U32,
          .target = &c->config.fetch_max_wait_ms,
@@ -110,6 +113,10 @@ static int consumer_options(struct cairn_consumer *c, const struct cairn_options
                 finish_ms, g->max_poll_interval_ms);
         }
     }
+    if (total_bytes == 0) {
+        total_bytes = MAX(CONSUMER_PREFETCH_TOTAL_BYTES, 4 * c->config.prefetch_max_bytes);
+    }
+    c->config.prefetch_total_bytes = total_bytes;
     c->config.on_out_of_range = (enum consumer_policy)policy;
     c->records.skip_damaged = damaged == 1;
     c->loss_is_error = on_lost == 1;

@@ -77,6 +77,9 @@
  *   fetch_max_bytes          size limit of one answer, for each partition. Default: 2097152
  *   prefetch_max_bytes       how much the consumer fetches ahead of the program's polls, for each partition.
  *                            Default: 8388608
+ *   prefetch_total_bytes     the consumer stops fetching while it holds this much for all partitions that are not
+ *                            paused. Answers that are under way come on top.
+ *                            Default: 33554432, or four times prefetch_max_bytes if that is more
  *   fetch_max_wait_ms        how long a node waits for new records before it sends an empty answer. Default: 500
  *   max_poll_records         the most records that one poll returns. Default: no limit
  *   done_by                  when a record counts as processed: poll when the program polls again, record when it

@@ -15,6 +15,7 @@ void consumer_config_init(struct consumer_config *config)
     config->on_out_of_range = POLICY_ERROR;
     config->fetch_max_bytes = CONSUMER_FETCH_MAX_BYTES;
     config->prefetch_max_bytes = CONSUMER_PREFETCH_MAX_BYTES;
+    config->prefetch_total_bytes = CONSUMER_PREFETCH_TOTAL_BYTES;
     config->fetch_max_wait_ms = CONSUMER_FETCH_WAIT_MS;
     config->session_partitions_min = CONSUMER_SESSION_PARTITIONS_MIN;
     membership_config_init(&config->group);
@@ -249,8 +250,25 @@ bool consumer_has(const struct consumer *c)
     return false;
 }
 
+/* Chunks that the program cannot take do not count, or a paused partition could stop all others. */
+static uint64_t ready_bytes(const struct consumer *c)
+{
+    uint64_t bytes = 0;
+
+    list_for_each (pos, &c->partitions) {
+        const struct consumer_partition *p = list_entry(pos, struct consumer_partition, link);
+        if (partition_takes(p)) {
+            bytes += p->buffered_bytes;
+        }
+    }
+    return bytes;
+}
+
 struct chunk *consumer_take(struct consumer *c, bool *wake)
 {
+    if (c->is_full) {
+        consumer_wake(c, wake);
+    }
     list_for_each (pos, &c->chunks) {
         struct chunk *chunk = list_entry(pos, struct chunk, link);
         struct consumer_partition *p = chunk->partition;
@@ -416,6 +434,7 @@ void consumer_turn(struct consumer *c)
     list_for_each_safe (pos, &c->partitions) {
         (void)partition_follow(c, list_entry(pos, struct consumer_partition, link));
     }
+    c->is_full = ready_bytes(c) >= c->config.prefetch_total_bytes;
     consumer_ask(c);
     engine_wake_at(engine, c->wake_ns);
     consumer_unlock(c);

@@ -26,6 +26,7 @@ struct consumer_config {
     enum consumer_policy on_out_of_range;
     uint32_t fetch_max_bytes;
     uint64_t prefetch_max_bytes; /* a partition */
+    uint64_t prefetch_total_bytes; /* all partitions */
     uint32_t fetch_max_wait_ms;
     uint32_t session_partitions_min; /* a consumer with so many partitions uses fetch sessions */
     bool uncommitted;    /* also the records of open and aborted transactions */
@@ -120,6 +121,7 @@ struct consumer {
     struct consumer_partition *index; /* shared: partitions by topic and number */
     struct list chunks;               /* shared: ready for the program */
     bool attention;     /* shared: somebody changed something */
+    bool is_full;       /* shared: the last turn found prefetch_total_bytes ready for the program */
     uint64_t seeks;     /* shared: of all partitions */
     char refusal[ERRMSG_SIZE]; /* shared: the text of the last chunk with ERR_AUTHENTICATION, or "" */
     uint64_t meta_generation;

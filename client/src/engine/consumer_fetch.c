@@ -403,6 +403,18 @@ static void offsets_ask(struct consumer *c, struct consumer_partition *p, struct
     consumer_request(c, conn, r, c->engine->config.request_timeout_ms);
 }
 
+/* A fetch cannot reserve its bytes, because one that waits at an idle node would keep them from the busy nodes. So all
+ * nodes may answer at once, and their answers together must stay below the consumer's limit. */
+static uint32_t answer_max_bytes(const struct consumer *c)
+{
+    uint64_t share = c->config.prefetch_total_bytes / (HASH_COUNT(c->engine->meta.nodes) + 1);
+
+    if (c->is_full) {
+        return 1; /* only high watermarks are needed; the node still sends one batch */
+    }
+    return (uint32_t)MIN(MAX(share, c->config.fetch_max_bytes), CONSUMER_REQUEST_BYTES_MAX);
+}
+
 /* Sends one request to @conn for all picks with the connection and the session of the first. Returns false if out of memory. */
 static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
 {
@@ -441,7 +453,7 @@ static bool fetch_ask(struct consumer *c, struct conn *conn, size_t first)
         m.min_bytes = 1;
         m.rack = c->engine->rack;
         m.uncommitted = c->config.uncommitted;
-        m.max_bytes = CONSUMER_REQUEST_BYTES_MAX;
+        m.max_bytes = answer_max_bytes(c);
         extra_size = sizeof(struct consumer_extra) + n * sizeof(struct consumer_entry);
         r = session != NULL ? consumer_session_request(session, &m, partitions, extra_size)
                             : consumer_fetch_request(&m, extra_size);
@@ -490,6 +502,9 @@ static struct conn *partition_due(struct consumer *c, struct consumer_partition 
     }
     if (p->buffered_bytes > 0 && p->buffered_bytes + c->config.fetch_max_bytes > c->config.prefetch_max_bytes) {
         return NULL; /* enough fetched ahead */
+    }
+    if (c->is_full && p->state == CONSUME_FETCH && p->high_watermark >= 0) {
+        return NULL; /* a program may wait for a position or a first high watermark without polling */
     }
     if (engine->now_ns < p->retry_ns) {
         consumer_wake_at(c, p->retry_ns);

@@ -67,6 +67,7 @@
 
 #define CONSUMER_FETCH_MAX_BYTES (2u << 20)      /* default, for one partition in one answer */
 #define CONSUMER_PREFETCH_MAX_BYTES (8ull << 20) /* default: of one partition */
+#define CONSUMER_PREFETCH_TOTAL_BYTES (32ull << 20) /* default: of all partitions */
 #define CONSUMER_FETCH_WAIT_MS 500               /* default */
 #define CONSUMER_REQUEST_PARTITIONS_MAX 512      /* also in one fetch session */
 /* With fewer partitions, a session saves little, and several fetches at a time are worth more. */
