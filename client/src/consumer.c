@@ -149,6 +149,7 @@ int cairn_consumer_open(struct cairn_client *client, const struct cairn_options 
     c->host.changed = host_changed;
     codec_scratch_init(&c->records.scratch, 0);
     c->records.count_max = UINT64_MAX;
+    list_init(&c->failure_reports);
     consumer_config_init(&c->config);
     rv = consumer_options(c, options, error);
     if (rv != 0) {
@@ -222,6 +223,7 @@ int cairn_consumer_close(struct cairn_consumer *c)
     consumer_group_leave(c);
     records_drop(&c->records);
     driver_run(&c->client->driver, task_close, c);
+    failure_reports_close(c);
     atomic_fetch_sub(&c->client->users, 1);
     codec_scratch_close(&c->records.scratch);
     consumer_ready_close(c);
@@ -475,6 +477,7 @@ void consumer_records_mark(struct cairn_consumer *c)
     struct cairn_records *r = &c->records;
     struct consumer_partition *p = records_partition(c);
 
+    failure_reports_apply(c);
     if (p != NULL && (r->left == 0 || r->wanted > r->chunk->begin)) {
         consumer_processed(p, r->left == 0 ? r->chunk->end : r->wanted);
     }

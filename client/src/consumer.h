@@ -3,6 +3,7 @@
 #define CAIRN_CLIENT_SRC_CONSUMER_H
 
 #include "client/src/client.h"
+#include "client/src/consumer_fail.h"
 #include "client/src/engine/consumer.h"
 #include "proto/record/record_iter.h"
 
@@ -44,6 +45,7 @@ struct cairn_consumer {
     atomic_bool woken; /* cairn_consumer_wakeup() was called, and no poll has seen it yet */
     bool polling;      /* a thread is in poll, unsubscribe or close; under the mutex */
     struct cairn_records records;
+    struct list failure_reports; /* under the mutex */
     bool in_callback; /* of a rebalance */
     bool loss_is_error; /* on_lost=error */
     void (*rebalanced)(void *arg, struct cairn_consumer *consumer, enum cairn_rebalance what,
@@ -91,9 +93,10 @@ int consumer_group_events(struct cairn_consumer *c, bool *wake, struct cairn_err
 /* Leave the group properly, if the consumer is in one. Call this between consumer_enter() and its end, unlocked. */
 void consumer_group_leave(struct cairn_consumer *c);
 
-/* Commit what was processed as a part of @transaction. Errors: those of cairn_consumer_commit. */
+/* Commit what was processed, and the record of @report (may be NULL), as a part of @transaction. Errors: those of
+ * cairn_consumer_commit. */
 int consumer_commit_with(struct cairn_consumer *c, const struct membership_transaction *transaction,
-                         uint32_t timeout_ms, struct cairn_error *error) MUST_USE;
+                         const struct failure_report *report, uint32_t timeout_ms, struct cairn_error *error) MUST_USE;
 
 /* Parse the options of consumer groups into config->group. */
 int consumer_group_options(struct cairn_consumer *c, const char *id, const char *instance, const char *assignors,

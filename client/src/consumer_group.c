@@ -286,6 +286,7 @@ struct offsets_task {
     uint32_t timeout_ms;
     bool asks;
     const struct membership_transaction *transaction;        /* commit with it; NULL: at once */
+    const struct failure_report *report;                     /* of that transaction; NULL: none */
     void (*callback)(void *arg, int code, const char *text); /* asynchronous */
     void *arg;
     /* out */
@@ -334,7 +335,7 @@ static int offsets_collect(struct offsets_task *t, struct membership_offsets **o
     int rv = 0;
 
     if (t->offsets == NULL) {
-        return membership_processed(g, out);
+        return failure_report_offsets(t->c, t->report, out);
     }
     o = membership_offsets_new(g);
     if (o == NULL) {
@@ -463,9 +464,10 @@ int cairn_consumer_commit(struct cairn_consumer *c, const struct cairn_topic_par
 }
 
 int consumer_commit_with(struct cairn_consumer *c, const struct membership_transaction *transaction,
-                         uint32_t timeout_ms, struct cairn_error *error)
+                         const struct failure_report *report, uint32_t timeout_ms, struct cairn_error *error)
 {
-    struct offsets_task t = {.c = c, .timeout_ms = timeout_ms > 0 ? timeout_ms : 1, .transaction = transaction};
+    struct offsets_task t = {
+        .c = c, .timeout_ms = timeout_ms > 0 ? timeout_ms : 1, .transaction = transaction, .report = report};
 
     mark_processed(c);
     return offsets_run(&t, true, "commit with a transaction", error);

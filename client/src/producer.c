@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "client/src/consumer_fail.h"
 #include "client/src/producer.h"
 #include "client/src/producer_replay.h"
 #include "proto/record/record_iter.h"
@@ -597,6 +598,7 @@ int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
         (void)cairn_producer_flush(p, timeout_ms, NULL);
     }
     driver_run(&p->client->driver, task_close, p);
+    failure_report_end(p, false);
     atomic_fetch_sub(&p->client->users, 1);
     uv_cond_destroy(&p->changed);
     uv_mutex_destroy(&p->mutex);

@@ -23,6 +23,7 @@ struct cairn_producer {
     int rv;          /* result of producer_new, which runs on the loop thread */
     bool ending;     /* a thread begins or ends a transaction, or sends offsets with it */
     bool committing; /* the program has not heard yet how its last commit ended */
+    struct failure_report *failure_report; /* in the current transaction; NULL: none */
 };
 
 /* Waits for a change until @deadline_ns. Locked. Returns false if the time is up. */

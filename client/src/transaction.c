@@ -111,6 +111,7 @@ int cairn_producer_commit(struct cairn_producer *p, uint32_t timeout_ms, struct 
     } else {
         p->committing = false;
         rv = t->outcome;
+        failure_report_end(p, rv == 0);
         if (rv != 0) {
             error_set(error, rv, "commit the transaction: %.200s", reason(t, rv));
         }
@@ -140,6 +141,7 @@ int cairn_producer_abort(struct cairn_producer *p, uint32_t timeout_ms, struct c
                          "abort the transaction: its commit was sent already: commit it again to learn the outcome"));
     }
     p->committing = false;
+    failure_report_end(p, false);
     while (t->state == TRANSACTION_RENEWING && producer_wait(p, deadline_ns)) {
     }
     p->failure = 0; /* the program knows what became of these records */
@@ -197,7 +199,7 @@ int cairn_producer_send_offsets(struct cairn_producer *p, struct cairn_consumer 
     run(p, task_use);
     uv_mutex_unlock(&p->mutex);
     rv = add_group(p, &with, c->config.group.id, timeout_ms, error);
-    rv = rv == 0 ? consumer_commit_with(c, &with, timeout_ms, error) : rv;
+    rv = rv == 0 ? consumer_commit_with(c, &with, p->failure_report, timeout_ms, error) : rv;
     if (rv == ERR_PRODUCER_MAPPING) {
         rv = error_set(error, ERR_PRODUCER_FENCED, "%s: another producer has taken over the transactional id", what);
     }

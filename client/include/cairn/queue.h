@@ -102,6 +102,9 @@ CAIRN_API int cairn_queue_close(struct cairn_queue *queue, uint32_t timeout_ms);
  * offsets, and commits. The cluster brings it back in GROUP.retry, so subscribe to that too. With @final it becomes a
  * dead letter at once.
  *
+ * With done_by=record, the record is done as soon as the report is durable; in a transaction, when that is committed,
+ * also by a repeated cairn_producer_commit. Calling cairn_consumer_done as well does no harm.
+ *
  * If @producer has a transactional_id, the three steps are one transaction: the open one, or else a new one. Otherwise
  * the record is durable before the offsets are committed. @timeout_ms is for each step. Errors: those of
  * cairn_producer_begin, _send, _send_offsets and _commit, or of cairn_producer_flush and cairn_consumer_commit. */

@@ -88,6 +88,7 @@ static void partition_free(struct consumer_partition *p)
     index_remove(p);
     consumer_session_leave(p);
     marks_clear(&p->marks);
+    marks_clear(&p->failed);
     if (p->meta != NULL) {
         meta_topic_release(p->consumer->engine, p->meta);
     }
@@ -161,6 +162,7 @@ void consumer_seek(struct consumer *c, struct consumer_partition *p, int64_t off
     p->done_offset = offset >= 0 ? offset : -1;
     p->given_offset = p->done_offset;
     marks_clear(&p->marks);
+    marks_clear(&p->failed);
 }
 
 int consumer_assign(struct consumer *c, const char *topic, uint32_t partition, int64_t offset, bool *wake)
@@ -231,7 +233,24 @@ bool consumer_done(struct consumer_partition *p, int64_t offset)
     if (found) {
         consumer_processed(p, offset + 1);
     }
-    return found;
+    return found || marks_done(&p->failed, offset);
+}
+
+bool consumer_failed(struct consumer_partition *p, int64_t offset)
+{
+    if (!marks_done(&p->marks, offset)) {
+        return false;
+    }
+    consumer_processed(p, offset + 1);
+    if (offset < p->failed_end) {
+        marks_clear(&p->failed); /* its offsets must rise */
+    } else if (marks_count(&p->failed) >= CONSUMER_FAILED_MAX) {
+        (void)marks_done(&p->failed, marks_low(&p->failed));
+    }
+    if (marks_give(&p->failed, offset) == 0) {
+        p->failed_end = offset + 1;
+    }
+    return true;
 }
 
 /* The program may take the chunk now. */

@@ -71,6 +71,8 @@ struct consumer_partition {
     int64_t done_offset;      /* the program has processed all records below; -1: not known */
     int64_t given_offset;     /* with done_by_record: the program got all records below, */
     struct marks marks;       /* and has not processed these */
+    int64_t failed_end;       /* the offset after the newest of @failed */
+    struct marks failed;      /* done because they failed; the program may still report them as done */
     int64_t committed_offset; /* by the group; -1: none, or not known */
     int64_t high_watermark;   /* -1: not known */
     int64_t log_start;        /* -1: not known */
@@ -176,6 +178,9 @@ void consumer_processed(struct consumer_partition *p, int64_t offset);
  * ERR_NOMEM. */
 int consumer_given(struct consumer_partition *p, int64_t offset) MUST_USE;
 bool consumer_done(struct consumer_partition *p, int64_t offset);
+/* Like consumer_done(), for a record whose failure was reported. Before release 0.7.0 programs had to report it as done
+ * too, so one consumer_done() still succeeds for each of the last CONSUMER_FAILED_MAX such records. */
+bool consumer_failed(struct consumer_partition *p, int64_t offset);
 /* True if consumer_take() would return a chunk. */
 bool consumer_has(const struct consumer *c);
 /* Returns the next chunk, or NULL. The position of the partition moves to the end of the chunk. In a group, call

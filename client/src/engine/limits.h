@@ -75,6 +75,7 @@
 #define CONSUMER_SESSION_RETRY_MS 30000 /* after a node has declined to open a session */
 /* records of a partition after the first one that is not processed; then reading stops */
 #define CONSUMER_UNFINISHED_MAX 100000
+#define CONSUMER_FAILED_MAX 10000 /* failed records that a partition remembers */
 #define CONSUMER_REQUEST_BYTES_MAX (32u << 20)
 #define CONSUMER_RETRY_MIN_MS 10
 #define CONSUMER_RETRY_MAX_MS 500

@@ -62,6 +62,16 @@ int64_t marks_low(const struct marks *m)
     return m->begin < m->end ? m->items[m->begin] : -1;
 }
 
+int64_t marks_second_low(const struct marks *m)
+{
+    for (size_t i = m->begin + 1; i < m->end; i++) {
+        if (m->items[i] >= 0) {
+            return m->items[i];
+        }
+    }
+    return -1;
+}
+
 void marks_clear(struct marks *m)
 {
     free(m->items);

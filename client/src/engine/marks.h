@@ -23,6 +23,8 @@ int marks_give(struct marks *m, int64_t offset) MUST_USE;
 bool marks_done(struct marks *m, int64_t offset);
 /* Returns the lowest offset that is not processed; -1: there is none. */
 int64_t marks_low(const struct marks *m);
+/* What marks_low() returns after its offset is processed. */
+int64_t marks_second_low(const struct marks *m);
 /* Forget all. */
 void marks_clear(struct marks *m);
 
