@@ -9,11 +9,15 @@
 #include "client/src/consumer_fail.h"
 #include "client/src/producer.h"
 #include "client/src/producer_replay.h"
+#include "proto/record/partitioner.h"
 #include "proto/record/record_iter.h"
 
 #define TOPIC_PATIENCE_MS 3000 /* a topic that was just created may not be known to all nodes yet */
 #define DELIVER_AT_MIN_MS INT64_C(1000000000000) /* a lower number is probably in seconds, or a delay */
 #define HEADERS_ON_STACK 16
+/* In the order of enum once_partitioner: first as the topic config names them, then as librdkafka does. */
+#define PARTITIONERS "murmur2|crc32|fnv1a|murmur2_random|consistent_random|fnv1a_random"
+_Static_assert(ONCE_PARTITIONERS == 3, "PARTITIONERS names each one twice");
 
 static void host_lock(struct producer_host *host)
 {
@@ -71,6 +75,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
 {
     struct accum_config *a = &p->config.accum;
     int codec = 0;
+    int partitioner = -1; /* not set */
     uint32_t in_flight = a->in_flight_max;
     const char *id = "";
     const struct option_field fields[] = {
@@ -82,6 +87,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
          .min = 64u << 10,
          .max = 1ull << 40},
         {.name = "compression", .kind = OPTION_CHOICE, .target = &codec, .choices = "none|gzip|snappy|lz4|zstd"},
+        {.name = "partitioner", .kind = OPTION_CHOICE, .target = &partitioner, .choices = PARTITIONERS},
         {.name = "max_block_ms", .kind = OPTION_U32, .target = &p->max_block_ms, .max = INT_MAX},
         {.name = "delivery_timeout_ms",
          .kind = OPTION_U32,
@@ -109,6 +115,10 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
     (void)snprintf(p->config.transactional_id, sizeof p->config.transactional_id, "%s", id);
     p->config.codec = (uint8_t)codec; /* the choices are in the order of their numbers */
     a->in_flight_max = in_flight;
+    if (partitioner >= 0) {
+        a->has_partitioner = true;
+        a->partitioner = (uint8_t)(partitioner % ONCE_PARTITIONERS);
+    }
     return rv;
 }
 

@@ -56,6 +56,11 @@
  *   batch_size_bytes         a batch of this size is sent without waiting longer. Default: 262144
  *   buffer_max_bytes         memory for all batches that have no answer yet. Default: 67108864
  *   compression              none, gzip, snappy, lz4 or zstd. Default: none
+ *   partitioner              the hash that chooses a key's partition. murmur2 agrees with Java, kafka-python, franz-go
+ *                            and kafkajs; crc32 with librdkafka, confluent-kafka and kcat; fnv1a with Sarama.
+ *                            librdkafka's names murmur2_random, consistent_random and fnv1a_random work too. An empty
+ *                            key is hashed like any other. Default: murmur2, but once.partitioner for a topic with
+ *                            once.by, a schedule topic or its target
  *   max_block_ms             how long cairn_producer_send may wait for room in the buffer or for the topic's metadata;
  *                            0: it never waits. Default: 60000
  *   delivery_timeout_ms      a batch without an answer ends after this time: with CAIRN_ERR_UNKNOWN_OUTCOME if it was

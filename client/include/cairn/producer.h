@@ -51,7 +51,7 @@ struct cairn_producer;
 struct cairn_record;   /* <cairn/consumer.h> */
 struct cairn_consumer; /* <cairn/consumer.h> */
 
-#define CAIRN_PARTITION_ANY (-1) /* by the key's hash, as in Kafka's clients; without a key, partitions take turns */
+#define CAIRN_PARTITION_ANY (-1) /* by the key and the option partitioner; without a key, partitions take turns */
 #define CAIRN_TIMESTAMP_NOW 0     /* the time of the call */
 #define CAIRN_OFFSET_UNKNOWN (-1) /* the record is durable, but the node no longer knows its offset */
 

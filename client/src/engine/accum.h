@@ -36,6 +36,8 @@ struct accum_config {
     uint64_t buffer_max_bytes;
     uint32_t delivery_timeout_ms;
     unsigned in_flight_max; /* batches a partition */
+    bool has_partitioner;   /* false: each topic's own is used */
+    uint8_t partitioner;    /* enum once_partitioner */
 };
 
 struct accum_topic {

@@ -188,7 +188,7 @@ static bool topic_follow(struct producer *p, struct accum_topic *t)
     t->gone = meta_topic_gone(meta);
     t->asked_ns = meta->asked_ns;
     t->is_schedule = meta->is_schedule;
-    t->partitioner = meta->partitioner;
+    t->partitioner = p->config.accum.has_partitioner ? p->config.accum.partitioner : meta->partitioner;
     if (t->gone) {
         p->topics_gone = true;
     }
