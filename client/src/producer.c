@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "client/src/consumer_fail.h"
 #include "client/src/producer.h"
@@ -38,6 +39,7 @@ static void host_changed(struct producer_host *host)
 {
     struct cairn_producer *p = container_of(host, struct cairn_producer, host);
 
+    producer_ready_set(p);
     if (p->waiters > 0) {
         uv_cond_broadcast(&p->changed);
     }
@@ -53,8 +55,6 @@ static void host_delivered(struct producer_host *host, struct batch *b)
                                       .base_offset = b->base_offset,
                                       .count = (size_t)b->builder.count,
                                       .tags = b->tags};
-    void (*callback)(void *arg, const struct cairn_delivery *delivery);
-    void *callback_arg;
 
     uv_mutex_lock(&p->mutex);
     if (b->status != 0 && p->failure == 0) {
@@ -63,18 +63,15 @@ static void host_delivered(struct producer_host *host, struct batch *b)
         (void)snprintf(p->failure_text, sizeof p->failure_text, "topic %.*s partition %d: %.190s",
                        strlen(delivery.text) > 120 ? 35 : 100, delivery.topic, delivery.partition, delivery.text);
     }
-    callback = p->callback;
-    callback_arg = p->callback_arg;
+    producer_deliver(p, &delivery);
     uv_mutex_unlock(&p->mutex);
-    if (callback != NULL) {
-        callback(callback_arg, &delivery);
-    }
 }
 
 static int producer_options(struct cairn_producer *p, const struct cairn_options *options, struct cairn_error *error)
 {
     struct accum_config *a = &p->config.accum;
     int codec = 0;
+    int callbacks = 0;
     int partitioner = -1; /* not set */
     uint32_t in_flight = a->in_flight_max;
     const char *id = "";
@@ -88,6 +85,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
          .max = 1ull << 40},
         {.name = "compression", .kind = OPTION_CHOICE, .target = &codec, .choices = "none|gzip|snappy|lz4|zstd"},
         {.name = "partitioner", .kind = OPTION_CHOICE, .target = &partitioner, .choices = PARTITIONERS},
+        {.name = "callbacks", .kind = OPTION_CHOICE, .target = &callbacks, .choices = "background|dispatch"},
         {.name = "max_block_ms", .kind = OPTION_U32, .target = &p->max_block_ms, .max = INT_MAX},
         {.name = "delivery_timeout_ms",
          .kind = OPTION_U32,
@@ -115,6 +113,7 @@ static int producer_options(struct cairn_producer *p, const struct cairn_options
     (void)snprintf(p->config.transactional_id, sizeof p->config.transactional_id, "%s", id);
     p->config.codec = (uint8_t)codec; /* the choices are in the order of their numbers */
     a->in_flight_max = in_flight;
+    p->queues_deliveries = callbacks == 1;
     if (partitioner >= 0) {
         a->has_partitioner = true;
         a->partitioner = (uint8_t)(partitioner % ONCE_PARTITIONERS);
@@ -133,6 +132,11 @@ static void task_close(struct engine *engine, void *arg)
 {
     struct cairn_producer *p = arg;
 
+    /* A callback may use the producer, so none can run after this. The program's thread waits meanwhile. */
+    uv_mutex_lock(&p->mutex);
+    p->queues_deliveries = false;
+    producer_run_deliveries(p);
+    uv_mutex_unlock(&p->mutex);
     producer_close(p->engine);
 }
 
@@ -158,6 +162,8 @@ int cairn_producer_open(struct cairn_client *client, const struct cairn_options 
     p->host.changed = host_changed;
     p->max_block_ms = PRODUCER_MAX_BLOCK_MS;
     p->field_max_bytes = RECORD_BATCH_SIZE_MAX;
+    p->ready_fd = -1;
+    list_init(&p->deliveries);
     producer_config_init(&p->config);
     rv = producer_options(p, options, error);
     if (rv != 0) {
@@ -558,6 +564,7 @@ int cairn_producer_flush(struct cairn_producer *p, uint32_t timeout_ms, struct c
         rv = error_set(error, p->failure, "%s", p->failure_text);
         p->failure = 0;
     }
+    producer_run_deliveries(p);
     uv_mutex_unlock(&p->mutex);
     return rv;
 }
@@ -595,7 +602,8 @@ int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
         return rv;
     }
     uv_mutex_lock(&p->mutex);
-    rv = p->waiters > 0 || p->ending ? ERR_BUSY : 0;
+    producer_run_deliveries(p);
+    rv = p->waiters > 0 || p->ending || p->dispatching ? ERR_BUSY : 0;
     is_open = p->engine->transaction.state == TRANSACTION_OPEN || p->engine->transaction.state == TRANSACTION_FLUSHING ||
               p->engine->transaction.chained;
     uv_mutex_unlock(&p->mutex);
@@ -609,6 +617,9 @@ int cairn_producer_close(struct cairn_producer *p, uint32_t timeout_ms)
     }
     driver_run(&p->client->driver, task_close, p);
     failure_report_end(p, false);
+    if (p->ready_fd >= 0) {
+        close(p->ready_fd);
+    }
     atomic_fetch_sub(&p->client->users, 1);
     uv_cond_destroy(&p->changed);
     uv_mutex_destroy(&p->mutex);

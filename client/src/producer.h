@@ -20,6 +20,12 @@ struct cairn_producer {
     char failure_text[CAIRN_ERROR_TEXT_SIZE];
     void (*callback)(void *arg, const struct cairn_delivery *delivery);
     void *callback_arg;
+    bool queues_deliveries; /* callbacks=dispatch */
+    struct list deliveries; /* that wait for the program's thread */
+    size_t unreported;      /* records whose delivery could not be queued */
+    bool dispatching;       /* a thread runs the callback for queued deliveries */
+    bool ready;             /* something has changed since the last dispatch */
+    int ready_fd;           /* readable while @ready; -1: the program has not asked for it */
     int rv;          /* result of producer_new, which runs on the loop thread */
     bool ending;     /* a thread begins or ends a transaction, or sends offsets with it */
     bool committing; /* the program has not heard yet how its last commit ended */
@@ -28,5 +34,13 @@ struct cairn_producer {
 
 /* Waits for a change until @deadline_ns. Locked. Returns false if the time is up. */
 bool producer_wait(struct cairn_producer *p, uint64_t deadline_ns);
+
+/* producer_dispatch.c. The caller holds the mutex, which is released during callbacks. */
+
+/* Calls the delivery callback, or queues a copy of @delivery for it. */
+void producer_deliver(struct cairn_producer *p, const struct cairn_delivery *delivery);
+/* Calls it for the queued deliveries, unless another call is doing so. */
+void producer_run_deliveries(struct cairn_producer *p);
+void producer_ready_set(struct cairn_producer *p);
 
 #endif

@@ -61,6 +61,8 @@
  *                            librdkafka's names murmur2_random, consistent_random and fnv1a_random work too. An empty
  *                            key is hashed like any other. Default: murmur2, but once.partitioner for a topic with
  *                            once.by, a schedule topic or its target
+ *   callbacks                where the delivery callback runs. background: on the client's thread; dispatch: in the
+ *                            program's call of cairn_producer_dispatch. Default: background
  *   max_block_ms             how long cairn_producer_send may wait for room in the buffer or for the topic's metadata;
  *                            0: it never waits. Default: 60000
  *   delivery_timeout_ms      a batch without an answer ends after this time: with CAIRN_ERR_UNKNOWN_OUTCOME if it was

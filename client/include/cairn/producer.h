@@ -111,6 +111,18 @@ CAIRN_API void cairn_producer_on_delivery(struct cairn_producer *producer,
                                           void (*callback)(void *arg, const struct cairn_delivery *delivery),
                                           void *arg);
 
+/* A file descriptor for an event loop. It becomes readable when records have got their result, and when a send that
+ * returned CAIRN_ERR_BUFFER_FULL or CAIRN_ERR_LEADER_NOT_READY is worth repeating; sometimes also without a reason.
+ * Then call cairn_producer_dispatch, and send again afterwards. Set max_block_ms=0, so that a send never waits. Do not
+ * read or close the descriptor. Any thread. Returns -1 if the process has no descriptor left. */
+CAIRN_API int cairn_producer_fd(struct cairn_producer *producer);
+
+/* Clears the descriptor, and never waits. With the option callbacks=dispatch, it also runs the delivery callback for
+ * the results so far, in this thread, so the callback needs no locks. Results are kept in memory until then. Flush and
+ * close run the callback too; the last results of a close come on the background thread, while the caller waits.
+ * Errors: CAIRN_ERR_BUSY (the callback is running; close then returns the same), CAIRN_ERR_NOMEM (results were lost). */
+CAIRN_API int cairn_producer_dispatch(struct cairn_producer *producer, struct cairn_error *error);
+
 /* Copies @message into the buffer, to be sent in the background. Any thread. If the buffer is full or the topic is
  * not known yet, the call waits up to max_block_ms. If it returns an error, the record will not be sent.
  *
