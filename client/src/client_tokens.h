@@ -1,4 +1,4 @@
-/* For the cairn command, which gets its tokens in ways that libcairn does not know. */
+/* For the cairn command and the token callback, which get their tokens in ways that the options cannot express. */
 #ifndef CAIRN_CLIENT_SRC_CLIENT_TOKENS_H
 #define CAIRN_CLIENT_SRC_CLIENT_TOKENS_H
 

@@ -40,6 +40,7 @@
 #ifndef CAIRN_CLIENT_H
 #define CAIRN_CLIENT_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include <cairn/error.h>
@@ -57,6 +58,18 @@ struct cairn_client;
  * this. Errors: CAIRN_ERR_INVALID (@bootstrap), CAIRN_ERR_CONFIG (an option), CAIRN_ERR_NOMEM, CAIRN_ERR_IO. */
 CAIRN_API int cairn_client_open(const char *bootstrap, const struct cairn_options *options, struct cairn_client **out,
                                 struct cairn_error *error);
+
+/* Like cairn_client_open, for a program that gets its OAuth tokens itself. @callback is called before each login: for
+ * every new connection, and again before a session expires. It writes a current token, with a NUL, into the @size
+ * bytes at @token, and returns 0. It runs on the background thread and must not use the client. All I/O waits for it,
+ * so keep the token in memory and renew it on another thread.
+ *
+ * Without a token, it writes the reason to error->text. If it returns CAIRN_ERR_AUTHENTICATION, calls fail as after a
+ * refused login. After any other code they keep waiting, and the client reconnects and asks again. */
+CAIRN_API int cairn_client_open_with_token_callback(const char *bootstrap, const struct cairn_options *options,
+                                                    int (*callback)(void *arg, char *token, size_t size,
+                                                                    struct cairn_error *error),
+                                                    void *arg, struct cairn_client **out, struct cairn_error *error);
 
 /* NULL is allowed. If this returns an error, nothing was closed: CAIRN_ERR_BUSY (a producer or a consumer of the
  * client is still open), CAIRN_ERR_INVALID (called on the background thread, or after fork()). */
