@@ -35,17 +35,40 @@ if(NOT CAIRN_SANITIZE) # clang's sanitizers leave their runtime to the program
     target_link_options(cairn_shared PRIVATE LINKER:--no-undefined)
 endif()
 
+# The static library is a single object whose hidden symbols are made local, so that they cannot clash with a program's.
+set(static_parts cairn_client_engine cairn_net cairn_tls cairn_sasl cairn_access cairn_kafka_proto cairn_native_proto
+                 cairn_record cairn_base)
+list(TRANSFORM static_parts REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE static_archives)
+# With -flto in CFLAGS, GCC would write its intermediate code, which objcopy cannot change.
+add_custom_command(OUTPUT libcairn.a BYPRODUCTS libcairn.o
+    COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -Wl,--force-group-allocation
+            $<$<STREQUAL:${CMAKE_C_COMPILER_ID},GNU>:-flinker-output=nolto-rel>
+            -o libcairn.o $<TARGET_OBJECTS:cairn_client_objects> ${static_archives}
+    COMMAND ${CMAKE_OBJCOPY} --localize-hidden libcairn.o
+    COMMAND ${CMAKE_AR} rcs libcairn.a libcairn.o
+    DEPENDS cairn_client_objects $<TARGET_OBJECTS:cairn_client_objects> ${static_parts}
+    COMMAND_EXPAND_LISTS VERBATIM)
+add_custom_target(cairn_static DEPENDS libcairn.a)
+# A project that embeds Cairn may use a toolchain without these tools.
+if(PROJECT_IS_TOP_LEVEL AND NOT CAIRN_SANITIZE AND NOT CAIRN_FUZZ)
+    set_target_properties(cairn_static PROPERTIES EXCLUDE_FROM_ALL OFF)
+    install(FILES ${CMAKE_CURRENT_BINARY_DIR}/libcairn.a DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client)
+    set(static_pc cairn-static)
+endif()
+
 install(TARGETS cairn_shared EXPORT cairn LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client)
 install(DIRECTORY include/cairn DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT client)
 # cairn.pc is written by "cmake --install", whose --prefix can differ from the configured one.
 string(CONFIGURE [[
     get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
-    get_filename_component(pc "@CMAKE_INSTALL_LIBDIR@/pkgconfig/cairn.pc" ABSOLUTE BASE_DIR "${prefix}")
     set(includedir "@CMAKE_INSTALL_INCLUDEDIR@")
     set(libdir "@CMAKE_INSTALL_LIBDIR@")
     set(version "@PROJECT_VERSION@")
-    configure_file("@CMAKE_CURRENT_SOURCE_DIR@/src/cairn.pc.in" "$ENV{DESTDIR}${pc}" @ONLY NO_SOURCE_PERMISSIONS)
-    list(APPEND CMAKE_INSTALL_MANIFEST_FILES "${pc}")
+    foreach(name cairn @static_pc@)
+        get_filename_component(pc "${libdir}/pkgconfig/${name}.pc" ABSOLUTE BASE_DIR "${prefix}")
+        configure_file("@CMAKE_CURRENT_SOURCE_DIR@/src/${name}.pc.in" "$ENV{DESTDIR}${pc}" @ONLY NO_SOURCE_PERMISSIONS)
+        list(APPEND CMAKE_INSTALL_MANIFEST_FILES "${pc}")
+    endforeach()
 ]] write_pc @ONLY)
 install(CODE "${write_pc}" COMPONENT client)
 # For find_package(cairn). A later release offers everything that an earlier one did.

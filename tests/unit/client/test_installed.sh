@@ -26,6 +26,13 @@ library=$(find "$prefix" -name 'libcairn.so.0' | head -n 1)
 readelf -d "$library" | grep -q 'SONAME.*libcairn\.so\.0' || { echo "no SONAME"; exit 1; }
 foreign=$(nm -D --defined-only "$library" | awk '$2 != "A" {print $3}' | grep -v '^cairn_' || true)
 test -z "$foreign" || { echo "exported by accident: $foreign"; exit 1; }
+# The static library has the same functions and no others, so a program may use any of its internal names.
+nm -D --defined-only "$library" | awk '$2 != "A" {sub(/@.*/, "", $3); print $3}' | sort >shared.txt
+nm -g --defined-only "$(dirname "$library")/libcairn.a" | awk 'NF == 3 {print $3}' | sort | diff shared.txt -
+echo 'int buf_new, error_set, murmur2;' >clash.c
+# shellcheck disable=SC2046
+${CC:-cc} "$examples/producer.c" clash.c -o static $(pkg-config --cflags --libs cairn-static)
+./static no-port orders 2>&1 | grep -q 'is not HOST:PORT' || { echo "the static library does not work"; exit 1; }
 headers=$(cd "$prefix/include" && find . -type f | grep -v '^\./cairn/' || true)
 test -z "$headers" || { echo "foreign headers: $headers"; exit 1; }
 # Each public header stands alone, in C and C++, and so does the first example that it gives.
