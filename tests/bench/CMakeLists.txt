@@ -21,6 +21,7 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(RDKAFKA IMPORTED_TARGET rdkafka)
 if(RDKAFKA_FOUND)
     cairn_bench(rdkafka_bench LIBS PkgConfig::RDKAFKA)
+    cairn_bench(client_cpu LIBS cairn_shared PkgConfig::RDKAFKA)
 endif()
 
 add_test(NAME bench_report COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_report.py)
