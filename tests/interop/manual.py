@@ -152,11 +152,15 @@ def in_java(cluster, folder):
     check_program(cluster, folder, *java(folder, extract("java", folder)), "Receipts")
 
 
-def in_go(cluster, folder):
-    extract("go", folder)
+def build_go(folder):
     for step in "mod init receipts", "get " + FRANZ_GO, "build -mod=mod":
         subprocess.run(["go", *step.split()], cwd=folder, check=True)
-    check_program(cluster, folder, pathlib.Path(folder, "receipts"))
+    return pathlib.Path(folder, "receipts")
+
+
+def in_go(cluster, folder):
+    extract("go", folder)
+    check_program(cluster, folder, build_go(folder))
 
 
 def in_node(cluster, folder):
