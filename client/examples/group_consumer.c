@@ -38,7 +38,7 @@ static int consume(struct cairn_consumer *consumer, struct cairn_error *error)
         if (rv != 0 && !cairn_error_retriable(rv)) {
             return rv;
         }
-        while (rv == 0 && records != NULL && cairn_records_next(records, &record)) {
+        while (rv == 0 && !stopping && cairn_records_next(records, &record)) {
             printf("%s %d %lld %.*s\n", cairn_records_topic(records), cairn_records_partition(records),
                    (long long)record.offset, (int)record.value_size, (const char *)record.value);
         }

@@ -177,10 +177,12 @@ static int commit_transaction(struct cairn_consumer *c, struct cairn_producer *p
     return rv;
 }
 
-int cairn_consumer_fail(struct cairn_consumer *consumer, struct cairn_producer *producer, const struct cairn_record *record,
-                        const char *reason, bool final, uint32_t timeout_ms, struct cairn_error *error)
+int cairn_consumer_fail(struct cairn_consumer *consumer, struct cairn_producer *producer,
+                        const struct cairn_record *record, const char *reason, bool final, uint32_t timeout_ms,
+                        struct cairn_error *error)
 {
-    int rv = ARGUMENTS(what, error, {"consumer", consumer}, {"producer", producer}, {"record", record}, {"reason", reason});
+    int rv =
+        ARGUMENTS(what, error, {"consumer", consumer}, {"producer", producer}, {"record", record}, {"reason", reason});
 
     if (rv == 0) {
         rv = client_check(consumer->client, what, error);

@@ -40,8 +40,9 @@ void producer_deliver(struct cairn_producer *p, const struct cairn_delivery *del
         return;
     }
     copy->delivery = *delivery;
-    copy->delivery.tags = memcpy(copy->tags, delivery->tags, tags_bytes);
-    copy->delivery.text = memcpy(copy->tags + delivery->count, delivery->text, text_bytes);
+    memcpy((void *)copy->tags, (const void *)delivery->tags, tags_bytes);
+    copy->delivery.tags = copy->tags;
+    copy->delivery.text = memcpy((char *)copy->tags + tags_bytes, delivery->text, text_bytes);
     list_push_back(&p->deliveries, &copy->link);
 }
 

@@ -36,7 +36,8 @@ static void close_source(struct token_source *source)
 }
 
 int cairn_client_open_with_token_callback(const char *bootstrap, const struct cairn_options *options,
-                                          int (*callback)(void *arg, char *token, size_t size, struct cairn_error *error),
+                                          int (*callback)(void *arg, char *token, size_t size,
+                                                          struct cairn_error *error),
                                           void *arg, struct cairn_client **out, struct cairn_error *error)
 {
     if (callback == NULL) {
@@ -44,7 +45,8 @@ int cairn_client_open_with_token_callback(const char *bootstrap, const struct ca
     }
     if (options_get(options, "token") != NULL || options_get(options, "token_file") != NULL ||
         options_get(options, "password") != NULL) {
-        return error_set(error, ERR_CONFIG, "open client: with a token callback, do not set token, token_file or password");
+        return error_set(error, ERR_CONFIG,
+                         "open client: with a token callback, do not set token, token_file or password");
     }
     struct token_callback *t = malloc(sizeof *t);
     if (t == NULL) {

@@ -29,6 +29,29 @@ add_executable(transactions examples/transactions.c)
 add_executable(failures examples/failures.c)
 add_executable(refused examples/refused.c)
 list(APPEND example_programs failures refused transactions)
+add_executable(failed_is_done examples/failed_is_done.c)
+
+# slow_consumers.py gives slow work to each consumer, including that of the manual.
+set(c_page ${CMAKE_SOURCE_DIR}/deploy/site/build/c-client.md)
+add_custom_command(OUTPUT ${examples}/manual_group.c
+    COMMAND awk -f ${CMAKE_CURRENT_SOURCE_DIR}/examples/group_program.awk ${c_page} > ${examples}/manual_group.c
+    DEPENDS ${c_page} examples/group_program.awk VERBATIM)
+add_executable(manual_group ${examples}/manual_group.c)
+target_compile_options(manual_group PRIVATE -include ${CMAKE_CURRENT_SOURCE_DIR}/examples/redirect.h)
+list(APPEND example_programs failed_is_done manual_group)
+add_library(slow_work OBJECT examples/slow_work.c)
+target_include_directories(slow_work PRIVATE ${CMAKE_SOURCE_DIR}/client/include)
+target_link_options(slow_work INTERFACE LINKER:--wrap=cairn_records_next)
+foreach(program manual_group header_consumer header_group example_consumer example_event_loop example_exactly_once
+                example_forward example_group_consumer)
+    target_link_libraries(${program} PRIVATE slow_work)
+endforeach()
+if(CAIRN_EXAMPLES)
+    add_executable(system_reader examples/system_reader.c)
+    target_link_libraries(system_reader PRIVATE slow_work examples_common)
+    set_target_properties(system_reader PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${examples})
+endif()
+
 foreach(program ${example_programs})
     target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
     target_link_libraries(${program} PRIVATE cairn_client Threads::Threads)
@@ -88,6 +111,10 @@ scenarios(full full_follower_rebalanced)
 scenarios(slow move_between_disks full_disk_advice)
 scenarios(slow group_account group_account_moves)
 scenarios(slow group_remedies)
+scenarios(sanitized slow_consumers failed_is_done)
+if(CAIRN_EXAMPLES)
+    scenarios("" slow_system_reader)
+endif()
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined
           new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)

@@ -108,6 +108,42 @@ static int deliver(struct cairn_producer *producer)
     return delivery_code;
 }
 
+struct tokens {
+    const char *path;
+    atomic_int calls;
+};
+
+/* The first call has no token yet. Without a path, there never is one. */
+static int get_token(void *arg, char *token, size_t size, struct cairn_error *reason)
+{
+    struct tokens *tokens = arg;
+
+    if (tokens->calls++ == 0) {
+        return CAIRN_ERR_BUSY;
+    }
+    if (tokens->path == NULL) {
+        (void)snprintf(reason->text, sizeof reason->text, "the token has expired");
+        return CAIRN_ERR_AUTHENTICATION;
+    }
+    FILE *file = fopen(tokens->path, "r");
+    assert(file != NULL);
+    token[fread(token, 1, size - 1, file)] = '\0';
+    token[strcspn(token, "\n")] = '\0';
+    return fclose(file);
+}
+
+static int call_with_token_callback(const char *bootstrap, const char *path)
+{
+    struct tokens tokens = {.path = path};
+    struct cairn_offsets offsets;
+
+    expect("open", cairn_client_open_with_token_callback(bootstrap, NULL, get_token, &tokens, &client, &error), 0);
+    int rv = cairn_admin_offsets(client, topic, 0, WAIT_MS, &offsets, &error);
+    expect("close", cairn_client_close(client), 0);
+    assert(tokens.calls > 1);
+    return rv;
+}
+
 int main(int argc, char **argv)
 {
     struct cairn_options *options = cairn_options_new();
@@ -116,6 +152,8 @@ int main(int argc, char **argv)
     struct cairn_job *job;
 
     assert(argc == 3);
+    expect("token callback", call_with_token_callback(argv[1], argv[2]), 0);
+    expect_refusal("token callback", call_with_token_callback(argv[1], NULL));
     (void)cairn_options_set(options, "token_file", argv[2]);
     expect("open", cairn_client_open(argv[1], options, &client, &error), 0);
     cairn_options_free(options);

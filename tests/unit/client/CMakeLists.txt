@@ -15,6 +15,7 @@ cairn_test(test_client_api SOURCES test_api.c LIBS client_fixture cairn_client)
 target_compile_definitions(test_client_api PRIVATE
     PUBLIC_CODES="${CMAKE_SOURCE_DIR}/client/include/cairn/error.h")
 cairn_test(test_client_group_api SOURCES test_group_api.c LIBS client_fixture cairn_client)
+cairn_test(test_client_slow_polls SOURCES test_slow_polls.c LIBS client_fixture cairn_client)
 cairn_test(test_client_cli SOURCES test_cli.c LIBS client_fixture TIMEOUT 120)
 target_compile_definitions(test_client_cli PRIVATE CAIRN_CLI="$<TARGET_FILE:cairn_cli>")
 add_dependencies(test_client_cli cairn_cli)

@@ -1,5 +1,6 @@
 /* The library as programs use it: threads, real sockets, the public headers. */
 #include <cairn/cairn.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,6 +61,67 @@ static void count_delivered(void *arg, const struct cairn_delivery *delivery)
     for (size_t i = 0; i < delivery->count; i++) {
         counts[delivery->code == CAIRN_OK ? 0 : 1] += (size_t)(uintptr_t)delivery->tags[i];
     }
+}
+
+struct event_loop {
+    pthread_t thread;
+    uintptr_t delivered;
+};
+
+static void delivered_in_loop(void *arg, const struct cairn_delivery *delivery)
+{
+    struct event_loop *loop = arg;
+
+    assert_true(pthread_equal(loop->thread, pthread_self()));
+    assert_int_equal(delivery->code, CAIRN_OK);
+    assert_string_equal(delivery->topic, WORLD_TOPIC);
+    for (size_t i = 0; i < delivery->count; i++) {
+        assert_int_equal((uintptr_t)delivery->tags[i], loop->delivered++);
+    }
+}
+
+/* The buffer holds one record, and the program waits for nothing but the descriptor. */
+static void the_descriptor_tells_of_deliveries_and_room(void **state)
+{
+    static const char value[40000];
+    struct cairn_message message = {.topic = WORLD_TOPIC, .value = value, .value_size = sizeof value};
+    struct cairn_options *options = options_of("callbacks", "dispatch");
+    struct event_loop loop = {.thread = pthread_self()};
+    struct cairn_producer *producer;
+    struct server s;
+    uintptr_t sent = 0;
+
+    server_start(&s, 1, 1);
+    struct cairn_client *client = open_client(&s);
+    cairn_options_set(options, "max_block_ms", "0");
+    cairn_options_set(options, "batch_size_bytes", "64KiB");
+    cairn_options_set(options, "buffer_max_bytes", "64KiB");
+    assert_int_equal(cairn_producer_open(client, options, &producer, NULL), 0);
+    cairn_producer_on_delivery(producer, delivered_in_loop, &loop);
+    struct pollfd fd = {.fd = cairn_producer_fd(producer), .events = POLLIN};
+    assert_int_equal(poll(&fd, 1, 0), 0);
+    while (loop.delivered < 20) {
+        message.tag = (void *)sent;
+        int rv = cairn_producer_send(producer, &message, NULL);
+        if (rv == 0) {
+            sent++;
+            continue;
+        }
+        assert_true(rv == CAIRN_ERR_BUFFER_FULL || rv == CAIRN_ERR_LEADER_NOT_READY);
+        assert_int_equal(poll(&fd, 1, 60000), 1);
+        assert_int_equal(cairn_producer_dispatch(producer, NULL), 0);
+    }
+    assert_int_equal(cairn_producer_flush(producer, 60000, NULL), 0);
+    for (int i = 0; poll(&fd, 1, 0) == 1; i++) {
+        assert_true(i < 10);
+        assert_int_equal(cairn_producer_dispatch(producer, NULL), 0);
+    }
+    assert_int_equal(cairn_producer_send(producer, &message, NULL), 0);
+    assert_int_equal(cairn_producer_close(producer, 60000), 0);
+    assert_int_equal(loop.delivered, sent + 1);
+    cairn_options_free(options);
+    cairn_client_close(client);
+    server_stop(&s);
 }
 
 static void what_is_sent_is_read_back(void **state)
@@ -488,6 +550,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_sent_is_read_back),
+        cmocka_unit_test(the_descriptor_tells_of_deliveries_and_room),
         cmocka_unit_test(threads_share_a_producer),
         cmocka_unit_test(every_codec_travels),
         cmocka_unit_test(headers_and_nulls_travel),

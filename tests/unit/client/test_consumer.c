@@ -281,6 +281,35 @@ static void prefetch_is_bounded(void **state)
     world_close(&w);
 }
 
+static void prefetch_is_bounded_for_all_partitions(void **state)
+{
+    struct consumer_config config;
+    struct reader r;
+    struct world w;
+    uint64_t bytes = 0;
+    bool wake = false;
+
+    consumer_config_init(&config);
+    config.fetch_max_bytes = 1024;
+    config.prefetch_total_bytes = 4096;
+    world_init(&w, WORLD_PARTITIONS_MAX, 7);
+    reader_init(&r, &w, &config);
+    for (uint32_t i = 0; i < WORLD_PARTITIONS_MAX; i++) { /* nobody polls, and partition 0 takes all the room */
+        fill(&w, i, 100);
+        assign(&r, i, 0);
+        (void)world_run(&w, 1000, NULL, NULL);
+        assert_true(consumer_find(r.c, WORLD_TOPIC, i)->high_watermark > 0);
+        bytes += consumer_find(r.c, WORLD_TOPIC, i)->buffered_bytes;
+    }
+    assert_in_range(bytes, 4096, 4096 + WORLD_PARTITIONS_MAX * 1024);
+    struct consumer_partition *first = consumer_find(r.c, WORLD_TOPIC, 0);
+    consumer_pause(r.c, first, true, &wake);
+    r.wanted = total(&w) - (size_t)first->high_watermark;
+    assert_true(world_run(&w, 5000, reader_poll, &r));
+    reader_close(&r);
+    world_close(&w);
+}
+
 /* The answer takes longer to arrive than the request timeout. If the client asked again, the next answer would take as
  * long, and so on. */
 static void a_slow_way_needs_no_second_answer(void **state)
@@ -741,6 +770,7 @@ int main(void)
         cmocka_unit_test(out_of_range_follows_the_policy),
         cmocka_unit_test(pause_holds_and_resume_continues),
         cmocka_unit_test(prefetch_is_bounded),
+        cmocka_unit_test(prefetch_is_bounded_for_all_partitions),
         cmocka_unit_test(a_slow_way_needs_no_second_answer),
         cmocka_unit_test(an_answer_that_stops_in_the_middle_is_asked_for_again),
         cmocka_unit_test(unknown_topic_is_told_after_some_patience),
