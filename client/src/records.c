@@ -96,7 +96,7 @@ static inline bool records_are_due(const struct cairn_records *r)
     if (r->group == NULL || r->count == 0) {
         return false;
     }
-    return atomic_load_explicit(&r->group->clock_ns, memory_order_relaxed) >= r->deadline_ns ||
+    return atomic_load_explicit(&r->group->turn_ns, memory_order_relaxed) >= r->deadline_ns ||
            atomic_load_explicit(&r->group->event_waits, memory_order_relaxed) ||
            atomic_load_explicit(&r->interrupted, memory_order_relaxed);
 }

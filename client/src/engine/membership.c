@@ -581,7 +581,7 @@ uint64_t membership_poll_work_ns(const struct membership_config *config)
 /* Lets a program that is busy with the records of a poll notice that it must poll again. */
 static void membership_publish(struct membership *g)
 {
-    atomic_store(&g->clock_ns, g->engine->now_ns);
+    atomic_store(&g->turn_ns, g->engine->now_ns);
     atomic_store(&g->event_waits, g->event.kind != MEMBERSHIP_NO_EVENT && !g->event.taken);
     if (g->state != MEMBERSHIP_IDLE) {
         engine_wake_at(g->engine, g->engine->now_ns + membership_poll_work_ns(&g->config) / 4);

@@ -193,8 +193,8 @@ struct membership {
     int trouble; /* the last temporary problem that was reported to the program; 0: none since everything worked */
     const char *lost_reason; /* why the member was last removed from the group; NULL: it never was */
     /* The program's thread reads these for each record, without the lock. */
-    _Atomic uint64_t clock_ns; /* the time of the last turn: reading the real clock would cost more than the record */
-    atomic_bool event_waits;   /* membership_take() has an event */
+    _Atomic uint64_t turn_ns; /* the time of the last turn: reading the real clock would cost more than the record */
+    atomic_bool event_waits;  /* membership_take() has an event */
 };
 
 void membership_config_init(struct membership_config *config);
