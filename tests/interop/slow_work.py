@@ -42,8 +42,7 @@ PAUSES = {
 GATEWAYS = {
     "gateway.py": "import time\ndef charge(v):\n    time.sleep(0.2)\n    return v",
     "gateway.js": "exports.charge = v => require('timers/promises').setTimeout(200, v);",
-    "Gateway.java": "class Gateway { static String charge(String v) throws Exception {"
-    "Thread.sleep(200); return v; } }",
+    "Gateway.java": "class Gateway { static String charge(String v) throws Exception {Thread.sleep(200); return v; } }",
 }
 
 
