@@ -234,8 +234,7 @@ static void fill_params(struct program *p)
     n->metrics_lag_per_partition = c->metrics_lag_per_partition;
     n->probes_listeners = c->listener_probes;
     n->keeps_connections = !c->kafka_failover_reconnect;
-    n->reconnects_producers =
-        c->kafka_failover_reconnect && !c->origin[CONFIG_PLACE_kafka_failover_reconnect].automatic;
+    n->reconnects_producers = c->kafka_failover_reconnect && c->kafka_failover_reconnect_producers;
     n->console = true;
     n->http_files = http_built_in_files;
     /* Client buffers and peer buffers count against the same memory. Peers keep the last quarter for themselves;

@@ -35,7 +35,7 @@ struct node_params {
     struct conn_gate gate;
     bool probes_listeners;    /* it probes the listeners of other nodes, and they probe its own */
     bool keeps_connections;   /* kafka.failover.reconnect is false */
-    bool reconnects_producers; /* it is true, and not auto */
+    bool reconnects_producers; /* kafka.failover.reconnect.producers */
     const char *admin_listen; /* whoever can connect here is an administrator: "unix:PATH"; NULL: nowhere */
     struct service_security security;
     struct keyring_params keyring;

@@ -298,8 +298,7 @@ static void split_flag(const struct config_input *input, int *i, size_t *length,
     *length = strcspn(argument, "=");
     if (argument[*length] == '=') {
         *value = argument + *length + 1;
-    } else if (is_bool && (next == NULL ||
-                           (strcmp(next, "true") != 0 && strcmp(next, "false") != 0 && strcmp(next, "auto") != 0))) {
+    } else if (is_bool && (next == NULL || (strcmp(next, "true") != 0 && strcmp(next, "false") != 0))) {
         *value = "true";
     } else {
         *value = next;

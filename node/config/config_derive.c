@@ -112,10 +112,6 @@ int config_derive(struct config *c, char *errmsg)
     if (c->origin[CONFIG_PLACE_log_replay_bytes_per_s].automatic) {
         c->log_replay_bytes_per_s = REPLAY_AUTO_MIN_BYTES_PER_S;
     }
-    if (is_default(c, CONFIG_PLACE_kafka_failover_reconnect)) {
-        c->origin[CONFIG_PLACE_kafka_failover_reconnect].automatic = true;
-    }
-    c->kafka_failover_reconnect |= c->origin[CONFIG_PLACE_kafka_failover_reconnect].automatic;
     if (is_default(c, CONFIG_PLACE_threads_pool)) {
         c->threads_pool = (uint32_t)clamp(c->machine.cores / 4, POOL_THREADS_MIN, POOL_THREADS_MAX);
     }

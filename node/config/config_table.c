@@ -61,7 +61,7 @@ const char *config_key_allowed(const struct config_key *key, char out[CONFIG_WHY
                  key->automatic ? ", or auto" : "");
         break;
     case CONFIG_BOOL:
-        snprintf(out, CONFIG_WHY_SIZE, "true or false%s", key->automatic ? ", or auto" : "");
+        snprintf(out, CONFIG_WHY_SIZE, "true or false");
         break;
     case CONFIG_NAME:
         snprintf(out, CONFIG_WHY_SIZE, "at most %" PRIu64 " letters, digits and . _ - /", key->max);

@@ -273,7 +273,7 @@ def main():
     parser.add_argument("--partitions", type=int, default=0)
     parser.add_argument("--build", default=build)
     parser.add_argument("--cairnd")
-    parser.add_argument("--reconnect", action="store_true", help="set kafka.failover.reconnect=true, for producers")
+    parser.add_argument("--reconnect", action="store_true", help="set kafka.failover.reconnect.producers=true, for producers")
     parser.add_argument("--java", action="store_true", help="also Kafka's Java client (needs Maven and a JDK)")
     parser.add_argument("--only", choices=list(clients), action="append", help="may be repeated")
     parser.add_argument("-X", action="append", default=[], metavar="NAME=VALUE", help="a setting of librdkafka")
@@ -285,7 +285,7 @@ def main():
     with Cluster(args.cairnd or os.path.join(args.build, "node", "cairnd")) as cluster, contextlib.ExitStack() as stack:
         if args.reconnect:
             for node in cluster.nodes.values():
-                node.config["kafka.failover.reconnect"] = "true"
+                node.config["kafka.failover.reconnect.producers"] = "true"
         cluster.start()
         cluster.wait_formed()
         for i in range(0, args.partitions, 250):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A leader freezes under librdkafka clients that would wait for it for five minutes: power_loss.py BUILD_DIR
 
-With kafka.failover.reconnect=true, the other nodes make them reconnect. An open transaction and a group's member must
+With kafka.failover.reconnect.producers=true, the other nodes make them reconnect. An open transaction and a group's member must
 survive that, and a producer without idempotence must write nothing twice."""
 
 import itertools
@@ -93,7 +93,7 @@ def switched_off(cluster):
 
 if __name__ == "__main__":
     build_dir = Path(sys.argv[1]).resolve()
-    with Cluster.started(build_dir, config={"kafka.failover.reconnect": "true"}) as started:
+    with Cluster.started(build_dir, config={"kafka.failover.reconnect.producers": "true"}) as started:
         run(started)
     with Cluster(str(build_dir / "node/cairnd")) as fresh:
         switched_off(fresh)

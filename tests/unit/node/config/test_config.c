@@ -863,9 +863,6 @@ static void auto_is_printed_as_auto_and_can_be_overridden(void **state)
     char *text = printed(&f->config);
     assert_non_null(strstr(text, "\nlog.max.bytes = auto\n"));
     assert_non_null(strstr(text, "\nmemory.max.bytes = auto\n"));
-    assert_non_null(strstr(text, "\n#kafka.failover.reconnect = auto\n")); /* release 0.6.0 would refuse the value */
-    assert_true(f->config.kafka_failover_reconnect);
-    assert_true(f->config.origin[CONFIG_PLACE_kafka_failover_reconnect].automatic);
     assert_non_null(strstr(text, "\n#cache.bytes = "));
     free(text);
     assert_memory(f, FLAGS(NODE, SEEDS, "--log.max.bytes=2G", "--memory.max.bytes=512M"), 512, 128, NULL);
