@@ -7,6 +7,7 @@
 #include "node/kafka/kafka_workarounds.h"
 #include "node/service/fetch/fetch_session.h"
 #include "node/service/service_read_replica.h"
+#include "proto/base/mutant.h"
 #include "proto/kafka/messages/fetch.h"
 #include "proto/record/record_batch.h"
 
@@ -158,6 +159,36 @@ static bool hide_empty_batches(const struct kafka_request *r, const struct servi
     return op->n > 0;
 }
 
+/* ---- compacted transactions -------------------------------------------------------------------------------------- */
+
+/* I14: compaction leaves only committed records, and later removes their markers. A mirror would take such records for
+ * an open transaction, so it gets them as non-transactional. This begins delete.retention.ms before the markers go, so
+ * a mirror that has copied part of a transaction has that long to reach its marker. False: out of memory. */
+static bool clear_compacted_transactions(const struct kafka_request *r, struct partition_fetch *op)
+{
+    for (uint32_t i = 0; i < op->n && !MUTANT(MIRROR_AWAITS_EXPIRED_MARKER); i++) {
+        struct entry *stored = op->entries[i];
+        struct record_batch_header h;
+
+        if (record_batch_peek(stored->data, stored->length, &h) != 0 || h.base_offset >= op->compacted) {
+            break;
+        }
+        /* A corrupt batch must not get a valid checksum. */
+        if (!record_batch_is_transactional(&h) || record_batch_is_control(&h) ||
+            !record_batch_intact(stored->data, stored->length)) {
+            continue;
+        }
+        struct entry *copy = entry_clone(stored, r->session->pool);
+        if (copy == NULL) {
+            return false;
+        }
+        record_batch_clear_transactional(copy->buf->data, copy->length);
+        op->entries[i] = copy;
+        entry_release(stored);
+    }
+    return true;
+}
+
 /* ---- a partition's answer ---------------------------------------------------------------------------------------- */
 
 static int16_t error_of(const struct kafka_request *r, const struct service_fetch_part *part)
@@ -197,6 +228,9 @@ static bool fill_part(struct kafka_request *r, struct kafka_fetch_response *resp
         return true;
     }
     if (kafka_needs(r, WORKAROUND_HIDE_EMPTY_BATCHES) && !hide_empty_batches(r, part)) {
+        return false;
+    }
+    if (kafka_needs(r, WORKAROUND_CLEAR_COMPACTED_TRANSACTIONS) && !clear_compacted_transactions(r, c->read)) {
         return false;
     }
     out->records = kafka_records_of(c->read);

@@ -2,12 +2,15 @@
 
 #include <string.h>
 
+#include "node/fsm/metadata/metadata_mirrors.h"
+
 enum software {
     NONE = 0,
     UNNAMED = 1 << 0,          /* it sends no software name in ApiVersions */
     LIBRDKAFKA = 1 << 1,       /* by its software name or, if it sends none, by its client id */
     NAMED_LIBRDKAFKA = 1 << 2, /* by its software name only; for workarounds that would break another client */
     RSKAFKA = 1 << 3,          /* like LIBRDKAFKA */
+    MIRROR = 1 << 4,           /* another Cairn cluster, by its client id, which cannot be configured */
 };
 
 static const struct {
@@ -31,6 +34,9 @@ static unsigned recognize(const struct kafka_session *session)
 {
     const char *found = strstr(session->client, "rdkafka");
 
+    if (strcmp(session->who.client_id, MIRROR_CLIENT_ID) == 0) {
+        return MIRROR;
+    }
     if ((found != NULL && found < session->client + strcspn(session->client, "/")) ||
         strstr(session->who.software_version, "rdkafka") != NULL || begins_with(session->client, "confluent-kafka") ||
         begins_with(session->who.software, "ClickHouse")) {

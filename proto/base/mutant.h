@@ -280,7 +280,8 @@
     X(FOLLOWER_PASSES_STABLE, "a follower serves open transactions to read_committed consumers")                       \
     X(FOLLOWER_OUT_OF_RANGE, "a follower calls an offset beyond its end out of range")                                 \
     X(FETCH_LISTS_UNMARKED_ABORT, "a fetch lists an aborted transaction whose marker is gone")                         \
-    X(COMMIT_MARKER_GOES_EARLY, "compaction removes the marker of a transaction whose records stay")                   \
+    X(MIRROR_AWAITS_EXPIRED_MARKER, "a mirror gets compacted batches as transactional")                                \
+    X(MIRROR_GETS_ABORTED_AS_PLAIN, "a mirror gets batches as non-transactional before they are compacted")            \
     X(FETCH_OUTLIVES_ABORTS, "a fetch returns batches whose aborted transactions were dropped meanwhile")              \
     X(RESET_IS_DEATH, "a node whose connections have ended counts as dead, although its port accepts others")          \
     X(COPIED_DISK_TAKEN, "an old copy of a disk is taken back when it has started as often as the disk had")           \

@@ -202,6 +202,13 @@ void record_batch_set_append_time(uint8_t *bytes, size_t size, int64_t append_ti
     record_batch_set_max_timestamp(bytes, size, append_time);
 }
 
+void record_batch_clear_transactional(uint8_t *bytes, size_t size)
+{
+    assert(size >= RECORD_BATCH_HEADER_SIZE);
+    bytes[ATTRIBUTES_AT + 1] &= (uint8_t)~RECORD_ATTRIBUTE_TRANSACTIONAL;
+    wire_put_be32(bytes + CRC_AT, batch_crc(bytes, size));
+}
+
 void record_batch_set_producer(uint8_t *bytes, size_t size, int64_t producer_id, int16_t producer_epoch,
                                int32_t base_sequence)
 {

@@ -110,6 +110,9 @@ void record_batch_set_max_timestamp(uint8_t *bytes, size_t size, int64_t max_tim
  * producer's. Recomputes the crc. */
 void record_batch_set_append_time(uint8_t *bytes, size_t size, int64_t append_time);
 
+/* Take a finished batch of @size bytes out of its transaction, and recompute its crc. It keeps its producer. */
+void record_batch_clear_transactional(uint8_t *bytes, size_t size);
+
 /* Change the producer's fields in a finished batch of @size bytes (after the producer got a new epoch) and recompute
  * its crc. */
 void record_batch_set_producer(uint8_t *bytes, size_t size, int64_t producer_id, int16_t producer_epoch,

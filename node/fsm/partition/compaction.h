@@ -26,7 +26,7 @@ struct compaction_marks {
     int64_t end;        /* before it, only the newest record of each key is needed */
     int64_t cleaned;    /* every replica has compacted this far, ... */
     int64_t cleaned_ms; /* ... since this time */
-    int64_t expired;    /* before it, tombstones are not needed, nor markers of transactions without records */
+    int64_t expired;    /* tombstones and markers before it are not needed */
 };
 
 /* What the leader knows beside its state. */

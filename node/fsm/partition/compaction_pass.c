@@ -30,7 +30,6 @@ struct compaction_pass {
     uint32_t keys_max;
     uint64_t seed;
     struct record_filter filter;
-    struct transactions *kept;  /* it has kept records of these, and not reached their markers yet */
     struct extract_draft draft; /* its aborted transactions are sorted by producer, then offset */
 };
 
@@ -119,7 +118,6 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         .log_start = partition_fsm_log_start(p),
         .learn_end = keys_max > 0 && compaction_has_dirty(b, p) ? compaction_reach(b, p) : 0,
         .log_next = INT64_MAX,
-        .kept = transactions_new(),
         .keys_max = keys_max,
         .seed = seed};
     struct batch_extract marks = {.compacted = x->compacted, .erasure = erasure_mark(erasure)};
@@ -137,7 +135,7 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
     int64_t end = MAX(MAX(pass->learn_end, pass->end), x->end);
     struct extract_draft *d = &pass->draft;
     if (extract_draft_open(d, b, &marks, true) != 0 || erasure_copy(&pass->erasure, erasure) != 0 || grow(pass) != 0 ||
-        pass->kept == NULL || partition_fsm_aborted(p, x->compacted, end, &d->aborted, &d->n_aborted) != 0) {
+        partition_fsm_aborted(p, x->compacted, end, &d->aborted, &d->n_aborted) != 0) {
         compaction_pass_free(pass);
         return NULL;
     }
@@ -153,7 +151,6 @@ void compaction_pass_free(struct compaction_pass *pass)
         record_filter_close(&pass->filter);
         extract_draft_close(&pass->draft);
         erasure_close(&pass->erasure);
-        transactions_free(pass->kept);
         free(pass->slots);
         free(pass);
     }
@@ -283,29 +280,13 @@ static int add_result(struct compaction_pass *pass, const struct entry *from, st
     return 0;
 }
 
-/* As in Kafka, an expired commit marker stays until the records of its transaction are gone. A mirror would otherwise
- * take them for the beginning of the producer's next transaction, which may be aborted, or never come. */
-static bool is_needed_marker(const struct compaction_pass *pass, const struct entry *entry)
-{
-    bool is_resumed = pass->draft.old.extract.front.end != 0; /* then it has not seen the earlier records */
-    struct record_marker marker;
-
-    if (record_marker_read(entry->data, entry->length, &marker) != 0 || !marker.commit) {
-        return false;
-    }
-    return (is_resumed || transactions_offset(pass->kept, marker.producer_id) >= 0) &&
-           !MUTANT(COMMIT_MARKER_GOES_EARLY);
-}
-
 typedef bool keep_fn(void *data, const struct record *record);
 
-static keep_fn *rule_for(const struct compaction_pass *pass, const struct entry *entry,
-                         const struct record_batch_header *h)
+static keep_fn *rule_for(const struct compaction_pass *pass, const struct record_batch_header *h)
 {
     if (h->base_offset < pass->draft.front.extract.compacted) {
         if (record_batch_is_control(h)) {
-            bool is_expired = h->base_offset < pass->marks.expired;
-            return is_expired && is_needed_marker(pass, entry) ? keep_undeleted : keep_passing;
+            return keep_passing;
         }
         return is_aborted(pass, h) ? keep_nothing : keep_newest;
     }
@@ -357,24 +338,19 @@ static int filter(struct compaction_pass *pass, const struct entry *entry, bool 
     }
     rv = is_of_log ? extend(pass, entry, &h) : 0;
     if (rv == 0) {
-        keep_fn *keep = is_lost ? keep_nothing : rule_for(pass, entry, &h);
-        rv = record_filter_batch(&pass->filter, entry->data, entry->length, keep, pass, &buf, &size);
+        rv = record_filter_batch(&pass->filter, entry->data, entry->length, is_lost ? keep_nothing : rule_for(pass, &h),
+                                 pass, &buf, &size);
     }
     if (rv != 0) {
         return rv;
-    }
-    if (record_batch_is_control(&h)) {
-        rv = transactions_end(pass->kept, h.producer_id, true, h.base_offset);
-    } else if (record_batch_is_transactional(&h) && size > RECORD_BATCH_HEADER_SIZE) {
-        rv = transactions_begin(pass->kept, &(struct transaction){.producer_id = h.producer_id});
     }
     int64_t end = record_batch_offset_next(&h);
     /* Without gaps between its batches, a partition that is not compacted can still be tiered. */
     bool is_plain = h.base_offset >= pass->draft.front.extract.compacted && !is_lost;
     bool is_last = end == pass->draft.front.extract.end && !compaction_pass_filters_log(pass);
-    if (rv == 0 && (size > RECORD_BATCH_HEADER_SIZE || (is_plain && end > pass->log_start))) {
+    if (size > RECORD_BATCH_HEADER_SIZE || (is_plain && end > pass->log_start)) {
         rv = add_result(pass, entry, buf, size, out);
-    } else if (rv == 0 && is_last && end > pass->log_start) {
+    } else if (is_last && end > pass->log_start) {
         record_filter_disown(buf->data); /* the last batch stays, so that readers get to the end */
         rv = add_result(pass, entry, buf, size, out);
     }

@@ -147,6 +147,7 @@ struct partition_fetch {
     struct aborted_transaction *aborted; /* with @stable; ordered by first offset */
     uint32_t n_aborted;
     int64_t named_end; /* @aborted is complete for the batches before this offset */
+    int64_t compacted; /* its batches before this offset were compacted when they were read, so none is aborted */
     uint32_t pause_ms; /* the answer should wait so long (replay.h) */
     bool is_closed;    /* it takes no more batches, because an abort marker may be missing among them */
     /* the partition's */

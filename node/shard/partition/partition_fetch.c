@@ -216,6 +216,7 @@ void partition_fetch_release(struct partition_fetch *fetch)
     fetch->aborted = NULL;
     fetch->n_aborted = 0;
     fetch->named_end = 0;
+    fetch->compacted = 0;
     fetch->is_closed = false;
     fetch->n = 0;
     fetch->bytes = 0;
@@ -570,6 +571,10 @@ static void fetch_read(struct partition *p, struct partition_fetch *fetch)
     if (partition_is_tiered_at(p, fetch->position)) {
         fetch_from_bucket(p, fetch);
         return;
+    }
+    /* A pass that ends from now on says nothing about the batches of this read, or of earlier ones. */
+    if (fetch->n == 0 || p->index.extract.compacted < fetch->compacted) {
+        fetch->compacted = MUTANT(MIRROR_GETS_ABORTED_AS_PLAIN) ? INT64_MAX : p->index.extract.compacted;
     }
     rv = partition_seek_begin(p, fetch->position, &fetch->seek);
     if (rv != 0 || (fetch->disk_room != NULL && is_on_disk(p, fetch->seek.begin) && !take_disk_room(p, fetch))) {

@@ -23,6 +23,7 @@ SOFTWARE = {
     "LIBRDKAFKA": "librdkafka",
     "NAMED_LIBRDKAFKA": "librdkafka",
     "RSKAFKA": "rskafka",
+    "MIRROR": "Cairn's mirrors",
 }
 OTHER_ROUTES = {
     "/": "The console, for a browser",

@@ -308,32 +308,9 @@ static void open_and_aborted_transactions_replace_nothing(void **state)
     assert_string_equal(after(log, 0), "a0*3b4*5");
     log->facts.cleaned_by_all = 6;
     plan(log);
-    assert_string_equal(after(log, 1000), "a0b4*5");
+    assert_string_equal(after(log, 1000), "a0b4.");
     assert_int_equal(partition_fsm_aborted(log->fsm, 0, 6, &aborted, &n), 0);
     assert_int_equal(n, 0); /* without its marker, it would hide the committed one */
-}
-
-static void a_commit_marker_stays_as_long_as_its_records(void **state)
-{
-    struct log *log = *state;
-
-    for (int i = 0; i < 3; i++) {
-        append_in_transaction(log, i == 0 ? "a" : "b");
-        end_transaction(log, true);
-    }
-    assert_string_equal(after(log, 0), "a0*1*3b4*5");
-    log->facts.cleaned_by_all = 6;
-    plan(log);
-    assert_string_equal(after(log, 1000), "a0*1b4*5");
-    assert_false(compaction_is_due(&log->index, log->fsm));
-
-    append(log, "c");
-    plan(log);
-    log->stop_after = 1; /* between a record and its marker */
-    one_pass(log, COMPACTION_KEYS_MAX);
-    assert_string_equal(after(log, 0), "a0*1b4*5c6");
-    append(log, "a");
-    assert_string_equal(after(log, 0), "b4*5c6a7");
 }
 
 static void a_pass_with_too_many_keys_cleans_only_what_it_has_read(void **state)
@@ -659,7 +636,6 @@ int main(void)
         TEST(a_tombstone_stays_until_all_have_cleaned_and_its_time_is_over),
         TEST(an_extract_ahead_of_the_marks_gives_no_bad_command),
         TEST(open_and_aborted_transactions_replace_nothing),
-        TEST(a_commit_marker_stays_as_long_as_its_records),
         TEST(a_pass_with_too_many_keys_cleans_only_what_it_has_read),
         TEST(deleted_records_leave_the_extract),
         TEST(snapshots_go_when_once_by_no_longer_needs_their_hashes),

@@ -12,6 +12,7 @@
 
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/consumer/service_group.h"
+#include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/service/health/service_check.h"
 #include "node/service/task/job.h"
 #include "node/service/txn/service_txn.h"
@@ -1658,6 +1659,61 @@ static void a_restore_shows_what_was_committed_after_an_expired_abort(void **sta
     assert_int_equal(fetch(&before_marker).aborted_transactions_count, 0);
 }
 
+static bool is_compacted(void *data)
+{
+    return first_partition()->index.extract.compacted == partition_fsm_high_watermark(first_partition()->fsm);
+}
+
+/* A letter for each batch with records that @client_id gets: t is transactional, p is plain, and m is a marker. */
+static void expect_batches(const char *client_id, const char *expected)
+{
+    struct fetch f = {.leader_epoch = -1};
+    struct record_batch_header h;
+    char got[16] = "";
+    size_t n = 0;
+
+    service_identity_set_client(&k.session.who, client_id, strlen(client_id));
+    while (f.offset < partition_fsm_high_watermark(first_partition()->fsm)) {
+        struct kafka_bytes records = fetch(&f).records;
+        assert_int_equal(record_batch_peek(records.data, (size_t)records.length, &h), 0);
+        assert_true(record_batch_intact(records.data, h.size));
+        assert_true(n + 1 < sizeof got);
+        if (record_batch_is_control(&h) && h.producer_id >= 0) {
+            assert_true(record_batch_is_transactional(&h));
+            got[n++] = 'm';
+        } else if (!record_batch_is_control(&h) && h.count > 0) {
+            got[n++] = record_batch_is_transactional(&h) ? 't' : 'p';
+        }
+        f.offset = record_batch_offset_next(&h);
+    }
+    assert_string_equal(got, expected);
+}
+
+static void a_mirror_needs_no_marker_for_compacted_records(void **state)
+{
+    assert_int_equal(set_config("retention.ms", "-1", SET), 0);
+    abort_and_commit();
+    expect_batches(MIRROR_CLIENT_ID, "tpmtm");
+
+    assert_int_equal(set_config("segment.ms", "1000", SET), 0);
+    assert_int_equal(set_config("cleanup.policy", "compact", SET), 0);
+    assert_true(door_until(&d, is_compacted, NULL, 10 * TIMEOUT_MS));
+    expect_batches(MIRROR_CLIENT_ID, "pmpm"); /* the markers may expire before its next fetch */
+    expect_batches("consumer", "pmtm");
+
+    assert_int_equal(set_config("delete.retention.ms", "1000", SET), 0);
+    assert_true(door_until(&d, markers_have_expired, NULL, 10 * TIMEOUT_MS));
+    assert_int_equal(set_config("cleanup.policy", "delete", SET), 0);
+    struct producer p = {-1, -1, {0, 0}};
+    assert_int_equal(init(&k, 3, &p), 0);
+    assert_int_equal(add(&k, &p), 0);
+    assert_int_equal(write_in(&k, &p, 0), 0); /* at the first offset that is not compacted */
+    assert_int_equal(end(&k, 3, &p, false), 0);
+    await_markers();
+    expect_batches(MIRROR_CLIENT_ID, "pptm");
+    expect_batches("consumer", "pttm");
+}
+
 static void note_fetched(struct shard_op *op)
 {
     op->done = NULL;
@@ -1921,6 +1977,7 @@ int main(void)
         TEST(aborted_records_never_count),
         TEST(aborted_records_without_their_marker_are_left_out),
         TEST(a_restore_shows_what_was_committed_after_an_expired_abort),
+        TEST(a_mirror_needs_no_marker_for_compacted_records),
         TEST(aborted_records_do_not_outlive_their_deletion),
         TEST(aborted_records_from_disk_do_not_outlive_their_deletion),
         TEST(a_new_producer_ends_what_the_old_one_left_open),
