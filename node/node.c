@@ -222,6 +222,7 @@ int node_open(const struct node_params *params, struct node **out, char *errmsg)
     }
     control_params->cluster.env = params->env;
     control_params->cluster.pool = n->pool;
+    control_params->plans_evacuations = params->console; /* the job asks the other nodes through it */
     rv = control_open(control_params, &n->control, errmsg);
     if (rv != 0) {
         goto err_after_conns;

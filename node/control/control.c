@@ -61,6 +61,7 @@ static void control_free(struct control *c)
     moves_free(c);
     balance_free(c);
     forget_free(c);
+    free(c->evacuate.targets);
     free(c);
 }
 
@@ -80,6 +81,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->default_partitions = params->default_partitions;
     c->default_replication = params->default_replication;
     c->memory_bytes = params->memory_bytes;
+    c->evacuate.is_planned = params->plans_evacuations;
     list_init(&c->reconcile.operations);
     list_init(&c->reconcile.failed);
     list_init(&c->copies);

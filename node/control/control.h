@@ -15,6 +15,7 @@ struct control_params {
     uint32_t default_partitions;   /* for topics created without a number of partitions; 0 means 1 */
     uint32_t default_replication;  /* 0 means 3, or the number of nodes if there are fewer */
     uint64_t memory_bytes;         /* that the process may use, which limits the partitions; 0: not known */
+    bool plans_evacuations;        /* somebody calls control_set_targets() */
 };
 
 /* Errors: those of cluster_open(). */
@@ -70,6 +71,23 @@ uint32_t control_former_shards(const struct control *c, uint64_t group);
 /* Whether @n leaves or is dead, and something keeps the cluster from emptying it. @why says what, and @help is the
  * command that helps; both have ERRMSG_SIZE. */
 bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help);
+
+/* The nodes that are being emptied, because they leave or are dead. */
+struct control_evacuation {
+    uint64_t id; /* changes with the set of nodes. 0: no plan is needed */
+    uint32_t nodes[METADATA_NODES_MAX];
+    uint32_t n_nodes;
+};
+void control_evacuation(const struct control *c, struct control_evacuation *out);
+/* Where a plan for these nodes puts a partition. */
+struct control_target {
+    uint64_t group;
+    uint64_t revision;                     /* of the partition, when the plan was made */
+    uint32_t nodes[METADATA_REPLICAS_MAX]; /* the preferred leader first */
+    uint32_t n_nodes;
+};
+/* Takes over @targets, which are from malloc(). */
+void control_set_targets(struct control *c, uint64_t evacuation_id, struct control_target *targets, size_t n);
 
 /* Make a command that gives partitions new sets of nodes. Their groups' leaders then move them. A move that is refused
  * gets its @error and @text, and is left out: the command may be empty. Errors: ERR_NOMEM.

@@ -38,6 +38,11 @@ bool missing_loses_vote(const struct control *c, const struct metadata_node *n);
 /* ---- evacuate.c: empties nodes that leave or are dead, on the metadata's leader ------------------------------ */
 
 struct evacuate {
+    bool is_planned;                /* see control_params */
+    uint64_t id;                    /* of the present evacuation */
+    uint64_t wait_until_ms;         /* for its first plan */
+    struct control_target *targets; /* sorted by group; NULL: there is no plan */
+    size_t n_targets;
     uint64_t next_ms;
     bool proposing;
     struct cluster_proposal proposal;

@@ -20,6 +20,7 @@
 #define CONTROL_VOTER_GONE_MS 60000 /* a node loses its vote in the metadata group after it has been missing so long */
 #define CONTROL_MISSING_TICK_MAX_MS 500 /* of a longer time between two ticks, this node itself stood still */
 #define CONTROL_EVACUATE_MS 500     /* how often replicas are looked for on nodes that leave or are dead */
+#define CONTROL_EVACUATE_PLAN_MS 10000 /* how long they wait for a plan that knows the sizes */
 #define CONTROL_EVACUATE_BATCH 32   /* partitions that move away from such nodes at the same time */
 #define CONTROL_BALANCE_MS 5000     /* how often leaderships are checked, with jitter */
 #define CONTROL_BALANCE_MORE_MS 1000 /* ... and while there are more to hand back than one round takes */

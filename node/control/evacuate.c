@@ -1,8 +1,11 @@
 /* Empties nodes that are being decommissioned or are dead. The leader of the metadata group gives their partitions new
  * goals, a few at a time, and they move like any others. It removes a decommissioned node when nothing is left there.
- * Nothing is remembered: each round looks at the metadata anew. */
+ * Each round looks at the metadata anew. It follows the targets of a plan that knows the sizes and the free space, and
+ * where it has none, it ranks the nodes without these. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/cluster_features.h"
@@ -91,6 +94,122 @@ static bool is_led(const struct control *c, const struct metadata_partition *p)
     return cluster_node_alive(c->cluster, cluster_leader_of(c->cluster, p->group, NULL));
 }
 
+/* ---- the plan --------------------------------------------------------------------------------------------------- */
+
+static bool has_work(const struct control *c)
+{
+    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
+        if (n->leaving || control_node_dead(c, n)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void control_evacuation(const struct control *c, struct control_evacuation *out)
+{
+    struct round r;
+    bool has_replicas = false;
+
+    out->id = 0;
+    out->n_nodes = 0;
+    if (!c->evacuate.is_planned || !cluster_leads_metadata(c->cluster) || !has_work(c)) {
+        return;
+    }
+    round_begin(c, &r);
+    for (const struct placement_node *p = r.nodes; p < r.nodes + r.n; p++) {
+        if (must_go(&r, p->node)) {
+            out->nodes[out->n_nodes++] = p->node;
+            has_replicas |= p->replicas > 0;
+        }
+    }
+    if (has_replicas) {
+        out->id = XXH3_64bits(out->nodes, out->n_nodes * sizeof out->nodes[0]) | 1;
+    }
+}
+
+static int by_group(const void *a, const void *b)
+{
+    const struct control_target *x = a;
+    const struct control_target *y = b;
+
+    return (x->group > y->group) - (x->group < y->group);
+}
+
+void control_set_targets(struct control *c, uint64_t evacuation_id, struct control_target *targets, size_t n)
+{
+    free(c->evacuate.targets);
+    c->evacuate.id = evacuation_id;
+    c->evacuate.targets = targets;
+    c->evacuate.n_targets = n;
+    if (n > 0) {
+        qsort(targets, n, sizeof *targets, by_group);
+    }
+}
+
+/* Drops a plan that was made for other nodes. A repair must not depend on a plan, so the wait for the next is limited. */
+static bool awaits_plan(struct control *c, uint64_t now_ms)
+{
+    struct control_evacuation evacuation;
+
+    control_evacuation(c, &evacuation);
+    if (evacuation.id != c->evacuate.id) {
+        control_set_targets(c, evacuation.id, NULL, 0);
+        c->evacuate.wait_until_ms = now_ms + CONTROL_EVACUATE_PLAN_MS;
+    }
+    return evacuation.id != 0 && c->evacuate.targets == NULL && now_ms < c->evacuate.wait_until_ms;
+}
+
+/* Returns @n if it is not there. */
+static uint32_t place_of(const uint32_t *nodes, uint32_t n, uint32_t node)
+{
+    uint32_t i = 0;
+
+    while (i < n && nodes[i] != node) {
+        i++;
+    }
+    return i;
+}
+
+static bool target_has(const struct control_target *target, uint32_t node)
+{
+    return place_of(target->nodes, target->n_nodes, node) < target->n_nodes;
+}
+
+/* NULL: the plan has nothing for @p, or somebody has given it other nodes since. */
+static const struct control_target *target_of(const struct round *r, const struct metadata_partition *p)
+{
+    const struct evacuate *e = &r->control->evacuate;
+    const struct control_target key = {.group = p->group};
+    const struct control_target *target = NULL;
+
+    if (e->n_targets > 0) {
+        target = bsearch(&key, e->targets, e->n_targets, sizeof key, by_group);
+    }
+    for (uint32_t i = 0; target != NULL && target->revision != p->revision && i < metadata_partition_wanted(p); i++) {
+        if (!must_go(r, p->replicas[i].node) && !target_has(target, p->replicas[i].node)) {
+            return NULL;
+        }
+    }
+    return target;
+}
+
+/* A node of the plan that can still join the goal. 0: none. */
+static uint32_t planned_node(const struct round *r, const struct metadata_partition *p, const struct control_move *m)
+{
+    const struct control_target *target = target_of(r, p);
+
+    for (const struct placement_node *n = r->nodes; target != NULL && n < r->nodes + r->n; n++) {
+        if (n->alive && target_has(target, n->node) && place_of(m->nodes, m->n_nodes, n->node) == m->n_nodes) {
+            return n->node;
+        }
+    }
+    return 0;
+}
+
+/* ---- goals ------------------------------------------------------------------------------------------------------ */
+
 /* A new replica of @p that cannot be copied now. NULL: there is none. */
 static const struct metadata_replica *stuck_target(struct round *r, const struct metadata_partition *p)
 {
@@ -111,8 +230,15 @@ static bool extend(struct round *r, const struct metadata_partition *p, struct c
             return true;
         }
     }
-    return p->n_replicas < METADATA_LISTED_MAX &&
-           placement_extend(r->nodes, r->n, m->n_nodes, m->n_nodes + 1, p->group, m->nodes) &&
+    if (p->n_replicas == METADATA_LISTED_MAX) {
+        return false;
+    }
+    uint32_t planned = planned_node(r, p, m);
+    if (planned != 0) {
+        m->nodes[m->n_nodes++] = planned;
+        return true;
+    }
+    return placement_extend(r->nodes, r->n, m->n_nodes, m->n_nodes + 1, p->group, m->nodes) &&
            find(r, m->nodes[m->n_nodes++])->alive;
 }
 
@@ -128,7 +254,12 @@ static bool goal_without(struct round *r, const struct metadata_partition *p, ui
     if (!extend(r, p, m)) {
         return false;
     }
-    if (p->replicas[0].node == node) {
+    const struct control_target *target = target_of(r, p);
+    uint32_t leader = target != NULL ? place_of(m->nodes, m->n_nodes, target->nodes[0]) : m->n_nodes;
+    if (target != NULL && leader < m->n_nodes) {
+        m->nodes[leader] = m->nodes[0];
+        m->nodes[0] = target->nodes[0];
+    } else if (p->replicas[0].node == node) {
         placement_prefer(r->nodes, r->n, m->nodes, m->n_nodes);
     }
     return true;
@@ -159,13 +290,15 @@ static uint32_t dead_target(struct round *r, const struct metadata_partition *p)
 static uint32_t next_to_go(struct round *r, const struct metadata_partition *p)
 {
     const struct cluster *cluster = r->control->cluster;
+    const struct control_target *target = p->automatic ? target_of(r, p) : NULL;
     uint32_t node = dead_target(r, p);
 
     if (node != 0) {
         return node;
     }
     for (const struct metadata_replica *k = p->replicas; k < p->replicas + metadata_partition_wanted(p); k++) {
-        bool no_room = p->automatic && k->adding && cluster_node_full(cluster, k->node);
+        bool is_replanned = target != NULL && !target_has(target, k->node);
+        bool no_room = p->automatic && k->adding && (is_replanned || cluster_node_full(cluster, k->node));
         if ((must_go(r, k->node) || no_room) && (node == 0 || !cluster_node_alive(cluster, k->node))) {
             node = k->node;
         }
@@ -259,19 +392,19 @@ static bool remove_empty(struct control *c, const struct round *r)
 void evacuate_tick(struct control *c, uint64_t now_ms)
 {
     struct round r;
-    bool work = false;
 
-    if (now_ms < c->evacuate.next_ms || c->evacuate.proposing || !cluster_leads_metadata(c->cluster)) {
+    if (now_ms < c->evacuate.next_ms || c->evacuate.proposing) {
+        return;
+    }
+    if (!cluster_leads_metadata(c->cluster)) {
+        control_set_targets(c, 0, NULL, 0);
         return;
     }
     c->evacuate.next_ms = now_ms + CONTROL_EVACUATE_MS;
-    for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata); i++) {
-        const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
-        work |= n->leaving || control_node_dead(c, n);
-    }
-    if (work) {
+    bool waits = awaits_plan(c, now_ms);
+    if (has_work(c)) {
         round_begin(c, &r);
-        if (!remove_empty(c, &r)) {
+        if (!remove_empty(c, &r) && !waits) {
             move_some(c, &r);
         }
     }

@@ -39,18 +39,13 @@ static bool is_chosen(const uint32_t *chosen, uint32_t n, uint32_t node)
 
 static struct rank_facts facts_of(const struct placement_node *p)
 {
-    struct rank_facts facts = {.state = p->alive ? RANK_UP : RANK_DOWN,
+    return (struct rank_facts){.state = node_rank_state(p->alive, p->leaving),
                                .room = p->full ? RANK_ROOM_NONE : RANK_ROOM_ENOUGH,
                                .drained = p->drained,
                                .topic_replicas = p->topic_replicas,
                                .topic_leaders = p->topic_leaders,
                                .replicas = p->replicas,
                                .leaders = p->leaders};
-
-    if (p->leaving) {
-        facts.state = RANK_LEAVING;
-    }
-    return facts;
 }
 
 static node_rank leader_rank(const struct placement_node *p)
@@ -60,7 +55,7 @@ static node_rank leader_rank(const struct placement_node *p)
     return node_rank_leader(&facts);
 }
 
-static node_rank replica_rank(const struct placement_node *nodes, uint32_t node, const uint32_t *others,
+static inline node_rank replica_rank(const struct placement_node *nodes, uint32_t node, const uint32_t *others,
                               uint32_t n_others, bool leads)
 {
     struct rank_facts facts = facts_of(&nodes[node]);
@@ -94,6 +89,9 @@ static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const 
         uint32_t i = k < n ? k : k - n;
         if (is_chosen(chosen, n_chosen, i)) {
             continue;
+        }
+        if (n_chosen > 0 && replica_rank(nodes, i, chosen, 0, false) > best_rank) {
+            continue; /* even in a rack of its own; comparing the racks takes longer */
         }
         node_rank rank = n_chosen == 0 ? leader_rank(&nodes[i]) : replica_rank(nodes, i, chosen, n_chosen, false);
         if (rank < best_rank || (rank == best_rank && nodes[i].leaders < nodes[best].leaders)) {
@@ -155,8 +153,10 @@ static void list_others(const struct placement_node *nodes, uint32_t n, const ui
     }
 }
 
-void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
+bool placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
 {
+    bool improved = false;
+
     for (uint32_t r = 1; r < replication; r++) {
         uint32_t others[METADATA_REPLICAS_MAX];
         uint32_t own = index_of(nodes, n, replicas[r]);
@@ -167,10 +167,12 @@ void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *repli
         if (replica_rank(nodes, best, others, replication - 1, false) <
             replica_rank(nodes, own, others, replication - 1, false)) {
             own = best;
+            improved = true;
         }
         count_replica(&nodes[own], 1);
         replicas[r] = nodes[own].node;
     }
+    return improved;
 }
 
 void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
@@ -355,8 +357,9 @@ static int add_partitions(Cairn__Command__PartitionPlacement **placements, size_
             return rv;
         }
     }
-    for (uint32_t i = 0; i < count; i++) {
-        placement_improve(load->nodes, load->n, placements[i]->nodes, replication);
+    for (uint32_t i = 0, unchanged = 0; unchanged < count; i = (i + 1) % count) {
+        bool improved = placement_improve(load->nodes, load->n, placements[i]->nodes, replication);
+        unchanged = improved ? 0 : unchanged + 1;
     }
     shuffle(placements, count, load->n, salt);
     return 0;

@@ -34,8 +34,9 @@ bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replica
 bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, uint32_t replication, uint64_t salt,
                       uint32_t out[METADATA_REPLICAS_MAX]);
 /* For each of several partitions, after all were placed: moves a follower to a node with a better rank.
- * Such nodes remain because the last leaders are chosen without regard to their replicas. */
-void placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
+ * Such nodes remain because the last leaders are chosen without regard to their replicas. Returns whether it has
+ * moved one, which may allow a move in another partition. */
+bool placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
 /* The partition has lost its preferred leader: puts the best of @replicas first. */
 void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
 /* Drop the worst nodes until @replication are left. Returns how many are left. */

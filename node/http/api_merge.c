@@ -6,6 +6,7 @@
 
 #include "node/http/api_internal.h"
 #include "node/service/console/history.h"
+#include "proto/api/plan.h"
 #include "proto/api/planner.h"
 
 void *api_page(struct api_call *c, void *message, const char *list)
@@ -220,7 +221,7 @@ json_t *api_plan(struct api_call *c)
     if (whole->stale) {
         return api_fail(c, ERR_LEADER_NOT_READY, "the metadata group has no quorum, so nothing can move");
     }
-    return merge_surveys(c) ? document_plan(whole, PLAN_ALL, 0) : NULL;
+    return merge_surveys(c) ? document_plan(whole, &(struct plan_params){.goals = PLAN_ALL}) : NULL;
 }
 
 /* ---- activity ---- */

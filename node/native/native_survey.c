@@ -61,6 +61,7 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
         nodes[i].rack = (char *)(uintptr_t)from->rack;
         nodes[i].alive = service_node_presumed_alive(s, from->node);
         nodes[i].leaving = from->leaving;
+        nodes[i].drained = from->drained;
         out->nodes[out->n_nodes++] = &nodes[i];
     }
     return out->n_nodes == n;
@@ -114,6 +115,9 @@ static void describe(const struct service *s, struct listed_partition *l)
         m->leading_ms = l->part.size->traffic.leading_ms;
         m->top_key_share = l->part.size->top_key_share;
         m->disk_bytes = l->part.size->disk_bytes;
+        if (l->part.size->tier.tiered && l->part.size->bytes > l->part.size->tier.lag_bytes) {
+            m->uploaded_bytes = (uint64_t)(l->part.size->bytes - l->part.size->tier.lag_bytes);
+        }
         m->has_sustained = true;
         m->sustained_bytes_in_per_s = l->part.size->sustained.bytes_in_per_s;
         m->sustained_bytes_out_per_s = l->part.size->sustained.bytes_out_per_s;
@@ -232,6 +236,19 @@ static char *token_settings(const struct service *s, char out[TOKEN_SETTINGS_SIZ
     return out;
 }
 
+static uint64_t deleted_bytes(const struct service *s, const struct survey_shard *shard)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < shard->n_replicas; i++) {
+        const struct metadata_partition *p = metadata_fsm_stored_partition(service_metadata(s), shard->replicas[i].group);
+        if (p != NULL && p->topic->deleted_ms != 0) {
+            bytes += (uint64_t)shard->replicas[i].disk_bytes;
+        }
+    }
+    return bytes;
+}
+
 static void surveyed(struct service_survey *v)
 {
     struct survey_request *r = container_of(v, struct survey_request, survey);
@@ -255,6 +272,7 @@ static void surveyed(struct service_survey *v)
     for (uint32_t i = 0; i < v->n_shards; i++) {
         response.log_bytes += v->shards[i].stats.stats.log_bytes;
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;
+        response.log_deleted_bytes += deleted_bytes(v->service, &v->shards[i]);
         response.log_dead_bytes += v->shards[i].freeable_bytes;
     }
     if ((m->whole && !list_nodes(r, &response)) ||

@@ -26,8 +26,5 @@ bool document_has_queues(const Cairn__Native__DescribeQueuesResponse *queues); /
 /* All answers are about one group. @queues may be NULL. */
 json_t *document_group(const Cairn__Native__DescribeGroupsResponse *described,
                        const Cairn__Native__GroupLagResponse *lag, Cairn__Native__DescribeQueuesResponse *queues);
-/* The moves that make the nodes even. @s has all partitions. @goals: enum plan_goal. @throttle: bytes per second; 0:
- * that of each node. */
-json_t *document_plan(const Cairn__Native__SurveyResponse *s, unsigned goals, uint64_t throttle);
 
 #endif

@@ -1,33 +1,17 @@
-/* A plan of moves as one document. */
+#include "proto/api/plan.h"
+
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "proto/api/documents.h"
 #include "proto/api/plan_explain.h"
 #include "proto/base/uuid.h"
 
 #define MOVES_PER_S 8 /* that a node finishes if there is nothing to copy */
+#define LOG_MAX_BYTES (INT64_C(1) << 55) /* an unlimited log counts as this large, so that sums do not overflow */
 #define OLD_NODES_MARGIN_PERCENT 15 /* they do not know rebalance.margin.percent */
 
 /* ---- from the survey to the planner ------------------------------------------------------------------------------ */
-
-static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s)
-{
-    plan->n_nodes = s->n_nodes < PLAN_NODES_MAX ? (uint32_t)s->n_nodes : PLAN_NODES_MAX;
-    for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        const Cairn__Native__SurveyNode *n = s->nodes[i];
-        plan->nodes[i] = (struct plan_node){.rack = set128_of(i),
-                                            .usable = n->answered && !n->leaving,
-                                            .log_bytes = n->answered ? n->log_bytes : 0,
-                                            .log_bytes_max = n->answered ? n->log_bytes_max : 0};
-        if (n->log_bytes <= n->log_bytes_max) { /* a full log refuses records, however much of it is dead */
-            plan->nodes[i].log_bytes -= n->log_dead_bytes;
-        }
-        for (uint32_t k = 0; k < plan->n_nodes && n->rack[0] != '\0'; k++) {
-            plan->nodes[i].rack |= (set128)(strcmp(n->rack, s->nodes[k]->rack) == 0) << k;
-        }
-    }
-}
 
 static bool has_node(const uint32_t *nodes, size_t n, uint32_t node)
 {
@@ -37,9 +21,40 @@ static bool has_node(const uint32_t *nodes, size_t n, uint32_t node)
     return n > 0;
 }
 
-static bool is_full(const struct plan_node *n)
+static bool is_full(const Cairn__Native__SurveyNode *n)
 {
-    return n->usable && n->log_bytes > n->log_bytes_max;
+    return n->answered && n->log_bytes_max > 0 && n->log_bytes > n->log_bytes_max;
+}
+
+static void take_log(struct plan_node *n, const Cairn__Native__SurveyNode *from)
+{
+    n->log_bytes_max = from->log_bytes_max > 0 ? MIN(from->log_bytes_max, LOG_MAX_BYTES) : LOG_MAX_BYTES;
+    n->log_bytes = from->log_bytes;
+    if (!is_full(from)) { /* a full log refuses records, however much of it could be freed */
+        n->log_bytes -= from->log_dead_bytes + from->log_deleted_bytes;
+        n->deleted_bytes = from->log_deleted_bytes;
+    }
+}
+
+static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+{
+    plan->n_nodes = s->n_nodes < PLAN_NODES_MAX ? (uint32_t)s->n_nodes : PLAN_NODES_MAX;
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        const Cairn__Native__SurveyNode *n = s->nodes[i];
+        bool removed = has_node(request->removed, request->n_removed, n->node);
+        plan->nodes[i] = (struct plan_node){.rack = set128_of(i),
+                                            .usable = n->answered && !n->leaving && !removed,
+                                            .down = !n->alive && !n->answered,
+                                            .drained = n->drained,
+                                            .closed = n->leaving,
+                                            .leaving = removed || (n->leaving && request->n_removed > 0)};
+        if (n->answered) {
+            take_log(&plan->nodes[i], n);
+        }
+        for (uint32_t k = 0; k < plan->n_nodes && n->rack[0] != '\0'; k++) {
+            plan->nodes[i].rack |= (set128)(strcmp(n->rack, s->nodes[k]->rack) == 0) << k;
+        }
+    }
 }
 
 /* Such replicas never catch up by themselves, and only a move makes the partition healthy. */
@@ -54,7 +69,7 @@ static set128 stuck_replicas(const struct plan *plan, const Cairn__Native__Surve
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         uint32_t node = s->nodes[i]->node;
         if (has_node(from->replicas, from->n_replicas, node) && !has_node(from->level, from->n_level, node) &&
-            is_full(&plan->nodes[i])) {
+            is_full(s->nodes[i])) {
             stuck |= set128_of(i);
         }
     }
@@ -62,40 +77,110 @@ static set128 stuck_replicas(const struct plan *plan, const Cairn__Native__Surve
 }
 
 /* A full node must also have room for what its replicas lack. */
-static void count_lacking_bytes(struct plan *plan)
+static void count_lacking_bytes(struct plan *plan, const Cairn__Native__SurveyResponse *s)
 {
-    for (struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
-        if (is_full(n) && n->bytes > n->log_bytes) {
-            n->log_bytes = n->bytes;
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        if (is_full(s->nodes[i])) {
+            plan->nodes[i].log_bytes = MAX(plan->nodes[i].log_bytes, plan->nodes[i].bytes);
         }
     }
 }
 
-static void take_partition(struct plan *plan, const Cairn__Native__SurveyResponse *s,
-                           const Cairn__Native__SurveyPartition *from)
+/* The set of those @ids that the plan knows. Sets *@first, if it knows the first one. */
+static set128 nodes_of(const struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *ids, size_t n,
+                       uint32_t *first)
 {
-    struct plan_partition *p = &plan->partitions[plan->n_partitions++];
+    set128 nodes = 0;
 
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        if (has_node(ids, n, s->nodes[i]->node)) {
+            nodes |= set128_of(i);
+            *first = ids[0] == s->nodes[i]->node ? i : *first;
+        }
+    }
+    return nodes;
+}
+
+static int64_t leader_load(size_t replicas, uint64_t bytes_in_per_s, uint64_t bytes_out_per_s, float requests_per_s)
+{
+    return (int64_t)(bytes_in_per_s * (replicas - 1) + bytes_out_per_s) + (int64_t)(requests_per_s * PLAN_REQUEST_BYTES);
+}
+
+static void take_load(struct plan_partition *p, const Cairn__Native__SurveyPartition *from)
+{
+    p->load = (int64_t)from->bytes_in_per_s;
+    p->leader_load = leader_load(from->n_replicas, from->bytes_in_per_s, from->bytes_out_per_s, from->requests_per_s);
+    if (from->has_sustained) {
+        p->burst_load = p->load - (int64_t)from->sustained_bytes_in_per_s;
+        p->burst_leader_load = p->leader_load - leader_load(from->n_replicas, from->sustained_bytes_in_per_s,
+                                                            from->sustained_bytes_out_per_s, from->sustained_requests_per_s);
+    }
+}
+
+static void take_partition(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+{
+    const Cairn__Native__SurveyPartition *from = s->partitions[plan->n_partitions];
+    struct plan_partition *p = &plan->partitions[plan->n_partitions];
+    /* If the cluster has chosen a target that has no room, it chooses again. */
+    bool starts_over = request->n_removed > 0 && from->automatic && strcmp(from->move, "no_room") == 0;
+    size_t n_replicas = starts_over ? from->n_origin : from->n_replicas;
+
+    if (request->options != NULL) {
+        p->excluded = request->options[plan->n_partitions].excluded;
+        p->replication = request->options[plan->n_partitions].replication;
+    }
+    plan->n_partitions++;
     plan->n_topics += from->partition == 0 || plan->n_topics == 0;
     p->topic = plan->n_topics - 1;
     p->coordinator = strcmp(from->topic, "__consumer_offsets") == 0;
     p->bytes = (int64_t)from->bytes;
-    p->load = (int64_t)from->bytes_in_per_s;
-    p->leader_load = p->load * ((int64_t)from->n_replicas - 1) + (int64_t)from->bytes_out_per_s +
-                     (int64_t)(from->requests_per_s * PLAN_REQUEST_BYTES);
-    p->stuck = stuck_replicas(plan, s, from);
-    p->fixed = !from->led || from->under_replicated || from->move[0] != '\0';
-    for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        uint32_t node = s->nodes[i]->node;
-        if (has_node(from->replicas, from->n_replicas, node)) {
-            p->nodes = p->had |= set128_of(i);
-            p->leader = from->replicas[0] == node ? i : p->leader;
-            p->fixed |= !plan->nodes[i].usable;
-            plan->nodes[i].log_bytes +=
-                has_node(from->origin, from->n_origin, node) ? 0 : (int64_t)from->left_bytes; /* on its way */
+    p->extra_log_bytes = (int64_t)(MAX(from->disk_bytes, from->bytes) - from->bytes) - (int64_t)from->uploaded_bytes;
+    take_load(p, from);
+    p->nodes = p->had = nodes_of(plan, s, starts_over ? from->origin : from->replicas, n_replicas, &p->leader);
+    p->had_leader = p->leader;
+    p->excluded |= (size_t)set128_count(p->had) != n_replicas; /* a node has joined during the survey */
+    p->stuck = p->excluded ? 0 : stuck_replicas(plan, s, from);
+    p->fixed = p->excluded || !from->led || from->under_replicated || from->move[0] != '\0';
+    set128_for_each (i, p->had) {
+        struct plan_node *n = &plan->nodes[i];
+        p->fixed |= !n->usable && !n->leaving;
+        if (!has_node(from->origin, from->n_origin, s->nodes[i]->node)) {
+            n->log_bytes += MIN((int64_t)from->left_bytes, plan_log_bytes(p)); /* on its way */
+        } else if (!is_full(s->nodes[i])) {
+            n->log_bytes = MAX(n->log_bytes - (int64_t)from->uploaded_bytes, 0);
         }
     }
-    p->fixed |= (size_t)set128_count(p->had) != from->n_replicas;
+}
+
+/* The caller frees plan.partitions. False: out of memory. */
+static bool take_survey(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+{
+    *plan = (struct plan){.partitions = calloc(s->n_partitions + 1, sizeof *plan->partitions),
+                          .margin_percent = s->margin_percent != 0 ? s->margin_percent : OLD_NODES_MARGIN_PERCENT,
+                          .limits_copies = request->limits_copies,
+                          .copy_bytes_max = request->copy_bytes_max};
+    if (plan->partitions == NULL) {
+        return false;
+    }
+    take_nodes(plan, s, request);
+    while (plan->n_partitions < s->n_partitions) {
+        take_partition(plan, s, request);
+    }
+    plan_count(plan);
+    count_lacking_bytes(plan, s);
+    return true;
+}
+
+/* The cluster refuses a move that names a node twice, or an unknown one. */
+static void take_moves(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_option *options)
+{
+    for (uint32_t i = 0; i < plan->n_partitions; i++) {
+        uint32_t leader = 0;
+        set128 nodes = nodes_of(plan, s, options[i].nodes, options[i].n_nodes, &leader);
+        if (nodes != 0 && (size_t)set128_count(nodes) == options[i].n_nodes) {
+            plan_assign(plan, &plan->partitions[i], nodes, leader);
+        }
+    }
 }
 
 /* ---- from the planner to the document ---------------------------------------------------------------------------- */
@@ -126,6 +211,13 @@ static void add_loads(json_t *document, const Cairn__Native__SurveyResponse *s, 
                                  "before", load_json(before, set128_of(i)), "after", load_json(after, set128_of(i)));
 
         json_text_set(item, "rack", n->rack);
+        json_object_set_new(item, "drained", json_boolean(n->drained));
+        if (n->answered) {
+            const struct plan_node *log = &after->nodes[i];
+            json_object_set_new(item, "fill_percent",
+                                json_pack("{s:i, s:i, s:i}", "before", plan_fill_percent(&before->nodes[i], 0), "peak",
+                                          plan_fill_percent(log, log->outgoing_bytes), "after", plan_fill_percent(log, 0)));
+        }
         json_array_append_new(json_object_get(document, "nodes"), item);
         if (n->rack[0] != '\0' && set128_first(rack) == i) {
             item = json_pack("{s:o, s:o}", "before", load_json(before, rack), "after", load_json(after, rack));
@@ -147,29 +239,28 @@ static json_t *move_json(const Cairn__Native__SurveyResponse *s, const Cairn__Na
     for (set128 set = p->nodes & ~set128_of(p->leader); set != 0; set &= set - 1) {
         json_array_append_new(to, json_integer(s->nodes[set128_first(set)]->node));
     }
-    return json_pack("{s:s, s:I, s:o, s:o, s:i, s:I, s:I, s:I}", "topic", from->topic, "partition",
+    return json_pack("{s:s, s:I, s:o, s:o, s:i, s:I, s:I, s:I, s:s}", "topic", from->topic, "partition",
                      (json_int_t)from->partition, "from", had, "to", to, "copies",
                      set128_count(p->nodes & ~p->had), "bytes", bytes, "id", (json_int_t)from->group, "revision",
-                     (json_int_t)from->revision);
+                     (json_int_t)from->revision, "reason", plan_goal_name(p->reason));
 }
 
 /* Leaders send the copies, so the busiest one decides how long it takes. */
 static double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
 {
+    double seconds[PLAN_NODES_MAX] = {0};
     double longest = 0;
 
-    for (size_t k = 0; k < s->n_nodes; k++) {
-        const Cairn__Native__SurveyNode *n = s->nodes[k];
-        uint64_t rate = throttle != 0 ? throttle : n->throttle_bytes_per_s;
-        double seconds = 0;
-        for (uint32_t i = 0; i < plan->n_partitions; i++) {
-            const struct plan_partition *p = &plan->partitions[i];
-            if (s->partitions[i]->leader_node == n->node) {
-                seconds += set128_count(p->nodes & ~p->had) *
-                           ((rate != 0 ? (double)p->bytes / (double)rate : 0) + 1.0 / MOVES_PER_S);
-            }
+    for (uint32_t i = 0; i < plan->n_partitions; i++) {
+        const struct plan_partition *p = &plan->partitions[i];
+        uint32_t sender = 0;
+        if (p->nodes == p->had || nodes_of(plan, s, &s->partitions[i]->leader_node, 1, &sender) == 0) {
+            continue;
         }
-        longest = seconds > longest ? seconds : longest;
+        uint64_t rate = throttle != 0 ? throttle : s->nodes[sender]->throttle_bytes_per_s;
+        seconds[sender] +=
+            set128_count(p->nodes & ~p->had) * ((rate != 0 ? (double)p->bytes / (double)rate : 0) + 1.0 / MOVES_PER_S);
+        longest = MAX(longest, seconds[sender]);
     }
     return longest;
 }
@@ -183,12 +274,13 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         const struct plan_partition *p = &plan->partitions[i];
         int n = set128_count(p->nodes & ~p->had);
-        if (n > 0 || (!p->fixed && s->nodes[p->leader]->node != s->partitions[i]->replicas[0])) {
+        bool changes = p->nodes != p->had || p->leader != p->had_leader;
+        if (changes) {
             json_array_append_new(moves, move_json(s, s->partitions[i], p, n * p->bytes));
         }
         copies += n;
         bytes += n * p->bytes;
-        left_out += p->fixed && n == 0;
+        left_out += p->fixed && !p->excluded && !changes;
     }
     if (s->cluster_id.len == sizeof(struct uuid)) {
         uuid_format((const void *)s->cluster_id.data, id);
@@ -198,27 +290,41 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
                      "nodes", "racks", "moves", moves);
 }
 
-json_t *document_plan(const Cairn__Native__SurveyResponse *s, unsigned goals, uint64_t throttle)
+/* Automatic rebalancing copies nothing for the spread of topics alone: nobody may have asked for that goal. It serves it
+ * only if it has to even out the numbers of replicas anyway, as after a node has joined. */
+static bool choose_moves(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
-    struct plan plan = {.partitions = calloc(s->n_partitions + 1, sizeof *plan.partitions)};
-    struct plan before;
-    json_t *document = NULL;
+    bool was_uneven = plan_has_uneven_replicas(s, plan);
 
-    if (plan.partitions == NULL) {
+    if (request->only_reviews) {
+        take_moves(plan, s, request->options);
+        return true;
+    }
+    plan->only_keeps_topics = request->automatic;
+    if (!plan_make(plan, request->goals)) {
+        return false;
+    }
+    if (request->automatic && was_uneven && (plan->served & (PLAN_REPLICAS | PLAN_ROOM))) {
+        free(plan->partitions);
+        return take_survey(plan, s, request) && plan_make(plan, request->goals);
+    }
+    return true;
+}
+
+json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+{
+    json_t *document = NULL;
+    struct plan plan;
+
+    if (!take_survey(&plan, s, request)) {
         return NULL;
     }
-    plan.margin_percent = s->margin_percent != 0 ? s->margin_percent : OLD_NODES_MARGIN_PERCENT;
-    take_nodes(&plan, s);
-    for (size_t i = 0; i < s->n_partitions; i++) {
-        take_partition(&plan, s, s->partitions[i]);
-    }
-    plan_count(&plan);
-    count_lacking_bytes(&plan);
-    before = plan;
-    if (plan_make(&plan, goals)) {
-        document = describe(s, &plan, throttle);
+    const struct plan before = plan;
+    if (choose_moves(&plan, s, request)) {
+        document = describe(s, &plan, request->throttle);
         add_loads(document, s, &before, &plan);
         plan_explain(document, s, &before, &plan);
+        plan_review(document, s, &plan, request->goals);
     }
     free(plan.partitions);
     return document;

@@ -42,9 +42,26 @@ static json_t *uneven_count(const Cairn__Native__SurveyResponse *s, const struct
                         count_of(worst, goal), goal == PLAN_LEADERS ? "leaders" : "replicas", mean);
 }
 
-static json_t *reason(const Cairn__Native__SurveyResponse *s, const struct plan *before, unsigned served)
+bool plan_has_uneven_replicas(const Cairn__Native__SurveyResponse *s, const struct plan *plan)
 {
-    json_t *text = (served & PLAN_REPLICAS) ? uneven_count(s, before, PLAN_REPLICAS) : NULL;
+    json_t *text = uneven_count(s, plan, PLAN_REPLICAS);
+    bool is_uneven = text != NULL;
+
+    json_decref(text);
+    return is_uneven;
+}
+
+const char *plan_goal_name(enum plan_goal goal)
+{
+    static const char *const names[] = {"",     "racks",  "replicas", "bytes",   "leaders",
+                                        "load", "topics", "space",    "removal", "replication"};
+
+    return names[__builtin_ffs((int)goal)];
+}
+
+static json_t *reason(const Cairn__Native__SurveyResponse *s, const struct plan *before, unsigned served, bool copies)
+{
+    json_t *text = (served & (PLAN_REPLICAS | PLAN_TOPICS)) && copies ? uneven_count(s, before, PLAN_REPLICAS) : NULL;
 
     if (text != NULL) {
         return text;
@@ -56,10 +73,10 @@ static json_t *reason(const Cairn__Native__SurveyResponse *s, const struct plan 
         return json_sprintf("node %u has %.2f times the mean load", s->nodes[plan_busiest(before)]->node,
                             busiest_ratio(before));
     }
-    if (served & PLAN_BYTES) {
+    if (served & (PLAN_BYTES | PLAN_ROOM)) {
         return json_string("a node stores more than its share of the data");
     }
-    text = (served & PLAN_LEADERS) ? uneven_count(s, before, PLAN_LEADERS) : NULL;
+    text = (served & (PLAN_LEADERS | PLAN_TOPICS)) ? uneven_count(s, before, PLAN_LEADERS) : NULL;
     return text != NULL ? text : json_string("");
 }
 
@@ -90,6 +107,7 @@ void plan_explain(json_t *document, const Cairn__Native__SurveyResponse *s, cons
     int64_t limit = plan_load_limit(after, 3);
     json_t *hot = json_array();
     json_int_t new_leaders = 0;
+    bool copies = false;
 
     for (uint32_t i = 0; i < after->n_partitions; i++) {
         const Cairn__Native__SurveyPartition *p = s->partitions[i];
@@ -97,9 +115,10 @@ void plan_explain(json_t *document, const Cairn__Native__SurveyResponse *s, cons
         if (load > limit) {
             json_array_append_new(hot, too_hot(after, p, load));
         }
+        copies |= after->partitions[i].nodes != after->partitions[i].had;
         new_leaders += load > 0 && p->leading_ms < NEW_LEADER_MS;
     }
-    json_object_set_new(document, "reason", reason(s, before, after->served));
+    json_object_set_new(document, "reason", reason(s, before, after->served, copies));
     json_object_set_new(document, "too_hot", hot);
     json_object_set_new(document, "new_leaders", json_integer(new_leaders));
     if (limit != INT64_MAX) {

@@ -3,12 +3,11 @@
  * Measurements are noisy, so the margin is split in thirds. Only a node above the whole margin starts the search. The
  * search goes on until all nodes are within one third, and the other goals may fill a node up to two thirds. A result
  * that gains less than one third is dropped, or a partition that is too hot for any node would cause moves for ever. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "proto/api/planner_internal.h"
 
-#define STEPS_MAX 2000
+#define TRIES_MAX 5000000 /* partitions that one search examines */
 
 /* What a search may do besides moving leadership to a less busy replica. Sums of these are tried, the lowest first. */
 #define DISPLACE 1U /* begin with one transfer that is too large to be a gain by itself */
@@ -63,45 +62,69 @@ static int64_t excess(const struct plan *plan, int64_t limit)
 }
 
 /* The gain is how much the step lowers the sum of the squares of the nodes' loads, so steps cannot go in circles. */
-static void consider(const struct plan *plan, struct step step, int64_t load, struct step *best)
+static double gain_of(const struct plan *plan, uint32_t from, uint32_t to, int64_t load)
 {
-    step.gain = (double)load * (double)(plan->nodes[step.from].load - plan->nodes[step.to].load - load);
-    if (step.gain > best->gain) {
-        *best = step;
-    }
+    return (double)load * (double)(plan->nodes[from].load - plan->nodes[to].load - load);
 }
 
-static bool step_leader(struct plan *plan, int64_t above)
+static void consider_leaders(const struct plan *plan, uint32_t from, struct step *best)
 {
-    struct step best = {0};
+    struct plan_scan all = {.now = plan->work->all};
 
-    for_each_partition (p, plan) {
-        for (set128 set = p->fixed || plan->nodes[p->leader].load <= above ? 0 : p->nodes; set != 0; set &= set - 1) {
-            consider(plan, (struct step){p, p->leader, set128_first(set), 0}, p->leader_load, &best);
-        }
-    }
-    if (best.partition != NULL) {
-        plan_set_leader(plan, best.partition, best.to);
-    }
-    return best.partition != NULL;
-}
-
-static bool step_replica(struct plan *plan, int64_t above)
-{
-    struct step best = {0};
-
-    for_each_partition (p, plan) {
-        for (set128 set = p->nodes; set != 0; set &= set - 1) {
-            uint32_t from = set128_first(set);
-            for (uint32_t to = 0; to < plan->n_nodes && plan->nodes[from].load > above; to++) {
-                if (plan_may_move(plan, p, from, to)) {
-                    consider(plan, (struct step){p, from, to, 0}, plan_replica_load(p, from), &best);
-                }
+    for_each_indexed (p, plan, &plan->work->leaders[from], &all) {
+        plan->work->tries_left--;
+        set128_for_each (to, plan_successors(plan, p)) {
+            double gain = gain_of(plan, from, to, p->leader_load);
+            if (gain > best->gain) {
+                *best = (struct step){p, from, to, gain};
             }
         }
     }
-    if (best.partition != NULL) {
-        plan_move(plan, best.partition, best.from, best.to);
+}
+
+static void consider_replicas(const struct plan *plan, uint32_t from, uint32_t idlest, struct step *best)
+{
+    struct plan_scan all = {.now = plan->work->all};
+
+    for_each_indexed (p, plan, &plan->work->replicas[from], &all) {
+        int64_t load = plan_replica_load(p, from);
+        plan->work->tries_left--;
+        if (gain_of(plan, from, idlest, load) <= best->gain) {
+            continue;
+        }
+        set128_for_each (to, plan_targets(plan, p, from)) {
+            double gain = gain_of(plan, from, to, load);
+            if (gain > best->gain && plan_allows(plan, &(struct plan_step){p, from, to, NULL})) {
+                *best = (struct step){p, from, to, gain};
+            }
+        }
+    }
+}
+
+/* Relieves the busiest node that it can, of those with a load @above this. */
+static bool relieve(struct plan *plan, int64_t above, bool copies)
+{
+    int64_t loads[PLAN_NODES_MAX];
+    struct step best = {0};
+    set128 busy = 0;
+
+    set128_for_each (i, plan->work->usable) {
+        loads[i] = plan->nodes[i].load;
+        busy |= (set128)(loads[i] > above) << i;
+    }
+    while (busy != 0 && best.partition == NULL) {
+        uint32_t from = plan_highest(busy, loads);
+        if (copies) {
+            consider_replicas(plan, from, plan_lowest(plan->work->takers, loads), &best);
+        } else {
+            consider_leaders(plan, from, &best);
+        }
+        busy &= ~set128_of(from);
+    }
+    if (best.partition != NULL && copies) {
+        plan_take(plan, &(struct plan_step){best.partition, best.from, best.to, NULL});
+    } else if (best.partition != NULL) {
+        plan_set_leader(plan, best.partition, best.to);
     }
     return best.partition != NULL;
 }
@@ -113,8 +136,8 @@ static struct plan_partition *displace_heaviest(struct plan *plan)
     struct step best = {0};
 
     for_each_partition (p, plan) {
-        for (set128 set = p->fixed ? 0 : p->nodes & ~set128_of(p->leader); set != 0; set &= set - 1) {
-            struct step step = {p, p->leader, set128_first(set), 0};
+        set128_for_each (to, plan_successors(plan, p)) {
+            struct step step = {p, p->leader, to, 0};
             step.gain = (double)p->leader_load * (double)(plan->nodes[step.from].load - plan->nodes[step.to].load);
             if (step.from == from && step.gain > best.gain) {
                 best = step;
@@ -137,10 +160,10 @@ static void search(struct plan *plan, unsigned method)
     if (displaced != NULL) {
         displaced->fixed = true;
     }
-    for (int i = 0; stepped && i < STEPS_MAX && excess(plan, target) > 0; i++) {
+    plan->work->tries_left = TRIES_MAX;
+    while (stepped && plan->work->tries_left > 0 && excess(plan, target) > 0) {
         /* Relieving a node that is only a little above the mean can make room for a busier one. */
-        stepped = step_leader(plan, target) || step_leader(plan, mean) ||
-                  ((method & COPY) != 0 && step_replica(plan, target));
+        stepped = relieve(plan, mean, false) || ((method & COPY) != 0 && relieve(plan, target, true));
     }
     if (displaced != NULL) {
         displaced->fixed = false;
@@ -148,15 +171,15 @@ static void search(struct plan *plan, unsigned method)
 }
 
 /* Gains count only above the load up to which the other goals fill nodes, so those cannot take them back. */
-static void search_or_undo(struct plan *plan, unsigned method, struct plan_partition *saved)
+static void search_or_undo(struct plan *plan, unsigned method)
 {
+    struct plan_partition *saved = plan->work->saved;
     const struct plan before = *plan;
     int64_t fill = plan_load_limit(plan, 2);
 
     memcpy(saved, plan->partitions, plan->n_partitions * sizeof *saved);
     search(plan, method);
     if (excess(&before, fill) - excess(plan, fill) >= fill - plan_load_limit(plan, 1)) {
-        plan->served |= PLAN_LOAD;
         return;
     }
     memcpy(plan->partitions, saved, plan->n_partitions * sizeof *saved);
@@ -164,16 +187,11 @@ static void search_or_undo(struct plan *plan, unsigned method, struct plan_parti
     plan_count(plan);
 }
 
-bool plan_even_load(struct plan *plan)
+void plan_even_load(struct plan *plan, bool may_copy)
 {
-    struct plan_partition *saved = malloc((plan->n_partitions + 1) * sizeof *saved);
+    unsigned last = may_copy ? DISPLACE + COPY : DISPLACE;
 
-    if (saved == NULL) {
-        return false;
+    for (unsigned method = 0; method <= last && excess(plan, plan_load_limit(plan, 3)) > 0; method++) {
+        search_or_undo(plan, method);
     }
-    for (unsigned method = 0; method <= DISPLACE + COPY && excess(plan, plan_load_limit(plan, 3)) > 0; method++) {
-        search_or_undo(plan, method, saved);
-    }
-    free(saved);
-    return true;
 }

@@ -33,6 +33,14 @@ struct rank_facts {
 typedef unsigned __int128 node_rank; /* lower is better */
 #define NODE_RANK_WORST (~(node_rank)0)
 
+static inline enum rank_state node_rank_state(bool alive, bool leaving)
+{
+    if (leaving) {
+        return RANK_LEAVING;
+    }
+    return alive ? RANK_UP : RANK_DOWN;
+}
+
 /* Appends a criterion that decides among equal ranks. */
 static inline node_rank node_rank_then(node_rank rank, uint32_t value, unsigned bits)
 {

@@ -32,4 +32,21 @@ static inline uint32_t set128_first(set128 set)
     return (uint32_t)(low != 0 ? __builtin_ctzll(low) : 64 + __builtin_ctzll((uint64_t)(set >> 64)));
 }
 
+/* SET128_SIZE if @set is empty. Otherwise removes its lowest number, and returns it. */
+static inline uint32_t set128_pop(set128 *set)
+{
+    if (*set == 0) {
+        return SET128_SIZE;
+    }
+    uint32_t number = set128_first(*set);
+    *set &= *set - 1;
+    return number;
+}
+
+/* Evaluates @set once. The outer loop only declares what is left of it, so `break` and `continue` work as usual. */
+#define set128_for_each(number, set)                                                                                   \
+    for (set128 number##_left = (set); number##_left != 0; number##_left = 0)                                          \
+        for (uint32_t number = set128_pop(&number##_left); (number) < SET128_SIZE;                                     \
+             (number) = set128_pop(&number##_left))
+
 #endif

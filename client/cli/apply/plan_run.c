@@ -3,6 +3,7 @@
 
 #include "client/cli/apply/config_loss.h"
 #include "client/cli/apply/plan.h"
+#include "client/cli/cluster/planning.h"
 #include "client/cli/cluster/rule_change.h"
 #include "proto/native/merge.h"
 
@@ -162,9 +163,17 @@ static void start_moves(struct plan *p, const struct step *step, bool trial)
     size_t n = trial ? step->n_trial_moves : step->n_moves;
     struct cairn_move *moves = memcpy(apply_alloc(n * sizeof *moves), step->moves, n * sizeof *moves);
     struct cairn_error error;
+    json_t *placement;
+    int rv = planning_choose_nodes(cli, moves, n, &placement, &error);
+    const char *obstacle = json_string_value(json_array_get(json_object_get(placement, "obstacles"), 0));
 
-    cli_limit(0);
-    int rv = cairn_admin_start_moves(cli->client, moves, n, trial, cli->timeout_ms, &error);
+    if (rv == 0 && obstacle != NULL) {
+        problem(place_of(step, obstacle), "%s To start anyway: cairn topic alter %s --replicas %u --force", obstacle,
+                moves[0].topic, moves[0].replicas);
+    } else if (rv == 0 && !trial) {
+        rv = cairn_admin_start_moves(cli->client, moves, n, false, cli->timeout_ms, &error);
+    }
+    json_decref(placement);
     for (size_t i = 0; i < n && rv == 0; i++) {
         error = moves[i].result;
         rv = error.code;

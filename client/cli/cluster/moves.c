@@ -87,7 +87,7 @@ struct follower {
     char told[32]; /* the state that was last explained */
 };
 
-static int by_name(const void *a, const void *b)
+int moves_by_name(const void *a, const void *b)
 {
     const struct cairn_move *x = a;
     const struct cairn_move *y = b;
@@ -99,7 +99,7 @@ static int by_name(const void *a, const void *b)
 static const struct cairn_move *move_of(const struct follower *f, const struct cairn_survey_partition *p)
 {
     const struct cairn_move key = {.topic = p->topic, .partition = p->partition};
-    const struct cairn_move *m = bsearch(&key, f->moves, f->n, sizeof key, by_name);
+    const struct cairn_move *m = bsearch(&key, f->moves, f->n, sizeof key, moves_by_name);
     return m != NULL && m->result.code == 0 ? m : NULL;
 }
 
@@ -177,7 +177,7 @@ int moves_follow(struct cli *cli, struct cairn_move *moves, size_t n)
     int rv;
 
     if (moves != NULL) {
-        qsort(moves, n, sizeof *moves, by_name);
+        qsort(moves, n, sizeof *moves, moves_by_name);
     }
     cli_on_stop(0, tell_how_to_follow, NULL);
     fflush(stdout);

@@ -20,5 +20,7 @@ int moves_begin(struct cli *cli, struct cairn_move *moves, size_t n, bool dry_ru
 /* Draws a progress bar until the accepted ones of @moves have ended, and says why one stalls. It is an error if one
  * ends on other nodes. @moves NULL: until nothing moves. Sorts @moves. Ctrl-C ends only the display. */
 int moves_follow(struct cli *cli, struct cairn_move *moves, size_t n);
+/* Compares two struct cairn_move, in the order of the partitions of a survey. */
+int moves_by_name(const void *a, const void *b);
 
 #endif

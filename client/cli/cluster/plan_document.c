@@ -84,8 +84,8 @@ struct cairn_move *plan_moves(const json_t *document, size_t *n)
 
 static void print_moves(const struct cli *cli, const json_t *moves)
 {
-    static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES"};
-    struct table *t = table_new(titles, "lllr");
+    static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES", "REASON"};
+    struct table *t = table_new(titles, "lllrl");
 
     for (size_t i = 0; i < json_array_size(moves) && i < MOVES_SHOWN_MAX; i++) {
         const json_t *m = json_array_get(moves, i);
@@ -93,11 +93,13 @@ static void print_moves(const struct cli *cli, const json_t *moves)
         struct cairn_nodes from = {ids[0], read_nodes(json_object_get(m, "from"), ids[0])};
         struct cairn_nodes to = {ids[1], read_nodes(json_object_get(m, "to"), ids[1])};
         char cells[3][NODES_TEXT_SIZE];
+        const char *reason = json_string_value(json_object_get(m, "reason"));
         char name[300];
 
         snprintf(name, sizeof name, "%s/%lld", json_string_value(json_object_get(m, "topic")), number(m, "partition"));
         table_add(t, name, nodes_text(from, cells[0]), nodes_text(to, cells[1]),
-                  number(m, "bytes") > 0 ? human_bytes((double)number(m, "bytes"), cells[2]) : "-");
+                  number(m, "bytes") > 0 ? human_bytes((double)number(m, "bytes"), cells[2]) : "-",
+                  reason[0] != '\0' ? reason : "-");
     }
     table_print(t, cli);
     table_free(t);
@@ -123,20 +125,39 @@ static const char *change_text(const json_t *item, const char *name, char out[3 
     return out;
 }
 
+static const char *fill_text(const json_t *item, const char *when, char out[3 * HUMAN_SIZE])
+{
+    const json_t *fill = json_object_get(item, "fill_percent");
+
+    if (fill == NULL) {
+        return "-";
+    }
+    snprintf(out, 3 * HUMAN_SIZE, "%lld%%", number(fill, when));
+    return out;
+}
+
+static const char *state_text(const json_t *item)
+{
+    if (json_is_false(json_object_get(item, "usable"))) {
+        return " (down or leaving)";
+    }
+    return json_is_true(json_object_get(item, "drained")) ? " (drained)" : "";
+}
+
 static void add_rows(struct table *t, const json_t *loads)
 {
     for (size_t i = 0; i < json_array_size(loads); i++) {
         const json_t *item = json_array_get(loads, i);
         const char *rack = json_string_value(json_object_get(item, "rack"));
-        char cells[5][3 * HUMAN_SIZE];
+        char cells[8][3 * HUMAN_SIZE];
         char node[48];
 
-        snprintf(node, sizeof node, "%lld%s", number(item, "node"),
-                 json_is_false(json_object_get(item, "usable")) ? " (down or leaving)" : "");
+        snprintf(node, sizeof node, "%lld%s", number(item, "node"), state_text(item));
         table_add(t, number(item, "node") != 0 ? node : "all", rack != NULL && rack[0] != '\0' ? rack : "-",
                   change_text(item, "replicas", cells[0]), change_text(item, "leaders", cells[1]),
                   change_text(item, "coordinators", cells[2]), change_text(item, "bytes", cells[3]),
-                  change_text(item, "load", cells[4]));
+                  change_text(item, "load", cells[4]), fill_text(item, "before", cells[5]),
+                  fill_text(item, "peak", cells[6]), fill_text(item, "after", cells[7]));
     }
 }
 
@@ -159,12 +180,12 @@ static void print_load(const json_t *document)
     }
 }
 
-void plan_print(const struct cli *cli, const json_t *document)
+void plan_print_changes(const struct cli *cli, const json_t *document)
 {
-    static const char *const titles[] = {"NODE", "RACK", "REPLICAS", "LEADERS", "COORDINATORS", "BYTES", "LOAD/S"};
+    static const char *const titles[] = {"NODE", "RACK", "REPLICAS", "LEADERS", "COORDINATORS", "BYTES",
+                                         "LOAD/S", "FILL", "PEAK", "AFTER"};
     const json_t *moves = json_object_get(document, "moves");
-    struct table *t = table_new(titles, "llrrrrr");
-    char texts[2][HUMAN_SIZE];
+    struct table *t = table_new(titles, "llrrrrrrrr");
 
     if (json_array_size(moves) > 0) {
         print_moves(cli, moves);
@@ -174,13 +195,31 @@ void plan_print(const struct cli *cli, const json_t *document)
     table_print(t, cli);
     table_free(t);
     printf("\n");
+}
+
+void plan_print(const struct cli *cli, const json_t *document, const char *if_empty)
+{
+    const json_t *moves = json_object_get(document, "moves");
+    const json_t *unmet = json_object_get(document, "unmet");
+    char texts[2][HUMAN_SIZE];
+
+    plan_print_changes(cli, document);
     print_load(document);
+    for (size_t i = 0; i < json_array_size(unmet); i++) {
+        const json_t *item = json_array_get(unmet, i);
+        printf("The goal \"%s\" is not met. %s\n", json_string_value(json_object_get(item, "goal")),
+               json_string_value(json_object_get(item, "text")));
+    }
+    if (json_is_true(json_object_get(document, "unfinished"))) {
+        printf("Further moves would exceed --max-copy, or need the space that this plan frees. Plan again afterwards.\n");
+        if_empty = "No move is within that limit.";
+    }
     if (number(document, "left_out") > 0) {
         printf("Partitions skipped because they are already moving or unhealthy: %lld.\n",
                number(document, "left_out"));
     }
     if (json_array_size(moves) == 0) {
-        printf("No move would improve the cluster's balance.\n");
+        printf("%s\n", if_empty);
         return;
     }
     printf("Partitions that change: %zu. Replicas to copy: %lld, with %s. Expected time: %s.\n", json_array_size(moves),

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
-#include "client/cli/cluster/survey.h"
+#include "client/cli/cluster/plan_document.h"
+#include "client/cli/cluster/planning.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
+#include "proto/api/plan.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */
@@ -19,16 +21,18 @@ struct change {
     bool dry_run;
     bool cancel;
     bool wait;
+    bool force;
     struct cli *cli;
     uint32_t node;
     struct cairn_node_list *list; /* the answer to the newest ask() */
     json_t *results;              /* collects the JSON if the command names several nodes; NULL: it names one */
 };
 
-/* Without its first row, it is the table of `node replace`. */
+/* Without its first three rows, it is the table of `node replace`. */
 static const struct arg change_table[] = {
     {"wait", 'w', ARG_FLAG, offsetof(struct change, wait), NULL, "wait until the nodes are removed"},
     ARG_DEFAULT_NO_WAIT(offsetof(struct change, wait)),
+    {"force", 0, ARG_FLAG, offsetof(struct change, force), NULL, PLANNING_FORCE_HELP, ARG_DANGEROUS},
     {"yes", 'y', ARG_FLAG, offsetof(struct change, yes), NULL, "do not ask for confirmation"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct change, dry_run), NULL, "only show what would happen"},
     {"cancel", 0, ARG_FLAG, offsetof(struct change, cancel), NULL, "cancel an earlier run of this command"},
@@ -172,19 +176,13 @@ static void print_refused(const struct removal *r)
 }
 
 /* The cluster has judged each node alone. Refuses if too few would be left without all of them. */
-static int check_nodes_left(const struct removal *r)
+static int check_nodes_left(const struct removal *r, const struct cairn_survey *s)
 {
     const struct cairn_node_list *list = r->nodes[0].list;
-    struct cairn_survey *s;
     const char *topic = NULL;
     size_t needed = 1;
     size_t left = 0;
-    int rv = survey_ask(r->cli, CAIRN_SURVEY_PARTITIONS, &s);
 
-    if (rv != EXIT_OK) {
-        return rv;
-    }
-    cli_answered(r->cli);
     for (size_t i = 0; i < list->count; i++) {
         left += stays(r, &list->nodes[i]);
     }
@@ -203,7 +201,6 @@ static int check_nodes_left(const struct removal *r)
         fprintf(stderr, ".\n  Start or add %zu node%s, and repeat this command.\n", needed - left,
                 needed - left == 1 ? "" : "s");
     }
-    cairn_survey_free(s);
     return left < needed ? EXIT_FAILED : EXIT_OK;
 }
 
@@ -231,23 +228,15 @@ static uint64_t largest_directory_bytes(const struct cairn_cluster_status *statu
     return bytes > 0 ? bytes : UINT64_MAX;
 }
 
-/* A replica must fit into one log directory. This is only a warning, because the cluster may choose another node.
- * @survey is requested on first use. */
+/* A replica must fit into one log directory. This is only a warning, because the cluster may choose another node. */
 static void warn_of_small_directories(const struct removal *r, uint32_t node, uint64_t dir_bytes,
-                                      struct cairn_survey **survey)
+                                      const struct cairn_survey *survey)
 {
     const struct cairn_survey_partition *largest = NULL;
     char sizes[2][HUMAN_SIZE];
-    struct cairn_error error;
 
-    if (*survey == NULL &&
-        cairn_admin_survey(r->cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(r->cli), survey, &error) != 0) {
-        *survey = NULL;
-        fprintf(stderr, "cairn: warning: cannot check whether the partitions fit on the disks of node %u\n", node);
-        return;
-    }
-    for (size_t i = 0; i < (*survey)->partition_count; i++) {
-        const struct cairn_survey_partition *p = &(*survey)->partitions[i];
+    for (size_t i = 0; i < survey->partition_count; i++) {
+        const struct cairn_survey_partition *p = &survey->partitions[i];
         if (p->measured && p->bytes > (largest != NULL ? largest->bytes : dir_bytes) && may_move_to(r, p, node)) {
             largest = p;
         }
@@ -261,19 +250,11 @@ static void warn_of_small_directories(const struct removal *r, uint32_t node, ui
     }
 }
 
-/* Refuses if the logs of the nodes that stay cannot take what has to be copied. */
-static int check_room(const struct removal *r)
+/* The plan counts all disks of a node together. */
+static int check_directories(const struct removal *r, const struct cairn_survey *s)
 {
-    const struct cairn_node_list *list = r->nodes[0].list; /* in the end, that of the fullest node */
-    char sizes[2][HUMAN_SIZE];
-    struct cairn_survey *survey = NULL;
-    double bytes = 0;
-    double room = 0;
+    const struct cairn_node_list *list = r->nodes[0].list;
 
-    for (const struct change *c = r->nodes; c < r->nodes + r->count; c++) {
-        bytes += (double)c->list->bytes;
-        list = c->list->bytes > list->bytes ? c->list : list;
-    }
     for (const struct cairn_node_state *n = list->nodes; n < list->nodes + list->count; n++) {
         struct cairn_node_info info = {.node = n->node, .address = n->address, .rack = n->rack, .alive = n->alive};
         struct cairn_cluster_status *status;
@@ -283,33 +264,64 @@ static int check_room(const struct removal *r)
             continue;
         }
         if (cairn_admin_node_status(r->cli->client, &info, cli_left_ms(r->cli), &status, &error) != 0) {
-            cairn_survey_free(survey);
             return cli_fail(&error);
         }
-        for (const struct cairn_shard_status *s = status->shards; s < status->shards + status->shard_count; s++) {
-            uint64_t limit = s->log_bytes_max != 0 ? s->log_bytes_max : UINT64_MAX;
-            uint64_t live = s->log_bytes - s->log_dead_bytes;
-            room += limit > live ? (double)(limit - live) : 0;
-        }
-        uint64_t dir_bytes = largest_directory_bytes(status);
-        if (status->shard_count > 1 && bytes > (double)dir_bytes) {
-            warn_of_small_directories(r, n->node, dir_bytes, &survey);
+        if (status->shard_count > 1) {
+            warn_of_small_directories(r, n->node, largest_directory_bytes(status), s);
         }
         cairn_cluster_status_free(status);
         cli_answered(r->cli);
     }
-    cairn_survey_free(survey);
-    if (room >= bytes) {
-        return EXIT_OK;
+    return EXIT_OK;
+}
+
+/* Makes the plan that the cluster will make, and refuses if it does not fit. */
+static int check_plan(const struct removal *r, const struct cairn_survey *s)
+{
+    const struct change *fullest = &r->nodes[0];
+    uint32_t *removed = calloc(r->count, sizeof *removed);
+    json_t *plan = NULL;
+
+    if (removed != NULL) {
+        for (size_t i = 0; i < r->count; i++) {
+            removed[i] = r->nodes[i].node;
+            fullest = r->nodes[i].list->bytes > fullest->list->bytes ? &r->nodes[i] : fullest;
+        }
+        plan = document_plan(admin_answer_of(s), &(struct plan_params){.removed = removed, .n_removed = r->count});
     }
-    print_refused(r);
-    fprintf(stderr,
-            "%s %s, and the other nodes have room for %s.\n"
-            "  Add a node, or lower the retention of %s largest topic: cairn topic alter %s --config "
-            "retention.bytes=BYTES\n",
-            r->count == 1 ? "it holds" : "they hold", human_bytes(bytes, sizes[0]), human_bytes(room, sizes[1]),
-            r->count == 1 ? "its" : "their", list->largest_topic);
-    return EXIT_FAILED;
+    if (plan != NULL && !r->cli->json && (fullest->dry_run || !fullest->yes)) {
+        plan_print_changes(r->cli, plan);
+    }
+    int rv = planning_check(plan, fullest->force);
+    if (rv != EXIT_OK && fullest->list->bytes > 0) {
+        fprintf(stderr, "  To shrink the largest topic: cairn topic alter %s --config retention.bytes=BYTES\n",
+                fullest->list->largest_topic);
+    }
+    json_decref(plan);
+    free(removed);
+    return rv;
+}
+
+static int check_removal(const struct removal *r)
+{
+    struct cairn_survey *s;
+    int rv = survey_ask(r->cli, CAIRN_SURVEY_PARTITIONS, &s);
+
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    if (r->count > 1) {
+        rv = check_nodes_left(r, s);
+    }
+    if (rv == EXIT_OK) {
+        rv = check_plan(r, s);
+    }
+    cli_answered(r->cli);
+    if (rv == EXIT_OK) {
+        rv = check_directories(r, s);
+    }
+    cairn_survey_free(s);
+    return rv;
 }
 
 static void warn_of_few_racks(const struct removal *r)
@@ -339,11 +351,8 @@ static int begin_leaving(const struct removal *r)
 {
     const struct change *options = &r->nodes[0];
     char bytes[HUMAN_SIZE];
-    int rv = r->count > 1 ? check_nodes_left(r) : EXIT_OK;
+    int rv = check_removal(r);
 
-    if (rv == EXIT_OK) {
-        rv = check_room(r);
-    }
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -472,7 +481,8 @@ const struct command command_node_decommission = {
                 "  cairn node decommission 2 3 --yes --wait\n"
                 "  cairn node decommission 1 --cancel\n",
     .notes = "A node may be running or dead. Its process exits when it is removed. The command is refused if too few "
-             "nodes, or too little disk space, would be left. For several nodes, --json prints an array.",
+             "nodes would be left, or if the replicas do not fit on their disks and into separate racks. The plan is that "
+             "of \"cairn rebalance plan --remove-node\". For several nodes, --json prints an array.",
     .args = change_table,
     .run = run_decommission,
 };
@@ -555,6 +565,6 @@ const struct command command_node_replace = {
              "waits for this command, it continues by itself. If the node comes back with its old disk instead, "
              "nothing is discarded. Once it has started empty, this is final: the old disk is never accepted again, "
              "even after --cancel.",
-    .args = change_table + 2,
+    .args = change_table + 3,
     .run = run_replace,
 };

@@ -7,6 +7,7 @@
 #include "client/cli/cluster/disk_moves.h"
 #include "client/cli/cluster/moves.h"
 #include "client/cli/cluster/own_rights.h"
+#include "client/cli/cluster/planning.h"
 #include "client/cli/commands/commands.h"
 #include "client/src/admin_call.h"
 #include "proto/api/change_review.h"
@@ -22,6 +23,7 @@ struct move_args {
     const char *shard;
     const char *from_dir;
     bool cancel;
+    bool force;
     bool wait;
     bool dry_run;
 };
@@ -31,6 +33,8 @@ static const struct arg move_table[] = {
      "the new replica nodes; the first is the preferred leader"},
     {"replicas", 0, ARG_U32, offsetof(struct move_args, replicas), "N",
      "set the number of replicas; the cluster chooses the nodes, and prefers the current ones"},
+    {"force", 0, ARG_FLAG, offsetof(struct move_args, force), NULL, "with --replicas: " PLANNING_FORCE_HELP,
+     ARG_DANGEROUS},
     {"node", 0, ARG_U32, offsetof(struct move_args, node), "NODE", "move the replica on this node to another disk"},
     {"dir", 0, ARG_TEXT, offsetof(struct move_args, dir), "DIR",
      "with --node: the target, a directory of its log.dirs; \"any\": one that is not full"},
@@ -158,6 +162,10 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     }
     goal.topic = topic;
     goal.replicas = a.replicas;
+    rv = a.replicas != 0 ? planning_set_replicas(cli, &goal, 1, a.force, false) : EXIT_OK;
+    if (rv != EXIT_OK) {
+        return rv;
+    }
     if (cairn_admin_start_moves(cli->client, &goal, 1, a.dry_run, cli_left_ms(cli), &error) != 0) {
         return cli_fail(&error);
     }

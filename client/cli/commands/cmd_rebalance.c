@@ -1,20 +1,32 @@
 /* cairn rebalance plan|apply */
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cluster/moves.h"
 #include "client/cli/cluster/plan_document.h"
+#include "client/cli/cluster/planning.h"
 #include "client/cli/commands/commands.h"
-#include "proto/api/planner.h"
+#include "proto/api/change_review.h"
+#include "proto/api/plan.h"
+#include "proto/api/plan_explain.h"
 #include "proto/base/text.h"
 
-#define GOALS_HELP "what to balance: racks, load, replicas, bytes, leaders (all of them)"
+#define GOALS_HELP "what to balance: racks, load, topics, replicas, bytes, leaders (all of them)"
 
 #define PLAN_MAX_BYTES (1u << 30)
 #define PLAN_ADVICE "To make one: cairn rebalance plan --output FILE\n"
+#define BALANCED "No move would improve the cluster's balance."
+#define NO_COPY_LIMIT UINT64_MAX
 
 struct rebalance_args {
+    struct arg_list removed;
+    struct arg_list replicas;
+    struct arg_list topics;
+    struct arg_list excluded;
+    uint64_t max_copy;
+    bool force;
     const char *goals;
     const char *file;
     struct moves_pace pace;
@@ -26,14 +38,16 @@ struct rebalance_args {
 /* 0: a word is not known. */
 static unsigned parse_goals(const char *text)
 {
-    static const char *const words[] = {"racks", "replicas", "bytes", "leaders", "load"}; /* as in enum plan_goal */
     unsigned goals = 0;
 
     do {
         size_t length = strcspn(text, ",");
         unsigned goal = 0;
-        for (unsigned i = 0; i < sizeof words / sizeof words[0]; i++) {
-            goal |= (unsigned)(strlen(words[i]) == length && strncmp(words[i], text, length) == 0) << i;
+        for (unsigned known = 1; known < PLAN_ALL; known *= 2) {
+            const char *name = plan_goal_name(known);
+            if (strlen(name) == length && strncmp(name, text, length) == 0) {
+                goal = known;
+            }
         }
         if (goal == 0) {
             return 0;
@@ -78,43 +92,151 @@ static bool is_for_cluster(const json_t *document, const char *file, const struc
     return true;
 }
 
-/* The plan in @file, or without a file a new one. */
-static int get_plan(struct cli *cli, const struct rebalance_args *a, const char *file, json_t **document)
+/* ---- a new plan -------------------------------------------------------------------------------------------------- */
+
+/* Adds the nodes of one --remove-node to @removed, which has a place for each node of @s. */
+static int take_removed(const struct cli *cli, const struct cairn_survey *s, const char *text, uint32_t *removed)
+{
+    do {
+        size_t length = strcspn(text, ",");
+        char word[24];
+        int64_t node;
+        size_t i = 0;
+
+        snprintf(word, sizeof word, "%.*s", (int)length, text);
+        int rv = cli_number(cli->command, "remove-node", word, 1, UINT32_MAX, &node);
+        if (rv != EXIT_OK) {
+            return rv;
+        }
+        while (i < s->node_count && s->nodes[i].info.node != node) {
+            i++;
+        }
+        if (i == s->node_count) {
+            fprintf(stderr, "cairn: node %s is not part of the cluster: see \"cairn node list\"\n", word);
+            return EXIT_FAILED;
+        }
+        removed[i] = (uint32_t)node;
+        text += length;
+    } while (*text++ == ',');
+    return EXIT_OK;
+}
+
+/* Sets the replication of the topics that match @glob or, if that is 0, whether they are excluded. */
+static int set_option(const struct cairn_survey *s, const char *glob, struct plan_option value,
+                      struct plan_option *options)
+{
+    bool matches = false;
+
+    for (size_t i = 0; i < s->partition_count; i++) {
+        if (fnmatch(glob, s->partitions[i].topic, 0) != 0) {
+            continue;
+        }
+        matches = true;
+        if (value.replication != 0) {
+            options[i].replication = value.replication;
+        } else {
+            options[i].excluded = value.excluded;
+        }
+    }
+    if (!matches) {
+        fprintf(stderr, "cairn: %sno topic matches \"%s\"\n", value.excluded ? "warning: " : "", escaped(glob));
+    }
+    return matches || value.excluded ? EXIT_OK : EXIT_FAILED;
+}
+
+static int take_replicas(const struct cli *cli, const struct cairn_survey *s, const char *text,
+                         struct plan_option *options)
+{
+    const char *equals = strchr(text, '=');
+    char glob[300];
+    int64_t count;
+
+    if (equals == NULL) {
+        return cli_usage(cli->command, "--replicas: \"%s\" is not allowed, only TOPIC=N, such as orders=3", text);
+    }
+    int rv = cli_number(cli->command, "replicas", equals + 1, 1, CAIRN_REPLICAS_MAX, &count);
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    cli_warn(warning_of_replicas(count));
+    snprintf(glob, sizeof glob, "%.*s", (int)(equals - text), text);
+    return set_option(s, glob, (struct plan_option){.replication = (uint32_t)count}, options);
+}
+
+static int take_options(const struct cli *cli, const struct rebalance_args *a, const struct cairn_survey *s,
+                        struct plan_option *options, uint32_t *removed)
+{
+    int rv = EXIT_OK;
+
+    for (size_t i = 0; i < s->partition_count; i++) {
+        options[i].excluded = a->topics.count > 0;
+    }
+    for (size_t i = 0; rv == EXIT_OK && i < a->topics.count; i++) {
+        rv = set_option(s, a->topics.items[i], (struct plan_option){.excluded = false}, options);
+    }
+    for (size_t i = 0; rv == EXIT_OK && i < a->excluded.count; i++) {
+        rv = set_option(s, a->excluded.items[i], (struct plan_option){.excluded = true}, options);
+    }
+    for (size_t i = 0; rv == EXIT_OK && i < a->replicas.count; i++) {
+        rv = take_replicas(cli, s, a->replicas.items[i], options);
+    }
+    for (size_t i = 0; rv == EXIT_OK && i < a->removed.count; i++) {
+        rv = take_removed(cli, s, a->removed.items[i], removed);
+    }
+    return rv;
+}
+
+static int ask_cluster(struct cli *cli, struct cairn_survey **s)
+{
+    int rv = survey_ask(cli, CAIRN_SURVEY_PARTITIONS, s);
+
+    if (rv == EXIT_OK && (*s)->stale) {
+        fprintf(stderr,
+                "cairn: the metadata group has no quorum, so nothing can move. To see why: cairn cluster check\n");
+        cairn_survey_free(*s);
+        return EXIT_UNREACHABLE;
+    }
+    return rv;
+}
+
+static bool only_required(const struct rebalance_args *a)
+{
+    return a->goals == NULL && a->removed.count + a->replicas.count > 0;
+}
+
+static int make_plan(struct cli *cli, const struct rebalance_args *a, json_t **document)
 {
     unsigned goals = a->goals != NULL ? parse_goals(a->goals) : PLAN_ALL;
     struct cairn_survey *s;
-    int rv;
 
     if (goals == 0) {
-        return cli_usage(cli->command, "--goals: \"%s\" is not allowed, only racks, load, replicas, bytes and leaders",
-                         a->goals);
+        return cli_usage(cli->command,
+                         "--goals: \"%s\" is not allowed, only racks, load, topics, replicas, bytes and leaders", a->goals);
     }
-    if (file != NULL) { /* first, because the time to read a large plan is not the cluster's */
-        *document = read_plan(file);
-        if (*document == NULL) {
-            return EXIT_FAILED;
-        }
-        cli_answered(cli);
-    }
-    rv = survey_ask(cli, file != NULL ? 0 : CAIRN_SURVEY_PARTITIONS, &s);
+    int rv = ask_cluster(cli, &s);
     if (rv != EXIT_OK) {
-        json_decref(*document);
         return rv;
     }
-    if (s->stale) {
-        fprintf(stderr,
-                "cairn: the metadata group has no quorum, so nothing can move. To see why: cairn cluster check\n");
-        rv = EXIT_UNREACHABLE;
-    } else if (file != NULL) {
-        rv = is_for_cluster(*document, file, s) ? EXIT_OK : EXIT_FAILED;
-    } else if ((*document = document_plan(admin_answer_of(s), goals, a->pace.throttle)) == NULL) {
+    struct plan_option *options = calloc(s->partition_count + 1, sizeof *options);
+    uint32_t *removed = calloc(s->node_count, sizeof *removed);
+    const struct plan_params request = {.goals = only_required(a) ? 0 : goals,
+                                         .removed = removed,
+                                         .n_removed = a->removed.count > 0 ? s->node_count : 0,
+                                         .options = options,
+                                         .limits_copies = a->max_copy <= INT64_MAX,
+                                         .copy_bytes_max = (int64_t)a->max_copy,
+                                         .throttle = a->pace.throttle};
+    if (options != NULL && removed != NULL) {
+        rv = take_options(cli, a, s, options, removed);
+        *document = rv == EXIT_OK ? document_plan(admin_answer_of(s), &request) : NULL;
+    }
+    if (rv == EXIT_OK && *document == NULL) {
         fprintf(stderr, "cairn: out of memory\n");
         rv = EXIT_FAILED;
     }
+    free(options);
+    free(removed);
     cairn_survey_free(s);
-    if (rv != EXIT_OK) {
-        json_decref(*document);
-    }
     return rv;
 }
 
@@ -122,6 +244,15 @@ static int get_plan(struct cli *cli, const struct rebalance_args *a, const char 
 
 static const struct arg plan_table[] = {
     {"goals", 0, ARG_TEXT, offsetof(struct rebalance_args, goals), "GOAL[,..]", GOALS_HELP},
+    {"remove-node", 0, ARG_LIST, offsetof(struct rebalance_args, removed), "NODE[,..]",
+     "move all replicas away from these nodes"},
+    {"replicas", 0, ARG_LIST, offsetof(struct rebalance_args, replicas), "TOPIC=N",
+     "change a topic's replication factor; can be repeated"},
+    {"topic", 't', ARG_LIST, offsetof(struct rebalance_args, topics), "NAME",
+     "move only this topic; may contain the wildcards * and ?; can be repeated"},
+    {"exclude-topic", 0, ARG_LIST, offsetof(struct rebalance_args, excluded), "NAME",
+     "do not move this topic; may contain wildcards; can be repeated"},
+    {"max-copy", 0, ARG_SIZE, offsetof(struct rebalance_args, max_copy), "BYTES", "copy at most so much, such as 200G"},
     {"output", 'o', ARG_TEXT, offsetof(struct rebalance_args, file), "FILE", "save the plan for \"rebalance apply\""},
     {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES",
      "estimate the duration with this throttle"},
@@ -130,11 +261,11 @@ static const struct arg plan_table[] = {
 
 static int run_plan(struct cli *cli, const struct command *command, int argc, char **argv)
 {
-    struct rebalance_args a = {0};
+    struct rebalance_args a = {.max_copy = NO_COPY_LIMIT};
     json_t *document = NULL;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
-    if (rv >= 0 || (rv = get_plan(cli, &a, NULL, &document)) != EXIT_OK) {
+    if (rv >= 0 || (rv = make_plan(cli, &a, &document)) != EXIT_OK) {
         return rv;
     }
     if (a.file != NULL && json_dump_file(document, a.file, JSON_INDENT(2)) != 0) {
@@ -143,11 +274,15 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
     } else if (cli->json) {
         json_print(json_incref(document));
     } else {
-        plan_print(cli, document);
+        plan_print(cli, document, only_required(&a) ? "No partition changes." : BALANCED);
         if (json_array_size(json_object_get(document, "moves")) > 0) {
             printf("To run it%s: cairn rebalance apply %s\n",
                    a.file != NULL ? "" : ", save it with --output FILE, and then", a.file != NULL ? a.file : "FILE");
         }
+        if (a.removed.count > 0) {
+            printf("The plan only empties nodes. To remove them from the cluster: cairn node decommission NODE\n");
+        }
+        rv = planning_check_fit(document, true);
     }
     json_decref(document);
     return rv;
@@ -157,9 +292,12 @@ const struct command command_rebalance_plan = {
     .name = "rebalance plan",
     .summary = "Show the moves that would balance the cluster",
     .examples =
-        "  cairn rebalance plan\n  cairn rebalance plan --output plan.json\n  cairn rebalance plan --goals leaders\n",
-    .notes = "It changes nothing. The goals, by priority: free disk space, racks, load, replica counts, bytes, "
-             "leaders. The plan copies only what they require. The first node of a partition is its preferred leader.",
+        "  cairn rebalance plan\n  cairn rebalance plan --output plan.json\n  cairn rebalance plan --goals leaders\n"
+        "  cairn rebalance plan --topic 'orders*' --max-copy 200G\n",
+    .notes = "It changes nothing. The goals, by priority: free disk space, racks, load, the spread of each topic, replica "
+             "counts, bytes, leaders. The plan copies only what they require. With --remove-node or --replicas, it makes "
+             "only that change, unless you also give --goals. The first node of a partition is its preferred leader. FILL, "
+             "PEAK and AFTER show how full each log is now, at worst during the moves, and afterwards.",
     .args = plan_table,
     .run = run_plan,
 };
@@ -175,6 +313,7 @@ static const struct arg apply_table[] = {
     {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL, NULL},
     ARG_DEFAULT_WAIT(offsetof(struct rebalance_args, no_wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct rebalance_args, dry_run), NULL, "only show which moves would be skipped"},
+    {"force", 0, ARG_FLAG, offsetof(struct rebalance_args, force), NULL, PLANNING_FORCE_HELP, ARG_DANGEROUS},
     {"yes", 'y', ARG_FLAG, offsetof(struct rebalance_args, yes), NULL, "do not ask for confirmation"},
     {0},
 };
@@ -206,12 +345,62 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
     return rv;
 }
 
+/* Of a saved plan, only the moves count: it may be old or edited, so its figures are computed again. */
+static int review_file(struct cli *cli, const struct rebalance_args *a, const char *file, const json_t *saved,
+                       const struct cairn_move *moves, size_t n, json_t **review)
+{
+    struct cairn_survey *s;
+
+    cli_answered(cli); /* the time to read a large plan is not the cluster's */
+    int rv = ask_cluster(cli, &s);
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    if (is_for_cluster(saved, file, s)) {
+        *review = planning_describe(s, moves, n, a->pace.throttle);
+    } else {
+        rv = EXIT_FAILED;
+    }
+    cairn_survey_free(s);
+    return rv;
+}
+
+/* @file: where @document is from; NULL: it is new. */
+static int apply(struct cli *cli, const struct rebalance_args *a, const char *file, json_t *document)
+{
+    size_t n;
+    struct cairn_move *moves = plan_moves(document, &n);
+    json_t *shown = NULL;
+    int rv = EXIT_OK;
+
+    if (moves == NULL) {
+        fprintf(stderr, "cairn: the moves of this plan cannot be read. To make a new one: cairn rebalance plan\n");
+        return EXIT_FAILED;
+    }
+    if (file != NULL) {
+        rv = review_file(cli, a, file, document, moves, n, &shown);
+    } else {
+        shown = json_incref(document);
+    }
+    if (shown != NULL && !cli->json) {
+        plan_print(cli, shown, file != NULL ? "No move of this plan changes anything." : BALANCED);
+        fflush(stdout);
+    }
+    if (rv == EXIT_OK) {
+        rv = planning_check_fit(shown, a->force);
+    }
+    if (rv == EXIT_OK) {
+        rv = carry_out(cli, a, moves, n);
+    }
+    json_decref(shown);
+    free(moves);
+    return rv;
+}
+
 static int run_apply(struct cli *cli, const struct command *command, int argc, char **argv)
 {
-    struct rebalance_args a = {0};
-    struct cairn_move *moves;
+    struct rebalance_args a = {.max_copy = NO_COPY_LIMIT};
     json_t *document = NULL;
-    size_t n;
     int operands;
     int rv = cli_parse(cli, command, argc, argv, &a, &operands);
 
@@ -219,18 +408,19 @@ static int run_apply(struct cli *cli, const struct command *command, int argc, c
         return rv;
     }
     rv = argc - operands + (a.goals != NULL) > 1 ? cli_usage(command, "give one plan, or --goals") : cli_open(cli);
-    if (rv != EXIT_OK || (rv = get_plan(cli, &a, operands < argc ? argv[operands] : NULL, &document)) != EXIT_OK) {
+    if (rv != EXIT_OK) {
         return rv;
     }
-    moves = plan_moves(document, &n);
-    if (moves == NULL) {
-        fprintf(stderr, "cairn: the moves of this plan cannot be read. To make a new one: cairn rebalance plan\n");
-    } else if (!cli->json) {
-        plan_print(cli, document);
-        fflush(stdout);
+    const char *file = operands < argc ? argv[operands] : NULL;
+    if (file != NULL) {
+        document = read_plan(file);
+        rv = document != NULL ? EXIT_OK : EXIT_FAILED;
+    } else {
+        rv = make_plan(cli, &a, &document);
     }
-    rv = moves != NULL ? carry_out(cli, &a, moves, n) : EXIT_FAILED;
-    free(moves);
+    if (rv == EXIT_OK) {
+        rv = apply(cli, &a, file, document);
+    }
     json_decref(document);
     return rv;
 }
@@ -241,7 +431,8 @@ const struct command command_rebalance_apply = {
     .operands = "[FILE]",
     .examples = "  cairn rebalance apply --yes\n  cairn rebalance apply plan.json --throttle 100M --concurrency 4\n",
     .notes =
-        "Without a file it makes a plan. It shows the plan and asks. Partitions that have changed since the plan was "
+        "Without a file it makes a plan. It shows the plan with current figures, and asks. A plan that does not fit "
+        "the disks is refused. Partitions that have changed since the plan was "
         "made are skipped and reported. The moves run in the cluster, so Ctrl-C stops only the progress display.",
     .args = apply_table,
     .run = run_apply,

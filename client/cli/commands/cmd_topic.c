@@ -6,6 +6,7 @@
 #include "client/cli/apply/config_loss.h"
 #include "client/cli/cli.h"
 #include "client/cli/cluster/moves.h"
+#include "client/cli/cluster/planning.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/cli/parser/times.h"
@@ -339,6 +340,7 @@ struct alter_args {
     uint32_t replicas;
     struct arg_list configs;
     bool all;
+    bool force;
     bool wait;
     bool yes;
     bool dry_run;
@@ -354,6 +356,8 @@ static const struct arg alter_table[] = {
     {"set", 's', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE", NULL},
     {"all", 0, ARG_FLAG, offsetof(struct alter_args, all), NULL,
      "with --replicas: change every topic, including __consumer_offsets", ARG_DANGEROUS},
+    {"force", 0, ARG_FLAG, offsetof(struct alter_args, force), NULL, "with --replicas: " PLANNING_FORCE_HELP,
+     ARG_DANGEROUS},
     {"wait", 'w', ARG_FLAG, offsetof(struct alter_args, wait), NULL, "with --replicas: wait until they have changed"},
     ARG_DEFAULT_NO_WAIT(offsetof(struct alter_args, wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct alter_args, yes), NULL, "do not ask before records or replicas are removed"},
@@ -406,6 +410,11 @@ static int alter_replicas(struct cli *cli, const char *name, const struct alter_
     }
     for (uint32_t i = 0; i < n; i++) {
         goals[i] = (struct cairn_move){.topic = name, .partition = i, .replicas = replicas};
+    }
+    rv = planning_set_replicas(cli, goals, n, a->force, a->dry_run);
+    if (rv != EXIT_OK) {
+        free(goals);
+        return rv;
     }
     rv = cairn_admin_start_moves(cli->client, goals, n, a->dry_run, cli_left_ms(cli), &error);
     for (uint32_t i = 0; i < n && rv == 0; i++) {
@@ -476,6 +485,9 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
         return cli_fail(&error);
     }
     rv = a->replicas > 0 ? alter_replicas(cli, name, a) : EXIT_OK;
+    if (rv != EXIT_OK && (a->configs.count > 0 || a->partitions > 0)) {
+        fprintf(stderr, "cairn: the other changes to topic \"%s\" were made\n", name);
+    }
     return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
 }
 
@@ -502,8 +514,12 @@ static int check_and_start_all(struct cli *cli, const struct alter_args *a, stru
                                size_t shrinking)
 {
     char question[96];
-    int rv = start_all(cli, moves, n, true);
+    int rv = planning_set_replicas(cli, moves, n, a->force, a->dry_run);
 
+    cli_limit(0);
+    if (rv == EXIT_OK) {
+        rv = start_all(cli, moves, n, true);
+    }
     if (rv != EXIT_OK || a->dry_run) {
         return rv;
     }
@@ -513,9 +529,6 @@ static int check_and_start_all(struct cli *cli, const struct alter_args *a, stru
         return rv;
     }
     cli_limit(0); /* each request has a time limit of its own */
-    for (size_t i = 0; i < n; i++) {
-        moves[i].node_count = 0; /* the dry run has filled in its choice */
-    }
     return start_all(cli, moves, n, false);
 }
 

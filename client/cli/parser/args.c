@@ -93,6 +93,8 @@ static const struct {
     {"consume", 6, " key-format "},
     {"mirror replay", 6, " include-erased "},
     {"erase", 6, " fail-if-none request skip-scan until "},
+    {"partition move", 7, " force "},
+    {"rebalance plan", 7, " topic "},
 };
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)

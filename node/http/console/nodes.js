@@ -74,8 +74,9 @@ async function begin(moves) {
 function changes(nodes) {
   const by = ({before: a, after: b}) => Math.abs(a.replicas - b.replicas) + Math.abs(a.leaders - b.leaders), changed = nodes.filter(by)
   const shown = isLarge(nodes) ? changed.sort((a, b) => by(b) - by(a)).slice(0, CHANGES_SHOWN) : nodes
-  return [...shown.map(({node, before: a, after: b}) => [`Node ${node}`,
-    `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}`]),
+  return [...shown.map(({node, before: a, after: b, fill_percent: fill}) => [`Node ${node}`,
+    `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}` +
+    (fill ? `, ${fill.before} → ${fill.after} % full (at most ${fill.peak} %)` : '')]),
   changed.length > shown.length && ['Other nodes', `${changed.length - shown.length} change less`]]
 }
 
@@ -88,7 +89,10 @@ const rebalance = () => change({
     return {
       facts: [['Moves', count(plan.moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in about ${seconds(plan.seconds)}`],
         topics.length && ['Topics', topics.slice(0, 8).join(', ') + (topics.length > 8 ? ` and ${topics.length - 8} more` : '')],
-        ...changes(plan.nodes)],
+        plan.moves.length && ['Reasons', [...new Set(plan.moves.map(m => m.reason))].join(', ')],
+        ...changes(plan.nodes),
+        plan.unmet.length && ['Goals not met', plan.unmet.slice(0, CHANGES_SHOWN).map(u => u.text).join(' ')],
+        plan.unfinished && ['Afterwards', 'Rebalance again: further moves need the space that these free.']],
       obstacle: !plan.moves.length && `No move would improve the balance. ${leftOut || ''}`,
       warning: leftOut,
       command: 'cairn rebalance apply',

@@ -2,7 +2,11 @@
 #ifndef CAIRN_SERVICE_BALANCE_INTERNAL_H
 #define CAIRN_SERVICE_BALANCE_INTERNAL_H
 
+#include <jansson.h>
+
+#include "node/service/admin/service_move.h"
 #include "node/service/balance/service_balance.h"
+#include "node/service/console/service_console.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 
@@ -14,7 +18,24 @@ struct balance_feature {
     uint64_t leading_ms;   /* when the job last started, because this node leads the metadata group */
 };
 
-/* The hooks of the job's instance. */
+/* A round of either job. */
+struct balance_round {
+    Cairn__Native__SurveyResponse *whole; /* this node's status, into which those of the others are merged */
+    size_t next_node;                     /* of whole->nodes; they are read one after the other */
+    struct task_op op;                    /* of @pass or @move */
+    struct service_pass pass;
+    json_t *plan;
+    struct service_move move;
+    struct control_evacuation evacuation;
+};
+
+task_hook balance_round_free;
+void balance_round_check(const struct task *t);
+task_hook balance_read_status; /* the first step */
+/* Reads "to" of a plan's move. Returns how many nodes there are. */
+uint32_t balance_nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX]);
+
+/* The hooks of the instance of automatic rebalancing. */
 task_hook balance_job_init;
 void balance_job_tick(struct job *job);
 void balance_job_check(const struct task *t);

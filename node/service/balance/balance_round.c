@@ -2,29 +2,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/service/admin/service_move.h"
 #include "node/service/balance/balance_internal.h"
-#include "node/service/console/service_console.h"
-#include "proto/api/documents.h"
+#include "proto/api/plan.h"
 #include "proto/api/planner.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
 
 #define MOVE_TIMEOUT_MS 10000
 
-struct balance_round {
-    Cairn__Native__SurveyResponse *whole; /* this node's status, into which those of the others are merged */
-    size_t next_node;                     /* of whole->nodes; they are read one after the other */
-    struct task_op op;                    /* of @pass or @move */
-    struct service_pass pass;
-    json_t *plan;
-    struct service_move move;
-};
-
 static const struct service_context as_node = {
     .who = &service_identity_node, .listener = "", .client = "", .address = ""};
 
-static void balance_round_free(struct task *t)
+void balance_round_free(struct task *t)
 {
     struct balance_round *r = t->state;
 
@@ -33,7 +22,7 @@ static void balance_round_free(struct task *t)
     json_decref(r->plan);
 }
 
-static void balance_round_check(const struct task *t)
+void balance_round_check(const struct task *t)
 {
     const struct balance_round *r = t->state;
 
@@ -77,6 +66,17 @@ static void moves_begun(struct service_move *m)
     }
 }
 
+uint32_t balance_nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX])
+{
+    const json_t *to = json_object_get(move, "to");
+    uint32_t n = 0;
+
+    for (; n < json_array_size(to) && n < METADATA_REPLICAS_MAX; n++) {
+        nodes[n] = (uint32_t)json_integer_value(json_array_get(to, n));
+    }
+    return n;
+}
+
 static void begin_moves(struct task *t, const json_t *moves)
 {
     struct balance_round *r = t->state;
@@ -89,15 +89,12 @@ static void begin_moves(struct task *t, const json_t *moves)
     }
     for (uint32_t i = 0; i < m->n; i++) {
         const json_t *item = json_array_get(moves, i);
-        const json_t *to = json_object_get(item, "to");
         struct control_move *move = &m->moves[i];
         move->topic = json_string_value(json_object_get(item, "topic"));
         move->partition = (uint32_t)number(item, "partition");
         move->if_group = (uint64_t)number(item, "id");
         move->if_revision = (uint64_t)number(item, "revision");
-        for (; move->n_nodes < json_array_size(to) && move->n_nodes < METADATA_REPLICAS_MAX; move->n_nodes++) {
-            move->nodes[move->n_nodes] = (uint32_t)json_integer_value(json_array_get(to, move->n_nodes));
-        }
+        move->n_nodes = balance_nodes_of_move(item, move->nodes);
     }
     m->timeout_ms = MOVE_TIMEOUT_MS;
     m->done = moves_begun;
@@ -152,7 +149,7 @@ static void plan_on_worker(void *data)
 {
     struct balance_round *r = data;
 
-    r->plan = document_plan(r->whole, PLAN_ALL, 0);
+    r->plan = document_plan(r->whole, &(struct plan_params){.goals = PLAN_ALL, .automatic = true});
 }
 
 static void make_plan(struct task *t)
@@ -186,12 +183,17 @@ static void status_received(struct task *t, void *data)
 {
     struct balance_round *r = t->state;
     struct balance_feature *b = t->service->balance;
+    bool needs_all = job_of(t)->kind == &auto_rebalance_job; /* an evacuation often runs because a node is down */
 
-    if (r->pass.error != 0) {
+    if (r->pass.error != 0 && needs_all) {
         balance_set_state(b, "paused", "node %u did not answer: %s", r->pass.node, r->pass.text);
         job_fail(t, "%s", b->status.why);
     }
-    if (r->pass.error != 0 || !merge_status(r)) {
+    if (r->pass.error != 0 && !needs_all && r->whole != NULL) {
+        message_free(r->pass.answer);
+        r->pass.answer = NULL;
+        r->next_node++;
+    } else if (r->pass.error != 0 || !merge_status(r)) {
         job_end_round(t);
         return;
     }
@@ -208,7 +210,7 @@ static void pass_done(struct service_pass *pass)
     task_op_complete(&container_of(pass, struct balance_round, pass)->op, status_received, NULL);
 }
 
-static void read_status(struct task *t)
+void balance_read_status(struct task *t)
 {
     Cairn__Native__SurveyRequest request = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
     struct balance_round *r = t->state;
@@ -223,7 +225,7 @@ static void read_status(struct task *t)
 }
 
 static const struct job_step steps[] = {
-    {"read_status", read_status}, {"make_plan", make_plan}, {"apply_plan", apply_plan}, {0}};
+    {"read_status", balance_read_status}, {"make_plan", make_plan}, {"apply_plan", apply_plan}, {0}};
 
 /* It also runs while rebalancing is off, to know how long this node has led. Its tick starts the rounds. */
 const struct job_kind auto_rebalance_job = {

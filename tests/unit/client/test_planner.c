@@ -104,7 +104,7 @@ static void replicas_and_leaders_become_even_with_the_fewest_copies(void **state
             add_topic(run == 0 ? PARTITIONS_MAX / 4 : draw(1, 40), replicas, draw(3, nodes), GB);
         }
         needed = copies_needed();
-        assert_int_equal(follow(PLAN_ALL), needed);
+        assert_int_equal(follow(PLAN_ALL & ~PLAN_TOPICS), needed);
         assert_even();
     }
 }
@@ -185,11 +185,15 @@ static void room_goes_before_evenness(void **state)
     plan.nodes[0].log_bytes_max = plan.nodes[1].log_bytes_max = 9 * GB;
     plan.nodes[3].usable = false;
     partitions[0].fixed = true;
-    follow(PLAN_ALL);
+    follow(PLAN_ALL & ~PLAN_TOPICS);
     assert_int_equal(plan.nodes[0].replicas[0], 6);
     assert_int_equal(plan.nodes[1].replicas[0], 6);
     assert_int_equal(plan.nodes[3].replicas[0], 0);
     assert_int_equal(partitions[0].nodes, 1);
+
+    follow(PLAN_ALL); /* small logs that are more than half full then outrank the numbers */
+    assert_int_equal(plan.nodes[0].replicas[0], 4);
+    assert_int_equal(plan.nodes[1].replicas[0], 4);
 }
 
 /* Partition i gets 1/(i+1) of the first one's traffic, give or take @noise percent, and @readers consumers. */

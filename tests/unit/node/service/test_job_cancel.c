@@ -326,11 +326,12 @@ static bool is_listed(const struct job_kind *const *list, const struct job_kind 
     return *list != NULL;
 }
 
-/* These need other clusters, which test_tier_life.c, test_auto_rebalance.c and test_kafka_txn.c have. */
+/* These need other clusters, which test_tier_life.c, test_auto_rebalance.c, test_evacuation_plan.c and test_kafka_txn.c
+ * have. */
 static bool is_cancelled_elsewhere(const struct job_kind *kind)
 {
     return is_listed(backup_jobs, kind) || is_listed(restore_jobs, kind) || kind == &auto_rebalance_job ||
-           kind == &txn_orphans_job;
+           kind == &evacuation_plan_job || kind == &txn_orphans_job;
 }
 
 static const struct scenario *scenario_of(const struct job_kind *kind)

@@ -1,0 +1,301 @@
+/* The steps that go by the ranking of nodes: required changes, racks, and the numbers of replicas. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "proto/api/planner_internal.h"
+
+static node_rank replica_rank(const struct plan *plan, const struct plan_partition *p, set128 nodes, uint32_t node)
+{
+    struct rank_facts facts = plan_facts(plan, p, nodes & ~set128_of(node), node);
+
+    return node_rank_replica(&facts);
+}
+
+/* Of @candidates, to join @nodes. */
+static uint32_t best_node(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
+{
+    node_rank best_rank = NODE_RANK_WORST;
+    uint32_t best = PLAN_NO_NODE;
+
+    set128_for_each (i, candidates) {
+        node_rank rank = replica_rank(plan, p, nodes, i);
+        if (rank < best_rank) {
+            best = i;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+/* Of @candidates, to leave @nodes. */
+static uint32_t worst_node(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
+{
+    uint32_t worst = set128_first(candidates);
+
+    set128_for_each (i, candidates) {
+        if (replica_rank(plan, p, nodes, i) > replica_rank(plan, p, nodes, worst)) {
+            worst = i;
+        }
+    }
+    return worst;
+}
+
+/* ---- required changes -------------------------------------------------------------------------------------------- */
+
+/* A copy to a node without room would never begin, and a replica in a shared rack is better than none. */
+static uint32_t node_to_add(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
+{
+    set128 fitting = 0;
+
+    set128_for_each (i, candidates) {
+        const struct plan_node *n = &plan->nodes[i];
+        if (!n->down && (!n->usable || plan_log_bytes(p) <= plan_room(n, PLAN_FIT_PERCENT))) {
+            fitting |= set128_of(i);
+        }
+    }
+    return best_node(plan, p, nodes, fitting != 0 ? fitting : candidates);
+}
+
+static void require(struct plan *plan, struct plan_partition *p, int replication, set128 staying, set128 open)
+{
+    set128 nodes = p->nodes & staying;
+
+    while (set128_count(nodes) < replication && (open & ~nodes) != 0) {
+        nodes |= set128_of(node_to_add(plan, p, nodes, open & ~nodes));
+    }
+    if (set128_count(nodes) < replication) {
+        nodes |= p->nodes; /* too few nodes stay, and no replica is given up for that */
+    }
+    while (set128_count(nodes) > replication) {
+        nodes &= ~set128_of(worst_node(plan, p, nodes, nodes));
+    }
+    if (plan->limits_copies && plan->copy_bytes + set128_count(nodes & ~p->nodes) * p->bytes > plan->copy_bytes_max) {
+        plan->unfinished = true;
+    } else if (nodes != p->nodes) {
+        plan->work->goal = (p->nodes & ~staying) != 0 ? PLAN_REMOVAL : PLAN_REPLICATION;
+        plan_reassign(plan, p, nodes, set128_has(nodes, p->leader) ? p->leader : plan_best_leader(plan, p, nodes));
+    }
+}
+
+/* Large partitions go first, because small ones still fit into the room that is left. */
+void plan_make_required(struct plan *plan)
+{
+    set128 staying = 0;
+    set128 closed = 0;
+
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        staying |= (set128)!plan->nodes[i].leaving << i;
+        closed |= (set128)plan->nodes[i].closed << i;
+    }
+    for (uint32_t i = 0; i < plan->n_partitions; i++) {
+        struct plan_partition *p = plan->work->by_size[i];
+        int replication = p->replication != 0 ? (int)p->replication : set128_count(p->nodes);
+        if (!p->excluded) {
+            require(plan, p, replication, staying, staying & ~closed);
+        }
+    }
+}
+
+/* ---- racks ------------------------------------------------------------------------------------------------------- */
+
+static bool step_racks(struct plan *plan, struct plan_partition *p)
+{
+    set128 crowded = 0;
+
+    set128_for_each (i, p->nodes) {
+        crowded |= p->nodes & plan->nodes[i].rack & ~set128_of(i);
+    }
+    while (crowded != 0) {
+        uint32_t from = worst_node(plan, p, p->nodes, crowded);
+        set128 targets = plan_better_racks(plan, p, from) & plan_targets(plan, p, from);
+        while (targets != 0) {
+            struct plan_step step = {p, from, best_node(plan, p, p->nodes & ~set128_of(from), targets), NULL};
+            if (plan_allows(plan, &step)) {
+                plan_take(plan, &step);
+                return true;
+            }
+            targets &= ~set128_of(step.to);
+        }
+        crowded &= ~set128_of(from);
+    }
+    return false;
+}
+
+void plan_spread_racks(struct plan *plan)
+{
+    for_each_partition (p, plan) {
+        while (step_racks(plan, p)) {
+        }
+    }
+}
+
+/* ---- numbers of replicas ----------------------------------------------------------------------------------------- */
+
+/* The replicas that are being spread: those of one topic, or those of all topics except the coordinators. */
+struct spread {
+    struct plan_range range;
+    bool is_topic;
+    int64_t counts[PLAN_NODES_MAX];
+    int64_t weights[PLAN_NODES_MAX]; /* as in the ranking: the count, and among equals the node's total */
+    int64_t bytes;                   /* the size that a moved replica should have */
+};
+
+static void weigh(const struct plan *plan, struct spread *s, uint32_t node)
+{
+    const struct plan_node *n = &plan->nodes[node];
+    const struct plan_partition *first = &plan->partitions[s->range.begin];
+
+    s->counts[node] = s->is_topic ? plan->work->replicas[node].of_topic[first->topic] : n->replicas[0];
+    s->weights[node] = (s->counts[node] << 40) + ((int64_t)n->replicas[0] << 16) + n->replicas[1];
+}
+
+/* The size that the next replicas for @to should have: just enough that its bytes end within the margin. */
+static int64_t wanted_bytes(const struct plan *plan, uint32_t to)
+{
+    int64_t surplus[PLAN_NODES_MAX] = {0};
+    int64_t lack = -plan_surpluses(plan, surplus) / 4;
+    int64_t replicas = 0;
+
+    lack -= surplus[to];
+    set128_for_each (i, plan->work->usable) {
+        replicas += plan->nodes[i].replicas[0];
+    }
+    replicas = replicas / set128_count(plan->work->usable) - plan->nodes[to].replicas[0];
+    return MAX(lack, 0) / MAX(replicas, 1);
+}
+
+/* The best replica to move needs no further copy. Then comes one of about the wanted size, and then its topic. */
+static int64_t cost_of(const struct plan *plan, const struct spread *s, const struct plan_step *step)
+{
+    int64_t unlike = llabs(step->p->bytes - s->bytes) / (s->bytes / 8 + (1 << 20));
+
+    return (plan_added_copies(step) * (INT64_C(1) << 40) + unlike) * (1 << 16) - plan_topic_gain(plan, step);
+}
+
+/* Sets best.p, if a replica can move. */
+static void choose(const struct plan *plan, const struct spread *s, struct plan_step *best)
+{
+    struct plan_work *w = plan->work;
+    struct plan_scan scan = plan_sample(plan, s->range, best->from);
+    int64_t least = INT64_MAX;
+    uint32_t seen = 0;
+
+    for_each_indexed (p, plan, &w->replicas[best->from], &scan) {
+        struct plan_step step = {p, best->from, best->to, NULL};
+        if (best->p != NULL && seen >= w->breadth) {
+            return;
+        }
+        seen++;
+        if ((p->coordinator && !s->is_topic) || ((w->goals & PLAN_TOPICS) && plan_topic_gain(plan, &step) < 0)) {
+            continue;
+        }
+        int64_t cost = cost_of(plan, s, &step);
+        if (cost < least && plan_allows(plan, &step)) {
+            least = cost;
+            best->p = p;
+        }
+    }
+    if (best->p == NULL) {
+        w->tries_left -= seen;
+    }
+}
+
+/* A node that can take no more load or bytes may still exchange a replica for one of another topic. */
+static void choose_swap(const struct plan *plan, const struct spread *s, struct plan_step *best)
+{
+    struct plan_work *w = plan->work;
+    struct plan_scan topic = {.now = s->range};
+
+    for_each_indexed (p, plan, &w->replicas[best->from], &topic) {
+        struct plan_scan all = {.now = plan->work->all};
+        if (w->tries_left <= 0 || !set128_has(plan_targets(plan, p, best->from), best->to)) {
+            continue;
+        }
+        for_each_indexed (back, plan, &w->replicas[best->to], &all) {
+            struct plan_step step = {p, best->from, best->to, back};
+            w->tries_left--;
+            if (back->coordinator == p->coordinator && plan_topic_gain(plan, &step) > 0 && plan_allows(plan, &step) &&
+                (best->p == NULL || plan_added_bytes(&step) < plan_added_bytes(best))) {
+                *best = step;
+            }
+        }
+    }
+}
+
+/* Always from the fullest node to the emptiest one, so that no more replicas move than needed. */
+static void spread(struct plan *plan, struct spread *s)
+{
+    const struct plan_work *w = plan->work;
+    set128 targets[PLAN_NODES_MAX]; /* of each giver, without those that were tried in vain */
+    set128 takers = w->takers;
+    set128 givers = 0;
+
+    set128_for_each (i, w->usable) {
+        weigh(plan, s, i);
+    }
+    int64_t fewest = s->counts[plan_lowest(w->takers, s->counts)];
+    set128_for_each (i, w->usable) {
+        if (s->counts[i] > fewest + 1) {
+            givers |= set128_of(i);
+            targets[i] = plan_all_targets(plan, i, s->range);
+        }
+    }
+    while (givers != 0) {
+        struct plan_step step = {.from = plan_highest(givers, s->weights)};
+        step.to = plan_lowest((targets[step.from] & takers) | set128_of(step.from), s->weights);
+        if (s->counts[step.from] <= s->counts[step.to] + 1) {
+            givers &= ~set128_of(step.from);
+            continue;
+        }
+        if (!s->is_topic && (w->goals & PLAN_BYTES)) {
+            s->bytes = wanted_bytes(plan, step.to);
+        }
+        choose(plan, s, &step);
+        if (step.p == NULL && w->goal == PLAN_TOPICS && w->tries_left > 0) {
+            choose_swap(plan, s, &step);
+        }
+        if (step.p == NULL) {
+            targets[step.from] &= ~set128_of(step.to);
+            if (w->tries_left <= 0) { /* it is probably at a limit, and would refuse the other givers too */
+                takers &= ~set128_of(step.to);
+            }
+            continue;
+        }
+        plan_take(plan, &step);
+        weigh(plan, s, step.from);
+        weigh(plan, s, step.to);
+    }
+}
+
+/* Replicas of the topic's mean size spread its bytes along with their number. */
+static void spread_topic(struct plan *plan, struct plan_range range)
+{
+    struct spread s = {.range = range, .is_topic = true};
+
+    for (uint32_t i = range.begin; i < range.end && (plan->work->goals & PLAN_BYTES); i++) {
+        s.bytes += plan->partitions[i].bytes / (range.end - range.begin);
+    }
+    spread(plan, &s);
+}
+
+void plan_spread_topics(struct plan *plan)
+{
+    for (uint32_t i = 0; i < plan->n_partitions; i++) { /* topics with large partitions first */
+        const struct plan_partition *p = plan->work->by_size[i];
+        struct plan_range range = plan->work->topics[p->topic];
+        if (p == &plan->partitions[range.begin] && range.end - range.begin > 1 && !p->coordinator) {
+            spread_topic(plan, range);
+        }
+    }
+}
+
+void plan_even_replicas(struct plan *plan)
+{
+    spread(plan, &(struct spread){.range = plan->work->all});
+    for_each_partition (p, plan) {
+        if (p->coordinator) {
+            spread_topic(plan, plan->work->topics[p->topic]);
+            return;
+        }
+    }
+}

@@ -1,0 +1,254 @@
+/* Whole plans, from the survey to the document. With the argument "large", it times a plan for 100,000 partitions. */
+#include <math.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "tests/unit/node/control/model_cluster.h"
+
+#include <cmocka.h>
+
+#define LOG_BYTES (1000 * GB)
+
+static const struct plan_params all_goals = {.goals = PLAN_ALL};
+static const struct plan_params automatic = {.goals = PLAN_ALL, .automatic = true};
+
+static void add_nodes(size_t count)
+{
+    static const char *const racks[] = {"a", "b", "c"};
+
+    for (size_t i = 0; i < count; i++) {
+        model_add_node(racks[model.n_nodes % 3], LOG_BYTES);
+    }
+}
+
+static void add_topic(uint32_t partitions, uint32_t replication, uint64_t bytes)
+{
+    for (size_t i = model_add_partitions(model.n_partitions, partitions, replication); i < model.n_partitions; i++) {
+        model.partitions[i]->bytes = bytes;
+    }
+}
+
+/* Topics and their partitions differ in traffic, retention and readers. The first topic has 12 partitions, and the most
+ * traffic. The logs are half full. */
+static void add_skewed_topics(size_t partitions, double exponent)
+{
+    static const uint32_t sizes[] = {1, 3, 6, 6, 12, 12, 24};
+    static const uint32_t days[] = {1, 3, 7, 7, 7, 30};
+    double total = 0;
+
+    for (unsigned t = 1; model.n_partitions < partitions; t++) {
+        uint32_t n = t == 1 ? 12 : sizes[model_draw(0, 6)];
+        uint32_t retention = days[model_draw(0, 5)];
+        uint32_t readers = model_draw(1, 3);
+        for (size_t i = model_add_partitions(model.n_partitions, n, 3); i < model.n_partitions; i++) {
+            ModelPartition *p = model.partitions[i];
+            p->has_sustained = true;
+            p->sustained_bytes_in_per_s = (uint64_t)(5e6 * pow(t, exponent) / sqrt(n * model_draw(1, n) + 2));
+            p->bytes_in_per_s = p->sustained_bytes_in_per_s * model_draw(95, 105) / 100;
+            p->bytes_out_per_s = p->sustained_bytes_out_per_s = p->bytes_in_per_s * readers;
+            p->bytes = p->bytes_in_per_s * retention;
+            total += 3.0 * (double)p->bytes;
+        }
+    }
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        model.partitions[i]->bytes *= (uint64_t)((double)model.n_nodes * LOG_BYTES / 2 / total);
+    }
+}
+
+/* How many of the first 12 partitions one node has at most, among their first @replicas. */
+static unsigned most_of_first_topic(size_t replicas)
+{
+    unsigned counts[MODEL_IDS] = {0};
+    unsigned most = 0;
+
+    for (size_t i = 0; i < 12 * replicas; i++) {
+        uint32_t node = model.partitions[i / replicas]->replicas[i % replicas];
+        counts[node]++;
+        most = MAX(most, counts[node]);
+    }
+    return most;
+}
+
+static void assert_obstacle(const json_t *plan, const char *text)
+{
+    assert_int_not_equal(model_count(plan, "obstacles"), 0);
+    assert_non_null(strstr(json_string_value(json_array_get(json_object_get(plan, "obstacles"), 0)), text));
+}
+
+static void skewed_clusters_grow_evenly(void **state)
+{
+    enum { CLUSTERS = 40 };
+    unsigned even_leaders = 0;
+    unsigned even_disks = 0;
+
+    for (unsigned seed = 0; seed < CLUSTERS; seed++) {
+        int64_t fullest = 0;
+        model_begin(seed);
+        add_nodes(3);
+        add_skewed_topics(270, -1.2);
+        add_nodes(3);
+        const json_t *plan = model_plan(seed % 2 == 0 ? all_goals : automatic);
+        model_follow(plan);
+        for (uint32_t id = 1; id <= 6; id++) {
+            fullest = MAX(fullest, model_node(id)->log_bytes);
+        }
+        assert_true(fullest <= LOG_BYTES / 400 * 125);
+        assert_true(model_number(plan, "bytes") <= 3 * LOG_BYTES / 400 * 120);
+        assert_true(json_real_value(json_object_get(json_object_get(plan, "load"), "after")) <= 1.15);
+        assert_in_range(most_of_first_topic(1), 2, 3);
+        even_leaders += most_of_first_topic(1) == 2;
+        even_disks += fullest <= LOG_BYTES / 400 * 108;
+        assert_int_equal(model_count(model_plan(all_goals), "moves"), 0);
+    }
+    assert_true(even_leaders > CLUSTERS / 2);
+    assert_true(even_disks > CLUSTERS / 2);
+}
+
+static void a_replay_moves_leaders_and_copies_nothing(void **state)
+{
+    size_t moves = 0;
+
+    for (unsigned seed = 0; seed < 20; seed++) {
+        model_begin(seed);
+        add_nodes(6);
+        add_skewed_topics(150, -1.2);
+        model_follow(model_plan(all_goals));
+        for (unsigned round = 0; round < 6; round++) {
+            ModelPartition *p = model.partitions[model_draw(0, 149)];
+            p->bytes_out_per_s += round % 2 == 0 ? 50000000 : 0;
+            const json_t *plan = model_plan(automatic);
+            if (json_string_length(json_object_get(plan, "reason")) > 0) {
+                assert_int_equal(model_number(plan, "copies"), 0);
+                moves += model_count(plan, "moves");
+                model_follow(plan);
+            }
+            p->bytes_out_per_s = p->sustained_bytes_out_per_s;
+        }
+    }
+    assert_int_not_equal(moves, 0);
+}
+
+static void only_an_operator_starts_copies_for_the_spread_of_topics(void **state)
+{
+    model_begin(1);
+    add_nodes(3);
+    add_topic(12, 3, GB);
+    add_topic(12, 3, GB);
+    add_nodes(3);
+    for (size_t i = 0; i < 36; i++) { /* each topic is on three nodes of its own */
+        model.partitions[i / 3]->replicas[i % 3] += 3;
+    }
+    assert_int_equal(model_count(model_plan(automatic), "moves"), 0);
+    assert_int_equal(model_count(model_plan((struct plan_params){.goals = PLAN_ALL & ~PLAN_TOPICS}), "moves"), 0);
+    model_follow(model_plan(all_goals));
+    assert_int_equal(most_of_first_topic(3), 6);
+    assert_int_equal(most_of_first_topic(1), 2);
+}
+
+static void a_removal_must_fit_into_the_rack(void **state)
+{
+    const uint32_t node = 4;
+    const struct plan_params removal = {.removed = &node, .n_removed = 1};
+
+    model_begin(1);
+    add_nodes(6);
+    add_topic(24, 3, 45 * GB);
+    assert_obstacle(model_plan(removal), "Node 1 would be 108 % full unless replicas share a rack");
+    assert_obstacle(model_plan(removal), "enlarge its log by 214749 MB");
+    model_node(1)->log_bytes_max += INT64_C(214749) * 1000000;
+    assert_int_equal(model_count(model_plan(removal), "obstacles"), 0);
+
+    model_node(1)->log_bytes_max = LOG_BYTES; /* what a log gives up when it is short of space is no obstacle */
+    model_node(1)->log_deleted_bytes = 200 * GB;
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        model.partitions[i]->uploaded_bytes = 15 * GB;
+    }
+    const json_t *plan = model_plan(removal);
+    assert_int_equal(model_count(plan, "obstacles"), 0);
+    assert_int_equal(model_count(plan, "unmet"), 1); /* the deleted topics are purged */
+}
+
+static void given_moves_and_more_replicas_must_fit(void **state)
+{
+    static const uint32_t to[] = {1};
+    struct plan_option options[3] = {{.replication = 3}, {.replication = 3}, {.replication = 3}};
+
+    model_begin(1);
+    add_nodes(3);
+    add_topic(3, 1, 400 * GB);
+    assert_obstacle(model_plan((struct plan_params){.options = options}), "Node 1 would be 120 % full");
+    options[0].replication = 4;
+    assert_obstacle(model_plan((struct plan_params){.options = options}), "needs 4 nodes");
+    options[0] = options[1] = options[2] = (struct plan_option){.nodes = to, .n_nodes = 1};
+    const json_t *plan = model_plan((struct plan_params){.options = options, .only_reviews = true});
+    assert_obstacle(plan, "Node 1 would be 120 % full");
+    assert_int_equal(model_number(plan, "bytes"), 800 * GB);
+}
+
+static void a_plan_keeps_to_its_topics_and_its_limit(void **state)
+{
+    struct plan_option options[24] = {{0}};
+    struct plan_params params = {
+        .goals = PLAN_ALL, .options = options, .limits_copies = true, .copy_bytes_max = 10 * GB};
+
+    model_begin(1);
+    add_nodes(3);
+    add_topic(12, 3, GB);
+    add_topic(12, 3, GB);
+    add_nodes(3);
+    for (size_t i = 0; i < 12; i++) {
+        options[i].excluded = true;
+    }
+    for (int64_t left = 18; left > 0; left -= 10) {
+        const json_t *plan = model_plan(params);
+        assert_int_equal(model_number(plan, "bytes"), MIN(left, 10) * GB);
+        assert_int_equal(json_is_true(json_object_get(plan, "unfinished")), left > 10);
+        model_follow(plan);
+    }
+    assert_int_equal(most_of_first_topic(3), 12);
+}
+
+static const json_t *timed_plan(const char *what, struct plan_params params)
+{
+    clock_t begin = clock();
+    const json_t *plan = model_plan(params);
+
+    print_message("%s: %zu moves in %.1f s of CPU time\n", what, model_count(plan, "moves"),
+                  (double)(clock() - begin) / CLOCKS_PER_SEC);
+    return plan;
+}
+
+static void a_large_cluster_grows_and_shrinks(void **state)
+{
+    static const uint32_t removed[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
+
+    model_begin(1);
+    add_nodes(50);
+    add_skewed_topics(100000, -0.8);
+    add_nodes(50);
+    model_follow(timed_plan("from 50 to 100 nodes", all_goals));
+    assert_int_equal(model_count(timed_plan("again", all_goals), "moves"), 0);
+    model_follow(timed_plan("to 90 nodes", (struct plan_params){.removed = removed, .n_removed = 10}));
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest large[] = {cmocka_unit_test(a_large_cluster_grows_and_shrinks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(skewed_clusters_grow_evenly),
+        cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
+        cmocka_unit_test(only_an_operator_starts_copies_for_the_spread_of_topics),
+        cmocka_unit_test(a_removal_must_fit_into_the_rack),
+        cmocka_unit_test(given_moves_and_more_replicas_must_fit),
+        cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
+    };
+
+    if (argc == 2 && strcmp(argv[1], "large") == 0) {
+        return cmocka_run_group_tests(large, NULL, NULL);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
