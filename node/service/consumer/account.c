@@ -14,8 +14,11 @@ int64_t account_lag_of(const struct service_lag_part *p)
     if (p->error != 0) {
         return p->queue.lag; /* as far as a follower knows */
     }
-    if (p->unread.known && from >= p->unread.readable_end) {
-        return MIN(p->lag, MAX(p->end_offset - MAX(from, p->unread.stable_end), 0));
+    /* Deleted records stay in the lag until their queue counts them as lost. That takes a command of its own, and the
+     * queue was described before the log was measured. */
+    bool has_uncounted_loss = p->queue.exists && p->offset < p->log_start;
+    if (p->unread.known && from >= p->unread.readable_end && !has_uncounted_loss) {
+        return MIN(p->lag, MAX(p->end_offset - MAX(from, p->unread.stable_end), (int64_t)p->queue.unfinished));
     }
     return p->lag;
 }

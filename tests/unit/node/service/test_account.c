@@ -137,12 +137,34 @@ static void old_records_warn_if_they_are_stuck(void **state)
     }
 }
 
+/* All three letters are deleted, and the queue was described at one of these moments. */
+static void deleted_letters_are_open_until_they_count_as_lost(void **state)
+{
+    static const struct {
+        int64_t start_offset;
+        uint32_t admitted;
+        int64_t lost;
+    } rows[] = {{7, 0, 0}, {7, 3, 0}, {10, 3, 0}, {10, 0, 3}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct service_lag_part part = {PART(DEAD, rows[i].start_offset, 10, 10), .log_start = 10,
+                                        .queue = {.exists = true, .unfinished = rows[i].admitted},
+                                        .verdict.lost = rows[i].lost};
+        part.lag = 3 - rows[i].lost;
+        const struct service_lag_group group = {.parts = &part, .n_all = 1};
+        struct group_account a = account_of(&group, &(struct lag_group_history){0});
+
+        assert_int_equal(a.dead_letters + a.lost, 3);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failing_follows_the_recent_records),
         cmocka_unit_test(only_new_letters_count_in_the_first_sample),
         cmocka_unit_test(old_records_warn_if_they_are_stuck),
+        cmocka_unit_test(deleted_letters_are_open_until_they_count_as_lost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
