@@ -247,6 +247,9 @@ static bool fill_result(struct state *s, const struct kafka_describe_configs_req
             refuse_missing(s, out);
             return true;
         }
+        if (s->m.with_origin_ids && metadata_fsm_version(service_metadata(s->r->service)) >= ORIGIN_ID_VERSION) {
+            out->origin_id = metadata_topic_origin(t);
+        }
         return fill_topic(s, in, t, out) && fill_erased_keys(s, t, out);
     case KAFKA_RESOURCE_BROKER:
         return fill_broker(s, in, out);

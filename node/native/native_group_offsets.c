@@ -68,6 +68,7 @@ static bool fill_commit(struct group_request *r, const Cairn__Native__CommitOffs
     commit->member = m->member;
     commit->instance = group_instance(m->instance);
     commit->generation = m->generation;
+    commit->reset = m->reset || r->request.ctx.who->one_request; /* nobody consumes through HTTP */
     commit->retention_ms = m->retention_ms <= 0 ? -1 : m->retention_ms;
     commit->parts = parts_new(r, m->n_offsets);
     commit->n_parts = (uint32_t)m->n_offsets;

@@ -212,6 +212,10 @@
     X(SNAPSHOT_WITHOUT_WAITING, "a snapshot lacks the records that wait for their next attempt")                       \
     X(FAILURE_RETRIED_TWICE, "a failure that is reported twice is retried twice")                                      \
     X(REPLAY_TAKEN_FOR_REPEAT, "a failure after a rewind is dropped as a repeated report")                             \
+    X(REPLAY_LATER_COMMIT_COUNTS, "the commit after a repeated report makes it a new failure")                         \
+    X(POISON_RECORD_STARTS_ANEW, "a retry that is reported under its first topic gets all attempts again")             \
+    X(REPLAY_MERGES_TOPICS, "a redrive takes equal records of two topics for one")                                     \
+    X(REPLAY_TRUSTS_LATE_REPORT, "a report just after a topic was replaced gets the origin id of the new topic")       \
     X(REPLAY_REDRIVEN_TWICE, "a redrive delivers both dead letters of a replayed record")                              \
     X(REPLAY_INHERITS_ATTEMPTS, "a record gets the attempts and the origin of the headers that it was given")          \
     X(REPLAY_RETRIES_EXPIRE, "the offsets in GROUP.retry expire while retries are on")                                 \

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+static const char digits[] = "0123456789abcdef";
+
 struct uuid uuid_from_random(uint64_t high, uint64_t low)
 {
     struct uuid u;
@@ -36,7 +38,6 @@ static bool dash_before(unsigned byte)
 
 const char *uuid_format(const struct uuid *u, char out[UUID_TEXT_SIZE])
 {
-    static const char digits[] = "0123456789abcdef";
     char *p = out;
 
     for (unsigned i = 0; i < 16; i++) {
@@ -48,4 +49,20 @@ const char *uuid_format(const struct uuid *u, char out[UUID_TEXT_SIZE])
     }
     *p = '\0';
     return out;
+}
+
+struct uuid uuid_from_text(const char *text)
+{
+    char again[UUID_TEXT_SIZE];
+    struct uuid u = {{0}};
+    unsigned n = 0;
+
+    for (const char *p = text; *p != '\0' && n < 2 * sizeof u.bytes; p++) {
+        const char *digit = strchr(digits, *p);
+        if (digit != NULL) {
+            u.bytes[n / 2] = (uint8_t)(u.bytes[n / 2] << 4 | (digit - digits));
+            n++;
+        }
+    }
+    return strcmp(uuid_format(&u, again), text) == 0 ? u : (struct uuid){{0}};
 }

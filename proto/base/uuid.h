@@ -16,5 +16,6 @@ struct uuid uuid_from_random(uint64_t high, uint64_t low);
 bool uuid_equal(const struct uuid *a, const struct uuid *b);
 bool uuid_is_nil(const struct uuid *u);
 const char *uuid_format(const struct uuid *u, char out[UUID_TEXT_SIZE]); /* returns @out */
+struct uuid uuid_from_text(const char *text); /* the inverse; nil for any other text */
 
 #endif

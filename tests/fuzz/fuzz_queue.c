@@ -27,10 +27,11 @@ static void apply_commands(const uint8_t *data, size_t size)
 static void move_record(const uint8_t *data, size_t size)
 {
     static const char *const names[] = {"group",    "original_topic",     "failed_at",        "failure_reason",
-                                        "attempts", "original_partition", "first_failure_ms", "own"};
+                                        "attempts", "original_partition", "first_failure_ms", "own",
+                                        "__cairn.origin.id", "__cairn.restarts"};
     static const struct queue q = {.group = "g", .topic = "g.failed", .kind = QUEUE_FAILED, .buries = true};
     static uint8_t in[2 * INPUT_MAX], out[4 * INPUT_MAX];
-    struct record_header headers[8];
+    struct record_header headers[10];
     struct record_builder b;
     struct record_iter it;
     struct record record;
@@ -38,7 +39,7 @@ static void move_record(const uint8_t *data, size_t size)
     uint8_t *batch;
     int32_t n = 0;
 
-    for (size_t at = 0; n < 8 && at < size; at += (size_t)headers[n++].value_length + 1) {
+    for (size_t at = 0; n < 10 && at < size; at += (size_t)headers[n++].value_length + 1) {
         const uint8_t *end = memchr(data + at, '\n', size - at);
         headers[n] = (struct record_header){(const uint8_t *)names[n], data + at, (int32_t)strlen(names[n]),
                                             (int32_t)((end != NULL ? end : data + size) - (data + at))};

@@ -410,17 +410,27 @@ def group_account_moves(env):
         )
         restored.cairn(f"restore --from {url}")
         restored.cairn("restore finish")
-        expect_accounts(restored)
+        from_backup = expect_accounts(restored)
         standby.cairn(f"mirror create east --from {primary.kafka_bootstrap()}")
         line = f"mirror switchover west --source {standby.bootstrap()} --from {standby.kafka_bootstrap()}"
         wait_until("the clusters have switched", lambda: "Switched over" in primary.cairn(line, None), 3 * LIMIT_S, 1)
         promoted = expect_accounts(standby)
         primary.cairn("mirror promote west")
-        for _, _, rejecting in promoted, expect_accounts(primary):
+        for _, _, rejecting in from_backup, promoted, expect_accounts(primary):
             rejecting.write("k", "@.failed", failed_at=f"{rejecting.name}/0/0", failure_final="1")
             rejecting.await_account(dead_letter=4)
+            rejecting.cairn("topic delete-records @ --all -y")  # as retention does
             rejecting.cairn("dead redrive @ --letter 0/0 --dry-run", says="came from a mirror")
             redrives(rejecting, ["0/0", "0/1", "0/2"], 1, says="Cairn cannot tell")
+        with Locked(env.build_dir) as second:  # the source's topic has another id than at its creation
+            second.begin()
+            second.cairn(f"mirror create north --from {restored.kafka_bootstrap()}")
+            g = copy.copy(from_backup[2])
+            g.cluster = second
+            second.cairn("mirror promote north")
+            g.write("x", "@.failed", failed_at=f"{g.name}/0/9", failure_final="1")
+            letters = g.read("dlq.@", 5)
+            equal(letters[4]["__cairn.origin.id"], letters[0]["__cairn.origin.id"])
         promoted[0].cairn("group lag @ --acknowledge", says="loss of 4 records")
         promoted[0].await_account(dead_letter=1, retrying=1)
 

@@ -346,9 +346,13 @@ def repeated_reports(s):
     earlier = {"group": s.name, "original_topic": "t", "attempts": "1"}
     for report in {}, {"failure_reason": "a repeat"}, {"value": "w"}, earlier, earlier, {**earlier, "attempts": "2"}:
         s.write("k", "@.failed", failed_at="t/0/0", **report)
-    for count in 1, 2:  # no topic "t" exists, so Cairn cannot tell a repeat once the first report has left
-        s.write("k", "@.failed", failed_at="t/0/1", failure_final="1")
+    for value, count in ("v", 1), ("v", 1), ("w", 2):  # a repeat also after the first report has left
+        s.write("k", "@.failed", value, failed_at="t/0/1", failure_final="1")
         s.await_count("dead", count)
+    equal([r["value"] for r in s.read("dlq.@", 2)], ["v", "w"])
+    s.cairn("group reset-offsets @ -t @ --to-earliest --no-dry-run")
+    s.write("k", "@.failed", failed_at="t/0/1", failure_final="1")
+    s.await_count("dead", 3)
     s.await_count("delayed", 4)
 
 
@@ -412,7 +416,7 @@ def recreated_topic(s):
     fail_finally(s, 4, 4, **later)
     s.cairn("topic undelete @ --replace", says="can process records twice")
     fail_finally(s, 5, 5, **later)
-    redrives(s, ["0/3", "0/4"], 0, says="Cairn cannot tell whether they are of one record")
+    redrives(s, ["0/3", "0/4"], 0)
     s.read("@.retry", 4)
 
 

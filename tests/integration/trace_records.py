@@ -265,7 +265,7 @@ def renamed_letters(s):
 
 
 def restored_topic(s):
-    """The backup does not have the topic's former name."""
+    """The backup does not have the topic's former name, but it has its origin id."""
     bucket = f"file://{s.cluster.dir}/bucket"
     s.cairn(SLOW)
     s.write("k")
@@ -275,17 +275,18 @@ def restored_topic(s):
     s.cairn("topic undelete @ --as @.new")
     s.cairn("config set bucket.url=" + bucket)
     s.cairn("backup now")
-    s.cairn(f"restore --from {bucket} --topic @.new --as @")  # so either topic may have had the letter
+    s.cairn(f"restore --from {bucket} --topic @.new --as @")  # the copy has the name that is in the letter
     s.cairn("restore finish")
-    s.cairn("dead discard @ --topic @.new --yes", says="cannot tell all their letters apart")
-    equal(origins(s), [("0/0", 0)])
-    check("as shared a name" in repr(trace(s, "@.new k")["warnings"]), "the trace does not warn")
+    equal((origins(s, "--topic @.new"), origins(s, "--topic @")), ([("0/0", 0)], []))
     s.cairn("topic delete @ --purge --yes")
     s.cairn("topic delete @.new --purge --yes")
     s.cairn(f"restore --from {bucket} --topic @.new")
     s.cairn("restore finish")
+    equal([row[2] for row in states(s, "@.new k") if row[1] == "@"], ["dead_letter"])
+    equal(previewed(s, "@.new"), (0, 1, False))
+    s.write("k", "dlq.@", group=s.name, original_topic="former")  # as release 0.6.0 wrote it
     check("before it was restored" in repr(trace(s, "@.new k")["warnings"]), "the letter is left out silently")
-    equal(previewed(s, "@.new"), (0, 0, True))
+    equal(previewed(s, "@.new"), (0, 1, True))
 
 
 def erased_key_that_blocks(s):

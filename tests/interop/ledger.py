@@ -255,11 +255,11 @@ class ConsumerLedger(Ledger):
         consumer.close()
 
     def seek(self):
-        """New records fail, and fail again when the same member has sought back, with or without a commit."""
+        """New records fail, and fail again when the same member has sought back. Without a commit, those are repeats."""
         self.pay()
         begins, consumer = list(self.offsets), self.open(False)
         self.consume(consumer, [AGAIN], False)
-        if self.random.random() < 0.5:
+        if commits := self.random.random() < 0.5:
             self.commit(consumer)
         replayed, before = self.between(begins, self.ends), len(self.retries())
         for partition in range(PARTITIONS):
@@ -269,7 +269,7 @@ class ConsumerLedger(Ledger):
         self.consume(consumer, [AGAIN], False)
         self.commit(consumer)
         consumer.close()
-        same("retries after a seek", sorted(self.retries()[before:]), sorted(replayed))
+        same("retries after a seek", sorted(self.retries()[before:]), sorted(replayed) if commits else [])
 
     def crash(self):
         """The reports have become retries, but the member has not committed. The next one reports them again."""

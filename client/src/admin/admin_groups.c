@@ -438,6 +438,7 @@ int admin_reset_partitions(struct cairn_client *client, const char *group, bool 
     }
     m.group = admin_borrow(group);
     m.generation = -1;
+    m.reset = true;
     m.share = share;
     m.offsets = pointers;
     m.n_offsets = count;

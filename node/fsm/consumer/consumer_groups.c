@@ -51,8 +51,16 @@ static void free_item(struct saved_item *item)
     free(item);
 }
 
+uint32_t groups_removed_slot(const char *id)
+{
+    return crc32c(0, id, strlen(id)) / (UINT32_MAX / REMOVED_SLOTS + 1); /* the low bits choose the coordinator */
+}
+
 void groups_remove_item(struct consumer_groups *f, struct saved_item *item)
 {
+    int64_t *reset_ms = &f->removed_reset_ms[groups_removed_slot(item->group.id->data)];
+
+    *reset_ms = MAX(*reset_ms, item->reset_ms);
     assert(!list_empty(&item->group.link));
     offsets_log_group_deleted(f, item);
     HASH_DELETE(hh, f->table, item);
@@ -110,7 +118,7 @@ int groups_add_item(struct consumer_groups *f, const char *id, struct consumer_g
     g->protocol = blob_text("");
     g->leader = blob_text("");
     g->empty_since_ms = f->age.ms;
-    item->rewound_ms = f->age.ms;
+    item->reset_ms = f->removed_reset_ms[groups_removed_slot(id)];
     if (g->id == NULL || g->protocol_type == NULL || g->protocol == NULL || g->leader == NULL) {
         free_item(item);
         return ERR_NOMEM;
@@ -306,10 +314,6 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
     }
     g = &item->group;
     was_empty = g->n_members == 0;
-    if (!c->partial || c->generation != g->generation || c->removed[0] != '\0') {
-        item->joined_ms = f->age.ms;
-        item->joins++;
-    }
     if (groups_replace_text(&g->protocol_type, c->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, c->protocol) != 0 || groups_replace_text(&g->leader, c->leader) != 0 ||
         groups_replace_bytes(&g->shutdown_by, &c->shutdown_by) != 0 ||
@@ -375,6 +379,7 @@ static void apply_delete(struct consumer_groups *f, const Cairn__Command__Consum
     } else {
         reply->count = item->group.n_offsets;
         groups_forget_pending(f, c->group);
+        item->reset_ms = f->age.entry_ms;
         groups_remove_item(f, item);
     }
 }

@@ -9,7 +9,7 @@
 #define CAIRN_FSM_CONSUMER_GROUPS_H
 
 #include "node/fsm/consumer/consumer_limits.h"
-#include "node/fsm/consumer/consumer_resume.h"
+#include "node/fsm/consumer/commit_history.h"
 #include "node/fsm/consumer/consumer_types.h"
 #include "node/fsm/snapshot.h"
 #include "proto/base/entry.h"
@@ -89,8 +89,10 @@ uint32_t consumer_groups_count(const struct consumer_groups *f);
 bool consumer_groups_can_expire(const struct consumer_groups *f); /* it has something that goes at a certain age */
 const struct consumer_offset *consumer_groups_offset(const struct saved_group *g, const struct uuid *topic,
                                                      int32_t partition);
-struct consumer_resume consumer_groups_resume(const struct consumer_groups *f, const struct saved_group *g,
-                                              const struct uuid *topic, int32_t partition);
+/* Fills in @out if the group @id has an offset in the partition. Returns the entry time of its last reset, or 0. The
+ * deletion or expiry of offsets counts as a reset, so the group need not exist. */
+int64_t consumer_groups_history(const struct consumer_groups *f, const char *id, const struct uuid *topic,
+                                int32_t partition, struct commit_history *out);
 /* Iterate over the offsets of @g: pass NULL first, then the previous result. Returns NULL at the end. */
 const struct consumer_offset *consumer_groups_offset_next(const struct saved_group *g,
                                                           const struct consumer_offset *previous);

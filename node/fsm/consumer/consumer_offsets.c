@@ -31,7 +31,7 @@ static void delete_commit(struct consumer_groups *f, struct saved_item *item, st
     offsets_log_commit_deleted(f, item, o);
     assert(o->record == 0); /* or __consumer_offsets would point to freed memory */
     remove_offset(item, o);
-    item->rewound_ms = f->age.ms;
+    item->reset_ms = f->age.entry_ms;
     reply->count++;
 }
 
@@ -85,18 +85,10 @@ static struct offset_jump jump_after(const struct consumer_offset *before, int64
     return *kept;
 }
 
-/* Before @o gets @offset. A new item has no metadata yet. */
-static void note_resume(struct saved_item *item, struct offset_item *o, int64_t offset, int64_t now_ms)
+static void note_commit(struct consumer_groups *f, struct saved_item *item, struct offset_item *o)
 {
-    int64_t before = o->offset.metadata != NULL ? o->offset.offset : -1;
-
-    if (offset < before && now_ms > item->rewound_ms) {
-        item->rewound_ms = now_ms;
-    }
-    if (o->joins != item->joins) {
-        o->resumed = (struct offset_jump){before, offset, now_ms};
-        o->joins = item->joins;
-    }
+    commit_history_add(&o->history, o->offset.offset, f->age.entry_ms);
+    offsets_log_committed(f, item, o);
 }
 
 static int set_offset(struct saved_item *item, const Cairn__Command__CommittedOffset *c, int64_t commit_ms,
@@ -127,7 +119,6 @@ static int set_offset(struct saved_item *item, const Cairn__Command__CommittedOf
         item->group.n_offsets++;
     }
     assert(item->group.n_offsets == HASH_COUNT(item->offsets));
-    note_resume(item, o, c->offset, commit_ms);
     jump = jump_after(&o->offset, c->offset, commit_ms);
     blob_release(o->offset.metadata);
     o->offset = (struct consumer_offset){
@@ -228,7 +219,7 @@ int groups_move_offsets(struct consumer_groups *f, struct saved_item *from, stru
         if (rv != 0) {
             return rv;
         }
-        offsets_log_committed(f, to, find_offset(to, &moved->topic, moved->partition));
+        note_commit(f, to, find_offset(to, &moved->topic, moved->partition));
     }
     return 0;
 }
@@ -256,14 +247,16 @@ int groups_apply_commit(struct consumer_groups *f, const Cairn__Command__Consume
         (void)topic_id(&c->offsets[i]->topic_id, &key.topic);
         supersede(f, c->group, &key, UINT64_MAX);
     }
-    if (c->generation < 0) {
-        item->rewound_ms = f->age.ms;
-    }
     rv = groups_set_offsets(item, c, f->age.ms, 0);
-    for (size_t i = 0; rv == 0 && f->log.enabled && i < c->n_offsets; i++) {
+    for (size_t i = 0; rv == 0 && i < c->n_offsets; i++) {
         struct uuid topic = {{0}};
         (void)topic_id(&c->offsets[i]->topic_id, &topic);
-        offsets_log_committed(f, item, find_offset(item, &topic, c->offsets[i]->partition));
+        struct offset_item *o = find_offset(item, &topic, c->offsets[i]->partition);
+        /* In Kafka's protocol, a reset looks like the commit of a consumer that uses assign(). */
+        if (c->generation < 0 && (c->reset || o->offset.offset < o->history.offsets[COMMIT_NEWEST])) {
+            item->reset_ms = f->age.entry_ms;
+        }
+        note_commit(f, item, o);
     }
     return rv;
 }
@@ -307,7 +300,7 @@ int groups_apply_import(struct consumer_groups *f, const Cairn__Command__ImportO
         if (rv == 0) {
             o = find_offset(item, &topic, offset.partition);
             o->offset.import_round = c->round;
-            offsets_log_committed(f, item, o);
+            note_commit(f, item, o);
             reply->count++;
         }
     }
@@ -327,6 +320,11 @@ int groups_restore_offset(struct saved_item *item, const Cairn__State__ConsumerO
         *out = find_offset(item, &topic, from->offset->partition);
         (*out)->superseded = from->superseded;
         (*out)->offset.import_round = from->import_round;
+        (*out)->history.offsets[COMMIT_NEWEST] = from->offset->offset; /* older snapshots have no history */
+        for (size_t i = 0; i < COMMITS_STORED && i < from->n_history_offsets && i < from->n_history_ms; i++) {
+            (*out)->history.offsets[i] = from->history_offsets[i];
+            (*out)->history.times_ms[i] = from->history_ms[i];
+        }
     }
     return rv;
 }
@@ -454,23 +452,19 @@ const struct consumer_offset *consumer_groups_offset(const struct saved_group *g
     return o == NULL ? NULL : &o->offset;
 }
 
-struct consumer_resume consumer_groups_resume(const struct consumer_groups *f, const struct saved_group *g,
-                                              const struct uuid *topic, int32_t partition)
+int64_t consumer_groups_history(const struct consumer_groups *f, const char *id, const struct uuid *topic,
+                                int32_t partition, struct commit_history *out)
 {
-    const struct saved_item *item = saved_item_of(g);
-    const struct offset_item *o = find_offset(item, topic, partition);
-    int64_t to_entry_ms = f->age.entry_ms - f->age.ms;
-    struct consumer_resume r = {.rewound_ms = item->rewound_ms + to_entry_ms,
-                                .joined_ms = item->joins > 0 ? item->joined_ms + to_entry_ms : 0,
-                                .offset = o != NULL ? o->offset.offset : -1,
-                                .next_offset = -1};
+    const struct saved_item *item = groups_find_item(f, id);
 
-    if (o != NULL && item->joins > 0 && o->joins == item->joins) {
-        r.offset = o->resumed.from;
-        r.next_offset = o->resumed.to;
-        r.next_ms = o->resumed.at_ms + to_entry_ms;
+    if (item == NULL) {
+        return f->removed_reset_ms[groups_removed_slot(id)];
     }
-    return r;
+    const struct offset_item *o = find_offset(item, topic, partition);
+    if (o != NULL) {
+        *out = o->history;
+    }
+    return item->reset_ms;
 }
 
 const struct consumer_offset *consumer_groups_offset_next(const struct saved_group *g,

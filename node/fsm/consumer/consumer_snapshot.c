@@ -3,6 +3,7 @@
  * then the transactional ids. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/consumer/consumer_state.h"
 #include "proto/base/mutant.h"
@@ -34,6 +35,8 @@ static int put_head(const struct consumer_groups *f, struct snapshot *s)
     head.erase_round = f->erase_round;
     head.time_ms = f->age.entry_ms;
     head.age_ms = f->age.ms;
+    head.removed_reset_ms = (int64_t *)(uintptr_t)f->removed_reset_ms;
+    head.n_removed_reset_ms = REMOVED_SLOTS;
     head.evicted_until_ms = txns_evicted_until(f->txns);
     head.offsets_log = f->log.enabled;
     head.offsets_log_end = f->log.end;
@@ -89,6 +92,7 @@ static int put_group(const struct consumer_groups *f, const struct saved_group *
     group.managed = g->managed;
     group.sequence = g->sequence;
     group.revision = g->revision;
+    group.reset_ms = MAX(saved_item_of(g)->reset_ms, 1);
     group.restart_revision = g->restart_revision;
     group.restart_end_ms = MUTANT(SNAPSHOT_LOSES_RESTART) ? 0 : g->restart_end_ms;
     group.topology = bytes_of(g->topology);
@@ -152,6 +156,10 @@ static int put_offset(const struct consumer_groups *f, const struct consumer_off
     kept.commit_ms = o->commit_ms;
     kept.expire_ms = o->expire_ms;
     kept.import_round = o->import_round;
+    struct commit_history history = offset_item_of(o)->history;
+    kept.history_offsets = history.offsets;
+    kept.history_ms = history.times_ms;
+    kept.n_history_offsets = kept.n_history_ms = COMMITS_STORED;
     kept.sent_index = offset_item_of(o)->sent_index;
     kept.superseded = offset_item_of(o)->superseded;
     kept.record = record_of(f, offset_item_of(o)->record, &record);
@@ -302,6 +310,9 @@ static int take_head(struct consumer_groups *f, const Cairn__State__ConsumerGrou
     f->index = head->index;
     f->erase_round = head->erase_round;
     f->age = (struct age){.entry_ms = head->time_ms, .ms = head->age_ms};
+    for (size_t i = 0; i < REMOVED_SLOTS; i++) { /* in an older snapshot, any group may just have been reset */
+        f->removed_reset_ms[i] = i < head->n_removed_reset_ms ? head->removed_reset_ms[i] : head->time_ms;
+    }
     txns_note_eviction(f->txns, head->evicted_until_ms);
     f->log.enabled = head->offsets_log;
     f->log.end = head->offsets_log_end;
@@ -361,6 +372,9 @@ static int take_group(struct consumer_groups *f, struct restore *r, const Cairn_
     g->managed = from->managed;
     g->sequence = from->sequence;
     g->revision = from->revision;
+    if (from->reset_ms != 0) {
+        item->reset_ms = from->reset_ms;
+    }
     g->restart_revision = from->restart_revision;
     g->restart_end_ms = from->restart_end_ms;
     g->empty_since_ms = from->empty_since_ms;

@@ -21,9 +21,7 @@ struct offset_item {
     struct consumer_offset offset;
     struct offset_key key;
     int64_t record; /* see offsets_log_slot() */
-    /* For struct consumer_resume: the first commit since the group's change of members with the number @joins. */
-    struct offset_jump resumed;
-    uint32_t joins;
+    struct commit_history history;
     /* Only in an open transaction. */
     uint64_t sent_index; /* of the log entry that brought it. 0: not recorded, and nothing supersedes it */
     bool superseded;     /* an offset that was sent later is committed, so the transaction's commit skips this one */
@@ -36,10 +34,7 @@ struct saved_item {
     int64_t record; /* see offsets_log_slot() */
     bool spared; /* exempt from the expiry that is being applied */
     const ProtobufCBinaryData *kept_topic; /* the same for the offsets of one topic; NULL: none */
-    /* For struct consumer_resume, but by the age of the state machine. */
-    int64_t rewound_ms;
-    int64_t joined_ms;
-    uint32_t joins;
+    int64_t reset_ms;                      /* see consumer_groups_history() */
     UT_hash_handle hh;
 };
 
@@ -56,6 +51,8 @@ struct pending_commit {
     char key[]; /* producer id and group */
 };
 
+#define REMOVED_SLOTS 64
+
 struct consumer_groups {
     struct saved_item *table;
     struct list groups;
@@ -67,6 +64,7 @@ struct consumer_groups {
     struct list pending_open; /* the few that are open, by open_link */
     struct txns *txns;
     struct offsets_log log;
+    int64_t removed_reset_ms[REMOVED_SLOTS]; /* the newest reset_ms of removed groups, by groups_removed_slot() */
 };
 
 static inline struct saved_item *saved_item_of(const struct saved_group *g)
@@ -85,6 +83,7 @@ struct saved_item *groups_find_item(const struct consumer_groups *f, const char 
 int groups_add_item(struct consumer_groups *f, const char *id, struct consumer_groups_reply *reply,
                     struct saved_item **out) MUST_USE;
 void groups_remove_item(struct consumer_groups *f, struct saved_item *item);
+uint32_t groups_removed_slot(const char *id);
 /* Errors: ERR_NOMEM; consumer_member_clear() frees what @m has then. */
 int groups_decode_member(const Cairn__Command__ConsumerMember *c, struct consumer_member *m) MUST_USE;
 int groups_replace_text(struct blob **blob, const char *text) MUST_USE; /* Errors: ERR_NOMEM, nothing was changed */

@@ -240,6 +240,7 @@ struct coordinator_commit {
     const char *member; /* "" with generation -1: not a member (simple consumers, administrators) */
     const char *instance;
     int32_t generation;
+    bool reset;           /* an operator sets the offsets */
     bool classic_only;    /* before OffsetCommit 9: a member of the new protocol gets ERR_VERSION */
     int64_t retention_ms; /* -1: use the cluster's retention */
     struct coordinator_part *parts;
@@ -300,8 +301,9 @@ struct coordinator_fetch {
     uint32_t n_subscriptions;
     bool by_members; /* answer: members of a consumer group committed these offsets, even if none is left */
     struct coordinator_activity activity; /* answer when both @all and @unchecked are set */
-    const struct coordinator_part *resume_in; /* not NULL: answer @resume for this partition, if it is a consumer group */
-    struct consumer_resume resume;
+    const struct coordinator_part *history_in; /* not NULL: answer the next two, as consumer_groups_history() does */
+    struct commit_history *history;
+    int64_t reset_ms;
 };
 
 /* OffsetDelete. Errors: ERR_GROUP_NOT_FOUND, ERR_NON_EMPTY_GROUP, ERR_NOT_COORDINATOR. Errors of one part:

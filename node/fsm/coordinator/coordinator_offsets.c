@@ -158,6 +158,7 @@ static int propose_commit(struct coordinator *c, struct coordinator_commit *r, b
     commit.generation = simple ? -1 : r->generation;
     commit.member = unconst(simple ? nobody : r->member);
     commit.retention_ms = r->retention_ms;
+    commit.reset = r->reset;
     commit.offsets = pointers;
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_COMMIT;
     command.commit = &commit;
@@ -331,8 +332,9 @@ void coordinator_fetch_confirmed(struct coordinator *c, struct coordinator_fetch
     f->known = saved != NULL || g != NULL;
     f->share = managed_is_share(c, g, f->group);
     f->by_members = saved != NULL && reads_topics(saved->managed, saved->protocol_type);
-    if (f->by_members && f->resume_in != NULL) {
-        f->resume = consumer_groups_resume(c->fsm, saved, &f->resume_in->topic, f->resume_in->partition);
+    if (f->history_in != NULL) {
+        const struct coordinator_part *in = f->history_in;
+        f->reset_ms = consumer_groups_history(c->fsm, f->group, &in->topic, in->partition, f->history);
     }
     if (fill_subscriptions(g, f) != 0) {
         coordinator_answer(c, NULL, &f->request, ERR_NOMEM);

@@ -173,6 +173,7 @@ struct metadata_topic {
     struct topic_mirroring mirroring;
     Cairn__Native__ErasedKeys *erased_keys; /* see topic_erasures.h; NULL: none */
     uint64_t restored_by; /* the id of the restore job that created it; 0: none */
+    struct uuid origin_id; /* only of a copy, and from ORIGIN_ID_VERSION on: use metadata_topic_origin() */
     uint64_t created_index;
     int64_t deleted_ms; /* when it was deleted, if it is restorable; 0: it exists */
     struct list link; /* all topics, in order of creation; or the restorable ones, in order of deletion */
@@ -222,6 +223,8 @@ const struct metadata_partition *metadata_topic_partition(const struct metadata_
 /* A topic whose name is @name, or differs from it only in '.' and '_'. Kafka's tools cannot tell such names apart in
  * their metrics. NULL: there is none. */
 const struct metadata_topic *metadata_fsm_topic_like(const struct metadata_fsm *m, const char *name);
+/* The id with which the topic was first created. An undelete, a restore, a mirror and a reversal keep it. */
+struct uuid metadata_topic_origin(const struct metadata_topic *t);
 const struct list *metadata_fsm_topics(const struct metadata_fsm *m); /* list of struct metadata_topic.link */
 uint32_t metadata_fsm_tombstones(const struct metadata_fsm *m);
 uint32_t metadata_fsm_topic_count(const struct metadata_fsm *m);

@@ -27,6 +27,9 @@ static void begin_reversal(struct metadata_fsm *m, struct metadata_topic *t, con
         metadata_refuse(reply, ERR_REFUSED, "topic \"%.100s\" is being restored", t->name);
     } else {
         metadata_mirror_topic_changed(m, t, to->reversal); /* its old mirror loses it */
+        if (metadata_fsm_version(m) >= ORIGIN_ID_VERSION) {
+            t->origin_id = metadata_topic_origin(t);
+        }
         t->mirroring = *to;
     }
 }

@@ -130,6 +130,9 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.n_configs = t->n_configs;
     topic.coordinators = coordinators;
     topic.restored_by = t->restored_by;
+    if (!uuid_is_nil(&t->origin_id)) {
+        topic.origin_id = uuid_bytes(&t->origin_id);
+    }
     topic.tier_epoch = t->tiering.epoch;
     topic.was_compacted = t->tiering.was_compacted;
     topic.deleted_ms = t->deleted_ms;
@@ -193,6 +196,10 @@ static int put_name_change(const struct name_change *from, struct snapshot *s)
     change.released = from->released;
     change.replaced_index = from->replaced_index;
     change.time_ms = from->time_ms;
+    change.latest_ms = from->latest_ms;
+    if (!uuid_is_nil(&from->origin_id)) {
+        change.origin_id = uuid_bytes(&from->origin_id);
+    }
     change.name = (char *)(uintptr_t)from->name;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_NAME_CHANGE;
     item.name_change = &change;
@@ -483,6 +490,7 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     t->replication = from->replication;
     t->created_index = from->created_index;
     t->restored_by = from->restored_by;
+    (void)get_uuid(&from->origin_id, &t->origin_id);
     t->tiering.epoch = from->tier_epoch;
     t->tiering.was_compacted = from->was_compacted;
     t->deleted_ms = from->deleted_ms;
@@ -546,7 +554,8 @@ static int take_name_change(struct metadata_fsm *m, const Cairn__State__NameChan
                                  .released = from->released,
                                  .replaced_index = from->replaced_index,
                                  .name = from->name,
-                                 .time_ms = from->time_ms};
+                                 .time_ms = from->time_ms,
+                                 .latest_ms = from->latest_ms};
     const struct name_change *last = name_history_before(m, NULL);
     bool replaces_last = last != NULL && last->index == from->index && last->released && !from->released;
 
@@ -554,6 +563,7 @@ static int take_name_change(struct metadata_fsm *m, const Cairn__State__NameChan
         (from->index <= name_history_index(m) && !replaces_last) || from->replaced_index > from->index) {
         return ERR_MALFORMED;
     }
+    (void)get_uuid(&from->origin_id, &change.origin_id);
     return name_history_append(m, &change);
 }
 

@@ -355,6 +355,22 @@ int metadata_renew_partition(struct metadata_fsm *m, struct metadata_partition *
     return link_group(m, p);
 }
 
+struct uuid metadata_topic_origin(const struct metadata_topic *t)
+{
+    if (!uuid_is_nil(&t->origin_id)) {
+        return t->origin_id;
+    }
+    return uuid_is_nil(&t->mirroring.source_id) ? t->id : t->mirroring.source_id;
+}
+
+/* Older nodes skip the field, so it counts only when there can be none. */
+static void take_origin(const struct metadata_fsm *m, struct metadata_topic *t, const ProtobufCBinaryData *id)
+{
+    if (metadata_fsm_version(m) >= ORIGIN_ID_VERSION && id->len == sizeof t->origin_id) {
+        memcpy(&t->origin_id, id->data, id->len);
+    }
+}
+
 int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command, uint64_t index,
                                 struct metadata_reply *reply)
 {
@@ -391,6 +407,7 @@ int metadata_apply_create_topic(struct metadata_fsm *m, const Cairn__Command__Me
     for (uint32_t i = 0; i < t->n_partitions; i++) {
         place_partition(m, t, i, m->group_next++, c->partitions[i]);
     }
+    take_origin(m, t, &c->origin_id);
     if (c->restored != NULL && restore_job_add_topic(m, t, c->restored) != 0) {
         metadata_topic_free(item);
         return ERR_NOMEM;
@@ -592,6 +609,7 @@ int metadata_apply_alter_topic(struct metadata_fsm *m, const Cairn__Command__Met
             return ERR_NOMEM;
         }
     }
+    take_origin(m, &item->topic, &c->origin_id);
     metadata_topic_reconfigured(m, &item->topic);
     metadata_changes_add_topic(m, &item->topic);
     return 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/name_history.h"
 
 static uint32_t min_u32(uint32_t a, uint32_t b)
 {
@@ -12,6 +13,9 @@ static uint32_t min_u32(uint32_t a, uint32_t b)
 
 static void raise(struct metadata_fsm *m, uint32_t version)
 {
+    if (m->cluster_version < ORIGIN_ID_VERSION && version >= ORIGIN_ID_VERSION) {
+        name_history_date_all(m);
+    }
     m->cluster_version = version > m->cluster_version ? version : m->cluster_version;
 }
 

@@ -85,80 +85,6 @@ const struct name_change *name_history_reversal(const struct metadata_fsm *m, co
     return next != NULL && next->index == c->index && entry_before(m, &next->topic, c) == NULL ? c : NULL;
 }
 
-bool name_history_is_reused(const struct metadata_fsm *m, const struct metadata_topic *t)
-{
-    uint64_t index = name_history_replaced_index(m, t);
-
-    for (const struct name_change *c = name_history_before(m, NULL); c != NULL && index != 0 && c->index >= index;
-         c = name_history_before(m, c)) {
-        index = c->index == index && name_history_reversal(m, &c->topic) == c ? c->replaced_index : index;
-    }
-    return index != 0;
-}
-
-struct periods {
-    struct name_period *all;
-    size_t n; /* one more than @max: some did not fit */
-    size_t max;
-};
-
-static const struct name_change *named_before(const struct metadata_fsm *m, const char *name,
-                                              const struct name_change *later)
-{
-    do {
-        later = name_history_before(m, later);
-    } while (later != NULL && strcmp(later->name, name) != 0);
-    return later;
-}
-
-static bool counts_as(const struct metadata_fsm *m, const struct name_change *c, const struct metadata_topic *t,
-                      bool with_deleted)
-{
-    return uuid_equal(&c->topic, &t->id) || (with_deleted && metadata_fsm_topic(m, &c->topic) == NULL);
-}
-
-/* Goes back through the topics that have had @name. */
-static void add_periods(const struct metadata_fsm *m, const struct metadata_topic *t, const char *name,
-                        bool with_deleted, struct periods *out)
-{
-    struct name_period p = {.name = name, .until_ms = INT64_MAX, .is_exact = true};
-
-    for (const struct name_change *c = named_before(m, name, NULL); c != NULL && out->n <= out->max;) {
-        const struct name_change *before = named_before(m, name, c);
-        bool is_own = counts_as(m, c, t, with_deleted);
-        bool was_own = before != NULL && counts_as(m, before, t, with_deleted);
-        if (is_own && !was_own) {
-            p.since_ms = before != NULL ? c->time_ms : 0;
-            p.is_exact &= before == NULL || c->time_ms != 0;
-            if (out->n++ < out->max) {
-                out->all[out->n - 1] = p;
-            }
-        } else if (was_own && !is_own) {
-            p.until_ms = c->time_ms != 0 ? c->time_ms : INT64_MAX;
-            p.is_exact = c->time_ms != 0;
-        }
-        c = before;
-    }
-}
-
-size_t name_history_periods(const struct metadata_fsm *m, const struct metadata_topic *t, bool with_deleted,
-                            struct name_period *out, size_t max)
-{
-    struct periods found = {out, 0, max};
-    const struct name_change *c = newest_named(m, t->name) != NULL ? entry_before(m, &t->id, NULL) : NULL;
-
-    for (; c != NULL && found.n <= max; c = entry_before(m, &t->id, c)) {
-        bool is_new = true;
-        for (size_t i = 0; is_new && i < found.n; i++) {
-            is_new = strcmp(out[i].name, c->name) != 0;
-        }
-        if (is_new) {
-            add_periods(m, t, c->name, with_deleted && strcmp(c->name, t->name) == 0, &found);
-        }
-    }
-    return found.n;
-}
-
 static void drop_oldest(struct metadata_fsm *m)
 {
     struct name_item *item = list_entry(list_pop_front(&m->names.changes), struct name_item, link);
@@ -216,10 +142,27 @@ int name_history_note(struct metadata_fsm *m, const struct metadata_topic *t, en
     if (metadata_fsm_version(m) >= NAME_TIMES_VERSION && event != NAME_DELETED && !is_copy) {
         change.time_ms = m->entry_time_ms;
     }
+    if (metadata_fsm_version(m) >= ORIGIN_ID_VERSION) {
+        change.latest_ms = m->entry_time_ms;
+        change.origin_id = metadata_topic_origin(t);
+    }
     if (before != NULL) {
         change.replaced_index = uuid_equal(&before->change.topic, &t->id) ? before->change.replaced_index : index;
     }
     return name_history_append(m, &change);
+}
+
+void name_history_date_all(struct metadata_fsm *m)
+{
+    int64_t latest_ms = m->entry_time_ms;
+
+    for (struct list *pos = m->names.changes.prev; pos != &m->names.changes; pos = pos->prev) {
+        struct name_change *c = &list_entry(pos, struct name_item, link)->change;
+        if (c->time_ms != 0) {
+            latest_ms = c->time_ms;
+        }
+        c->latest_ms = latest_ms;
+    }
 }
 
 uint32_t name_history_digest(const struct metadata_fsm *m, uint32_t crc)
@@ -230,6 +173,9 @@ uint32_t name_history_digest(const struct metadata_fsm *m, uint32_t crc)
         crc = crc32c(crc, &c->topic, sizeof c->topic);
         crc = crc32c(crc, c->name, strlen(c->name));
         crc = c->time_ms != 0 ? crc32c(crc, &c->time_ms, sizeof c->time_ms) : crc;
+        if (c->latest_ms != 0) {
+            crc = crc32c(crc32c(crc, &c->latest_ms, sizeof c->latest_ms), &c->origin_id, sizeof c->origin_id);
+        }
     }
     return crc;
 }

@@ -21,14 +21,9 @@ struct name_change {
     /* When the topic got the name. 0: before NAME_TIMES_VERSION; or it was restored or mirrored, and so has had the
      * name elsewhere. */
     int64_t time_ms;
-};
-
-/* A time in which a name has meant one topic. It lasts until another topic gets the name. */
-struct name_period {
-    const char *name;
-    int64_t since_ms;
-    int64_t until_ms;
-    bool is_exact; /* false: one end is not known, so it overlaps the period of another topic */
+    /* From ORIGIN_ID_VERSION on. */
+    int64_t latest_ms;     /* the entry is no later than this */
+    struct uuid origin_id; /* of the topic; nil in older entries */
 };
 
 /* Iterate in either direction. NULL begins and ends. Entries are valid until the next apply. */
@@ -43,13 +38,6 @@ uint64_t name_history_replaced_index(const struct metadata_fsm *m, const struct 
 const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const char *name);
 /* The entry with which a reversal (metadata_reverse.c) released the id @topic. NULL: none did. Scans the history. */
 const struct name_change *name_history_reversal(const struct metadata_fsm *m, const struct uuid *topic);
-/* Whether the existing topic @t took its name over from another topic, not counting reversals. Scans too. */
-bool name_history_is_reused(const struct metadata_fsm *m, const struct metadata_topic *t);
-/* The periods of all names of the existing topic @t. With @with_deleted, those of the deleted topics that had its
- * present name count too. Returns how many there are, at most @max + 1. 0: the name alone identifies the topic. Scans
- * too. */
-size_t name_history_periods(const struct metadata_fsm *m, const struct metadata_topic *t, bool with_deleted,
-                            struct name_period *out, size_t max);
 
 /* ---- for the state machine. Errors: ERR_NOMEM -------------------------------------------------------------------- */
 
@@ -57,6 +45,7 @@ enum name_event { NAME_CREATED, NAME_DELETED, NAME_UNDELETED };
 int name_history_note(struct metadata_fsm *m, const struct metadata_topic *t, enum name_event event,
                       uint64_t index) MUST_USE;
 int name_history_append(struct metadata_fsm *m, const struct name_change *change) MUST_USE; /* copies @change */
+void name_history_date_all(struct metadata_fsm *m); /* the cluster reaches ORIGIN_ID_VERSION */
 uint32_t name_history_digest(const struct metadata_fsm *m, uint32_t crc);
 void name_history_free(struct metadata_fsm *m);
 

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/schedule_routes.h"
+#include "node/fsm/metadata/topic_origins.h"
 
 #define START_INVALID (-3)
 #define COMPANY_FACTOR_MIN 4u
@@ -460,7 +462,9 @@ struct queue_book *queue_book_new(const struct metadata_fsm *m, const struct que
         book->revision = metadata_fsm_revision(m);
         book->cluster_version = metadata_fsm_version(m);
         book->schedules = schedule_routes_new(m);
-        if (book->schedules == NULL || !fill(book, m, old, &changed) || !index_homes(book, m)) {
+        book->origins = topic_origins_new(m);
+        book->last_replacement = name_history_last_replacement(m);
+        if (book->schedules == NULL || book->origins == NULL || !fill(book, m, old, &changed) || !index_homes(book, m)) {
             queue_book_release(book);
             book = NULL;
         }
@@ -487,6 +491,7 @@ void queue_book_release(struct queue_book *book)
         rules_release(book->rules[i]);
     }
     schedule_routes_free(book->schedules);
+    topic_origins_free(book->origins);
     free(book->homes);
     free(book->strays);
     free(book);

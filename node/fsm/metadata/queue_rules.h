@@ -60,6 +60,8 @@ struct queue_book {
     struct queue_stray *strays; /* the names of the stray homes */
     size_t n_strays;
     struct schedule_routes *schedules;
+    struct topic_origins *origins;
+    uint64_t last_replacement; /* name_history_last_replacement() */
     uint32_t n;
     struct queue_rules *rules[]; /* by name; the first has the name "", and is for groups without configs */
 };

@@ -19,6 +19,10 @@ enum field {
     LAST,
     KAFKA, /* the first six again, in dead letters (KIP-1191) */
     OMITTED = KAFKA + FIRST,
+    ORIGIN_ID,
+    ORIGIN_UNKNOWN,
+    CHECKSUM, /* of key and value; these two are only in retries */
+    RESTARTS,
     FAILED_AT, /* programs write these two */
     FINAL,
     FIELDS
@@ -39,11 +43,16 @@ static const char *const names[FIELDS] = {
     "__dlq.errors.delivery.count",
     "__dlq.errors.group",
     "record_omitted",
+    "__cairn.origin.id",
+    "__cairn.origin.unknown",
+    "__cairn.checksum",
+    "__cairn.restarts",
     "failed_at",
     "failure_final",
 };
 #define NUMBER_SIZE 24
-#define FIXED_BYTES 1100 /* at most for names, numbers and lengths, and the name of the group twice */
+#define RESTARTS_MAX 16
+#define FIXED_BYTES 1250 /* at most for names, numbers and lengths, and the name of the group twice */
 
 static bool equals(const uint8_t *bytes, int32_t length, const char *text)
 {
@@ -120,24 +129,46 @@ uint64_t letter_partition_id(const char *topic, uint32_t partition)
     return XXH3_64bits_withSeed(&partition, sizeof partition, XXH3_64bits(topic, strlen(topic)));
 }
 
-uint64_t letter_origin(const struct letter *l, const struct record *record)
+uint64_t letter_record_hash(const struct letter *l, const struct record *record, const char *topic)
 {
-    uint64_t hash = letter_partition_id(l->original.topic, (uint32_t)l->original.partition);
+    uint64_t hash = letter_partition_id(topic, (uint32_t)l->original.partition);
 
     hash = XXH3_64bits_withSeed(&l->original.offset, sizeof l->original.offset, hash);
-    return mix(mix(hash, record->key, record->key_length), record->value, record->value_length) | 2;
+    return mix(mix(hash, record->key, record->key_length), record->value, record->value_length);
+}
+
+static uint32_t checksum(const struct record *record)
+{
+    return (uint32_t)mix(mix(0, record->key, record->key_length), record->value, record->value_length);
 }
 
 /* Programs pass headers on to their results. So the headers of earlier failures, which name @original, belong to a
- * record only if it has come through GROUP.retry, or is that original itself. */
-static bool owns_headers(const struct queue *q, const struct letter_place *read, const struct letter_place *original)
+ * record only if it has come through GROUP.retry, or is that original itself.
+ *
+ * Some programs report a retry under the name of its first topic. The checksum tells it from a result in that topic.
+ * If they also change the record each time, only the count in l->restarts ends its attempts. */
+static bool owns_headers(const struct queue *q, const struct record *record, const struct record_header *found,
+                         const struct letter_place *original, struct letter *l)
 {
+    const struct letter_place *read = &l->failed_at;
+
     if (q->kind == QUEUE_SHARE) {
         return queue_is_retry_topic(q->group, q->topic);
     }
-    return read->topic[0] == '\0' || queue_is_retry_topic(q->group, read->topic) ||
-           (strcmp(read->topic, original->topic) == 0 && read->partition == original->partition &&
-            read->offset == original->offset);
+    if (read->topic[0] == '\0' || queue_is_retry_topic(q->group, read->topic)) {
+        return true;
+    }
+    if (strcmp(read->topic, original->topic) != 0) {
+        return false;
+    }
+    l->restarts = (uint32_t)number_of(&found[RESTARTS], RESTARTS_MAX);
+    bool is_original = read->partition == original->partition && read->offset == original->offset;
+    bool is_retry = number_of(&found[CHECKSUM], UINT32_MAX) == checksum(record) && !MUTANT(POISON_RECORD_STARTS_ANEW);
+    if (is_original || is_retry || l->restarts == RESTARTS_MAX) {
+        return true;
+    }
+    l->restarts++;
+    return false;
 }
 
 void letter_read(const struct queue *q, const struct record *record, struct letter *out)
@@ -164,9 +195,12 @@ void letter_read(const struct queue *q, const struct record *record, struct lett
     named.partition = (int32_t)number_of(&found[PARTITION], INT32_MAX);
     named.offset = number_of(&found[OFFSET], INT64_MAX);
     out->ours = equals(found[GROUP].value, found[GROUP].value_length, q->group) && found[TOPIC].key != NULL &&
-                (owns_headers(q, &out->failed_at, &named) || MUTANT(REPLAY_INHERITS_ATTEMPTS));
+                (owns_headers(q, record, found, &named, out) || MUTANT(REPLAY_INHERITS_ATTEMPTS));
     if (out->ours) {
         out->original = named;
+        char id[UUID_TEXT_SIZE + 1];
+        out->origin_id = uuid_from_text(copy_text(&found[ORIGIN_ID], id, sizeof id));
+        out->origin_is_unknown = found[ORIGIN_UNKNOWN].key != NULL;
         out->attempts = (uint32_t)number_of(&found[ATTEMPTS], INT16_MAX);
         out->first_ms = number_of(&found[FIRST], RECORD_TIMESTAMP_MAX);
         out->last_ms = number_of(&found[LAST], RECORD_TIMESTAMP_MAX);
@@ -215,7 +249,8 @@ int letter_write(const struct letter *l, const struct queue *q, const struct rec
     const char *texts[KAFKA] = {[REASON] = l->reason, [TOPIC] = l->original.topic, [GROUP] = q->group};
     struct record r = l->bare ? (struct record){.key_length = -1, .value_length = -1} : *record;
     struct record_header *headers = calloc((size_t)r.header_count + FIELDS, sizeof *headers);
-    char digits[KAFKA][NUMBER_SIZE];
+    char digits[FIELDS][NUMBER_SIZE];
+    char id[UUID_TEXT_SIZE];
     int32_t n = 0;
     int rv;
 
@@ -235,6 +270,19 @@ int letter_write(const struct letter *l, const struct queue *q, const struct rec
     }
     if (l->bare) {
         headers[n++] = header(OMITTED, "true");
+    }
+    if (!uuid_is_nil(&l->origin_id)) {
+        headers[n++] = header(ORIGIN_ID, uuid_format(&l->origin_id, id));
+    } else if (l->origin_is_unknown) {
+        headers[n++] = header(ORIGIN_UNKNOWN, "true");
+    }
+    if (!q->buries) {
+        snprintf(digits[CHECKSUM], NUMBER_SIZE, "%" PRIu32, checksum(record));
+        headers[n++] = header(CHECKSUM, digits[CHECKSUM]);
+    }
+    if (!q->buries && l->restarts > 0) {
+        snprintf(digits[RESTARTS], NUMBER_SIZE, "%" PRIu32, l->restarts);
+        headers[n++] = header(RESTARTS, digits[RESTARTS]);
     }
     rv = record_builder_append(batch, r.key, r.key_length, r.value, r.value_length, headers, n, time_ms);
     free(headers);

@@ -3,6 +3,7 @@
 #define CAIRN_FSM_QUEUE_LETTER_H
 
 #include "node/fsm/queue/queue.h"
+#include "proto/base/uuid.h"
 #include "proto/record/record_builder.h"
 
 #define LETTER_RECORD_MAX_BYTES (15u << 20) /* a larger record cannot be copied; its dead letter only names it */
@@ -22,6 +23,9 @@ struct letter {
     uint64_t failure; /* a hash of failed_at, key, value and earlier attempts; 0: it has no failed_at */
     struct letter_place failed_at; /* where the program has read it; "": it does not say */
     struct letter_place original;
+    struct uuid origin_id;  /* of the original's topic; nil: it is not recorded. Use letter_topic() */
+    bool origin_is_unknown; /* the first move could not tell it, so a standby or a restored cluster cannot either */
+    uint32_t restarts;      /* how often its headers were passed on to another record of the original's topic */
     uint32_t attempts;
     int64_t first_ms;
     int64_t last_ms;
@@ -30,8 +34,8 @@ struct letter {
 
 /* @record is in the partition of @q. Clients write these headers too, so any bytes are allowed. */
 void letter_read(const struct queue *q, const struct record *record, struct letter *out);
-/* A hash above 1 that is the same for all letters of one original record. */
-uint64_t letter_origin(const struct letter *l, const struct record *record);
+/* A hash of the original's partition, offset, key and value, and of the name @topic. */
+uint64_t letter_record_hash(const struct letter *l, const struct record *record, const char *topic);
 uint64_t letter_partition_id(const char *topic, uint32_t partition); /* a hash */
 /* Add what the queue knows of the record's last failure. */
 void letter_update(struct letter *l, const struct queue *q, const struct queue_item *item);

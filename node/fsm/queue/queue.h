@@ -54,10 +54,13 @@ struct queue_item {
     char *reason;      /* while it leaves or moves; may be NULL */
     /* not replicated */
     uint32_t follower; /* index of the next record of its key; 0: none */
-    uint32_t holder;   /* of the lock */
     union {
-        uint64_t until_ms; /* when the lock or the delay ends, by the leader's monotonic clock */
-        uint64_t origin;   /* of a dead letter: letter_origin(); 0: no leader on this node has read it */
+        uint32_t holder;     /* of the lock */
+        uint32_t topic_hash; /* nobody locks a dead letter; see MatchRequest for this and @record_hash */
+    };
+    union {
+        uint64_t until_ms;    /* when the lock or the delay ends, by the leader's monotonic clock */
+        uint64_t record_hash; /* of a dead letter; 0: this leader has not read it */
     };
 };
 

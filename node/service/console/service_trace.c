@@ -214,7 +214,7 @@ static void warn_of_names(struct task *t, const Cairn__Native__QueueCountRespons
              trace->request->topic, g->lag->group);
     }
     for (size_t i = 0; topic != NULL && i < count->n_other_topics; i++) {
-        if (queue_may_have_had_name(m, topic, count->other_topics[i])) {
+        if (queue_may_have_had_name(t->service, topic, count->other_topics[i])) {
             note(t, "warnings",
                  "group \"%s\" has a matching retry or dead letter from \"%s\", which is not shown. That may be a name "
                  "that %s had before it was restored or mirrored: see \"cairn dead list\"",
@@ -502,12 +502,12 @@ static void begin(struct task *t, struct service_question *q, const struct metad
         .earlier = task_own(t, message_new(&cairn__native__trace_response__descriptor), message_free),
         .deadline_ms = service_deadline_ms(t->service, TRACE_TIMEOUT_MS),
         .names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free),
-        .names_are_exact = true,
+        .names_are_exact = !queue_has_shared_name(t->service, topic, NULL),
         .groups = task_own(t, message_new(&cairn__native__group_lag_response__descriptor), message_free)};
     if (trace->request == NULL || trace->earlier == NULL || trace->names == NULL || trace->groups == NULL) {
         return;
     }
-    int rv = queue_add_periods(m, topic, false, trace->names, &trace->names_are_exact);
+    int rv = queue_add_periods(t->service, topic, false, trace->names);
     trace->out_of_memory = rv == ERR_NOMEM;
     if (rv == ERR_TOO_BIG) {
         note(t, "not_searched", "the retries and dead letters under the topic's oldest names");

@@ -140,7 +140,7 @@ static bool may_be_replayed(const struct task *t, const char *name)
 
     for (size_t i = 0; i < request->n_offsets; i++) {
         const struct metadata_topic *topic = metadata_fsm_topic_named(m, request->offsets[i]->topic);
-        if (topic != NULL && queue_may_have_had_name(m, topic, name)) {
+        if (topic != NULL && queue_may_have_had_name(t->service, topic, name)) {
             return true;
         }
     }
@@ -356,7 +356,7 @@ static void add_periods(struct task *t, const struct metadata_topic *topic)
             return;
         }
     }
-    if (queue_add_periods(service_metadata(t->service), topic, false, p->names, NULL) != 0) {
+    if (queue_add_periods(t->service, topic, false, p->names) != 0) {
         p->response.complete = false;
     }
 }

@@ -3,10 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_view.h"
 #include "node/service/task/job.h"
 #include "node/service/task/peer.h"
 #include "node/shard/hold/retention_hold.h"
@@ -38,12 +40,18 @@ static void offsets_fetched(struct task *t, void *data)
             m.committed[part->partition] = part->offset;
         }
     }
+    Cairn__Cluster__GroupResume resume;
     if (m.resume != NULL) {
-        m.resume->rewound_ms = f->resume.rewound_ms;
-        m.resume->joined_ms = f->resume.joined_ms;
-        m.resume->offset = f->resume.offset;
-        m.resume->next_offset = f->resume.next_offset;
-        m.resume->next_ms = f->resume.next_ms;
+        resume = *m.resume;
+        resume.reset_ms = f->reset_ms;
+        resume.history_offsets = f->history->offsets;
+        resume.history_ms = f->history->times_ms;
+        resume.n_history_offsets = resume.n_history_ms = COMMITS_KEPT;
+        resume.joined_ms = resume.asked_ms;
+        resume.offset = MAX(f->history->offsets[COMMIT_UNDONE], f->history->offsets[COMMIT_NEWEST + 1]);
+        resume.next_offset = f->history->offsets[COMMIT_NEWEST];
+        resume.next_ms = f->history->times_ms[COMMIT_NEWEST];
+        m.resume = &resume;
     }
     peer_respond(t, &m);
 }
@@ -58,12 +66,17 @@ void hold_handle_offsets(struct task *t, void *data)
         return;
     }
     struct coordinator_part *part = task_alloc(t, 1, sizeof *part);
-    if (part == NULL) {
+    struct commit_history *history = task_alloc(t, 1, sizeof *history);
+    if (part == NULL || history == NULL) {
         return;
     }
     memcpy(&part->topic, request->topic_id.data, sizeof part->topic);
-    part->partition = request->resume != NULL ? (int32_t)request->resume->partition : 0;
-    const struct coordinator_fetch fetch = {.group = request->group, .all = true, .resume_in = part};
+    if (request->resume != NULL) {
+        part->partition = (int32_t)request->resume->partition;
+        request->resume->asked_ms = service_wall_ms(t->service);
+    }
+    const struct coordinator_fetch fetch = {
+        .group = request->group, .all = true, .history_in = part, .history = history};
     task_on_coordinator(t, "", &(struct coordinator_op){.verb = COORDINATOR_FETCH, .u.fetch = fetch}, offsets_fetched);
 }
 

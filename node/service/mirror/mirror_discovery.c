@@ -55,12 +55,13 @@ struct topic_selection {
     int error;
 };
 
-/* The configs that a command sets. */
+/* What a command sets. */
 struct changes {
     struct mirror_config items[METADATA_CONFIGS_MAX];
     Cairn__Command__Setting settings[METADATA_CONFIGS_MAX];
     Cairn__Command__Setting *pointers[METADATA_CONFIGS_MAX];
     size_t n;
+    ProtobufCBinaryData origin_id; /* empty: no change */
 };
 
 static void mirror_discovery_check(const struct task *t)
@@ -195,6 +196,13 @@ static bool stays_local(struct mirror_discovery *d, const struct metadata_topic 
 static void find_changes(struct mirror_discovery *d, const struct metadata_topic *t,
                          const struct kafka_describe_configs_response_result *from, struct changes *out)
 {
+    struct uuid origin_id = t != NULL ? metadata_topic_origin(t) : (struct uuid){{0}};
+
+    /* An existing copy differs if it was made or reversed before both clusters had origin ids. */
+    out->origin_id = (ProtobufCBinaryData){0};
+    if (!uuid_is_nil(&from->origin_id) && !uuid_equal(&from->origin_id, &origin_id)) {
+        out->origin_id = (ProtobufCBinaryData){sizeof from->origin_id, (uint8_t *)(uintptr_t)from->origin_id.bytes};
+    }
     out->n = 0;
     for (int32_t i = 0; i < from->configs_count && out->n < METADATA_CONFIGS_MAX; i++) {
         struct mirror_config *c = &out->items[out->n];
@@ -245,6 +253,7 @@ static void create_topic(struct mirror_discovery *d, const struct metadata_mirro
     mirrored.source_topic_id = (ProtobufCBinaryData){sizeof source_id.bytes, source_id.bytes};
     create = *placed->create_topic;
     create.mirrored = &mirrored;
+    create.origin_id = changes->origin_id;
     create.configs = changes->pointers;
     create.n_configs = changes->n;
     command = *placed;
@@ -278,6 +287,7 @@ static void alter_topic(struct mirror_discovery *d, const struct metadata_topic 
     alter.topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
     alter.set = changes->pointers;
     alter.n_set = changes->n;
+    alter.origin_id = changes->origin_id;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_ALTER_TOPIC;
     command.alter_topic = &alter;
     propose(d, &command);
@@ -332,7 +342,7 @@ static void copy_configs(struct mirror_discovery *d, const struct metadata_mirro
     find_changes(d, t, from, changes);
     if (t == NULL) {
         create_topic(d, mirror, changes);
-    } else if (changes->n > 0) {
+    } else if (changes->n > 0 || changes->origin_id.len > 0) {
         alter_topic(d, t, changes);
     }
     free(changes);
@@ -434,6 +444,7 @@ static void read_configs(struct task *task)
     }
     d->at = 0;
     d->configs_body = (struct kafka_describe_configs_request){.resources = d->resources, .resources_count = n};
+    d->configs_body.with_origin_ids = metadata_fsm_version(service_metadata(d->service)) >= ORIGIN_ID_VERSION;
     round_send(d->round, d->configs, configs_received);
 }
 

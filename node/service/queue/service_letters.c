@@ -3,15 +3,14 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/cluster_features.h"
-#include "node/fsm/metadata/name_history.h"
+#include "node/fsm/metadata/topic_origins.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_audit.h"
 #include "node/service/service_view.h"
+#include "node/shard/queue/queue_match_compat.h"
 #include "proto/native/merge.h"
 
 #define LETTERS_TIMEOUT_MS 3000
-#define LATE_REPORT_MS 3600000 /* a member may report a failure so long after its topic was replaced */
 #define NOT_COMPARED                                                                                                   \
     "these records may have other letters or retries, which deliver them too: a partition did not answer, or its "     \
     "leader runs a release before 0.6.0"
@@ -19,12 +18,13 @@
     "other letters with the same origin, key and value were open. A redrive delivers those records unless these "      \
     "letters are discarded too: see \"cairn dead list\""
 #define MERGED_IN_COPY                                                                                                 \
-    "letters with the same origin, key and value count as one record. Their topic came from a mirror, so they can be " \
-    "different ones if the source had an earlier topic of that name, or a forced promotion lost records"
+    "letters with the same origin, key and value count as one record. Their topic came from a mirror or a backup, so " \
+    "they can be different ones if a forced promotion or the restore lost records, or if a release before 0.7.0 "      \
+    "wrote some for an earlier topic of that name"
 
 /* A page of a redrive delivers each record once, in these steps:
  * 1. Describe the group's queues, and list the page in a dry run.
- * 2. Find out since when each origin names one record, and which records wait for a retry.
+ * 2. Find out which records wait for a retry.
  * 3. Redrive the page. Its leader closes the letters that a retry or another letter serves.
  * 4. Close the same records' letters in other partitions. If that fails, a record may come twice, but is not lost.
  * A discard only counts those other letters, for a warning. */
@@ -32,7 +32,8 @@ struct searching {
     const struct service_context *ctx;
     uint32_t next_partition; /* 0: this is the last one */
     bool changes;
-    bool has_mirrored_origin;
+    bool has_copied_origin;
+    bool has_older_nodes;
     service_letters_cb done;
     void *data;
     Cairn__Native__QueueAsk *ask;
@@ -42,10 +43,9 @@ struct searching {
         bool is_earlier; /* "cairn dead redrive" comes to its letters first */
     } *others;
     size_t n_others;
-    Cairn__Native__QueueCountRequest origins; /* see enum queue_origin_state */
-    Cairn__Native__QueueAnswer *listed;
-    Cairn__Native__QueueAnswer *taken; /* NULL: before step 3 */
-    int64_t *since_ms;                 /* for each listed letter that is the first from its partition */
+    Cairn__Native__MatchRequest origins;
+    Cairn__Native__QueueAnswer *listed; /* NULL in a discard */
+    Cairn__Native__QueueAnswer *taken;  /* NULL: before step 3 */
     uint64_t deadline_ms;
     const char *warning;
 };
@@ -91,77 +91,93 @@ static Cairn__Native__QueueAnswer *keep_page(struct task *t, struct peer_respons
     return task_own(t, m, message_free);
 }
 
-/* Where the time for @l's partition is. NULL: no listed letter came from there. */
-static int64_t *since_of(const struct searching *search, const Cairn__Native__DeadLetter *l)
+/* Sends @ask with the present rows, in a form that all leaders know. */
+static void send_origins(struct task *t, Cairn__Native__QueueAsk ask, uint64_t deadline_ms, peer_response_cb *cb,
+                         void *data)
 {
-    for (size_t i = 0; search->listed != NULL && i < search->listed->letters->n_letters; i++) {
-        const Cairn__Native__DeadLetter *other = search->listed->letters->letters[i];
-        if (other->original_partition == l->original_partition &&
-            strcmp(other->original_topic, l->original_topic) == 0) {
-            return &search->since_ms[i];
-        }
+    struct searching *search = t->state;
+    Cairn__Native__QueueCountRequest old;
+    int64_t room[MATCH_ROWS_MAX];
+
+    if (!search->has_older_nodes) {
+        ask.match = &search->origins;
+    } else if (search->origins.n_states > 0) {
+        old = match_request_to_old(&search->origins, room);
+        ask.count = &old;
     }
-    return NULL;
+    queue_call_leader(t, &ask, deadline_ms, cb, data);
+}
+
+static Cairn__Native__MatchResponse match_of(const Cairn__Native__QueueAnswer *m)
+{
+    return m->match != NULL ? *m->match : match_response_from_old(m->letter_states);
 }
 
 /* Makes a row for each letter of @m, sorted by hash. False: out of memory. */
 static bool set_origins(struct task *t, const Cairn__Native__QueueAnswer *m)
 {
     struct searching *search = t->state;
-    Cairn__Native__QueueCountRequest *rows = &search->origins;
-    size_t n = m->letter_states != NULL ? MIN(m->letter_states->n_open, m->letters->n_letters) : 0;
+    Cairn__Native__MatchRequest *rows = &search->origins;
+    const Cairn__Native__MatchResponse found = match_of(m);
+    size_t n = MIN(MIN(found.n_record_hashes, m->letters->n_letters), MATCH_ROWS_MAX);
 
-    rows->partitions = task_alloc(t, 3 * n + 1, sizeof *rows->partitions);
-    if (rows->partitions == NULL) {
+    rows->record_hashes = task_alloc(t, n + 1, sizeof *rows->record_hashes);
+    rows->topic_hashes = task_alloc(t, n + 1, sizeof *rows->topic_hashes);
+    rows->states = task_alloc(t, n + 1, sizeof *rows->states);
+    if (rows->record_hashes == NULL || rows->topic_hashes == NULL || rows->states == NULL) {
         return false;
     }
-    rows->begins = (int64_t *)rows->partitions + n;
-    rows->ends = rows->begins + n;
-    rows->n_partitions = rows->n_begins = rows->n_ends = n;
+    rows->n_record_hashes = rows->n_topic_hashes = rows->n_states = n;
     search->warning = n == 0 ? NOT_COMPARED : search->warning;
     for (size_t i = 0; i < n; i++) {
-        const int64_t *since_ms = since_of(search, m->letters->letters[i]);
-        uint64_t hash = (uint64_t)m->letter_states->open[i];
         size_t at = i;
-        for (; at > 0 && rows->partitions[at - 1] > hash; at--) {
-            rows->partitions[at] = rows->partitions[at - 1];
-            rows->begins[at] = rows->begins[at - 1];
+        for (; at > 0 && rows->record_hashes[at - 1] > found.record_hashes[i]; at--) {
+            rows->record_hashes[at] = rows->record_hashes[at - 1];
+            rows->topic_hashes[at] = rows->topic_hashes[at - 1];
         }
-        rows->partitions[at] = hash;
-        /* A letter that may be from another topic must not close those of the present one. */
-        bool is_known =
-            since_ms != NULL && (m != search->taken || m->letters->letters[i]->first_failure_ms >= *since_ms);
-        rows->begins[at] = is_known ? *since_ms : INT64_MAX;
+        rows->record_hashes[at] = found.record_hashes[i];
+        rows->topic_hashes[at] = 0;
+        if (i < found.n_topic_hashes) {
+            rows->topic_hashes[at] = found.topic_hashes[i];
+        } else if (topic_origins_is_unique(t->service->queues->book->origins, m->letters->letters[i]->original_topic)) {
+            rows->topic_hashes[at] = MATCH_BY_NAME;
+        }
     }
     return true;
 }
 
 static void match_received(struct task *t, struct peer_response *response)
 {
-    const Cairn__Native__QueueAnswer *m = response->message;
-    const Cairn__Native__LetterStates *found = response->error == 0 ? m->letter_states : NULL;
+    Cairn__Native__MatchResponse found = CAIRN__NATIVE__MATCH_RESPONSE__INIT;
     struct other_queue *other = response->data;
     struct searching *search = t->state;
     int64_t state = other->ask.kind == QUEUE_DEAD ? ORIGIN_LISTED : ORIGIN_RETRYING;
-    size_t n = search->origins.n_ends;
 
-    if (found == NULL || found->n_open != n + 1) {
+    if (response->error == 0) {
+        found = match_of(response->message);
+    }
+    if (found.n_counts != search->origins.n_states) {
         search->warning = NOT_COMPARED;
         return;
     }
-    for (size_t i = 0; i < n; i++) {
-        if (search->taken != NULL) {
-            search->taken->letters->duplicates += (uint32_t)found->open[i];
-        } else if (found->open[i] > 0) {
-            search->origins.ends[i] = MAX(search->origins.ends[i], state);
+    for (size_t i = 0; i < found.n_counts; i++) {
+        if (found.counts[i] == 0) {
+            continue;
+        }
+        if (search->listed == NULL) {
+            search->warning = OTHERS_STAY_OPEN;
+        } else if (search->taken != NULL) {
+            search->taken->letters->duplicates += (uint32_t)found.counts[i];
+        } else {
+            search->origins.states[i] = MAX(search->origins.states[i], state);
         }
     }
-    if (found->open[n] > 0) {
+    if (found.uncertain > 0) {
         search->warning = search->listed != NULL ? QUEUE_CANNOT_TELL : OTHERS_STAY_OPEN;
     }
-    if (found->end > 0) {
-        other->ask.offset = found->end;
-        queue_call_leader(t, &other->ask, search->deadline_ms, match_received, other);
+    if (found.next_offset > 0) {
+        other->ask.offset = found.next_offset;
+        send_origins(t, other->ask, search->deadline_ms, match_received, other);
     }
 }
 
@@ -170,7 +186,7 @@ static void page_done(struct task *t)
     struct searching *search = t->state;
     const Cairn__Native__DeadLettersResponse *page = search->taken->letters;
 
-    if (search->has_mirrored_origin && page->duplicates > 0 && search->warning == NULL && page->warning[0] == '\0') {
+    if (search->has_copied_origin && page->duplicates > 0 && search->warning == NULL && page->warning[0] == '\0') {
         search->warning = MERGED_IN_COPY;
     }
     respond_with_letters(t, 0, search->taken);
@@ -187,8 +203,8 @@ static void close_other_letters(struct task *t, struct peer_response *response)
     for (size_t i = 0; i < search->n_others; i++) {
         struct other_queue *other = &search->others[i];
         if (other->ask.kind == QUEUE_DEAD) {
-            other->ask.letters = search->changes ? search->ask->letters : NULL;
-            queue_call_leader(t, &other->ask, search->deadline_ms, match_received, other);
+            other->ask.letters = search->changes && search->listed != NULL ? search->ask->letters : NULL;
+            send_origins(t, other->ask, search->deadline_ms, match_received, other);
         }
     }
     task_when_idle(t, page_done);
@@ -199,96 +215,33 @@ static void take_page(struct task *t)
     struct searching *search = t->state;
     Cairn__Native__QueueAsk ask = *search->ask;
 
-    if (search->origins.n_partitions > 0) {
-        ask.count = &search->origins;
-        ask.offset = search->listed->letter_states->end;
+    if (search->listed != NULL) {
+        ask.offset = match_of(search->listed).end_offset;
     }
-    queue_call_leader(t, &ask, service_deadline_ms(t->service, LETTERS_TIMEOUT_MS), close_other_letters, NULL);
-}
-
-static void find_retries(struct task *t)
-{
-    struct searching *search = t->state;
-
-    if (!set_origins(t, search->listed)) {
-        return;
-    }
-    search->deadline_ms = service_deadline_ms(t->service, LETTERS_TIMEOUT_MS);
-    for (size_t i = 0; i < search->n_others; i++) {
-        struct other_queue *other = &search->others[i];
-        if (other->ask.kind != QUEUE_DEAD || (other->is_earlier && !search->changes)) {
-            queue_call_leader(t, &other->ask, search->deadline_ms, match_received, other);
-        }
-    }
-    task_when_idle(t, take_page);
-}
-
-/* *since_ms has the margin. A partition without records cannot tell its age. */
-static void beginning_received(struct task *t, struct peer_response *response)
-{
-    const Cairn__Native__QueueAnswer *m = response->message;
-    int64_t *since_ms = response->data;
-
-    *since_ms = response->error == 0 && m->began_ms > 0 ? m->began_ms + *since_ms : INT64_MAX;
-}
-
-void queue_find_since(struct task *t, const struct metadata_topic *topic, uint32_t partition, const char *group,
-                      uint64_t deadline_ms, int64_t *since_ms)
-{
-    Cairn__Native__QueueCountRequest flag = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
-    const struct metadata_fsm *m = service_metadata(t->service);
-    const struct metadata_topic *dead = metadata_fsm_topic_named(m, service_queue_rules(t->service, group)->dead.name);
-    Cairn__Native__QueueAsk request;
-
-    /* A mirror's copy has the source's records (I14). Letters that were not copied may be about diverged ones. */
-    flag.reads = topic != NULL && topic->mirroring.state != MIRROR_NONE && dead != NULL &&
-                 dead->mirroring.state != MIRROR_NONE && !name_history_is_reused(m, topic);
-    uint64_t replaced = topic != NULL && !flag.reads ? name_history_replaced_index(m, topic) : 0;
-    /* The records of an undeleted or restored topic are older than its claim to the name. */
-    if (topic == NULL || partition >= topic->n_partitions ||
-        (replaced != 0 && (replaced != topic->created_index || topic->restored_by != 0))) {
-        *since_ms = INT64_MAX;
-        return;
-    }
-    *since_ms = replaced != 0 ? LATE_REPORT_MS : 0;
-    queue_request_init(&request, QUEUE_BEGAN, group, &topic->partitions[partition]);
-    request.count = &flag;
-    queue_call_leader(t, &request, deadline_ms, beginning_received, since_ms);
-}
-
-/* Whether @topic has had its name for as long as @dead has had letters. */
-static bool is_older(const struct metadata_fsm *m, const struct metadata_topic *topic,
-                     const struct metadata_topic *dead)
-{
-    return topic != NULL && dead != NULL && topic->created_index < dead->created_index && dead->restored_by == 0 &&
-           dead->mirroring.state == MIRROR_NONE && metadata_fsm_version(m) >= NAME_HISTORY_VERSION &&
-           name_history_replaced_index(m, topic) == 0;
+    send_origins(t, ask, service_deadline_ms(t->service, LETTERS_TIMEOUT_MS), close_other_letters, NULL);
 }
 
 static void page_listed(struct task *t, struct peer_response *response)
 {
-    const struct metadata_fsm *m = service_metadata(t->service);
     struct searching *search = t->state;
 
     search->listed = keep_page(t, response);
-    if (search->listed == NULL) {
-        return;
-    }
-    search->since_ms = task_alloc(t, search->listed->letters->n_letters, sizeof *search->since_ms);
-    if (search->since_ms == NULL) {
+    if (search->listed == NULL || !set_origins(t, search->listed)) {
         return;
     }
     for (size_t i = 0; i < search->listed->letters->n_letters; i++) {
-        const Cairn__Native__DeadLetter *l = search->listed->letters->letters[i];
-        const struct metadata_topic *topic = metadata_fsm_topic_named(m, l->original_topic);
-        search->has_mirrored_origin |= topic != NULL && topic->mirroring.state != MIRROR_NONE;
-        if (since_of(search, l) == &search->since_ms[i] &&
-            !is_older(m, topic, metadata_fsm_topic_named(m, search->ask->topic))) {
-            queue_find_since(t, topic, (uint32_t)l->original_partition, search->ask->group, search->deadline_ms,
-                             &search->since_ms[i]);
+        const char *name = search->listed->letters->letters[i]->original_topic;
+        const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(t->service), name);
+        search->has_copied_origin |=
+            topic != NULL && (topic->mirroring.state != MIRROR_NONE || topic->restored_by != 0);
+    }
+    for (size_t i = 0; i < search->n_others; i++) {
+        struct other_queue *other = &search->others[i];
+        if (other->ask.kind != QUEUE_DEAD || (other->is_earlier && !search->changes)) {
+            send_origins(t, other->ask, search->deadline_ms, match_received, other);
         }
     }
-    task_when_idle(t, find_retries);
+    task_when_idle(t, take_page);
 }
 
 /* A dry run has passed the previous dead-letter topics only if it names its own. They come by name, and before the
@@ -335,7 +288,6 @@ static void queues_described(void *data, int error, Cairn__Native__QueueStatus *
         other->ask.topic = search->ask->topic; /* unused, and the metadata's may be freed */
         other->ask.kind = q->kind;
         other->ask.offset = is_dead ? q->end_offset : 0; /* a later letter may come from this very redrive */
-        other->ask.count = &search->origins;
         other->is_earlier = is_earlier(t->service, search->ask, q);
     }
     if (!redrives) {
@@ -346,7 +298,7 @@ static void queues_described(void *data, int error, Cairn__Native__QueueStatus *
     Cairn__Native__QueueAsk ask = *search->ask;
     dry_run.dry_run = true;
     ask.letters = &dry_run;
-    queue_call_leader(t, &ask, service_deadline_ms(t->service, LETTERS_TIMEOUT_MS), page_listed, NULL);
+    send_origins(t, ask, service_deadline_ms(t->service, LETTERS_TIMEOUT_MS), page_listed, NULL);
 }
 
 static void letters_cancelled(struct task *t)
@@ -406,10 +358,9 @@ static bool add_periods(struct task *t, const char *name)
     const struct metadata_fsm *m = service_metadata(t->service);
     const struct metadata_topic *topic = metadata_fsm_topic_named(m, name);
     struct searching *search = t->state;
-    bool is_exact = true;
-    int rv = topic != NULL ? queue_add_periods(m, topic, true, search->ask, &is_exact) : 0;
+    int rv = topic != NULL ? queue_add_periods(t->service, topic, true, search->ask) : 0;
 
-    if (rv == ERR_TOO_BIG || !is_exact) {
+    if (rv == ERR_TOO_BIG || (topic != NULL && queue_has_shared_name(t->service, topic, NULL))) {
         search->warning =
             "the topic has shared a name with another one, and Cairn cannot tell all their letters apart: "
             "check them with \"cairn dead list\", without a topic";
@@ -448,7 +399,8 @@ void service_dead_letters(struct service *s, const struct service_context *ctx,
     search->done = done;
     search->data = data;
     search->ctx = ctx;
-    cairn__native__queue_count_request__init(&search->origins);
+    search->has_older_nodes = queue_has_older_nodes(s);
+    cairn__native__match_request__init(&search->origins);
     search->ask = task_own(t, message_copy(&to_leader.base), message_free);
     if (search->ask != NULL && !add_periods(t, m.topic)) {
         task_cancel(t);

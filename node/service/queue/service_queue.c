@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/fsm/metadata/name_history.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/service/queue/service_queue_internal.h"
@@ -265,6 +264,10 @@ static void start_move(void *service, struct queue_parcel *batch)
         return_batch(t, ERR_BUSY);
     } else if (rv != 0) {
         return_batch(t, rv);
+    } else if (batch->revision != 0 && batch->revision != metadata_fsm_revision(service_metadata(s))) {
+        service_queues_publish(s); /* a topic may have got its name since the last tick */
+        batch->is_outdated = true;
+        return_batch(t, ERR_BUSY);
     } else {
         send_piece(t);
     }
@@ -302,8 +305,7 @@ static int publish_rules(struct service *s)
     for (uint32_t i = 0; i < service_shards(s); i++) {
         ops[i] = (struct queue_configure){.op.run = queue_configure_run,
                                           .book = book,
-                                          .carrier = {start_move, queue_look_up_start, queue_find_resume, s},
-                                          .has_reused_names = name_history_last_replacement(service_metadata(s)) != 0};
+                                          .carrier = {start_move, queue_look_up_start, queue_find_resume, s}};
         task_on_shard_at(t, i, &ops[i].op, NULL);
     }
     task_when_idle(t, task_finish);

@@ -29,17 +29,16 @@ void queue_call_leader(struct task *t, const Cairn__Native__QueueAsk *request, u
 bool queue_request_changes(const Cairn__Native__QueueAsk *request); /* it is an operator's, and has an effect */
 /* What all verbs begin with. */
 int queue_admit_group(struct service *s, const struct service_context *ctx, const char *group) MUST_USE;
-/* A failure at *@since_ms or later is known to be about a record of @topic, and not of another topic that has had its
- * name. INT64_MAX: Cairn cannot tell. It is set when @t is idle. */
-void queue_find_since(struct task *t, const struct metadata_topic *topic, uint32_t partition, const char *group,
-                      uint64_t deadline_ms, int64_t *since_ms);
-/* Tells leaders which copies are of @topic. A filter also selects those of deleted topics with its name, but none under a
- * former name that is in doubt. *is_exact, unless it is NULL, becomes false if any name is in doubt.
+bool queue_has_older_nodes(const struct service *s); /* some run a release without origin ids */
+/* Tells such leaders which copies are of @topic. A filter also selects those of deleted topics with its name.
  * Errors: ERR_TOO_BIG it has had more names than were added; ERR_NOMEM. */
-int queue_add_periods(const struct metadata_fsm *m, const struct metadata_topic *topic, bool is_filter,
-                      Cairn__Native__QueueAsk *ask, bool *is_exact) MUST_USE;
-/* Whether @topic may have had @name before it was restored or mirrored, which does not copy the history of names. */
-bool queue_may_have_had_name(const struct metadata_fsm *m, const struct metadata_topic *topic, const char *name);
+int queue_add_periods(const struct service *s, const struct metadata_topic *topic, bool is_filter,
+                      Cairn__Native__QueueAsk *ask) MUST_USE;
+/* These two are for warnings about letters without an origin id. Whether @name (NULL: any) has passed between @topic
+ * and another topic at an unknown time: */
+bool queue_has_shared_name(const struct service *s, const struct metadata_topic *topic, const char *name);
+/* Whether a letter with @name may be of @topic, although letter_topic() does not say so. */
+bool queue_may_have_had_name(const struct service *s, const struct metadata_topic *topic, const char *name);
 void share_sessions_free(struct service *s);
 void queue_look_up_start(void *service, struct queue_lookup *lookup); /* for struct queue_carrier */
 void queue_find_resume(void *service, struct queue_resume *resume);   /* likewise */

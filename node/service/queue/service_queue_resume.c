@@ -1,8 +1,8 @@
-/* Asks a group's coordinator whether the group was rewound, for a partition of GROUP.failed
+/* Asks a group's coordinator for its commits and resets, for a partition of GROUP.failed
  * (node/shard/queue/queue_repeat.c). */
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "node/fsm/metadata/name_history.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
 #include "proto/native/cluster.pb-c.h"
@@ -10,6 +10,7 @@
 struct resuming {
     struct queue_resume resume;
     struct queue_op op;
+    int64_t sent_ms;
 };
 
 static void tell_partition(struct task *t)
@@ -25,18 +26,37 @@ static void tell_partition(struct task *t)
     task_when_idle(t, task_finish);
 }
 
+static void take_history(struct task *t, const Cairn__Cluster__TopicOffsets *m)
+{
+    const Cairn__Cluster__GroupResume *from = m->resume;
+    struct resuming *r = t->state;
+
+    if (from->asked_ms == 0) {
+        r->resume.reset_ms = from->reset_ms;
+        r->resume.undated_offset = r->resume.partition < m->n_committed ? m->committed[r->resume.partition] : 0;
+        return;
+    }
+    /* The request has arrived between then and now. If the coordinator's clock disagrees, its times are corrected. */
+    int64_t shift_ms = MIN(MAX(from->asked_ms, r->sent_ms), service_wall_ms(t->service)) - from->asked_ms;
+    r->resume.reset_ms = from->reset_ms + shift_ms;
+    for (size_t i = 0; i < COMMITS_KEPT && i < from->n_history_offsets && i < from->n_history_ms; i++) {
+        r->resume.history.offsets[i] = from->history_offsets[i];
+        r->resume.history.times_ms[i] = from->history_ms[i] + shift_ms;
+    }
+}
+
 static void resume_received(struct task *t, struct peer_response *response)
 {
     const Cairn__Cluster__TopicOffsets *m = response->message;
-    struct resuming *r = t->state;
 
-    if (response->error == 0 && m->resume != NULL) {
-        r->resume.found = (struct consumer_resume){.rewound_ms = m->resume->rewound_ms,
-                                                   .joined_ms = m->resume->joined_ms,
-                                                   .offset = m->resume->offset,
-                                                   .next_offset = m->resume->next_offset,
-                                                   .next_ms = m->resume->next_ms};
+    if (response->error != 0 && response->error != ERR_VERSION) {
+        task_finish(t); /* the partition asks again */
+        return;
     }
+    if (response->error == 0 && m->resume != NULL) {
+        take_history(t, m);
+    }
+    tell_partition(t);
 }
 
 void queue_find_resume(void *service, struct queue_resume *resume)
@@ -57,13 +77,14 @@ void queue_find_resume(void *service, struct queue_resume *resume)
     const struct metadata_topic *topic = metadata_fsm_topic_named(service_metadata(s), r->resume.topic);
     uint64_t coordinator = service_internal_group(s, r->resume.group);
     uint64_t deadline_ms = service_deadline_ms(s, QUEUE_RESUME_MS);
-    if (topic != NULL && name_history_replaced_index(service_metadata(s), topic) != 0) {
-        queue_find_since(t, topic, r->resume.partition, r->resume.group, deadline_ms, &r->resume.since_ms);
-    } else if (topic == NULL && name_history_last_topic(service_metadata(s), r->resume.topic) != NULL) {
-        r->resume.since_ms = INT64_MAX;
+    r->sent_ms = service_wall_ms(s);
+    service_queues_publish(s);               /* the partition must know if the topic has just been replaced */
+    const struct metadata_partition *own = metadata_fsm_partition_of_group(service_metadata(s), r->resume.raft_group);
+    if (topic == NULL && own != NULL) { /* only resets count then, but the request must name some topic */
+        topic = own->topic;
     }
-    task_when_idle(t, tell_partition);
     if (topic == NULL || coordinator == 0) {
+        tell_partition(t);
         return;
     }
     struct uuid id = topic->id;

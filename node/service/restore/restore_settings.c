@@ -366,6 +366,7 @@ static int propose_topic(struct restore_step *step, const struct metadata_topic 
     Cairn__Command__MetadataCommand command = *placed;
     Cairn__Command__CreateTopic create = *placed->create_topic;
     Cairn__Native__RestoredTopic restored = CAIRN__NATIVE__RESTORED_TOPIC__INIT;
+    struct uuid origin_id = metadata_topic_origin(t);
     struct settings configs = {.n = 0};
 
     restored.job = step->job->id;
@@ -385,6 +386,7 @@ static int propose_topic(struct restore_step *step, const struct metadata_topic 
     create.topic_id = (ProtobufCBinaryData){sizeof id->bytes, id->bytes};
     create.configs = configs.pointers;
     create.n_configs = configs.n;
+    create.origin_id = (ProtobufCBinaryData){sizeof origin_id.bytes, origin_id.bytes};
     create.restored = &restored;
     command.create_topic = &create;
     int rv = propose(step, &command);

@@ -34,37 +34,22 @@ static int by_id(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-ptrdiff_t queue_find_id(const Request *m, uint64_t id)
+/* The row of the partition that @l has come from; -1: there is none. */
+static ptrdiff_t find_row(const Request *m, const struct letter *l, struct letter_topic topic)
 {
-    const uint64_t *found =
-        m != NULL && m->n_partitions > 0 ? bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id) : NULL;
+    if (topic.name == NULL || m->n_partitions == 0) {
+        return -1;
+    }
+    uint64_t id = letter_partition_id(topic.name, (uint32_t)l->original.partition);
+    const uint64_t *found = bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id);
 
     return found != NULL ? found - m->partitions : -1;
 }
 
-bool queue_has_whole_rows(const Request *m)
+void queue_note_other_topic(Response *out, const struct letter *l, struct letter_topic topic)
 {
-    return m->n_begins == m->n_partitions && m->n_ends == m->n_partitions;
-}
-
-const char *queue_origin_topic(const Cairn__Native__QueueAsk *ask, const struct letter *l, int64_t written_ms)
-{
-    int64_t time_ms = l->first_ms != 0 ? l->first_ms : written_ms;
-    const char *topic = l->original.topic;
-
-    for (size_t i = 0; i < ask->n_periods; i++) {
-        const Cairn__Native__NamePeriod *p = ask->periods[i];
-        if (strcmp(p->name, l->original.topic) == 0 && time_ms >= p->since_ms && time_ms < p->until_ms) {
-            return p->topic;
-        }
-        topic = strcmp(p->topic, l->original.topic) == 0 ? "" : topic;
-    }
-    return topic;
-}
-
-void queue_note_other_topic(Response *out, const struct letter *l)
-{
-    bool is_new = out->n_other_topics < OTHER_TOPICS_MAX;
+    bool is_of_deleted_topic = topic.name == NULL && !uuid_is_nil(&l->origin_id);
+    bool is_new = !is_of_deleted_topic && out->n_other_topics < OTHER_TOPICS_MAX;
 
     for (size_t i = 0; is_new && i < out->n_other_topics; i++) {
         is_new = strcmp(out->other_topics[i], l->original.topic) != 0;
@@ -84,14 +69,14 @@ static void count_copy(const Cairn__Native__QueueAsk *ask, const struct queue *q
     if (q->kind == QUEUE_DEAD && !l.ours) {
         return; /* groups may share the topic */
     }
-    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
-    ptrdiff_t row = queue_find_id(m, letter_partition_id(topic, (uint32_t)l.original.partition));
+    struct letter_topic topic = letter_topic(office_origins(r->office), &l, r->entry->time_ms);
+    ptrdiff_t row = find_row(m, &l, topic);
     if (m->n_partitions == 0) {
         out->records++;
     } else if (row >= 0) {
         out->records += l.original.offset >= m->begins[row] && l.original.offset < m->ends[row];
-    } else if (topic == l.original.topic) {
-        queue_note_other_topic(out, &l);
+    } else {
+        queue_note_other_topic(out, &l, topic);
     }
 }
 
@@ -122,8 +107,7 @@ static bool original_is_replayed(const Cairn__Native__QueueAsk *ask, const struc
     struct letter l;
 
     letter_read(q, &r->record, &l);
-    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
-    ptrdiff_t row = queue_find_id(ask->count, letter_partition_id(topic, (uint32_t)l.original.partition));
+    ptrdiff_t row = find_row(ask->count, &l, letter_topic(office_origins(r->office), &l, r->entry->time_ms));
     return row >= 0 && l.original.offset >= ask->count->begins[row];
 }
 
@@ -177,7 +161,7 @@ int queue_count(struct queue_office *o, struct queue_op *op)
         other_topics[i] = names[i];
     }
     out.other_topics = other_topics;
-    if (m == NULL || m->kind > QUEUE_DEAD || !queue_has_whole_rows(m)) {
+    if (m == NULL || m->kind > QUEUE_DEAD || m->n_begins != m->n_partitions || m->n_ends != m->n_partitions) {
         return ERR_MALFORMED;
     }
     struct queue unopened = {.kind = m->kind, .partition = op->partition, .next = MIN(MAX(m->position, 0), end)};

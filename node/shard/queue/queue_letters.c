@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "node/fsm/partition/erasure.h"
+#include "node/shard/queue/queue_match_compat.h"
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/arena.h"
 #include "proto/base/mutant.h"
@@ -23,24 +25,32 @@
 #define CHOSEN_SLOTS 2048u         /* twice LETTERS_MAX */
 #define PREPARE_MS 1000            /* then a redrive answers without letters, before its request times out */
 #define ORIGIN_NONE 1              /* the record is gone */
-#define TIME_BITS 10               /* of the first failure's time that do not fit in queue_item.holder */
-#define TIME_MASK ((UINT64_C(1) << TIME_BITS) - 1)
+#define NAME_BITS UINT64_C(0x3ff) /* of a record's hash; see MatchRequest. The next bit is always set */
+static_assert(LETTERS_MAX <= MATCH_ROWS_MAX, "each letter of a page has a row");
 
-/* A letter's original record, as far as the letter itself tells. */
+/* A letter's original record; see MatchRequest. */
 struct origin {
-    uint64_t hash; /* never 0, and without the bits of TIME_MASK */
-    int64_t first_ms;
+    uint64_t hash;
+    uint32_t topic_hash;
+};
+
+/* The rows of a request, in whichever form they have come. */
+struct matching {
+    const struct topic_origins *topics;
+    bool by_name; /* see queue_match_compat.h */
+    Cairn__Native__MatchRequest rows; /* none: the hub has not looked at the origins */
+    uint32_t room[MATCH_ROWS_MAX];
 };
 
 struct search {
     const struct queue *queue;
     const struct partition_erasure *erasure;
-    const Cairn__Native__QueueAsk *ask;
     const Cairn__Native__DeadLettersRequest *request;
-    const Cairn__Native__QueueCountRequest *known; /* NULL: the hub has not looked at the origins */
+    struct matching known;
     Cairn__Native__DeadLettersResponse response;
-    int64_t origins[LETTERS_MAX]; /* their hashes, for a redrive or discard */
-    bool stopped;                 /* at a letter that the hub does not know yet */
+    uint64_t record_hashes[LETTERS_MAX]; /* these two: of its letters, for a redrive or discard */
+    uint32_t topic_hashes[LETTERS_MAX];
+    bool stopped; /* at a letter that the hub does not know yet */
     struct queue_change change;
     struct arena arena;
     bool failed; /* out of memory */
@@ -104,6 +114,16 @@ static bool changes(const Cairn__Native__DeadLettersRequest *m)
     return m->action != LETTERS_LIST && !m->dry_run;
 }
 
+/* The name in a letter selects it too, unless that name and the letter now belong to two existing topics. */
+static bool is_of_topic(const struct topic_origins *topics, const struct letter *l, const char *name)
+{
+    const struct name_period *named = topic_origins_named(topics, name);
+    bool exists = named != NULL && named->topic != NULL && strcmp(named->topic, name) == 0;
+    const char *present = letter_topic(topics, l, l->last_ms).name;
+
+    return strcmp(exists && present != NULL ? present : l->original.topic, name) == 0;
+}
+
 /* A letter without its record is not redriven: the group would get an empty one. */
 static bool matches(const struct search *s, const struct record *record, const struct letter *l)
 {
@@ -111,48 +131,108 @@ static bool matches(const struct search *s, const struct record *record, const s
 
     return record->offset >= m->from->offset && strstr(l->reason, m->reason) != NULL && l->last_ms >= m->since_ms &&
            (m->until_ms == 0 || l->last_ms < m->until_ms) && !(l->bare && m->action == LETTERS_REDRIVE) &&
-           (m->topic[0] == '\0' || strcmp(m->topic, queue_origin_topic(s->ask, l, l->last_ms)) == 0) &&
+           (m->topic[0] == '\0' || is_of_topic(s->known.topics, l, m->topic)) &&
            (m->key.len == 0 ||
             (record->key_length == (int32_t)m->key.len && memcmp(record->key, m->key.data, m->key.len) == 0));
 }
 
-static struct origin origin_of(const struct letter *l, const struct record *record)
+/* False: the request is malformed. */
+static bool begin_matching(const struct queue_desk *d, const Cairn__Native__QueueAsk *ask, struct matching *out)
 {
-    return (struct origin){(letter_origin(l, record) & ~TIME_MASK) | (TIME_MASK + 1),
-                           MIN(l->first_ms, (int64_t)UINT32_MAX << TIME_BITS)};
+    *out = (struct matching){.topics = office_origins(d->office), .by_name = ask->match == NULL};
+    if (ask->match != NULL) {
+        out->rows = *ask->match;
+    } else if (ask->count != NULL) {
+        out->rows = match_request_from_old(ask->count, out->room);
+    }
+    size_t n = out->rows.n_states;
+    return n <= MATCH_ROWS_MAX && out->rows.n_record_hashes == n && out->rows.n_topic_hashes == n;
 }
 
-/* Nobody locks a dead letter, so its item has room in the fields of the lock. */
-static void store_origin(struct queue_item *item, struct origin origin)
+static int respond(struct queue_op *op, Cairn__Native__QueueAnswer m)
 {
-    item->origin = origin.hash | ((uint64_t)origin.first_ms & TIME_MASK);
-    item->holder = (uint32_t)(origin.first_ms >> TIME_BITS);
+    Cairn__Native__LetterStates old;
+
+    if (m.match != NULL && op->ask->match == NULL) {
+        old = match_response_to_old(m.match);
+        m.letter_states = &old;
+        m.match = NULL;
+    }
+    return queue_op_answer(op, &m);
+}
+
+static struct origin origin_of(const struct matching *known, const struct letter *l, const struct record *record)
+{
+    uint64_t hash = letter_record_hash(l, record, known->by_name ? l->original.topic : "");
+    struct origin origin = {.hash = (hash & ~NAME_BITS) | (NAME_BITS + 1)};
+    struct letter_topic topic = letter_topic(known->topics, l, l->last_ms);
+
+    if (known->by_name) {
+        origin.topic_hash = topic_origins_is_unique(known->topics, l->original.topic) ? MATCH_BY_NAME : 0;
+        return origin;
+    }
+    origin.hash |= letter_partition_id(l->original.topic, 0) & NAME_BITS;
+    if (topic.is_certain) {
+        size_t size = MUTANT(REPLAY_MERGES_TOPICS) ? 0 : sizeof topic.origin_id;
+        origin.topic_hash = (uint32_t)XXH3_64bits(&topic.origin_id, size) | 1;
+    }
+    return origin;
 }
 
 static struct origin stored_origin(const struct queue_item *item)
 {
-    return (struct origin){item->origin & ~TIME_MASK,
-                           (int64_t)((uint64_t)item->holder << TIME_BITS | (item->origin & TIME_MASK))};
+    return (struct origin){item->record_hash, item->topic_hash};
 }
 
-/* The row of @known that is about the record of this letter or retry. -1: there is none, or Cairn cannot tell. */
-static ptrdiff_t find_record(const Cairn__Native__QueueCountRequest *known, struct origin origin)
+static bool is_same_record(struct origin a, struct origin b)
 {
-    ptrdiff_t row = queue_find_id(known, origin.hash);
+    return (a.hash | NAME_BITS) == (b.hash | NAME_BITS) && a.topic_hash == b.topic_hash && a.topic_hash != 0;
+}
 
-    return row >= 0 && origin.first_ms >= known->begins[row] ? row : -1;
+static bool cannot_tell(struct origin a, struct origin b)
+{
+    return a.hash == b.hash && (a.topic_hash == 0 || b.topic_hash == 0);
+}
+
+/* The row that is about the record of this letter or retry, or one of these. */
+enum { ROW_NONE = -1, ROW_UNCERTAIN = -2 };
+static ptrdiff_t find_record(const struct matching *known, struct origin origin)
+{
+    const Cairn__Native__MatchRequest *rows = &known->rows;
+    ptrdiff_t found = ROW_NONE;
+    size_t at = 0;
+
+    for (size_t end = rows->n_states; at < end;) {
+        size_t middle = at + (end - at) / 2;
+        if (rows->record_hashes[middle] < (origin.hash & ~NAME_BITS)) {
+            at = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    for (; at < rows->n_states && rows->record_hashes[at] <= (origin.hash | NAME_BITS); at++) {
+        struct origin row = {rows->record_hashes[at], rows->topic_hashes[at]};
+        if (is_same_record(row, origin)) {
+            return (ptrdiff_t)at;
+        }
+        if (cannot_tell(row, origin)) {
+            found = ROW_UNCERTAIN;
+        }
+    }
+    return found;
 }
 
 static enum queue_origin_state state_of(const struct search *s, struct origin origin)
 {
-    ptrdiff_t row = find_record(s->known, origin);
+    ptrdiff_t row = find_record(&s->known, origin);
 
-    return row >= 0 ? (enum queue_origin_state)s->known->ends[row] : ORIGIN_UNSERVED;
+    return row >= 0 ? (enum queue_origin_state)s->known.rows.states[row] : ORIGIN_UNSERVED;
 }
 
-static bool is_same_record(const struct search *s, const struct chosen *c, struct origin origin)
+static void list_origin(struct search *s, struct origin origin)
 {
-    return c->origin.hash == origin.hash && find_record(s->known, c->origin) >= 0 && find_record(s->known, origin) >= 0;
+    s->record_hashes[s->response.n_letters] = origin.hash;
+    s->topic_hashes[s->response.n_letters] = origin.topic_hash;
 }
 
 static struct chosen *find_chosen(struct search *s, struct origin origin, int64_t offset)
@@ -160,8 +240,8 @@ static struct chosen *find_chosen(struct search *s, struct origin origin, int64_
     uint32_t at = (uint32_t)(origin.hash >> 32) % CHOSEN_SLOTS;
 
     while (s->chosen[at].origin.hash != 0 && s->chosen[at].offset != offset &&
-           !is_same_record(s, &s->chosen[at], origin)) {
-        if (s->chosen[at].origin.hash == origin.hash) {
+           !is_same_record(s->chosen[at].origin, origin)) {
+        if (cannot_tell(s->chosen[at].origin, origin)) {
             s->response.warning = (char *)(uintptr_t)QUEUE_CANNOT_TELL;
         }
         at = (at + 1) % CHOSEN_SLOTS;
@@ -171,16 +251,19 @@ static struct chosen *find_chosen(struct search *s, struct origin origin, int64_
 
 static void choose(struct search *s, const struct record *record, const struct letter *l)
 {
-    struct origin origin = origin_of(l, record);
+    const struct queue *q = s->queue;
+    uint32_t i = queue_seek(q, record->offset);
+    bool is_admitted = i < q->n && q->items[i].offset == record->offset; /* then mark_chosen() must get the same */
+    struct origin origin = is_admitted ? stored_origin(&q->items[i]) : origin_of(&s->known, l, record);
 
     if (erasure_covers(s->erasure, record->offset, record->key, record->key_length)) { /* no move would take it */
         s->response.warning = (char *)(uintptr_t)"dead letters whose key is being erased are not redriven";
         return;
     }
     struct chosen *c = find_chosen(s, origin, record->offset);
-    s->stopped = s->known != NULL && queue_find_id(s->known, origin.hash) < 0;
+    s->stopped = s->known.rows.n_states > 0 && find_record(&s->known, origin) == ROW_NONE;
     if (c->origin.hash == 0 && !s->stopped) {
-        s->origins[s->response.n_letters] = (int64_t)origin.hash;
+        list_origin(s, origin);
         describe(s, *record, l);
         *c = (struct chosen){origin, record->offset};
     }
@@ -200,7 +283,7 @@ static void visit(struct search *s, const struct record *record)
         }
     } else if (matches(s, record, &letter)) {
         if (s->request->action == LETTERS_DISCARD) {
-            s->origins[s->response.n_letters] = (int64_t)origin_of(&letter, record).hash;
+            list_origin(s, origin_of(&s->known, &letter, record));
         }
         describe(s, *record, &letter);
         queue_change_mark(&s->change, record->offset, QUEUE_DONE);
@@ -240,19 +323,20 @@ static int answer(struct search *s, struct queue_op *op, int64_t at, int64_t end
 {
     Cairn__Native__DeadLetterCursor next = CAIRN__NATIVE__DEAD_LETTER_CURSOR__INIT;
     Cairn__Native__QueueAnswer m = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
-    Cairn__Native__LetterStates origins = CAIRN__NATIVE__LETTER_STATES__INIT;
+    Cairn__Native__MatchResponse origins = CAIRN__NATIVE__MATCH_RESPONSE__INIT;
     Cairn__Native__DeadLettersResponse response = s->response;
 
     next.partition = op->partition;
     next.offset = at;
     next.end_offset = end;
     response.next = at < end ? &next : NULL;
-    origins.end = op->awaited_end;
-    origins.open = s->origins;
-    origins.n_open = response.n_letters;
+    origins.end_offset = op->awaited_end;
+    origins.record_hashes = s->record_hashes;
+    origins.topic_hashes = s->topic_hashes;
+    origins.n_record_hashes = origins.n_topic_hashes = response.n_letters;
     m.letters = &response;
-    m.letter_states = s->request->action != LETTERS_LIST ? &origins : NULL;
-    return s->failed ? ERR_NOMEM : queue_op_answer(op, &m);
+    m.match = s->request->action != LETTERS_LIST ? &origins : NULL;
+    return s->failed ? ERR_NOMEM : respond(op, m);
 }
 
 /* ---- each origin once -------------------------------------------------------------------------------------------- */
@@ -263,24 +347,32 @@ static bool is_full(const struct queue *q)
 }
 
 /* One step towards a queue that has all letters before @end, with their origins. True: that is reached. */
-static bool read_origins(struct queue_desk *d, int64_t end, bool *advanced)
+static bool read_origins(struct queue_desk *d, const struct matching *known, int64_t end, bool *advanced)
 {
     struct queue *q = d->queue;
     struct queue_reader reader = {.office = d->office};
     struct queue_change change;
     struct letter letter;
+    /* What a name has meant at a given time stays the same, but a name can stop being unique. */
+    uint64_t stamp = known->by_name ? shard_queues(d->office->shard)->book->last_replacement + 1 : UINT64_MAX;
 
+    for (uint32_t i = 0; d->hashes_stamp != stamp && i < q->n; i++) {
+        q->items[i].record_hash = 0;
+    }
+    d->hashes_stamp = stamp;
     queue_for_each (i, q, QUEUE_READY) {
-        if (q->items[i].origin != 0) {
+        if (q->items[i].record_hash != 0) {
             continue;
         }
         if (!queue_read(&reader, q->items[i].offset)) {
             return false;
         }
-        q->items[i].origin = ORIGIN_NONE;
+        q->items[i].record_hash = ORIGIN_NONE;
         if (reader.found) {
             letter_read(q, &reader.record, &letter);
-            store_origin(&q->items[i], origin_of(&letter, &reader.record));
+            struct origin origin = origin_of(known, &letter, &reader.record);
+            q->items[i].record_hash = origin.hash;
+            q->items[i].topic_hash = origin.topic_hash;
         }
         *advanced = true;
     }
@@ -314,7 +406,8 @@ static void unlist(struct search *s, int64_t offset)
 
     for (size_t i = 0; i < s->response.n_letters; i++) {
         if (s->response.letters[i] != NULL && s->response.letters[i]->offset != offset) {
-            s->origins[n] = s->origins[i];
+            s->record_hashes[n] = s->record_hashes[i];
+            s->topic_hashes[n] = s->topic_hashes[i];
             s->response.letters[n++] = s->response.letters[i];
         }
     }
@@ -327,7 +420,8 @@ static void mark_chosen(struct search *s, int64_t end)
     const Cairn__Native__DeadLettersRequest *m = s->request;
     const struct queue *q = s->queue;
     /* A dry run closes nothing. With these filters, an earlier page has listed the first letter of the same record. */
-    bool is_listed = m->dry_run && !names_one_letter(m) && m->reason[0] == '\0' && m->since_ms == 0 && m->until_ms == 0;
+    bool is_listed = m->dry_run && s->known.rows.n_states > 0 && !names_one_letter(m) && m->reason[0] == '\0' &&
+                     m->since_ms == 0 && m->until_ms == 0;
 
     queue_for_each (i, q, QUEUE_READY) {
         int64_t offset = q->items[i].offset;
@@ -355,7 +449,7 @@ static void mark_chosen(struct search *s, int64_t end)
 }
 
 /* Returns 0 if the redrive can choose its letters, or if *@waits is set and it answers without any. */
-static int prepare_redrive(struct queue_desk *d, struct queue_op *op, bool *waits)
+static int prepare_redrive(struct queue_desk *d, const struct matching *known, struct queue_op *op, bool *waits)
 {
     const Cairn__Native__DeadLettersRequest *m = op->ask->letters;
     bool advanced = false;
@@ -364,7 +458,7 @@ static int prepare_redrive(struct queue_desk *d, struct queue_op *op, bool *wait
         op->awaited_end = op->ask->offset > 0 ? op->ask->offset : partition_fsm_last_stable(d->office->partition->fsm);
         op->grace_end_ms = d->office->now_ms + PREPARE_MS;
     }
-    *waits = !read_origins(d, op->awaited_end, &advanced);
+    *waits = !read_origins(d, known, op->awaited_end, &advanced);
     if (*waits) {
         return advanced && d->office->now_ms >= op->grace_end_ms && !names_one_letter(m) ? 0 : QUEUE_LATER;
     }
@@ -386,10 +480,8 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     int64_t begin, at;
     int rv;
 
-    s.ask = op->ask;
-    s.known = op->ask->count;
     s.erasure = partition_fsm_erasure(d->office->partition->fsm);
-    if (m == NULL || m->from == NULL || (s.known != NULL && !queue_has_whole_rows(s.known))) {
+    if (m == NULL || m->from == NULL || !begin_matching(d, op->ask, &s.known)) {
         return ERR_MALFORMED;
     }
     if (d->busy[JOB_ADMIT]) {
@@ -398,7 +490,7 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
     end = m->from->end_offset > 0 && m->from->end_offset < end ? m->from->end_offset : end;
     if (m->action == LETTERS_REDRIVE) {
         bool waits;
-        rv = prepare_redrive(d, op, &waits);
+        rv = prepare_redrive(d, &s.known, op, &waits);
         if (rv != 0 || waits) {
             return rv != 0 ? rv : answer(&s, op, m->from->offset, end);
         }
@@ -432,7 +524,8 @@ int queue_letters(struct queue_desk *d, struct queue_op *op)
 }
 
 /* Returns the offset at which it must go on, 0 at the end, or QUEUE_LATER. */
-static int64_t match_retries(struct queue_desk *d, const struct queue_op *op, int64_t *counts)
+static int64_t match_retries(struct queue_desk *d, const struct matching *known, const struct queue_op *op,
+                             int64_t *counts)
 {
     struct queue_reader reader = {.office = d->office};
     const struct queue *q = d->queue;
@@ -446,9 +539,8 @@ static int64_t match_retries(struct queue_desk *d, const struct queue_op *op, in
             return q->items[i].offset > op->ask->offset ? q->items[i].offset : QUEUE_LATER;
         }
         if (reader.found) {
-            letter_read(q, &reader.record, &letter);
-            letter_update(&letter, q, &q->items[i]);
-            ptrdiff_t row = find_record(op->ask->count, origin_of(&letter, &reader.record));
+            queue_read_letter(d, i, &reader.record, &letter);
+            ptrdiff_t row = find_record(known, origin_of(known, &letter, &reader.record));
             counts[MAX(row, 0)] += row >= 0;
         }
     }
@@ -457,40 +549,41 @@ static int64_t match_retries(struct queue_desk *d, const struct queue_op *op, in
 
 int queue_match(struct queue_desk *d, struct queue_op *op)
 {
-    Cairn__Native__LetterStates found = CAIRN__NATIVE__LETTER_STATES__INIT;
+    Cairn__Native__MatchResponse found = CAIRN__NATIVE__MATCH_RESPONSE__INIT;
     Cairn__Native__QueueAnswer m = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
-    const Cairn__Native__QueueCountRequest *known = op->ask->count;
     const struct queue *q = d->queue;
-    int64_t counts[LETTERS_MAX + 1] = {0};
+    int64_t counts[MATCH_ROWS_MAX + 1] = {0};
     int64_t end = MIN(op->ask->offset, queue_readable_end(d));
     struct queue_change change;
+    struct matching known;
     bool advanced = false;
 
-    if (known == NULL || !queue_has_whole_rows(known) || known->n_partitions > LETTERS_MAX) {
+    if (!begin_matching(d, op->ask, &known)) {
         return ERR_MALFORMED;
     }
     if (q->kind != QUEUE_DEAD) {
-        found.end = match_retries(d, op, counts);
+        found.next_offset = match_retries(d, &known, op, counts);
     }
-    if (found.end < 0 || (q->kind == QUEUE_DEAD && (d->busy[JOB_ADMIT] || !read_origins(d, end, &advanced)))) {
+    if (found.next_offset < 0 ||
+        (q->kind == QUEUE_DEAD && (d->busy[JOB_ADMIT] || !read_origins(d, &known, end, &advanced)))) {
         return QUEUE_LATER;
     }
     queue_change_init(&change, q->group, q->kind);
     queue_for_each (i, q, QUEUE_READY) {
-        struct origin origin = stored_origin(&q->items[i]);
-        if (q->kind != QUEUE_DEAD || q->items[i].offset >= end || queue_find_id(known, origin.hash) < 0) {
-            continue;
+        if (q->kind != QUEUE_DEAD || q->items[i].offset >= end) {
+            break;
         }
-        ptrdiff_t row = find_record(known, origin);
-        counts[row >= 0 ? (size_t)row : known->n_partitions]++;
+        ptrdiff_t row = find_record(&known, stored_origin(&q->items[i]));
+        found.uncertain += row == ROW_UNCERTAIN;
         if (row >= 0) {
+            counts[row]++;
             queue_change_mark(&change, q->items[i].offset, QUEUE_DONE);
         }
     }
-    found.open = counts;
-    found.n_open = known->n_partitions + 1;
-    m.letter_states = &found;
-    int rv = queue_op_answer(op, &m);
+    found.counts = counts;
+    found.n_counts = known.rows.n_states;
+    m.match = &found;
+    int rv = respond(op, m);
     if (rv != 0 || op->ask->letters == NULL) {
         queue_change_close(&change);
         return rv;

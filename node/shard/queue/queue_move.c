@@ -26,15 +26,27 @@ static const struct queue_topic *destination(struct queue_desk *d, bool buries)
     return topic;
 }
 
-static void read_letter(const struct queue_desk *d, uint32_t i, const struct record *record, struct letter *letter)
+void queue_read_letter(const struct queue_desk *d, uint32_t i, const struct record *record, struct letter *letter)
 {
+    const struct topic_origins *origins = office_origins(d->office);
+    const struct name_period *own = topic_origins_of_group(origins, d->office->partition->replica.id);
     const struct queue *q = d->queue;
 
     letter_read(q, record, letter);
-    if (q->kind == QUEUE_SHARE && !letter->ours && d->office->topic[0] != '\0') { /* an undelete can rename it */
-        memcpy(letter->original.topic, d->office->topic, sizeof letter->original.topic);
-    }
     letter_update(letter, q, &q->items[i]);
+    struct letter_topic topic = letter_topic(origins, letter, letter->last_ms);
+    if (q->kind == QUEUE_SHARE && !letter->ours && own != NULL) { /* the queue has the name from before an undelete */
+        snprintf(letter->original.topic, sizeof letter->original.topic, "%s", own->topic);
+        topic = (struct letter_topic){.origin_id = own->origin_id, .is_certain = true};
+    }
+    if (shard_queues(d->office->shard)->book->cluster_version < ORIGIN_ID_VERSION) {
+        return;
+    }
+    if (topic.is_certain) {
+        letter->origin_id = topic.origin_id;
+    } else if (!uuid_is_nil(&topic.origin_id)) {
+        letter->origin_is_unknown = true;
+    }
 }
 
 /* The copy of such a record would have a later offset than the request to erase it, and so survive. */
@@ -76,7 +88,7 @@ static void plan(struct queue_desk *d, enum queue_state state, bool buries)
             queue_change_mark(&change, offset, reader.found ? QUEUE_DONE : queue_missing_state(&reader, offset));
             continue;
         }
-        read_letter(d, i, &reader.record, &letter);
+        queue_read_letter(d, i, &reader.record, &letter);
         target = topic->groups[(uint32_t)letter.original.partition % topic->n];
         if (change.command.target == 0 || change.command.target == target) {
             change.command.target = target;
@@ -99,6 +111,7 @@ static bool make_room(struct queue_desk *d, size_t bytes)
     }
     if (d->parcel == NULL) {
         record_builder_init(&d->batch, grown->batch, size);
+        d->revision = shard_queues(d->office->shard)->book->revision;
     }
     d->parcel = grown;
     d->batch.data = grown->batch;
@@ -116,7 +129,7 @@ static int pack_record(struct queue_desk *d, uint32_t i, const struct record *re
         erasure_covers(partition_fsm_erasure(p->fsm), -1, record->key, record->key_length)) {
         p->moved_keys_end = record->offset + 1;
     }
-    read_letter(d, i, record, &letter);
+    queue_read_letter(d, i, record, &letter);
     letter.bare = letter.bare || (q->buries && !d->rules->copies);
     if (!make_room(d, letter_size_max(&letter, record))) {
         return ERR_NOMEM;
@@ -160,6 +173,7 @@ static void begin_anew(struct queue_desk *d)
 
 static void carried(struct queue_desk *d, int error)
 {
+    d->has_newer_book = false;
     if (error == 0 || error == ERR_NOT_FOUND) {
         d->step = error == 0 || d->queue->counts[QUEUE_MOVING] == 0 ? MOVE_ARRIVED : MOVE_HOMELESS;
         return;
@@ -177,7 +191,12 @@ static void parcel_returned(struct shard *shard, struct shard_op *op)
     if (p != NULL) {
         queues_for_each (q, partition_fsm_queues(p->fsm)) {
             if (q->move == parcel->number && q->desk != NULL && q->desk->step == MOVE_SENT) {
-                carried(q->desk, parcel->error);
+                if (parcel->is_outdated) {
+                    q->desk->has_newer_book = true;
+                    begin_anew(q->desk);
+                } else {
+                    carried(q->desk, parcel->error);
+                }
                 replica_mark_dirty(&p->replica);
             }
         }
@@ -205,6 +224,9 @@ void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_
         .scheduled = q->kind == QUEUE_SCHEDULED,
         .size = size,
     };
+    if (q->desk != NULL && !q->desk->has_newer_book && size > 0) {
+        parcel->revision = q->desk->revision;
+    }
     env_post(p->replica.shard->set->env, &parcel->message);
 }
 

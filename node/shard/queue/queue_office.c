@@ -356,7 +356,6 @@ static int serve(struct queue_office *o, struct queue_op *op)
     }
     switch (op->verb) {
     case QUEUE_TAKE:
-        (void)snprintf(o->topic, sizeof o->topic, "%s", op->topic);
         return q == NULL ? queue_start_share(o, op) : queue_take(q->desk, op);
     case QUEUE_BEGAN:
         return queue_tell_began(o, q, op);
@@ -592,7 +591,6 @@ void queue_configure_run(struct shard *shard, struct shard_op *op)
     old = queues->book;
     queues->book = queue_book_acquire(configure->book);
     queues->carrier = configure->carrier;
-    queues->has_reused_names = configure->has_reused_names;
     if (old == NULL || !queue_book_equal(old, configure->book)) {
         partitions_for_each (p, shard) {
             if (p->replica.ready && has_new_rules(p, old)) {

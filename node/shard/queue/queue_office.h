@@ -6,7 +6,7 @@
 #define CAIRN_SHARD_QUEUE_OFFICE_H
 
 #include "node/fsm/cluster_features.h"
-#include "node/fsm/queue/letter.h"
+#include "node/fsm/metadata/topic_origins.h"
 #include "node/shard/queue/queue_op.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/record/record_filter.h"
@@ -21,7 +21,6 @@ enum { QUEUE_LATER = -1, QUEUE_PROPOSED = -2 /* it ends with its command */ };
 struct shard_queues {
     struct queue_book *book;
     struct queue_carrier carrier;
-    bool has_reused_names;
     struct record_filter filter;
     struct list orphans; /* reads under way that nobody wants any more */
 };
@@ -42,7 +41,6 @@ struct queue_office {
     uint64_t lookup_until_ms; /* before this time, a struct queue_lookup may be under way */
     int64_t inspected;        /* a stray GROUP.failed was searched for failure reports up to this offset, ... */
     uint64_t inspect_ms;      /* ... and is searched again at this time */
-    char topic[QUEUE_NAME_SIZE]; /* from the last QUEUE_TAKE. A queue has the name from when it was opened */
     uint64_t now_ms;
     uint64_t wake_ms;
     struct timer timer;
@@ -70,12 +68,15 @@ struct queue_desk {
     /* Dead letters are read again after compaction or erasure: see queue_verify_letters(). */
     uint64_t verified_extract;
     int64_t verified_offset;
+    uint64_t hashes_stamp; /* the letters' hashes are computed again when it changes */
     /* the move under way */
     enum { MOVE_PACKING, MOVE_SENT, MOVE_ARRIVED, MOVE_HOMELESS } step;
     struct queue_parcel *parcel; /* while it is packed */
     struct record_builder batch;
     int64_t packed; /* the records before this offset are in it */
     uint32_t lost;
+    uint64_t revision;   /* of the book when packing began */
+    bool has_newer_book; /* than its records */
     uint64_t again_ms;
     char problem[ERRMSG_SIZE];
     /* the keys with most unfinished records */
@@ -116,6 +117,11 @@ static inline uint32_t queues_count_shares(const struct queues *set)
 static inline bool queue_stores_account(const struct shard *shard)
 {
     return shard_queues(shard)->book->cluster_version >= GROUP_ACCOUNT_VERSION;
+}
+
+static inline const struct topic_origins *office_origins(const struct queue_office *o)
+{
+    return shard_queues(o->shard)->book->origins;
 }
 
 /* ---- queue_office.c */
@@ -179,13 +185,15 @@ bool queue_can_admit(const struct queue_desk *d);
 int64_t queue_readable_end(const struct queue_desk *d); /* the last stable offset, or the high watermark */
 void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64_t ms); /* lock or delay an item */
 int queue_start_share(struct queue_office *o, struct queue_op *op) MUST_USE; /* a QUEUE_TAKE finds no queue */
-int queue_tell_began(struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
+int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 int queue_take(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_ack(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
 /* An attempt has ended without a word from the member. */
 void queue_lapse(struct queue_desk *d, uint32_t i, const char *reason, struct queue_change *change);
 void queue_move(struct queue_desk *d);
+/* The letter of item @i, whose record is @record, as a move would write it. */
+void queue_read_letter(const struct queue_desk *d, uint32_t i, const struct record *record, struct letter *letter);
 /* Takes over @parcel, whose batch has @size bytes. @returned runs on this shard with its error, unless the node stops. */
 void queue_send_parcel(struct partition *p, const struct queue *q, struct queue_parcel *parcel, size_t size,
                        void (*returned)(struct shard *shard, struct shard_op *op));
@@ -202,17 +210,13 @@ int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
 int64_t queue_next_unfinished(const struct queue *q, int64_t at); /* the first offset from @at on that may be */
 int queue_trace(struct queue_office *o, const struct queue *q, struct queue_op *op,
                 Cairn__Native__QueueCountResponse *out) MUST_USE; /* for queue_count() */
-ptrdiff_t queue_find_id(const Cairn__Native__QueueCountRequest *m, uint64_t id); /* -1: no such row, or @m is NULL */
-bool queue_has_whole_rows(const Cairn__Native__QueueCountRequest *m);
 int queue_match(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_letters(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_tell_letter_states(const struct queue *q, struct queue_op *op) MUST_USE; /* @q may be NULL */
 void queue_blame(struct queue_desk *d);
 
-/* The present name of the topic that a copy came from, as far as @ask tells. Empty: an earlier topic had that name.
- * @written_ms stands for the first failure of a report that has none yet. */
-const char *queue_origin_topic(const Cairn__Native__QueueAsk *ask, const struct letter *l, int64_t written_ms);
-void queue_note_other_topic(Cairn__Native__QueueCountResponse *out, const struct letter *l); /* @out has the room */
+/* A copy was left out, because it is of @topic. @out has the room. */
+void queue_note_other_topic(Cairn__Native__QueueCountResponse *out, const struct letter *l, struct letter_topic topic);
 
 /* Make room for @size more of op->bytes, and return it. NULL: out of memory. */
 uint8_t *queue_op_extend(struct queue_op *op, size_t size) MUST_USE;

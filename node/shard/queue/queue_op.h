@@ -3,7 +3,7 @@
 #ifndef CAIRN_SHARD_QUEUE_OP_H
 #define CAIRN_SHARD_QUEUE_OP_H
 
-#include "node/fsm/consumer/consumer_resume.h"
+#include "node/fsm/consumer/commit_history.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/shard/partition/partition.h"
 #include "proto/native/queue.pb-c.h"
@@ -31,7 +31,7 @@ enum queue_verb {
     QUEUE_COUNT,   /* ask->count; answers with count */
     QUEUE_ACKNOWLEDGE,   /* an operator has seen ask->offset lost and ask->dropped dropped records of the queue ask->kind */
     QUEUE_RETIRE,        /* the group is about to be deleted, and has read its retry topic up to ask->offset */
-    QUEUE_MATCH,   /* look for a redrive's origins in the queue ask->kind; see enum queue_origin_state */
+    QUEUE_MATCH,   /* look for the records of ask->match in the queue ask->kind; answers with match */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_RESUMED, /* @resume has its answer */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */
@@ -40,12 +40,7 @@ enum queue_verb {
 };
 enum queue_letters_action { LETTERS_LIST, LETTERS_REDRIVE, LETTERS_DISCARD };
 
-/* A redrive and QUEUE_MATCH have a row in ask->count for each origin: its hash in `partitions`, the time of
- * queue_find_since() in `begins`, and one of these states in `ends`. Both answer with letter_states:
- * - A redrive or discard has the hash of each listed letter in `open`. Its `end` is the next request's ask->offset.
- * - QUEUE_MATCH has a count for each row in `open`: of the letters before ask->offset, which it closes if there is
- *   ask->letters, or of the waiting retries from ask->offset on. Unless `end` is 0, ask again from there. A last count
- *   has the letters that are older than their row's time, and stay open. */
+/* What the hub has found out about a record of a redrive: MatchRequest.states. */
 enum queue_origin_state {
     ORIGIN_UNSERVED,
     ORIGIN_LISTED,  /* a dry run has passed one of its letters in another partition */
@@ -169,6 +164,8 @@ struct queue_parcel {
     uint64_t source;
     uint64_t number;
     bool scheduled;
+    uint64_t revision; /* of the book from which its origin ids are; 0: the hub need not check it */
+    bool is_outdated;  /* it was not sent, and the shard now has a newer book */
     int error; /* ERR_NOT_FOUND: the target was deleted */
     size_t size; /* 0: the target only notes the number, so that no earlier attempt can arrive any more */
     uint8_t batch[];
@@ -184,7 +181,7 @@ struct queue_lookup {
     int64_t start;     /* ... and otherwise here */
 };
 
-/* A partition of GROUP.failed needs to know whether the group was rewound in a partition (queue_repeat.c). */
+/* A partition of GROUP.failed needs to know what the group has committed in a partition (queue_repeat.c). */
 struct queue_resume {
     struct queue_carrier carrier;
     struct env_message message;
@@ -194,8 +191,9 @@ struct queue_resume {
     char topic[QUEUE_NAME_SIZE];
     uint32_t partition;
     /* the answer */
-    int64_t since_ms;             /* earlier reports may be about another topic of this name */
-    struct consumer_resume found; /* all 0: the coordinator cannot tell */
+    int64_t reset_ms; /* these two: see consumer_groups_history() */
+    struct commit_history history;
+    int64_t undated_offset; /* a coordinator before 0.7.0 only tells what is committed now */
 };
 
 /* Give a shard the rules. Its queues do nothing before that. */
@@ -203,7 +201,6 @@ struct queue_configure {
     struct shard_op op;
     struct queue_book *book; /* borrowed */
     struct queue_carrier carrier;
-    bool has_reused_names; /* some topic has got the name of a deleted one */
 };
 void queue_configure_run(struct shard *shard, struct shard_op *op);
 

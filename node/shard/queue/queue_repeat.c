@@ -2,9 +2,8 @@
  *
  * Without a transaction, a member that crashes between its report and its commit reports the failure again, and that
  * must not cause a second retry. But the report of a record that fails again in a replay has the same bytes, and needs
- * a retry of its own. While an earlier report still waits, its retry serves both. Otherwise only the group's
- * coordinator can tell them apart, and a report counts as new unless that shows a crash: a second retry is better than
- * none. A report is new too if the earlier one may be about a deleted topic of the same name.
+ * a retry of its own. So a report is a repeat unless the group had committed past the record, or was reset, since the
+ * earlier one. The group's coordinator knows both. While an earlier report still waits, its retry serves both anyway.
  *
  * The reports of one failure are items with consecutive keys, because the state machine drops a key that it has. */
 #include <stdlib.h>
@@ -13,11 +12,9 @@
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/mutant.h"
 
-#define REPORTS_MAX 1024u /* of one failure that are remembered */
-#define CLOCKS_MS 20      /* nodes agree on the time only so well */
-/* A group that has committed nothing for so long after a report may keep its offsets elsewhere. */
-#define FIRST_COMMIT_MS 600000
-#define RESUME_AGAIN_MS (QUEUE_RESUME_MS + 10000) /* by then the hub has given up */
+#define REPORTS_MAX 1024u                        /* of one failure that are remembered */
+#define ROUNDING_MS 1                            /* by which two nodes differ even if their clocks agree */
+#define RESUME_AGAIN_MS (QUEUE_RESUME_MS + 5000) /* by then the hub has given up */
 
 static void at_hub(struct env_message *message)
 {
@@ -52,17 +49,24 @@ int queue_resumed(struct queue_desk *d, const struct queue_op *op)
     return 0;
 }
 
-/* Whether the record at @offset has come again because a member took over before it was committed. It was reported at
- * @before_ms, and again at @again_ms. */
-static bool follows_crash(const struct consumer_resume *r, int64_t offset, int64_t before_ms, int64_t again_ms)
+/* A member commits right after its report, so the coordinator may already have commits that are later than @again_ms.
+ */
+static bool was_committed(const struct queue_resume *known, int64_t offset, int64_t before_ms, int64_t again_ms)
 {
-    if (r->rewound_ms > before_ms || r->joined_ms <= before_ms + CLOCKS_MS) {
-        return false; /* a reset, or the same members have sought back */
-    }
-    if (r->offset > offset || (r->next_offset > offset && r->next_ms + CLOCKS_MS < again_ms)) {
-        return false; /* it was committed before it came again, so a member has sought back */
-    }
-    return r->offset >= 0 || again_ms - before_ms < FIRST_COMMIT_MS;
+    int64_t end_ms = MUTANT(REPLAY_LATER_COMMIT_COUNTS) ? INT64_MAX : again_ms - ROUNDING_MS;
+
+    return known->undated_offset > offset ||
+           commit_history_passed(&known->history, offset, before_ms - ROUNDING_MS, end_ms);
+}
+
+static bool is_same_topic(const struct queue_desk *d, const struct letter_place *place, int64_t before_ms,
+                          int64_t again_ms)
+{
+    const struct letter report = {.original = *place};
+    struct letter_topic before = letter_topic(office_origins(d->office), &report, before_ms);
+    struct letter_topic again = letter_topic(office_origins(d->office), &report, again_ms);
+
+    return uuid_equal(&before.origin_id, &again.origin_id);
 }
 
 /* The newest earlier report is from @before_ms. */
@@ -74,7 +78,7 @@ static int classify_with_hub(struct queue_desk *d, const struct letter_place *pl
     if (MUTANT(REPLAY_TAKEN_FOR_REPEAT)) {
         return REPORT_REPEATED;
     }
-    if (!waits && known->found.rewound_ms > before_ms) { /* so one answer is enough for a whole replay */
+    if (!waits && known->reset_ms > before_ms) { /* so one answer is enough for a whole replay */
         return REPORT_NEW;
     }
     if (item->offset >= known->end || known->partition != (uint32_t)place->partition ||
@@ -82,8 +86,10 @@ static int classify_with_hub(struct queue_desk *d, const struct letter_place *pl
         ask_coordinator(d, place);
         return QUEUE_LATER;
     }
-    bool repeats = waits || follows_crash(&known->found, place->offset, before_ms, item->last_ms);
-    return repeats && before_ms >= known->since_ms ? REPORT_REPEATED : REPORT_NEW;
+    if (!waits && was_committed(known, place->offset, before_ms, item->last_ms)) {
+        return REPORT_NEW;
+    }
+    return is_same_topic(d, place, before_ms, item->last_ms) ? REPORT_REPEATED : REPORT_NEW;
 }
 
 static bool has_key(const struct queue_change *change, uint64_t key)
@@ -120,11 +126,7 @@ int queue_classify_report(struct queue_desk *d, const struct letter *letter, con
     if (item->key != 0 && has_key(admitted, item->key)) {
         return QUEUE_LATER; /* it depends on a report of this step */
     }
-    int report = waits ? REPORT_REPEATED : REPORT_NEW;
-    if (item->key != 0 && letter->failed_at.topic[0] != '\0' &&
-        (!waits || shard_queues(d->office->shard)->has_reused_names)) {
-        report = classify_with_hub(d, &letter->failed_at, before_ms, waits, item);
-    }
+    int report = classify_with_hub(d, &letter->failed_at, before_ms, waits, item);
     if (report == REPORT_REPEATED && q->counts[QUEUE_REMEMBERED] >= 2 * QUEUE_REMEMBERED_MAX) {
         item->key = 0; /* only the end of a move forgets old reports */
     }

@@ -61,27 +61,17 @@ int queue_start_share(struct queue_office *o, struct queue_op *op)
     return office_open_share(o, op, start);
 }
 
-/* With ask->count, a redrive wants the earliest time at which the partition is known to have existed. An older node
- * ignores that, and its answer is such a time too. With `reads`, the partition is a mirror's copy, and only its first
- * record's timestamp tells of the time before the copy. */
-int queue_tell_began(struct queue_office *o, const struct queue *q, struct queue_op *op)
+int queue_tell_began(const struct queue_office *o, const struct queue *q, struct queue_op *op)
 {
     Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
-    struct queue_reader first = {.office = o};
-    int64_t end = op->ask->count != NULL && op->ask->count->reads ? partition_fsm_last_stable(o->partition->fsm) : 0;
 
-    for (uint32_t i = 0; i < QUEUE_STEP_RECORDS && !first.found && first.next < end; i++) {
-        if (!queue_read(&first, first.next)) {
-            return QUEUE_LATER;
-        }
-    }
     answer.began_ms = q != NULL ? queue_began_ms(q) : 0;
-    int64_t oldest_ms = op->ask->count != NULL ? partition_oldest_ms(o->partition) : -1;
-    if (first.found && first.record.timestamp > 0 && first.record.timestamp < oldest_ms) {
-        oldest_ms = first.record.timestamp;
-    }
-    if (oldest_ms > 0 && (answer.began_ms == 0 || oldest_ms < answer.began_ms)) {
-        answer.began_ms = oldest_ms;
+    if (op->ask->count != NULL) { /* a node of 0.6.0 asks since when the name has meant this topic; 0: not known */
+        const struct name_period *p = topic_origins_named(office_origins(o), op->topic);
+        answer.began_ms = 0;
+        if (p != NULL) {
+            answer.began_ms = p->certain_ms == 0 ? 1 : p->since_ms;
+        }
     }
     return queue_op_answer(op, &answer);
 }

@@ -109,9 +109,10 @@ static bool list_copy(const struct queue_reader *r, const struct queue *q, const
     if ((q->kind != QUEUE_FAILED && !l.ours) || !is_wanted(m, &r->record, &l)) {
         return true;
     }
-    const char *topic = queue_origin_topic(ask, &l, r->entry->time_ms);
-    if (topic[0] != '\0' && strcmp(topic, m->topic) != 0) {
-        queue_note_other_topic(out, &l);
+    struct letter_topic topic = letter_topic(office_origins(r->office), &l, r->entry->time_ms);
+    bool is_traced_topic = topic.name != NULL && strcmp(topic.name, m->topic) == 0;
+    if (!is_traced_topic && strcmp(l.original.topic, m->topic) != 0) {
+        queue_note_other_topic(out, &l, topic);
         return true;
     }
     TracedRecord *copy =
@@ -120,7 +121,7 @@ static bool list_copy(const struct queue_reader *r, const struct queue *q, const
     if (g == NULL) {
         return false;
     }
-    copy->missing = topic[0] == '\0';
+    copy->missing = !is_traced_topic;
     describe_copy(r, q, &l, g);
     if (q->kind == QUEUE_DEAD && g->state == TRACE_STATE(DEAD_LETTER)) {
         (void)snprintf(letter, sizeof letter, "%s/%u/%" PRId64, ask->topic, q->partition, r->record.offset);

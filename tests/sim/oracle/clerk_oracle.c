@@ -130,25 +130,12 @@ static bool dies_now(const struct clerk_books *b, const struct clerk_failure *f)
     return f->retries + 1 == b->attempts || (f->final && f->retries + 1 == f->failing);
 }
 
-/* The reports name no existing topic. So a repeat is known as one only while the earlier report waits. */
-static bool is_repeat(struct clerk_failure *f, bool has_come)
-{
-    if (!has_come || f->repeats == 0) {
-        return false;
-    }
-    f->repeats--;
-    return true;
-}
-
 void clerk_failure_retried(struct clerk_books *b, const struct record *r)
 {
     unsigned n = number_of(b, r, CLERK_FAILURES);
     struct clerk_failure *f = &b->failures[n];
     uint64_t now_ns = sim_world_now(b->w->world);
 
-    if (is_repeat(f, header(r, "attempts") <= f->retries)) {
-        return;
-    }
     require(b, header(r, "attempts") == f->retries + 1 && !dies_now(b, f), n,
             "of the ordinary group is retried too often");
     require(b, f->due_ns != 0 && now_ns >= f->due_ns, n, "of the ordinary group is retried too early");
@@ -162,8 +149,7 @@ void clerk_failure_dead(struct clerk_books *b, const struct record *r)
     unsigned n = number_of(b, r, CLERK_FAILURES);
     struct clerk_failure *f = &b->failures[n];
 
-    f->letters++;
-    require(b, (!f->dead || is_repeat(f, true)) && dies_now(b, f) && b->w->outage_ns == 0, n,
+    require(b, !f->dead && dies_now(b, f) && b->w->outage_ns == 0, n,
             "of the ordinary group is dead twice, or too early");
     f->dead = true;
 }
@@ -197,7 +183,7 @@ bool clerk_complete(const struct clerk_books *b, char *text, size_t size)
         const struct clerk_failure *f = &b->failures[n % CLERK_FAILURES];
         bool has_ended = b->jobs[n].accept_sent || b->jobs[n].dead ||
                          is_removed(b, b->groups[n / CLERK_OFFSETS], n % CLERK_OFFSETS);
-        /* Retention has deleted its report. Repeated reports may be dropped, so it may count as lost. */
+        /* Retention has deleted its report. Repeated reports are dropped, so it may count as lost. */
         bool is_lost = f->due_ns != 0 && removed_log_start(b->w->oracle, b->failed_group) > f->first_report;
         if (!has_ended || (!f->dead && !is_lost && f->retries < f->failing)) {
             snprintf(text, size, "%s %u is neither done nor dead", has_ended ? "failure" : "job", n);

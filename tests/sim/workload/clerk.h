@@ -31,8 +31,6 @@ struct clerk_failure {
     bool final;       /* its last failure says so */
     uint32_t retries; /* seen in o.retry */
     uint32_t reports; /* confirmed */
-    uint32_t repeats; /* reports that were sent again, and have not caused a second retry or letter */
-    uint32_t letters; /* seen in dlq.o */
     int64_t first_report; /* of its newest failure: at this offset of o.failed, or later */
     uint64_t due_ns;
     bool dead;

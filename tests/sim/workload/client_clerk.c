@@ -187,7 +187,7 @@ static bool is_at_rest(const struct clerk *c, const Cairn__Native__QueueStatus *
     int64_t open = 0;
 
     for (unsigned n = 0; n < CLERK_FAILURES && strcmp(q->topic, topics[DLQ_O]) == 0; n++) {
-        open += c->books.failures[n].letters;
+        open += c->books.failures[n].dead;
     }
     return q->leader_epoch != 0 && (c->books.w->mixed ? q->lag <= open : q->lag == open);
 }
@@ -315,7 +315,6 @@ static void report(struct hand *h)
     assert(rv == 0);
     h->about = n;
     h->attempts[0] = f->retries + 1;
-    f->repeats += f->due_ns != 0;
     f->first_report = f->due_ns != 0 ? f->first_report : removed_end(h->clerk->books.w->oracle, h->group);
     h->clerk->books.failed_group = h->group;
     f->due_ns = f->due_ns != 0 ? f->due_ns : clerk_due_ns(&h->clerk->books, f->retries + 1, now_ns(h->clerk));

@@ -6,6 +6,10 @@
 
 #include <cmocka.h>
 
+#include <stdio.h>
+#include <string.h>
+
+#include "node/fsm/queue/letter.h"
 #include "node/fsm/partition/partition_state.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
@@ -131,6 +135,57 @@ static void records_that_fail_come_in_ever_smaller_fetches(void **state)
     assert_int_equal(queue_company(&(struct queue_rules){.attempts = 10000}, 1, UINT32_MAX), UINT32_MAX);
 }
 
+static struct record only_record(struct record_builder *b)
+{
+    struct record_iter it;
+    struct record record;
+    uint8_t *batch;
+    size_t size;
+
+    assert_int_equal(record_builder_finish(b, &RECORD_BATCH_PLAIN, NULL, &batch, &size), 0);
+    assert_int_equal(record_iter_init(&it, batch, size, NULL), 0);
+    assert_true(record_iter_next(&it, &record));
+    return record;
+}
+
+/* Each report has the headers of the last retry, and a new offset in the topic "t". */
+static uint32_t attempts_after(unsigned reports, bool changes_value)
+{
+    static const struct queue q = {.group = "g", .topic = "g.failed", .kind = QUEUE_FAILED};
+    uint8_t report_memory[2048], retry_memory[2048];
+    struct record retry = {0};
+    struct letter letter = {0};
+
+    for (unsigned i = 0; i < reports; i++) {
+        struct record_header headers[16];
+        struct record_builder b;
+        char place[32];
+        int32_t n = 0;
+
+        while (i > 0 && record_header_next(&retry, &headers[n])) {
+            n++;
+        }
+        int length = snprintf(place, sizeof place, "t/0/%u", i);
+        headers[n++] = (struct record_header){(const uint8_t *)"failed_at", (const uint8_t *)place, 9, length};
+        record_builder_init(&b, report_memory, sizeof report_memory);
+        assert_int_equal(record_builder_append(&b, "k", 1, place, changes_value ? length : 1, headers, n, 0), 0);
+        struct record report = only_record(&b);
+        letter_read(&q, &report, &letter);
+        letter.attempts++;
+        record_builder_init(&b, retry_memory, sizeof retry_memory);
+        assert_int_equal(letter_write(&letter, &q, &report, 0, &b), 0);
+        retry = only_record(&b);
+    }
+    return letter.attempts;
+}
+
+static void a_retry_under_its_first_topic_uses_up_its_attempts(void **state)
+{
+    assert_int_equal(attempts_after(3, false), 3);
+    assert_int_equal(attempts_after(3, true), 1); /* these may be three steps of a workflow */
+    assert_int_equal(attempts_after(16 + 3, true), 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_restored_queue_frees_the_records_of_a_key_in_order),
         cmocka_unit_test(only_so_many_failures_are_remembered),
         cmocka_unit_test(a_move_arrives_only_with_its_own_batch),
+        cmocka_unit_test(a_retry_under_its_first_topic_uses_up_its_attempts),
         cmocka_unit_test(the_defaults_outlast_an_hour),
         cmocka_unit_test(records_that_fail_come_in_ever_smaller_fetches),
     };

@@ -1,6 +1,7 @@
 /* A member of the group "g" reports each failure twice, without transactions, while nodes die. In between it crashes,
  * or the group is rewound in one of many ways. The oracle counts what arrives in g.retry and dlq.g: one record for each
  * failure after a rewind, none for a report that a crash has repeated, and one for each origin that is redriven.
+ * A second test replaces and renames topics that have equal records. Its ledger knows each letter's true topic.
  * Usage: sim_replay [FIRST_SEED [SEEDS]] */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,9 +16,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
+#include "node/fsm/metadata/topic_origins.h"
 #include "node/service/consumer/service_group.h"
+#include "node/service/service_view.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/native/merge.h"
+#include "proto/native/operate.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "tests/sim/world/rng.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -26,9 +31,12 @@
 #define NODES 3
 #define SETTLE_MS 4000 /* more than an election and the first delay */
 #define HEADERS_MAX 8
+#define ORIGIN_STEPS 60
+#define NAME_SIZE 16
 
 /* Between the two reports: the member (c)ommits past the record or just (b)efore it, (l)eaves, (j)oins, or (r)eports
- * once more. An operator re(s)ets the offset, (f)orgets it or (d)eletes the group, or it e(x)pires. */
+ * once more. An operator re(s)ets the offset, also with (k)afka's tools, (f)orgets it or (d)eletes the group, or it
+ * e(x)pires. A consumer that uses (a)ssign() commits earlier records. All (n)odes restart from snapshots. */
 static const struct event {
     const char *name;
     const char *steps;
@@ -38,7 +46,14 @@ static const struct event {
     {"two crashes", "ljrlj", false},
     {"a crash, and a commit of earlier records", "ljb", false},
     {"a seek", "c", true},
-    {"a seek before the commit", "", true},
+    {"a seek before the commit", "", false},
+    {"a seek, and a commit of earlier records", "cbbbbbbbbb", true},
+    {"a commit of earlier records without a member", "laj", false},
+    {"a crash of the nodes too", "lnj", false},
+    {"a seek, and a crash of the nodes", "cbn", true},
+    {"a reset, and a crash of the nodes", "lsnj", true},
+    {"a deleted group, and a crash of the nodes", "cldnj", true},
+    {"a reset with Kafka's tools before the commit", "blkj", true},
     {"a seek at the assignment", "clj", true},
     {"a seek after a rebalance", "ljc", true},
     {"a seek after a crash", "ljrbc", true},
@@ -57,6 +72,8 @@ static unsigned members;
 static char member[16];
 static int64_t current; /* the offset of the record that fails */
 static bool is_final;
+static const char *committing_group = "g";
+static const char *failed_in; /* the topic that reports name */
 
 static void require(bool holds, const char *what, const char *problem)
 {
@@ -78,6 +95,16 @@ static void restart_a_node(void)
     door_kill(&d, node);
     door_run(&d, sim_rng_range(&rng, 0, 3000));
     door_start(&d, node);
+    door_run(&d, SETTLE_MS);
+    admin = door_connect_admin(&d, 1);
+}
+
+static void restart_all_nodes(void)
+{
+    for (unsigned node = 1; node <= NODES; node++) {
+        door_kill(&d, node);
+        door_start(&d, node);
+    }
     door_run(&d, SETTLE_MS);
     admin = door_connect_admin(&d, 1);
 }
@@ -115,7 +142,8 @@ static void join(void)
     heartbeat(0);
 }
 
-static void commit(struct uuid *id, int64_t offset, bool as_member, int64_t retention_ms)
+enum committer { MEMBER, OUTSIDER, OPERATOR };
+static void commit(struct uuid *id, int64_t offset, enum committer who, int64_t retention_ms)
 {
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     Cairn__Native__CommitOffset part = CAIRN__NATIVE__COMMIT_OFFSET__INIT;
@@ -123,9 +151,10 @@ static void commit(struct uuid *id, int64_t offset, bool as_member, int64_t rete
 
     part.topic_id = (ProtobufCBinaryData){sizeof id->bytes, id->bytes};
     part.offset = offset;
-    m.group = TEXT("g");
-    m.member = as_member ? member : TEXT("");
-    m.generation = as_member ? epoch : -1;
+    m.group = TEXT(committing_group);
+    m.member = who == MEMBER ? member : TEXT("");
+    m.generation = who == MEMBER ? epoch : -1;
+    m.reset = who == OPERATOR;
     m.retention_ms = retention_ms;
     m.offsets = &parts;
     m.n_offsets = 1;
@@ -159,8 +188,8 @@ static void let_offsets_expire(void)
 {
     Cairn__Native__FetchOffsetsRequest m = CAIRN__NATIVE__FETCH_OFFSETS_REQUEST__INIT;
 
-    commit(&topic, current + 1, true, 1);
-    commit(&retry, end_of(&retry), true, 1);
+    commit(&topic, current + 1, MEMBER, 1);
+    commit(&retry, end_of(&retry), MEMBER, 1);
     heartbeat(-1);
     door_run(&d, CONSUMER_EXPIRE_EVERY_MS + SETTLE_MS);
     admin = door_connect_admin(&d, 1); /* the old connection was idle for too long */
@@ -184,8 +213,8 @@ static void report(const char *more)
     uint8_t *batch;
     size_t size;
 
-    (void)snprintf(text, sizeof text, "failed_at t/0/%" PRId64 "%s%s", current, is_final ? " failure_final 1" : "",
-                   more);
+    (void)snprintf(text, sizeof text, "failed_at %s/0/%" PRId64 "%s%s", failed_in, current,
+                   is_final ? " failure_final 1" : "", more);
     for (char *rest = text; rest != NULL; n++) {
         const char *name = strsep(&rest, " ");
         const char *value = strsep(&rest, " ");
@@ -202,12 +231,31 @@ static void report(const char *more)
     door_disconnect(c);
 }
 
+/* Another group of the same coordinator fills its log. */
+static void restart_from_snapshots(void)
+{
+    struct service *s = node_service(d.nodes[0].node);
+    static char name[NAME_SIZE];
+    unsigned n = 0;
+
+    do {
+        (void)snprintf(name, sizeof name, "other%u", n++);
+    } while (service_internal_group(s, name) != service_internal_group(s, "g"));
+    committing_group = name;
+    for (int64_t offset = 0; offset < 40; offset++) {
+        commit(&topic, offset, OUTSIDER, 0);
+    }
+    committing_group = "g";
+    door_run(&d, SETTLE_MS);
+    restart_all_nodes();
+}
+
 static void take_step(char step)
 {
     switch (step) {
     case 'c':
     case 'b':
-        commit(&topic, current + (step == 'c'), true, 0);
+        commit(&topic, current + (step == 'c'), MEMBER, 0);
         break;
     case 'l':
         heartbeat(-1);
@@ -219,7 +267,14 @@ static void take_step(char step)
         report("");
         break;
     case 's':
-        commit(&topic, current, false, 0);
+        commit(&topic, current, OPERATOR, 0);
+        break;
+    case 'a':
+    case 'k':
+        commit(&topic, current - (step == 'k'), OUTSIDER, 0);
+        break;
+    case 'n':
+        restart_from_snapshots();
         break;
     case 'f':
         delete_offset();
@@ -251,8 +306,25 @@ static void play(const struct event *e)
     if (sim_rng_range(&rng, 0, 3) == 0) {
         restart_a_node();
     }
+    bool is_compared_late = sim_rng_range(&rng, 0, 1) == 0; /* when the coordinator has the next commits already */
+    bool commits_often = sim_rng_range(&rng, 0, 1) == 0;
+    if (commits_often && e->is_rewind) {
+        door_run(&d, SETTLE_MS); /* the history thins out commits of about the same age */
+    }
+    if (is_compared_late) {
+        set_config("group.g.retries.enable", "false");
+    }
     report("");
-    commit(&topic, current + 1, true, 0); /* at once, so the coordinator may know it before it is asked */
+    commit(&topic, current + 1, MEMBER, 0);
+    if (is_compared_late) {
+        for (int i = 0; commits_often && i < 2 * COMMITS_KEPT; i++) {
+            commit(&topic, current + 1, MEMBER, 0);
+        }
+        heartbeat(-1);
+        join();
+        set_config("group.g.retries.enable", "true");
+        door_run(&d, SETTLE_MS);
+    }
     if (sim_rng_range(&rng, 0, 3) == 0) {
         restart_a_node();
     }
@@ -299,23 +371,35 @@ static void create_queue_topic(const char *name, struct uuid *id)
     set_topic_config(name, "errors.deadletterqueue.group.enable", "true");
 }
 
+static void open_cluster(uint64_t seed, uint32_t version_max)
+{
+    sim_rng_init(&rng, seed);
+    door_defaults(&d);
+    d.seed = seed;
+    d.shards = 2;
+    d.version_max = version_max;
+    d.snapshots = (struct group_snapshot_limits){.min_bytes = 1024, .state_percent = 10};
+    door_open(&d, NODES);
+    admin = door_connect_admin(&d, 1);
+}
+
+static void enable_retries(void)
+{
+    create_queue_topic("g.failed", &failed);
+    create_queue_topic("g.retry", &retry);
+    create_queue_topic("dlq.g", &dead);
+    set_config("group.g.retries.enable", "true");
+}
+
 static void run_seed(uint64_t seed)
 {
     size_t order[EVENTS];
     int64_t origins = 0;
 
-    sim_rng_init(&rng, seed);
-    door_defaults(&d);
-    d.seed = seed;
-    d.shards = 2;
-    door_open(&d, NODES);
-    admin = door_connect_admin(&d, 1);
+    open_cluster(seed, 0);
+    failed_in = "t";
     require(door_create_topic(&d, "t", 1, NODES, &topic) == 0, "t", "it cannot be created");
-    require(door_produce(admin, &topic, 0, 10) == 0, "t", "it takes no record"); /* so its age is known */
-    create_queue_topic("g.failed", &failed);
-    create_queue_topic("g.retry", &retry);
-    create_queue_topic("dlq.g", &dead);
-    set_config("group.g.retries.enable", "true");
+    enable_retries();
     join();
     for (size_t i = 0; i < EVENTS; i++) {
         size_t other = sim_rng_range(&rng, 0, i);
@@ -334,6 +418,162 @@ static void run_seed(uint64_t seed)
     door_close(&d);
 }
 
+/* ---- topics that are replaced or renamed ------------------------------------------------------------------------- */
+
+static struct ledger {
+    struct true_topic {
+        struct uuid id;
+        char name[NAME_SIZE];
+        const struct true_topic *replaced; /* within the last hour, so its failures may still be reported */
+    } topics[ORIGIN_STEPS + 2];
+    struct true_topic *existing[ORIGIN_STEPS + 2];
+    struct true_letter {
+        const struct true_topic *topic;
+        int64_t offset;
+        bool is_certain;
+    } letters[2 * ORIGIN_STEPS];
+    unsigned n_topics, n_existing, n_letters, reports;
+    int64_t clock_ahead_ms;
+} ledger;
+
+static struct true_topic *create_true_topic(const char *name, const struct true_topic *replaced)
+{
+    struct true_topic *t = &ledger.topics[ledger.n_topics++];
+
+    memmove(t->name, name, strlen(name) + 1);
+    t->replaced = replaced;
+    require(door_create_topic(&d, name, 1, NODES, &t->id) == 0, name, "it cannot be created");
+    return t;
+}
+
+/* The header differs each time, so that no report is a repeat. */
+static void fail_finally(const struct true_topic *named, int64_t offset)
+{
+    bool is_late = named->replaced != NULL && sim_rng_range(&rng, 0, 1) == 0;
+    char header[2 * NAME_SIZE];
+
+    ledger.letters[ledger.n_letters++] =
+        (struct true_letter){is_late ? named->replaced : named, offset, named->replaced == NULL};
+    (void)snprintf(header, sizeof header, " attempts %u", ++ledger.reports);
+    failed_in = named->name;
+    current = offset;
+    report(header);
+    door_run(&d, 50);
+}
+
+static void apply_retention(struct true_topic *t)
+{
+    Cairn__Native__DeleteRecordsRequest m = CAIRN__NATIVE__DELETE_RECORDS_REQUEST__INIT;
+    Cairn__Native__DeleteRecordsPartition p = CAIRN__NATIVE__DELETE_RECORDS_PARTITION__INIT;
+
+    write_records(&t->id, 0, 2);
+    p.topic_id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+    p.offset = -1;
+    m.partitions = &(Cairn__Native__DeleteRecordsPartition *){&p};
+    m.n_partitions = 1;
+    message_free(ask_node(door_leader(&d, &t->id, 0), CALL_DELETE_RECORDS, &m,
+                          &cairn__native__delete_records_response__descriptor));
+}
+
+static void replace_topic(struct true_topic **place, bool undeletes)
+{
+    Cairn__Native__DeletedTopicsRequest m = CAIRN__NATIVE__DELETED_TOPICS_REQUEST__INIT;
+    struct true_topic *old = *place;
+    char id[UUID_TEXT_SIZE];
+
+    require(door_delete_topic(&d, old->name) == 0, old->name, "it cannot be deleted");
+    *place = create_true_topic(old->name, old);
+    if (undeletes) {
+        (void)snprintf(old->name, sizeof old->name, "old%u", ledger.n_topics);
+        old->replaced = NULL;
+        m.action = DELETED_TOPICS_UNDELETE;
+        m.name = (*place)->name;
+        m.id = TEXT(uuid_format(&old->id, id));
+        m.new_name = old->name;
+        require(access_call(admin, CALL_DELETED_TOPICS, &m.base) == 0, old->name, "it cannot be undeleted");
+        ledger.existing[ledger.n_existing++] = old;
+    }
+    door_run(&d, 20); /* all nodes have the metadata, but not yet their shards */
+}
+
+static void let_an_hour_pass(void)
+{
+    ledger.clock_ahead_ms += LATE_REPORT_MS;
+    for (unsigned i = 0; i < NODES; i++) {
+        sim_node_set_clock(d.nodes[i].machine, ledger.clock_ahead_ms, 0);
+    }
+    door_run(&d, SETTLE_MS);
+    for (unsigned i = 0; i < ledger.n_topics; i++) {
+        ledger.topics[i].replaced = NULL;
+    }
+}
+
+/* Each record comes once. Only a letter from the hour after a replacement comes in addition. */
+static void redrive_true_records(void)
+{
+    int64_t expected = 0;
+
+    for (const struct true_letter *l = ledger.letters; l < ledger.letters + ledger.n_letters; l++) {
+        bool is_first = true;
+        for (const struct true_letter *earlier = ledger.letters; earlier < l; earlier++) {
+            is_first &= !earlier->is_certain || earlier->topic != l->topic || earlier->offset != l->offset;
+        }
+        expected += is_first || !l->is_certain;
+    }
+    door_run(&d, SETTLE_MS);
+    redrive(expected);
+    ledger.n_letters = 0;
+}
+
+static void upgrade(bool finalizes)
+{
+    Cairn__Native__UpgradeClusterRequest m = CAIRN__NATIVE__UPGRADE_CLUSTER_REQUEST__INIT;
+
+    d.version_max = 0;
+    restart_all_nodes();
+    m.finalize = finalizes;
+    require(access_call(admin, CALL_UPGRADE_CLUSTER, &m.base) == 0, "an upgrade", "it was refused");
+}
+
+/* With an odd seed, the first half of the letters has no origin id. */
+static void run_origin_seed(uint64_t seed)
+{
+    open_cluster(seed, seed % 2 == 1 ? ORIGIN_ID_VERSION - 1 : 0);
+    ledger = (struct ledger){0};
+    is_final = true;
+    uint64_t retries_at = sim_rng_range(&rng, 0, 2);
+    for (uint64_t i = 0; i < 3; i++) {
+        if (i == retries_at) {
+            enable_retries();
+        } else {
+            ledger.existing[ledger.n_existing++] = create_true_topic(ledger.n_topics == 0 ? "a" : "b", NULL);
+        }
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        fail_finally(ledger.existing[i % 2], 0);
+        apply_retention(ledger.existing[i % 2]);
+    }
+    redrive_true_records();
+    for (unsigned step = 0; step < ORIGIN_STEPS; step++) {
+        struct true_topic **t = &ledger.existing[sim_rng_range(&rng, 0, ledger.n_existing - 1)];
+        uint64_t dice = sim_rng_range(&rng, 0, 11);
+        if (step == ORIGIN_STEPS / 2) {
+            upgrade(seed % 4 != 3);
+        } else if (dice <= 1) {
+            replace_topic(t, dice == 1);
+            fail_finally(*t, 0);
+        } else if (dice == 2) {
+            let_an_hour_pass();
+        } else if (dice == 3) {
+            apply_retention(*t);
+        } else {
+            fail_finally(*t, (int64_t)sim_rng_range(&rng, 0, 1));
+        }
+    }
+    redrive_true_records();
+    door_close(&d);
+}
+
 static uint64_t first_seed = 1;
 static uint64_t seeds = 2;
 
@@ -344,9 +584,17 @@ static void every_failure_gets_one_retry(void **state)
     }
 }
 
+static void every_record_is_redriven_once(void **state)
+{
+    for (uint64_t seed = first_seed; seed < first_seed + seeds; seed++) {
+        run_origin_seed(seed);
+    }
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_failure_gets_one_retry)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_failure_gets_one_retry),
+                                       cmocka_unit_test(every_record_is_redriven_once)};
 
     first_seed = argc > 1 ? strtoull(argv[1], NULL, 10) : first_seed;
     seeds = argc > 2 ? strtoull(argv[2], NULL, 10) : seeds;

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "node/fsm/metadata/name_history.h"
+#include "node/fsm/metadata/topic_origins.h"
 #include "proto/kafka/messages/alter_configs.h"
 #include "proto/native/operate.pb-c.h"
 #include "tests/unit/node/fixture/access_calls.h"
@@ -197,15 +198,23 @@ static void a_replacement_is_one_command_and_can_be_undone(void **state)
     assert_int_equal(end_of(&topic), 5);
     assert_int_equal(committed(), 3);
 
-    struct name_period periods[2];
-    m = cluster_metadata(node_cluster(d.nodes[0].node));
-    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), false, periods, 1), 2);
-    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), false, periods, 2), 2);
-    assert_true(periods[0].is_exact && periods[1].is_exact);
-    assert_true(periods[1].since_ms == 0 && periods[1].until_ms > 0 && periods[1].until_ms < periods[0].since_ms);
-    assert_true(periods[0].since_ms == replaced_ms && periods[0].until_ms == INT64_MAX);
-    assert_int_equal(name_history_periods(m, metadata_fsm_topic(m, &topic), true, periods, 2), 1);
-    assert_true(periods[0].since_ms == 0 && periods[0].until_ms == INT64_MAX);
+    struct topic_origins *origins = topic_origins_new(cluster_metadata(node_cluster(d.nodes[0].node)));
+    const struct letter report = {.original.topic = "t"};
+    const struct {
+        int64_t failed_ms;
+        const struct uuid *origin_id;
+        bool is_certain;
+    } rows[] = {{1, &topic, true},
+                {replaced_ms - 1, &second, false},
+                {replaced_ms, &topic, false},
+                {replaced_ms + LATE_REPORT_MS, &topic, true}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct letter_topic found = letter_topic(origins, &report, rows[i].failed_ms);
+        assert_true(uuid_equal(&found.origin_id, rows[i].origin_id));
+        assert_int_equal(found.is_certain, rows[i].is_certain);
+        assert_int_equal(found.name != NULL, rows[i].origin_id == &topic);
+    }
+    topic_origins_free(origins);
 
     assert_int_equal(replace("t"), 0);
     door_run(&d, 1000);
