@@ -357,6 +357,9 @@ static void find_cut_off(struct service_lag *l, uint32_t first, const struct coo
 static struct uuid find_own_failures(struct service *s, const struct coordinator_fetch *f,
                                      const struct read_topics *topics)
 {
+    if (service_queue_book(s) == NULL) {
+        return (struct uuid){0};
+    }
     const struct queue_rules *rules = service_queue_rules(s, f->group);
 
     for (const struct read_topic *r = topics->table; r != NULL && f->n_subscriptions > 0; r = r->hh.next) {
