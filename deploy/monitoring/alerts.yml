@@ -1,6 +1,7 @@
 # Alert rules for Prometheus. Scrape all nodes of a cluster in one job. CairnClusterDown and CairnNotScraped
 # expect the name "cairn". A cluster is identified by the labels "job" and, on Kubernetes, "namespace".
 # The links to the documentation begin with the external label "cairn": set it to the HTTP address of a node.
+# One incident pages once: a rule with "unless ... ALERTS" leaves it to the alert that it names there.
 groups:
   - name: cairn
     rules:
@@ -23,7 +24,9 @@ groups:
           description: "Nobody can write or read them. Start their nodes: cairn partition list --leaderless"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsWithoutLeader"
       - alert: CairnMetadataWithoutLeader
-        expr: sum by (job, namespace) (cairn_metadata_leader) == 0
+        expr: >-
+          sum by (job, namespace) (cairn_metadata_leader) == 0
+          unless on (job, namespace) ALERTS{alertname="CairnPartitionsWithoutLeader", alertstate="firing"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -31,7 +34,9 @@ groups:
           description: "Topics and nodes cannot change. Start the nodes that are down: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataWithoutLeader"
       - alert: CairnPartitionsAtRisk
-        expr: sum by (job, namespace) (cairn_partitions_at_risk) > 0
+        expr: >-
+          sum by (job, namespace) (cairn_partitions_at_risk) > 0
+          unless on (job, namespace) ALERTS{alertname=~"CairnPartitionsWithoutLeader|CairnLogFull|CairnDiskFull|CairnDiskHangs", alertstate="firing"}
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -39,7 +44,9 @@ groups:
           description: "Stop no other node. To see what is missing: cairn partition list --under-replicated"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsAtRisk"
       - alert: CairnLogFull
-        expr: cairn_log_full == 1
+        expr: >-
+          cairn_log_full == 1
+          unless on (job, namespace, instance) cairn_check_finding{code="disk_full"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -63,7 +70,9 @@ groups:
           description: "If it does not recover, stop that node. To see which: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDiskHangs"
       - alert: CairnGroupLostRecords
-        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"})
+        expr: >-
+          max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"})
+          unless on (job, namespace, group) cairn_group_inactive
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -78,9 +87,31 @@ groups:
           summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt or become dead letters"
           description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupFailing"
+      - alert: CairnGroupLate
+        # The range bridges a change of the coordinator, or of a leader.
+        expr: >-
+          max by (job, namespace, group) (max_over_time(cairn_group_alarm{code=~"group_lag_objective|group_stalled|group_topic_unread|group_retries_.*"}[1m]))
+          and on (job, namespace, group) max_over_time(cairn_group_lag_objective_seconds[1m])
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} misses its lag objective"
+          description: "To see the cause: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupLate"
+      - alert: CairnNodeRestarting
+        expr: count by (job, namespace) (resets(cairn_uptime_seconds[30m]) >= 5 and last_over_time(cairn_uptime_seconds[10m]) < 600)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes keep restarting"
+          description: "cairn_uptime_seconds shows which. Read their last log lines before a restart, and those of the kernel."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNodeRestarting"
       - alert: CairnClientsAffected
         # Every error of cairn cluster check, except those on which another critical alert is based.
-        expr: max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
+        expr: >-
+          max by (job, namespace, code) (cairn_check_finding{severity="error", code!~"disk_full|disk_hangs|tier_records_refused|tier_segment_unreadable"})
+          unless on (job, namespace, code) (cairn_check_finding{code=~"leaderless|majority_lost|metadata_no_quorum|at_risk|log_full"}
+          and on (job, namespace) ALERTS{alertname=~"Cairn.*WithoutLeader|CairnLogFull|CairnDiskFull|CairnDiskHangs", alertstate="firing"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -176,15 +207,19 @@ groups:
           description: "Its standard error or log.file is blocked, too slow or full."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogLinesDropped"
       - alert: CairnGroupRetentionRisk
-        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_retention_risk"})
+        expr: >-
+          max by (job, namespace, group) (cairn_group_alarm{code="group_retention_risk"})
+          or max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"}) and on (job, namespace, group) cairn_group_inactive
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Retention will soon delete records that consumer group {{ $labels.group }} has not read"
+          summary: "Retention will soon delete, or has deleted, records that consumer group {{ $labels.group }} has not read"
           description: "Increase the retention, and see why the group is behind: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupRetentionRisk"
       - alert: CairnGroupBehind
-        expr: max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk|group_failing|group_retries_.*|group_dead_letters_.*|group_dropped_records"})
+        expr: >-
+          max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk|group_failing|group_retries_.*|group_dead_letters_.*|group_dropped_records"})
+          unless on (job, namespace, group) cairn_group_lag_objective_seconds
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -192,7 +227,9 @@ groups:
           description: "To see the partitions and their members: cairn group lag NAME"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupBehind"
       - alert: CairnRetriesStuck
-        expr: max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_retries_.*"})
+        expr: >-
+          max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_retries_.*"})
+          unless on (job, namespace, group) cairn_group_lag_objective_seconds
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -215,6 +252,14 @@ groups:
           summary: "Share group {{ $labels.group }} has dropped failed records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupDroppedRecords"
+      - alert: CairnTransactionOpen
+        expr: max by (job, namespace, topic) (cairn_topic_open_transaction_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An open transaction holds back the records of topic {{ $labels.topic }}"
+          description: "Consumers with read_committed wait for it. To find it: cairn txn list"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTransactionOpen"
       - alert: CairnScheduleLate
         expr: max by (job, namespace) (cairn_check_finding{code="schedule_late"})
         for: 2m
@@ -326,7 +371,7 @@ groups:
           description: "To see which one, and what to do: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLimitNear"
       - alert: CairnOtherFinding
-        expr: max by (job, namespace, code) (cairn_check_finding{severity!="note", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|erasure_blocked|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
+        expr: max by (job, namespace, code) (cairn_check_finding{severity="warning", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|erasure_blocked|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -141,6 +141,7 @@ static void respond(struct cluster *c, const struct ends_batch *b)
         ends[i].unread = lag->unread.known;
         ends[i].readable_end = lag->unread.readable_end;
         ends[i].stable_end = lag->unread.stable_end;
+        ends[i].empty_percent = lag->unread.empty_percent;
         ends[i].expires_in_ms = lag->unread.expires_in_ms;
         ends[i].missed_begin = lag->unread.missed_begin;
         ends[i].missed_end = lag->unread.missed_end;
@@ -357,7 +358,7 @@ static void answered(struct cluster *c, uint32_t node, const Cairn__Cluster__Log
                 end->unread = (struct unread_answer){told->unread,        told->readable_end, told->stable_end,
                                                      told->expires_in_ms, told->missed_begin, told->missed_end,
                                                      {told->lost_passed, told->lost_passed_end},
-                                                     {told->lost_ahead, told->lost_ahead_end}};
+                                                     {told->lost_ahead, told->lost_ahead_end}, told->empty_percent};
                 end->once = (struct once_figures){told->once_values, told->once_disk_bytes, told->once_memory_bytes,
                                                   told->once_dropped};
                 end->tier = (struct tier_figures){told->tiered,        told->local_start,      told->stored_end,

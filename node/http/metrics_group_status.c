@@ -131,6 +131,13 @@ static void write_muted(struct metrics *m, const char *name, const struct group_
     }
 }
 
+static void write_inactive(struct metrics *m, const char *name, const struct group_status *g)
+{
+    if (g->objective_ms == 0 && !g->history.running) {
+        sample(m, name, g, 1);
+    }
+}
+
 static const struct family {
     const char *name;
     void (*write)(struct metrics *m, const char *name, const struct group_status *g);
@@ -152,6 +159,7 @@ static const struct family {
      "The offset of the group's partition that has been stalled longest, or -1 if nothing is committed there."},
     {"cairn_group_lag_objective_seconds", write_objective, "The group's lag.objective.seconds, if it is set."},
     {"cairn_group_muted", write_muted, "1 for a group with lag.muted=true."},
+    {"cairn_group_inactive", write_inactive, "1 for a group that is not running, and has no lag objective."},
     {"cairn_group_partition_status", write_partitions, "Always 1. The label has the group's status in the partition."},
 };
 

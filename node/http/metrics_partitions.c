@@ -1,6 +1,7 @@
 /* What the partitions that this node leads keep: by topic, and on request by partition. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/http/metrics.h"
 
@@ -81,6 +82,26 @@ static void by_topic(struct metrics *m, const struct size_family *f, bool once_o
     }
 }
 
+static void open_transactions(struct metrics *m)
+{
+    metrics_family(&m->text, "cairn_topic_open_transaction_seconds", METRICS_GAUGE,
+                   "For how long an open transaction has held back records of the topic here. Absent if none does.");
+    list_for_each (pos, metadata_fsm_topics(service_metadata(m->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        int64_t longest_ms = 0;
+
+        for (uint32_t i = 0; i < t->n_partitions && !topic_follows(&t->mirroring); i++) {
+            const struct partition_size *size = survey_led(&m->survey, t->partitions[i].group);
+            if (size != NULL) {
+                longest_ms = MAX(longest_ms, size->blocked_ms);
+            }
+        }
+        if (longest_ms > 0) {
+            metrics_sample(&m->text, "cairn_topic_open_transaction_seconds", &(struct metrics_label){"topic", t->name}, 1, longest_ms / 1000);
+        }
+    }
+}
+
 void metrics_partitions(struct metrics *m)
 {
     const struct list *topics = metadata_fsm_topics(service_metadata(m->service));
@@ -88,6 +109,7 @@ void metrics_partitions(struct metrics *m)
     for (size_t f = 0; f < sizeof topic_families / sizeof topic_families[0]; f++) {
         by_topic(m, &topic_families[f], false);
     }
+    open_transactions(m);
     for (size_t f = 0; f < sizeof once_families / sizeof once_families[0]; f++) {
         by_topic(m, &once_families[f], true);
     }

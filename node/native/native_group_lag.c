@@ -55,6 +55,7 @@ static Cairn__Native__GroupAccount *fill_account(const struct group_account *a, 
     to->retrying_records = a->retrying;
     to->dead_letters = a->dead_letters;
     to->dropped_records = a->dropped;
+    to->rejected_records = a->rejected;
     to->lost_records = a->lost;
     to->lost_dead_letters = a->lost_letters;
     to->dead_letter_age_ms = a->letter_age_ms;

@@ -94,6 +94,34 @@ static struct queue_place *places_of(const struct group_request *r, size_t n)
     return (struct queue_place *)(void *)((struct coordinator_part *)r->memory + n);
 }
 
+/* @error is the coordinator's. False: the request has been answered. */
+static bool begin_share_change(struct group_request *r, const char *group, size_t n, int error)
+{
+    if (error == 0) {
+        r->memory = calloc(n + 1, sizeof(struct coordinator_part) + sizeof(struct queue_place));
+        error = r->memory == NULL ? ERR_NOMEM : 0;
+    }
+    if (error != 0) {
+        group_request_fail(r, error, group, NULL);
+    }
+    return error == 0;
+}
+
+/* Returns the name of the topic, if it exists. */
+static const char *find_place(const struct service_groups *g, const struct coordinator_part *part, struct queue_place *place)
+{
+    const struct metadata_topic *t = metadata_fsm_topic(service_metadata(g->service), &part->topic);
+    const struct metadata_partition *p = metadata_topic_partition(t, part->partition);
+
+    if (p == NULL) {
+        place->error = ERR_UNKNOWN_TOPIC;
+        return "";
+    }
+    place->raft_group = p->group;
+    place->error = service_authorize(g->service, g->ctx, ACL_TOPIC, t->name);
+    return t->name;
+}
+
 static void share_group_reset(void *data, int error)
 {
     struct group_request *r = data;
@@ -110,26 +138,16 @@ static void share_group_checked(struct service_groups *g)
 {
     struct group_request *r = group_request_of(g);
     const Cairn__Native__CommitOffsetsRequest *m = (const void *)r->request.message;
-    int error = g->calls[0].op.u.beat.request.error;
 
-    if (error == 0) {
-        r->memory = calloc(m->n_offsets + 1, sizeof(struct coordinator_part) + sizeof(struct queue_place));
-        error = r->memory == NULL ? ERR_NOMEM : 0;
-    }
-    if (error != 0) {
-        group_request_fail(r, error, m->group, NULL);
+    if (!begin_share_change(r, m->group, m->n_offsets, g->calls[0].op.u.beat.request.error)) {
         return;
     }
     struct coordinator_part *parts = r->memory;
     struct queue_place *places = places_of(r, m->n_offsets);
     for (size_t i = 0; i < m->n_offsets; i++) {
         set_topic(&parts[i], &m->offsets[i]->topic_id, m->offsets[i]->partition);
-        const struct metadata_topic *t = metadata_fsm_topic(service_metadata(g->service), &parts[i].topic);
-        const struct metadata_partition *p = metadata_topic_partition(t, parts[i].partition);
-        places[i] = (struct queue_place){
-            .raft_group = p != NULL ? p->group : 0,
-            .offset = m->offsets[i]->offset,
-            .error = p != NULL ? service_authorize(g->service, g->ctx, ACL_TOPIC, t->name) : ERR_UNKNOWN_TOPIC};
+        (void)find_place(g, &parts[i], &places[i]);
+        places[i].offset = m->offsets[i]->offset;
     }
     service_change_queues(g->service, m->group, QUEUE_RESET, places, m->n_offsets, share_group_reset, r);
 }
@@ -273,43 +291,88 @@ int native_fetch_offsets(struct native_session *session, struct native_call *cal
 
 /* ---- delete ----------------------------------------------------------------------------------------------------- */
 
-static void forgotten(struct service_groups *g)
+static void answer_deletion(struct group_request *r, struct coordinator_part *parts, uint32_t n)
 {
-    struct group_request *r = group_request_of(g);
-    const struct coordinator_forget *forget = &g->calls[0].op.u.forget;
     Cairn__Native__DeleteOffsetsResponse response = CAIRN__NATIVE__DELETE_OFFSETS_RESPONSE__INIT;
     void *block = NULL;
     void **results;
 
-    if (forget->request.error != 0) {
-        group_request_fail(r, forget->request.error, forget->group, NULL);
-        return;
-    }
-    results = group_messages_new(forget->n_parts, sizeof(Cairn__Native__DeleteOffsetResult), &block);
+    results = group_messages_new(n, sizeof(Cairn__Native__DeleteOffsetResult), &block);
     if (results == NULL) {
         native_fail(&r->request, ERR_UNKNOWN_OUTCOME, NULL);
         return;
     }
-    for (uint32_t i = 0; i < forget->n_parts; i++) {
+    for (uint32_t i = 0; i < n; i++) {
         Cairn__Native__DeleteOffsetResult *result = results[i];
         cairn__native__delete_offset_result__init(result);
-        result->topic_id = native_uuid_bytes(&forget->parts[i].topic);
-        result->partition = (uint32_t)forget->parts[i].partition;
-        result->error = (uint32_t)forget->parts[i].error;
+        result->topic_id = native_uuid_bytes(&parts[i].topic);
+        result->partition = (uint32_t)parts[i].partition;
+        result->error = (uint32_t)parts[i].error;
     }
-    response.n_offsets = forget->n_parts;
+    response.n_offsets = n;
     response.offsets = (Cairn__Native__DeleteOffsetResult **)results;
     native_answer(&r->request, 0, &response.base, NULL);
     free(block);
+}
+
+static void forgotten(struct service_groups *g)
+{
+    const struct coordinator_forget *forget = &g->calls[0].op.u.forget;
+
+    if (forget->request.error != 0) {
+        group_request_fail(group_request_of(g), forget->request.error, forget->group, NULL);
+    } else {
+        answer_deletion(group_request_of(g), forget->parts, forget->n_parts);
+    }
+}
+
+static void share_offsets_deleted(void *data, int error)
+{
+    struct group_request *r = data;
+    const Cairn__Native__DeleteOffsetsRequest *m = (const void *)r->request.message;
+    struct coordinator_part *parts = r->memory;
+
+    for (size_t i = 0; i < m->n_partitions; i++) {
+        parts[i].error = places_of(r, m->n_partitions)[i].error;
+    }
+    answer_deletion(r, parts, (uint32_t)m->n_partitions);
+}
+
+/* Unlike in Kafka's request, the group may have members that read other topics. */
+static void share_subscriptions_fetched(struct service_groups *g)
+{
+    struct group_request *r = group_request_of(g);
+    const Cairn__Native__DeleteOffsetsRequest *m = (const void *)r->request.message;
+    const struct coordinator_fetch *f = &g->calls[0].op.u.fetch;
+
+    if (!begin_share_change(r, m->group, m->n_partitions, f->request.error == 0 && !f->share ? ERR_GROUP_NOT_FOUND : f->request.error)) {
+        return;
+    }
+    struct queue_place *places = places_of(r, m->n_partitions);
+    for (size_t i = 0; i < m->n_partitions; i++) {
+        struct coordinator_part *part = (struct coordinator_part *)r->memory + i;
+
+        set_topic(part, &m->partitions[i]->topic_id, m->partitions[i]->partition);
+        const char *topic = find_place(g, part, &places[i]);
+        for (uint32_t k = 0; places[i].error == 0 && k < f->n_subscriptions; k++) {
+            places[i].error = consumer_subscribes(f->subscriptions[k], topic) ? ERR_SUBSCRIBED : 0;
+        }
+    }
+    service_change_queues(g->service, m->group, QUEUE_REMOVE, places, m->n_partitions, share_offsets_deleted, r);
 }
 
 int native_delete_offsets(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__DeleteOffsetsRequest *m = native_message(call);
     struct coordinator_forget *forget;
-    struct group_request *r = group_request_new(session, call, 1, COORDINATOR_FORGET);
+    struct group_request *r = group_request_new(session, call, 1, m->share ? COORDINATOR_FETCH : COORDINATOR_FORGET);
     if (r == NULL) {
         return ERR_NOMEM;
+    }
+    if (m->share) {
+        r->groups->calls[0].op.u.fetch = (struct coordinator_fetch){.group = m->group, .all = true, .unchecked = true};
+        group_request_ask(r, share_subscriptions_fetched);
+        return 0;
     }
     forget = &r->groups->calls[0].op.u.forget;
     forget->group = m->group;

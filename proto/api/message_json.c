@@ -134,6 +134,8 @@ static const struct shape shapes[] = {
     {OF(group_account), "dead_letter_loss_in_ms", "dead_letter_loss_in_seconds", SECONDS},
     {OF(queue_status), "due_offset", NULL, HIDDEN},
     {OF(queue_status), "overdue_ms", NULL, HIDDEN},
+    {OF(queue_status), "rejected", NULL, HIDDEN},
+    {OF(queue_status), "failures", NULL, HIDDEN},
     {OF(partition_lag), "topic_id", NULL, HIDDEN},
     {OF(partition_lag), "offset", "committed", PLAIN},
     {OF(partition_lag), "end_offset", "end", PLAIN},

@@ -81,6 +81,39 @@ def compaction_cases():
     return [case(series, fired, "99m", ['{instance="always"}'])]
 
 
+def incident_cases():
+    """Each incident lasts 20 minutes. It fires exactly one alert, which has ended 15 minutes later."""
+
+    def during(*names, value=1):
+        return dict.fromkeys(names, f"{value}x20 stale")
+
+    def errors(*codes):
+        return during(*(f'cairn_check_finding{{severity="error",code="{code}"}}' for code in codes))
+
+    def alarms(*codes):
+        return during(*(f'cairn_group_alarm{{group="g",code="group_{code}"}}' for code in codes))
+
+    no_leaders = during("cairn_partitions_without_leader") | during("cairn_metadata_leader", value=0)
+    watched = during('cairn_group_lag_objective_seconds{group="g"}')
+    incidents = [
+        ("CairnPartitionsWithoutLeader", no_leaders | errors("leaderless", "metadata_no_quorum")),
+        ("CairnLogFull", during("cairn_log_full", "cairn_partitions_at_risk") | errors("log_full", "at_risk")),
+        ("CairnDiskFull", during("cairn_log_full") | errors("log_full", "disk_full")),
+        ("CairnGroupLate", watched | alarms("lag_objective", "stopped", "retries_unread")),
+        ("CairnGroupRetentionRisk", during('cairn_group_inactive{group="g"}') | alarms("lost_records")),
+        ("CairnTransactionOpen", during('cairn_topic_open_transaction_seconds{topic="t"}', value=400)),
+        ("CairnNodeRestarting", {"cairn_uptime_seconds": "30 10 " * 10 + "70+60x20"}),
+        (None, {"cairn_uptime_seconds": "9000 10 70 10 70 10+60x35"}),  # three rolling restarts
+    ]
+    cases = []
+    for alert, series in incidents:
+        inputs = series | {'up{job="cairn"}': "1x40"}
+        fired = 'count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[35m]))'
+        cases.append(case(inputs, fired, "35m", [f'{{alertname="{alert}"}}'] if alert else []))
+        cases.append(case(inputs, "ALERTS", "35m", []))
+    return cases
+
+
 def two_cluster_cases():
     """Two clusters have the same job and the same instances. Only that in the namespace prod has a fault."""
     healthy = {"up": 1, "cairn_metadata_leader": 1, "cairn_partitions_without_leader": 0, "cairn_partitions_at_risk": 0}

@@ -99,6 +99,16 @@ def share_group_with_poison(g):
     g.await_account(retrying=1)
 
 
+def rejected_on_purpose(g):
+    g.write(["k"] * 2)
+    g.join("@", share=1)
+    member = Member(g)
+    member.gets({0: 1, 1: 1})
+    member.says(0, REJECT, ACCEPT)
+    g.await_account(dropped=1)
+    equal(g.findings("note"), {"group_dropped_records"})
+
+
 def deleted_after_its_retries(g):
     g.cairn("group retries @ on --first-delay 1ms")
     g.process(5, 5)
@@ -153,12 +163,38 @@ def gateway_down(g):
     equal(g.lag()["status"], "failing")
 
 
+def one_of_two_topics_fails(g):
+    g.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    g.cairn("topic create @.busy --partitions 1")
+    g.write(["k"] * 500, "@.busy")
+    g.write(["k"] * 12)
+    for offset in range(12):
+        g.write(["k"], "@.failed", failed_at=f"{g.name}/0/{offset}")
+    g.await_count("unfinished", 12)
+    g.cairn("group reset-offsets @ --topic @ --topic @.busy --to-latest --execute -y")
+    g.join("@", "@.busy", "@.retry")
+    g.await_account("group_failing", retrying=12)
+
+
+def transaction_blocks_the_group(g):
+    g.process(3)
+    g.join("@")
+    g.begin(g.name)
+    g.write(["k"])
+    g.await_account("group_lag_objective", unread=2)
+    check(f"an open transaction holds back {g.name}/0" in g.cairn("cluster check", None), "the check names the cause")
+    check(f'cairn_topic_open_transaction_seconds{{topic="{g.name}"}}' in scrape(g.node), "the metric names the topic")
+
+
 def all_become_dead_letters(g):
     g.cairn("group retries @ on")
     g.process(1000)
     g.await_account()
+    g.set("lag.max.failed.records=12")
     g.process(12, 12, failure_final="1")
     g.join("@", "@.retry")
+    g.await_account(dead_letter=12)
+    g.set("lag.max.failed.records=11")
     g.await_account("group_failing", dead_letter=12)
     return "dead discard @ --yes"
 
@@ -281,6 +317,7 @@ HEALTHY = [
     poison_among_successes,
     open_dead_letters,
     share_group_with_poison,
+    rejected_on_purpose,
     deleted_after_its_retries,
     ordinary_topic_called_failed,
     losses_acknowledged,
@@ -290,26 +327,28 @@ HEALTHY = [
 STOPPED = [
     (schedule_paused, "CairnScheduleLate"),
     (gateway_down, "CairnGroupFailing"),
+    (one_of_two_topics_fails, "CairnGroupFailing"),
+    (transaction_blocks_the_group, "CairnGroupLate"),
     (all_become_dead_letters, "CairnGroupFailing"),
-    (worker_gone, "CairnRetriesStuck CairnGroupBehind"),
-    (transaction_stays_open, "CairnRetriesStuck"),
-    (retries_not_subscribed, "CairnRetriesStuck"),
-    (retries_of_a_deleted_group, "CairnRetriesStuck"),
-    (retries_never_switched_on, "CairnRetriesStuck"),
-    (dead_letter_topic_unusable, "CairnRetriesStuck"),
+    (worker_gone, "CairnGroupLate"),
+    (transaction_stays_open, "CairnGroupLate"),
+    (retries_not_subscribed, "CairnGroupLate"),
+    (retries_of_a_deleted_group, "CairnGroupLate"),
+    (retries_never_switched_on, "CairnGroupLate"),
+    (dead_letter_topic_unusable, "CairnGroupLate"),
     (dead_letters_deleted, "CairnDeadLettersAtRisk"),
-    (main_topic_forbidden, "CairnGroupBehind"),
+    (main_topic_forbidden, "CairnGroupLate"),
     (share_group_drops, "CairnGroupDroppedRecords"),
-    (share_members_hang, "CairnGroupBehind"),
+    (share_members_hang, "CairnGroupLate"),
     (deduplication_removed, "CairnDeduplicationOff"),
     (deduplication_refuses, "CairnDeduplicationRefusesRecords"),
 ]
 
 
 def samples(node):
-    """Without the findings about a cluster of one node."""
+    """Without the findings about a cluster of one node, and the age of transactions, which depends on timing."""
     wanted = r'cairn_(?:group|queue|topic)_\w+{.*}|cairn_check_finding{.*code="(?:group|retry|share|once|schedule)_.*}'
-    return dict(re.findall(rf"(?m)^({wanted}) (\S+)$", scrape(node)))
+    return dict(re.findall(rf"(?m)^(?!cairn_topic_open_)({wanted}) (\S+)$", scrape(node)))
 
 
 def labels_of(g, alert):

@@ -113,7 +113,9 @@ def unread_topic_of_share_group(g):
     g.join("@.retry", share=1)
     found = finding(g, "group_topic_unread")
     check(found["text"].startswith("Share group"), found["text"])
-    check(found["fix"].endswith(f"--delete-offsets --group {g.name} --topic {g.name}"), found["fix"])
+    g.cairn(commands(found["fix"])[0] + " --dry-run", says="would be deleted")
+    g.cairn(commands(found["fix"])[0])
+    wait_until("the warnings end", lambda: not g.findings("warning"), LIMIT_S, 0.3)
 
 
 CASES = [

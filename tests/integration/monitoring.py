@@ -93,7 +93,7 @@ def alerts_name_groups(program, folder):
     tests = []
     for code, alert in (("lost_records", "GroupLostRecords"), ("retention_risk", "GroupRetentionRisk"), ("stalled", "GroupBehind"),
                         ("stopped", "GroupBehind"), ("falling_behind", "GroupBehind"), ("lag_objective", "GroupBehind"),
-                        ("dead_letters_expiring", "DeadLettersAtRisk")):
+                        ("retries_unread", "RetriesStuck"), ("dead_letters_expiring", "DeadLettersAtRisk")):
         series = {'up{job="cairn"}': "1+0x70", 'cairn_group_lost_records{job="cairn",group="muted"}': "5+0x70",
                   'cairn_check_finding{job="cairn",severity="warning",code="group_%s"}' % code: "1+0x70",
                   'cairn_group_alarm{job="cairn",instance="0",group="g",code="group_%s"}' % code: "1+0x68 stale",
@@ -114,6 +114,7 @@ def lost_records_are_reported(cluster, operator):
         return total(cluster, 'cairn_group_lost_records{group="slow"}') == 90
 
     wait_until("the loss is counted", counted, 60, 0.2)
+    operator.run("config alter group.slow.lag.objective.seconds=86400", 0)
     wait_until("the loss is an alarm",
                lambda: total(cluster, 'cairn_group_alarm{group="slow",code="group_lost_records"}') == 1, 60, 0.2)
     operator.run("group lag slow", 0, "Deleted before the group committed them: 90 records")
@@ -178,7 +179,7 @@ def monitoring(env):
         pages_when_nothing_works(program, cluster.dir)
         alerts_name_groups(program, cluster.dir)
         alert_rules.run_cases(program, cluster.dir, alert_rules.error_cases() + alert_rules.two_cluster_cases())
-        alert_rules.run_cases(program, cluster.dir, alert_rules.compaction_cases())
+        alert_rules.run_cases(program, cluster.dir, alert_rules.compaction_cases() + alert_rules.incident_cases())
         clusters_are_kept_apart()
         report_is_whole(operator)
 

@@ -130,7 +130,7 @@ def order_and_limits(s):
     wait_until("the key is named", lambda: 'key "hot" has 6' in s.cairn("group describe @", None), LIMIT_S)
     check('key="hot"} 6' in repr(Http(s.node).ask("", method="GET", target="/metrics")), "no metric names the key")
     s.cairn("group lag @", says="7 records behind")
-    s.cairn("group delete-offsets @ --all-topics", 1, "is a share group")
+    s.cairn("group delete-offsets @ --all-topics -y", 1, "Stop the members")
     m = Member(s)
     m.gets({})
     equal(s.ask("delete_records", name=s.name, offset=10, timeout_ms=60000).errors(), [])

@@ -38,11 +38,12 @@ static const struct cairn_config *pattern_of(const struct cairn_config_list *lis
     const struct cairn_config *found = NULL;
 
     for (const struct cairn_config *c = list->configs; c < list->configs + list->count; c++) {
-        bool mutes = c->is_set && strstr(c->name, "*.lag.muted") != NULL && strcmp(c->value, "true") == 0;
+        bool is_longer_prefix = c->is_set && strstr(c->name, "*.lag.") != NULL &&
+                                (found == NULL || strlen(c->name) > strlen(found->name));
         if (strncmp(c->name, name, strlen(name)) == 0) {
             return NULL;
         }
-        if ((mutes || (!c->is_set && found == NULL)) && fnmatch(c->name, name, FNM_NOESCAPE) == 0) {
+        if ((is_longer_prefix || (!c->is_set && found == NULL)) && fnmatch(c->name, name, FNM_NOESCAPE) == 0) {
             found = c;
         }
     }

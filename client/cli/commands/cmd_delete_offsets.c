@@ -6,8 +6,12 @@
 #include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/partition_map.h"
+#include "client/cli/groups/queue_print.h"
 #include "client/cli/groups/reset_preview.h"
 #include "client/cli/output/json.h"
+#include "proto/native/merge.h"
+
+#define KIND_SHARE 0 /* QueueStatus.kind */
 
 struct offsets_args {
     struct arg_list topics;
@@ -29,7 +33,9 @@ struct deletion {
     struct offsets_args args;
     const char *group;
     struct cairn_group_offsets *committed;
-    json_t *index; /* of the chosen partitions */
+    Cairn__Native__DescribeQueuesResponse *queues; /* of a share group, or NULL */
+    struct cairn_topic_partition *starts;          /* its start offsets, which stand for @committed */
+    json_t *index;                                 /* of the chosen partitions */
     struct cairn_topic_partition *chosen;
     int *codes; /* the result for each */
     size_t count;
@@ -57,18 +63,6 @@ static size_t choose(struct deletion *d, const char *topic, int64_t partition)
 
 static int refuse_missing(const struct deletion *d, const char *where)
 {
-    struct cairn_group_description *group = NULL;
-    bool share = cairn_admin_describe_group(d->cli->client, d->group, cli_left_ms(d->cli), &group, NULL) == 0 &&
-                 strcmp(group->protocol_type, "share") == 0;
-
-    cairn_group_description_free(group);
-    if (share) {
-        (void)fprintf(stderr,
-                      "cairn: \"%s\" is a share group, so nothing was deleted. Use kafka-share-groups.sh "
-                      "--delete-offsets for one topic, or \"cairn group delete\" for all.\n",
-                      escaped(d->group));
-        return EXIT_FAILED;
-    }
     (void)fprintf(stderr, "cairn: group \"%s\" has no committed offset in %s. Nothing was deleted.\n",
                   escaped(d->group), escaped(where));
     return EXIT_FAILED;
@@ -134,6 +128,32 @@ static void warn_of_retries(const struct deletion *d)
     free(deleted);
 }
 
+static int add_share_offsets(struct deletion *d)
+{
+    struct cairn_group_description *group = NULL;
+    struct cairn_error error;
+    bool share = cairn_admin_describe_group(d->cli->client, d->group, cli_left_ms(d->cli), &group, NULL) == 0 &&
+                 strcmp(group->protocol_type, "share") == 0;
+
+    cairn_group_description_free(group);
+    if (!share) {
+        return EXIT_OK;
+    }
+    if (admin_describe_queues(d->cli->client, d->group, cli_left_ms(d->cli), &d->queues, &error) != 0) {
+        return cli_fail(&error);
+    }
+    d->committed->partitions = d->starts = calloc(d->queues->n_queues + 1, sizeof *d->starts);
+    for (size_t i = 0; d->starts != NULL && i < d->queues->n_queues; i++) {
+        const Cairn__Native__QueueStatus *q = d->queues->queues[i];
+
+        if (q->kind == KIND_SHARE) {
+            d->starts[d->committed->count++] =
+                (struct cairn_topic_partition){q->topic, (int32_t)q->partition, q->start_offset};
+        }
+    }
+    return EXIT_OK;
+}
+
 static int choose_all(struct deletion *d)
 {
     struct cairn_error error;
@@ -141,6 +161,9 @@ static int choose_all(struct deletion *d)
 
     if (cairn_admin_group_offsets(d->cli->client, d->group, cli_left_ms(d->cli), &d->committed, &error) != 0) {
         return cli_fail(&error);
+    }
+    if (d->committed->count == 0 && add_share_offsets(d) != EXIT_OK) {
+        return EXIT_FAILED;
     }
     d->index = json_object();
     d->chosen = calloc(d->committed->count + 1, sizeof *d->chosen);
@@ -162,9 +185,7 @@ static int choose_all(struct deletion *d)
 /* The coordinator decides by subscriptions. In a stable group, the assignments show them. */
 static int predict_members(const struct cairn_group_description *group, const char *topic)
 {
-    bool streams = group->managed && strcmp(group->protocol_type, "streams") == 0;
-
-    if (group->member_count > 0 && strcmp(group->protocol_type, "consumer") != 0 && !streams) {
+    if (group->member_count > 0 && strcmp(group->protocol_type, "consumer") != 0 && !group->managed) {
         return CAIRN_ERR_NON_EMPTY_GROUP;
     }
     for (size_t i = 0; i < group->member_count; i++) {
@@ -261,7 +282,8 @@ static int delete_chosen(struct deletion *d)
         return rv;
     }
     cli_limit(0); /* each request has a time limit of its own */
-    if (admin_delete_offsets(cli->client, d->group, d->chosen, d->count, d->codes, cli->timeout_ms, &error) != 0) {
+    if (admin_delete_offsets(cli->client, d->group, d->chosen, d->count, d->queues != NULL, d->codes, cli->timeout_ms,
+                             &error) != 0) {
         return cli_fail(&error);
     }
     return EXIT_OK;
@@ -296,6 +318,8 @@ static int run_delete_offsets(struct cli *cli, const struct command *command, in
         rv = print_results(&d);
     }
     cairn_group_offsets_free(d.committed);
+    message_free(d.queues);
+    free(d.starts);
     json_decref(d.index);
     free(d.chosen);
     free(d.codes);
@@ -309,7 +333,8 @@ const struct command command_group_delete_offsets = {
     .examples = "  cairn group delete-offsets billing --topic orders\n"
                 "  cairn group delete-offsets billing --topic orders:0,3 --dry-run\n",
     .notes = "The group may have members, but none that subscribes to the topic. A member that reads the topic later "
-             "begins where its auto.offset.reset says. Exits with 1 unless every offset is deleted.",
+             "begins where its auto.offset.reset says. A share group also gives up its unfinished records there. "
+             "Exits with 1 unless every offset is deleted.",
     .confirm = "Delete offsets of group",
     .confirm_always = true,
     .args = offsets_table,

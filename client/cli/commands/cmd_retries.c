@@ -1,4 +1,5 @@
 /* cairn group retries */
+#include <fnmatch.h>
 #include <string.h>
 
 #include "client/cli/commands/commands.h"
@@ -119,6 +120,27 @@ static int await_rules(struct cli *cli, const char *group, const char *wish, Cai
     return rv;
 }
 
+/* Silent if the configs cannot be read. */
+static void suggest_objective(struct cli *cli, const char *group)
+{
+    struct cairn_config_list *list = NULL;
+    bool has_objective = false;
+    char key[NAME_SIZE];
+
+    (void)snprintf(key, sizeof key, "group.%s.lag.objective.seconds", group);
+    if (cairn_admin_get_configs(cli->client, EVALUATION_MS, &list, NULL) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        has_objective |= list->configs[i].is_set && fnmatch(list->configs[i].name, key, FNM_NOESCAPE) == 0;
+    }
+    if (!has_objective) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "To be alerted when its records are late, run: cairn config alter %s=300\n", key);
+    }
+    cairn_config_list_free(list);
+}
+
 /* @wish NULL: only show. */
 static int change(struct cli *cli, const char *group, const char *wish, const struct retries_args *a)
 {
@@ -149,6 +171,9 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
         json_print(message_json(m));
     } else if (rv == 0) {
         retries_print(m);
+        if (on) {
+            suggest_objective(cli, group);
+        }
     }
     cairn__native__describe_queues_response__free_unpacked(m, NULL);
     return rv == 0 ? EXIT_OK : cli_fail(&error);

@@ -44,7 +44,7 @@ int admin_reset_offsets(struct cairn_client *client, const char *group, bool sha
 /* Deletes @count committed offsets of @group, and sets @codes to the result for each, such as CAIRN_ERR_SUBSCRIBED.
  * Errors: those of the call, and of cairn_admin_describe_topic(). */
 int admin_delete_offsets(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
-                         size_t count, int *codes, uint32_t timeout_ms, struct cairn_error *error);
+                         size_t count, bool share, int *codes, uint32_t timeout_ms, struct cairn_error *error);
 /* List, undelete or purge deleted topics. Free *@answer with message_free(). Errors: those of the call. */
 int admin_deleted_topics(struct cairn_client *client, const Cairn__Native__DeletedTopicsRequest *request,
                          Cairn__Native__DeletedTopicsResponse **answer, struct cairn_error *error);

@@ -479,7 +479,7 @@ int cairn_admin_commit_group(struct cairn_client *client, const char *group,
 /* ---- delete offsets ---------------------------------------------------------------------------------------------- */
 
 int admin_delete_offsets(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
-                         size_t count, int *codes, uint32_t timeout_ms, struct cairn_error *error)
+                         size_t count, bool share, int *codes, uint32_t timeout_ms, struct cairn_error *error)
 {
     Cairn__Native__DeleteOffsetsRequest m = CAIRN__NATIVE__DELETE_OFFSETS_REQUEST__INIT;
     Cairn__Native__DeleteOffsetsResponse *answer = NULL;
@@ -501,6 +501,7 @@ int admin_delete_offsets(struct cairn_client *client, const char *group, const s
         pointers[i] = &items[i];
     }
     m.group = admin_borrow(group);
+    m.share = share;
     m.partitions = pointers;
     m.n_partitions = count;
     if (rv == 0) {

@@ -398,6 +398,15 @@ static void apply_restart(struct consumer_groups *f, const Cairn__Command__Consu
     }
 }
 
+static void apply_uptime(struct consumer_groups *f, const Cairn__Command__ConsumerGroupUptime *c)
+{
+    struct saved_item *item = groups_find_item(f, c->group);
+
+    if (item != NULL && !MUTANT(UPTIME_NOT_STORED)) {
+        item->group.uptime_hours = c->hours;
+    }
+}
+
 static int apply_command(struct consumer_groups *f, const Cairn__Command__ConsumerGroupCommand *c,
                          const struct entry *entry, struct consumer_groups_reply *reply)
 {
@@ -422,6 +431,9 @@ static int apply_command(struct consumer_groups *f, const Cairn__Command__Consum
         return groups_forget_losses(f, c->forget_topic);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_LOSS:
         return groups_apply_loss(f, c->loss, reply);
+    case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_UPTIME:
+        apply_uptime(f, c->uptime);
+        return 0;
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS:
         return groups_apply_import(f, c->import_offsets, reply);
     case CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_PEND:
@@ -526,6 +538,9 @@ struct entry *consumer_groups_entry(Cairn__Command__ConsumerGroupCommand *comman
         command->save_transaction->n_deferred > 0) {
         command->version = 12;
     }
+    if (command->kind_case == CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_UPTIME) {
+        command->version = 13;
+    }
     size = cairn__command__consumer_group_command__get_packed_size(command);
     if (size > ENTRY_PAYLOAD_MAX) {
         return NULL;
@@ -619,6 +634,9 @@ static uint32_t digest_group(const struct saved_group *g)
     crc = digest_blob(crc, g->protocol);
     crc = digest_blob(crc, g->leader);
     crc = g->losses != NULL ? digest_blob(crc, g->losses) : crc;
+    if (g->uptime_hours != 0) {
+        crc = crc32c(crc, &g->uptime_hours, sizeof g->uptime_hours);
+    }
     if (g->restart_end_ms != 0) { /* other groups keep the digests that older programs compute */
         uint64_t restart[2] = {g->restart_revision, (uint64_t)g->restart_end_ms};
         crc = crc32c(crc, restart, sizeof restart);

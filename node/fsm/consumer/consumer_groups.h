@@ -56,6 +56,7 @@ struct saved_group {
     uint64_t restart_revision;
     int64_t restart_end_ms;
     int64_t empty_since_ms;
+    uint32_t uptime_hours; /* the length of its present or last period with members, as the lag monitor has seen it */
     uint32_t n_members;
     struct consumer_member *members;
     uint32_t n_offsets;

@@ -277,6 +277,7 @@ struct coordinator_activity {
     bool managed;
     bool not_ready;       /* a streams group whose topics let no task run */
     bool commits_alone;   /* the last commit came from a consumer that is no member */
+    uint32_t uptime_hours;
     int64_t commit_stamp; /* changes with each commit */
     int64_t active_ms;    /* wall clock: its last commit, or when its last member left */
     struct blob *losses;  /* see consumer_loss.h */

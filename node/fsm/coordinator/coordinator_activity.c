@@ -18,6 +18,7 @@ static void fill_saved(const struct consumer_groups *fsm, const struct saved_gro
     }
     a->commits_alone = f->n_parts > 0 && (!f->by_members || a->commit_stamp > saved->empty_since_ms);
     a->active_ms = MAX(a->commit_stamp, saved->empty_since_ms) + to_wall_ms;
+    a->uptime_hours = saved->uptime_hours;
 }
 
 int coordinator_fill_activity(const struct consumer_groups *fsm, const struct saved_group *saved,

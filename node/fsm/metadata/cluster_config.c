@@ -154,14 +154,18 @@ int cluster_config_check(const struct metadata_fsm *m, const char *key, const ch
         return refuse_unknown(key, text);
     }
     const char *star = strchr(key, '*');
-    bool mutes_prefix = id == CLUSTER_CONFIG_GROUP_LAG_MUTED && star != NULL && star > key + strlen("group.") &&
-                        strcmp(star, "*.lag.muted") == 0;
+    uint32_t since = cluster_config_rows[id].rule.since;
+    bool is_prefix = id >= CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE && id <= CLUSTER_CONFIG_GROUP_LAG_MUTED && star != NULL &&
+                     star > key + strlen("group.") && strcmp(star, strchr(cluster_config_rows[id].rule.key, '*')) == 0;
+    if (is_prefix) {
+        since = id == CLUSTER_CONFIG_GROUP_LAG_MUTED ? MUTED_PREFIX_VERSION : WATCHED_GROUPS_VERSION;
+    }
     /* The key of an owner contains the key that it owns. */
-    if (star != NULL && !mutes_prefix && (id != CLUSTER_CONFIG_MANAGED_BY || strcmp(key, "managed.by.*") == 0)) {
+    if (star != NULL && !is_prefix && (id != CLUSTER_CONFIG_MANAGED_BY || strcmp(key, "managed.by.*") == 0)) {
         snprintf(text, ERRMSG_SIZE, "config %.128s: put a name in place of the '*'", key);
         return ERR_INVALID_CONFIG;
     }
-    rv = metadata_fsm_require(m, mutes_prefix ? MUTED_PREFIX_VERSION : cluster_config_rows[id].rule.since, key, text);
+    rv = metadata_fsm_require(m, since, key, text);
     if (rv == 0 && id == CLUSTER_CONFIG_MESSAGE_MAX_BYTES && topic_config_exceeds_batch("max.message.bytes", value)) {
         rv = metadata_fsm_require(m, LARGE_MESSAGES_VERSION, "message.max.bytes above 16 MiB", text);
     }
@@ -323,6 +327,19 @@ const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_conf
     memcpy(key + head + name_size, star + 1, strlen(star + 1) + 1);
     item = find_item(&m->configs, key);
     return item != NULL ? item->setting.value : NULL;
+}
+
+const char *cluster_config_by_prefix(const struct metadata_fsm *m, enum cluster_config id, const char *group)
+{
+    const char *value = cluster_config_named(m, id, group);
+    char prefix[CLUSTER_CONFIG_KEY_SIZE];
+
+    (void)snprintf(prefix, sizeof prefix - 1, "%s", group);
+    for (size_t size = strlen(prefix); value == NULL && size > 0; size--) {
+        memcpy(prefix + size, "*", sizeof "*");
+        value = cluster_config_named(m, id, prefix);
+    }
+    return value != NULL ? value : cluster_config_rows[id].rule.value_default;
 }
 
 const struct metadata_setting *cluster_config_first(const struct metadata_fsm *m)

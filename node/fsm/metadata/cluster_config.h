@@ -44,6 +44,8 @@ struct key_id cluster_config_bucket_key(const struct metadata_fsm *m); /* zeroed
 const char *cluster_config_topic_default(const struct metadata_fsm *m, const char *key);
 /* For a key with a '*': the value that was set for @name. NULL: none was. */
 const char *cluster_config_named(const struct metadata_fsm *m, enum cluster_config id, const char *name);
+/* For the configs group.*.lag.: the value of @group, or else that of its longest prefix, or else the default. */
+const char *cluster_config_by_prefix(const struct metadata_fsm *m, enum cluster_config id, const char *group);
 /* The value of @own for @name if it is set, else that of @all. */
 const char *cluster_config_of(const struct metadata_fsm *m, enum cluster_config own, const char *name,
                               enum cluster_config all);

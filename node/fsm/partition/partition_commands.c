@@ -69,6 +69,9 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
         command->dropped > 0 || command->acknowledged_lost > 0 || command->acknowledged_dropped > 0) {
         c.version = 8;
     }
+    if (command->rejected > 0) {
+        c.version = 9;
+    }
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
     c.queue = command;
     return partition_command_entry(&c);

@@ -272,6 +272,7 @@ int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t 
     q->dropped += c->dropped;
     q->acknowledged_lost = MAX(q->acknowledged_lost, c->acknowledged_lost);
     q->acknowledged_dropped = MAX(q->acknowledged_dropped, c->acknowledged_dropped);
+    q->rejected = MIN(q->rejected + c->rejected, q->dropped - q->acknowledged_dropped);
     if (c->moved != 0 && c->moved == q->move) {
         end_move(q, time_ms);
     }

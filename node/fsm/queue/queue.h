@@ -79,6 +79,7 @@ struct queue {
     uint64_t dropped;           /* given up by a share group that has no dead-letter topic */
     uint64_t acknowledged_lost; /* how many of these an operator has seen */
     uint64_t acknowledged_dropped;
+    uint64_t rejected; /* of the dropped records that are not acknowledged, members have rejected so many */
     uint64_t move;   /* number of the move that is under way; 0: none */
     uint64_t target; /* its Raft group */
     uint64_t move_source; /* not 0: it began before a restore, and its target knows it by this; see queue_move_source() */

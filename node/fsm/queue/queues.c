@@ -176,6 +176,7 @@ static void keep_counts(struct queue *q, const struct queue *old)
     q->dropped = old->dropped;
     q->acknowledged_lost = old->acknowledged_lost;
     q->acknowledged_dropped = old->acknowledged_dropped;
+    q->rejected = old->rejected;
 }
 
 int queues_apply(struct queues *set, const Cairn__Command__QueueCommand *c, int64_t time_ms, int64_t high_watermark)
@@ -235,6 +236,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
     }
     crc = q->move_source == 0 ? crc : crc32c(crc, &q->move_source, sizeof q->move_source);
     crc = q->began_ms == 0 ? crc : crc32c(crc, &q->began_ms, sizeof q->began_ms);
+    crc = q->rejected == 0 ? crc : crc32c(crc, &q->rejected, sizeof q->rejected);
     crc = (counts[0] | counts[1] | counts[2]) == 0 ? crc : crc32c(crc, counts, sizeof counts);
     crc = q->imported ? ~crc : crc;
     return crc32c(crc, words, sizeof words);
@@ -285,6 +287,7 @@ static int put_items(const struct queue *q, struct snapshot *s)
         c.command.dropped = MUTANT(SNAPSHOT_WITHOUT_DROPS) ? 0 : q->dropped;
         c.command.acknowledged_lost = q->acknowledged_lost;
         c.command.acknowledged_dropped = q->acknowledged_dropped;
+        c.command.rejected = q->rejected;
         c.command.target = q->target;
         c.command.buries = q->buries;
     }

@@ -1,5 +1,5 @@
 // The status of a consumer group and of its partitions, and its account.
-import {button, change, column, count, dot, html, many, none, note, post, seconds, tile, word} from './common.js'
+import {button, change, column, count, dot, field, html, many, none, note, post, seconds, tile, word} from './common.js'
 import {needs} from './rights.js'
 
 const STATUSES = {
@@ -44,6 +44,22 @@ const acknowledge = ({id, name}, lost) => change({
   }),
 })
 
+const setObjective = ({name}, now) => change({
+  title: `Lag objective of group "${name}"`,
+  verb: 'Save',
+  values: {group: name, value: String(now || 300)},
+  fields: v => [field('Group, or a prefix with *', 'group', v.group), field('Seconds (0: none)', 'value', v.value)],
+  async preview({group, value}) {
+    const key = `group.${group}.lag.objective.seconds`, changes = {[key]: value.trim()}
+    await post('configs', {changes, validate_only: true})
+    return {
+      facts: [['Alert', +value ? `When a record has been due for more than ${seconds(+value)}` : 'No objective of its own']],
+      command: 'cairn config alter ' + word(`${key}=${changes[key]}`),
+      run: () => post('configs', {changes}).then(() => 'Changed the lag objective.'),
+    }
+  },
+})
+
 function stall({topic, partition, committed, stalled_seconds, member}) {
   const where = committed != null ? `at offset ${committed}` : 'without a commit'
   const who = member ? `member ${member.id ?? ''} on host ${member.host.replace('/', '')}` : 'it is assigned to no member'
@@ -69,7 +85,8 @@ export function groupStatus(at, g) {
   const losses = [uncounted && 'Records may have been lost that are not counted.', g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
     letters > 0 && `Deleted while open: ${many(letters, 'dead letter')}.`,
     dropped > 0 && `Dropped without a dead letter: ${many(dropped, 'record')}.`].filter(Boolean).join(' ')
-  return html`<p>Status: ${statusOf(g)}.${settings.filter(Boolean).join('')}</p>
+  return html`<p>Status: ${statusOf(g)}.${settings.filter(Boolean).join('')}
+      ${button('Set lag objective…', needs('alter-configs', 'group', at.name, () => setObjective(at, g.objective_seconds)))}</p>
     ${note(losses && html`${losses}
       ${button('Acknowledge…', needs('read', 'group', at.name, () => acknowledge(at, g.lost_records + dropped)))}`, 'bad')}
     ${note(g.alarms.includes('group_retention_risk') && `Retention may delete unread records in ${seconds(g.loss_in_seconds)}.`)}

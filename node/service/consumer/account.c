@@ -1,5 +1,6 @@
 #include "node/service/consumer/account.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "node/service/consumer/consumer_internal.h"
@@ -59,10 +60,6 @@ static void add_input(struct group_account *a, const struct service_lag_part *p,
 
     a->unread += records - retrying;
     a->retrying += retrying;
-    if (p->error == 0) {
-        a->start += p->log_start;
-        a->position += p->end_offset - MAX(p->lag - retrying, 0);
-    }
     if (p->cut_off && p->readable && p->verdict.status >= LAG_STOPPED) {
         add_wait(&a->unread_topic, p, records, p->lag_ms);
     }
@@ -133,6 +130,8 @@ static void add_part(struct group_account *a, const struct service_lag_group *gr
     a->unlisted_lost += p >= group->parts + group->n_parts ? p->verdict.lost : 0;
     a->uncounted |= (unsigned)p->uncounted << (p->role == LAG_ROLE_DEAD ? LAG_ALARM_LETTERS_LOST : LAG_ALARM_LOST);
     a->dropped += p->standby ? 0 : p->queue.dropped - p->queue.acknowledged_dropped;
+    a->rejected += p->standby ? 0 : p->queue.rejected;
+    a->on_standby |= p->standby;
     a->failures += p->queue.dropped;
     if (p->role != LAG_ROLE_FAILED && p->queue.overdue_ms > 0) {
         add_wait(&a->unmoved, p, p->queue.leaving, p->queue.overdue_ms);
@@ -175,43 +174,78 @@ bool account_is_empty(const struct group_account *a)
 
 /* ---- the warnings ------------------------------------------------------------------------------------------------ */
 
-/* Dead letters stay after an outage. If they all counted, it would take as many successes to end the warning. Failures
- * that the group has not committed yet stay, or their commit would look like successes. */
-static void forget_failures(struct account_trend *t, int64_t kept)
+struct failure_trend *account_trend_of(struct account_trends *t, const struct uuid *topic)
 {
-    int64_t excess = MIN(t->failed, t->read) - kept;
-
-    if (excess > 0) {
-        t->read = t->read > t->failed ? (int64_t)((double)t->read / (double)t->failed * (double)kept) : kept;
-        t->failed -= excess;
+    for (uint32_t i = 0; i < t->n; i++) {
+        if (uuid_equal(&t->items[i].topic, topic)) {
+            return &t->items[i];
+        }
     }
+    struct failure_trend *grown = realloc(t->items, (t->n + 1) * sizeof *grown);
+    if (grown == NULL) {
+        return NULL;
+    }
+    t->items = grown;
+    grown[t->n] = (struct failure_trend){.topic = *topic};
+    return &grown[t->n++];
 }
 
-/* No node sees a record succeed. But of the records that the group has read, those that added no failure have. */
-void account_follow_trend(struct account_trend *t, const struct group_account *a, int64_t now_ms)
+/* False: the group no longer has the topic. */
+static bool follow_trend(struct failure_trend *t, struct group_account *a, const struct service_lag_group *group,
+                         const struct lag_group_sample *gs)
 {
-    int64_t least = MAX(MIN(a->position, ACCOUNT_FAILING_RECORDS), ACCOUNT_FAILING_RECORDS_MIN);
-    int64_t new_failures = t->begun ? a->failures - t->failures : 0;
-    bool was_failing = t->failing;
+    struct failure_counts now = {.unresolved = a->failures, .retrying = a->retrying};
+    bool is_whole = uuid_is_nil(&t->topic);
+    uint32_t empty_percent = 0;
+    uint32_t n = 0;
 
-    if (t->begun) {
-        t->read += MAX(a->position - t->position, 0);
-        t->failed += new_failures;
-    } else if (!t->failing) { /* otherwise the previous coordinator has counted */
-        t->read = a->position - a->start;
-        t->failed = a->retrying + (a->letter_age_ms < LAG_TREND_MS ? a->dead_letters : 0);
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        const struct service_lag_part *p = &group->parts[i];
+
+        if (p->role == LAG_ROLE_INPUT && (is_whole || uuid_equal(&p->topic, &t->topic))) {
+            now.read += p->end_offset - MAX(p->lag - p->queue.retrying, 0);
+            now.failed += p->reported + p->queue.retrying + p->queue.dead + p->queue.dropped;
+            t->last.read += t->begun ? 0 : p->log_start;
+            empty_percent += p->unread.empty_percent;
+            n++;
+        }
     }
-    if (t->failed * ACCOUNT_FAILING_SHARE < t->read) {
-        t->read = t->failed = 0;
+    if (n == 0) {
+        return false;
     }
-    forget_failures(t, MAX(MAX(a->retrying, new_failures), ACCOUNT_FAILING_RECORDS));
-    t->begun = true;
-    t->position = a->position;
-    t->failures = a->failures;
-    t->failing = MIN(MIN(t->failed, t->read), a->retrying + a->dead_letters) >= least;
-    if (!was_failing) {
-        t->failing_since_ms = now_ms;
+    if (is_whole) {
+        now.failed = a->failures;
+        empty_percent = 0; /* a mean of several topics would say nothing */
     }
+    int64_t failing_ms = failure_trend_follow(t, &now, empty_percent / n, gs);
+    if (failing_ms > a->failing_ms || (failing_ms == a->failing_ms && !is_whole)) {
+        a->failing_ms = failing_ms;
+        a->failing = *t;
+    }
+    return true;
+}
+
+/* The trend of the whole group also has the failures whose topic is not known. */
+void account_follow_trends(struct account_trends *t, struct group_account *a, const struct service_lag_group *group,
+                           const struct lag_group_sample *gs)
+{
+    uint32_t kept = 0;
+
+    if (!a->has_queues) {
+        return;
+    }
+    (void)account_trend_of(t, &(struct uuid){0});
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        if (group->parts[i].role == LAG_ROLE_INPUT) {
+            (void)account_trend_of(t, &group->parts[i].topic);
+        }
+    }
+    for (uint32_t i = 0; i < t->n; i++) {
+        if (follow_trend(&t->items[i], a, group, gs)) {
+            t->items[kept++] = t->items[i];
+        }
+    }
+    t->n = kept;
 }
 
 static void evaluate_wait(struct group_account *a, int64_t waited_ms, const struct lag_group_history *g,
@@ -225,30 +259,37 @@ static void evaluate_wait(struct group_account *a, int64_t waited_ms, const stru
     }
 }
 
-/* A batch job may leave retries for its next run, like any unread records, as long as retention keeps them. */
-static bool waits_for_next_run(const struct group_account *a, const struct lag_group_history *g,
-                               const struct lag_group_sample *gs)
+static void evaluate_failures(struct group_account *a, const struct lag_group_history *g,
+                              const struct lag_group_sample *gs)
 {
-    return !g->running && a->has_retry_commit && !a->retries_expire && gs->objective_ms == 0 && !lag_was_service(g);
+    if (gs->failed_max >= 0) {
+        bool counts = (g->running || gs->objective_ms > 0) && !a->on_standby;
+        if (counts && a->retrying + a->dead_letters + a->dropped > gs->failed_max) {
+            a->status = MAX(a->status, LAG_FAILING);
+            a->alarms |= 1u << LAG_ALARM_FAILING;
+        }
+    } else if (g->running && a->retrying + a->dead_letters >= FAILING_RECORDS_MIN) {
+        evaluate_wait(a, a->failing_ms, g, gs, LAG_FAILING, LAG_ALARM_FAILING);
+    } else if (g->running && a->dropped > 0) { /* so many rejections are no longer a matter of single records */
+        evaluate_wait(a, a->failing_ms, g, gs, LAG_UNKNOWN, LAG_ALARM_DROPPED);
+    }
 }
 
-void account_evaluate(struct group_account *a, const struct account_trend *t, const struct lag_group_history *g,
-                      const struct lag_group_sample *gs)
+void account_evaluate(struct group_account *a, const struct lag_group_history *g, const struct lag_group_sample *gs)
 {
     bool expiring = a->letter_loss_in_ms >= 0 && a->letter_loss_in_ms < a->letter_age_ms / LAG_RISK_SHARE;
 
-    a->failing_ms = t->failing ? gs->now_ms - t->failing_since_ms : -1;
     evaluate_wait(a, a->unread_retries.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_RETRIES_UNREAD);
     evaluate_wait(a, a->unmoved.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_RETRIES_STOPPED);
     evaluate_wait(a, a->unread_topic.age_ms, g, gs, LAG_STOPPED, LAG_ALARM_TOPIC_UNREAD);
-    if (g->running) { /* a batch job may leave failures for its next run */
-        evaluate_wait(a, a->failing_ms, g, gs, LAG_FAILING, LAG_ALARM_FAILING);
-    }
-    if (waits_for_next_run(a, g, gs)) {
+    evaluate_failures(a, g, gs);
+    /* A batch job may leave retries for its next run, as long as retention keeps them. */
+    if (!g->needed && a->has_retry_commit && !a->retries_expire) {
         a->alarms &= ~(1u << LAG_ALARM_RETRIES_UNREAD);
     }
     a->alarms |= a->uncounted;
-    a->alarms |= (unsigned)(a->dropped > 0) << LAG_ALARM_DROPPED;
+    a->notes |= (unsigned)(a->rejected > 0) << LAG_ALARM_DROPPED;
+    a->alarms |= (unsigned)(a->dropped > a->rejected) << LAG_ALARM_DROPPED;
     a->alarms |= (unsigned)expiring << LAG_ALARM_LETTERS_EXPIRING;
     a->alarms |= (unsigned)(a->lost_letters > 0) << LAG_ALARM_LETTERS_LOST;
     a->alarms |= (unsigned)(a->unlisted_lost > a->lost_letters) << LAG_ALARM_LOST;
@@ -260,6 +301,7 @@ void account_add_to(const struct group_account *a, struct lag_verdict *v)
 
     own.status = a->status;
     own.alarms = a->alarms;
+    own.notes = a->notes;
     own.lost = a->unlisted_lost;
     lag_verdict_add(v, &own);
 }

@@ -4,15 +4,7 @@
 #ifndef CAIRN_SERVICE_ACCOUNT_H
 #define CAIRN_SERVICE_ACCOUNT_H
 
-#include "node/service/consumer/lag_rules.h"
-#include "proto/base/uuid.h"
-
-/* A group is failing if at least one in so many of its recent offsets has failed. The share is that low because a
- * transactional producer may use every second offset for a marker. */
-#define ACCOUNT_FAILING_SHARE 3
-#define ACCOUNT_FAILING_RECORDS 10    /* fewer are poison records, ... */
-#define ACCOUNT_FAILING_RECORDS_MIN 3 /* ... unless the group has read no others */
-#define ACCOUNT_ALARMS (~0u << LAG_ALARM_FAILING)
+#include "node/service/consumer/failure_trend.h"
 
 struct service_lag_group;
 
@@ -30,6 +22,7 @@ struct group_account {
     int64_t dropped; /* this and the next two: not acknowledged */
     int64_t lost;
     int64_t lost_letters;       /* part of @lost */
+    int64_t rejected;           /* part of @dropped */
     int64_t letter_age_ms;      /* of the oldest open dead letter; -1: there is none */
     int64_t letter_loss_in_ms;  /* until retention may delete one; -1: it will not */
     int64_t letters_on_standby; /* part of @dead_letters; the mirror's source reports them */
@@ -45,33 +38,31 @@ struct group_account {
     unsigned uncounted;                 /* the alarms about losses whose number is not known */
     bool has_retry_commit;              /* the group has read GROUP.retry before, and may still do so */
     bool retries_expire;                /* retention will soon delete unread retries */
-    /* for struct account_trend */
-    int64_t position; /* the sum of the offsets up to which the group has read its topics */
-    int64_t start;    /* the sum of their log starts */
-    int64_t failures; /* records that wait for a retry, are open dead letters, or were ever dropped */
+    bool on_standby;                    /* one of its topics follows a mirror */
+    int64_t failures;                   /* records that wait for a retry, are open dead letters, or were ever dropped */
+    /* from account_follow_trends() */
+    int64_t failing_ms;           /* for how long many records have failed; -1: they do not */
+    struct failure_trend failing; /* the trend with that time */
     /* from account_evaluate() */
     unsigned alarms;
+    unsigned notes;
     enum lag_status status; /* the group's status is at least this */
-    int64_t failing_ms;     /* for how long most records have failed; -1: they do not */
 };
 
-/* Counts the records since the last sample after which most succeeded. Begins zeroed. */
-struct account_trend {
-    bool begun;
-    bool failing;
-    int64_t position; /* at the last sample */
-    int64_t failures;
-    int64_t read;
-    int64_t failed;
-    int64_t failing_since_ms;
+/* Of a group with failures. Begins zeroed; free @items. */
+struct account_trends {
+    struct failure_trend *items;
+    uint32_t n;
 };
 
 struct group_account account_of(const struct service_lag_group *group, const struct lag_group_history *g);
 bool account_is_empty(const struct group_account *a);
-/* @a is a new sample, and complete. */
-void account_follow_trend(struct account_trend *t, const struct group_account *a, int64_t now_ms);
-void account_evaluate(struct group_account *a, const struct account_trend *t, const struct lag_group_history *g,
-                      const struct lag_group_sample *gs);
+struct failure_trend *account_trend_of(struct account_trends *t,
+                                       const struct uuid *topic); /* adds it; NULL: out of memory */
+/* @a is a new sample of @group, and complete. */
+void account_follow_trends(struct account_trends *t, struct group_account *a, const struct service_lag_group *group,
+                           const struct lag_group_sample *gs);
+void account_evaluate(struct group_account *a, const struct lag_group_history *g, const struct lag_group_sample *gs);
 /* Adds its alarms, status and losses to the verdict of the group's partitions. */
 void account_add_to(const struct group_account *a, struct lag_verdict *v);
 

@@ -2,6 +2,7 @@
 #ifndef CAIRN_SERVICE_CONSUMER_INTERNAL_H
 #define CAIRN_SERVICE_CONSUMER_INTERNAL_H
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/service/consumer/lag_status.h"
 #include "node/service/service_internal.h"
 
@@ -75,9 +76,11 @@ struct consumer_loss lag_observe_topic(const struct service_lag *l, struct servi
 
 /* lag_loss.c. It sets the parts' verdict.lost, and may add to l->pending. */
 void lag_count_losses(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
+void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 void lag_free_writes(struct service_lag *l);
 
 /* lag_status.c */
+int64_t lag_config(const struct service *s, enum cluster_config id, const char *group);
 void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 struct group_status *lag_status_of(struct service *s, const char *name); /* adds it; NULL: out of memory */
 /* See unknown_end in struct partition_status. -1: there is none. */

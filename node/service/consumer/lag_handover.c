@@ -1,6 +1,7 @@
 /* Tells the other nodes which consumer groups are stalled or failing, so that a warning outlasts a move of its
  * coordinator. Each round of the lag monitor repeats the notice. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/task/peer.h"
@@ -9,6 +10,24 @@
 #define STALLS_MAX 100 /* of one node */
 #define NAME_MAX_BYTES 1024
 #define KEPT_MS 60000 /* long enough for the next round and an election */
+
+static void inherit_trend(struct group_status *g, const Cairn__Native__GroupStall *in, int64_t now_ms)
+{
+    struct uuid topic = {0};
+
+    if (in->failing_topic_id.len == sizeof topic) {
+        memcpy(&topic, in->failing_topic_id.data, sizeof topic);
+    }
+    g->trends.n = 0;
+    struct failure_trend *t = in->failed_records > 0 ? account_trend_of(&g->trends, &topic) : NULL;
+    if (t != NULL) {
+        t->failing = true;
+        t->streak =
+            (struct failure_counts){in->read_records, in->failed_records, in->failed_records, in->failed_records};
+        t->since_ms = now_ms - in->failing_ms;
+        t->failed_ms = now_ms;
+    }
+}
 
 void consumer_handle_stalls(struct task *t, void *data)
 {
@@ -31,22 +50,22 @@ void consumer_handle_stalls(struct task *t, void *data)
             memcpy(&g->inherited.topic, in->topic_id.data, in->topic_id.len);
         }
         g->inherited.until_ms = env_now_ms(s->env) + KEPT_MS;
-        g->trend = (struct account_trend){.failing = in->failed_records > 0,
-                                          .read = in->read_records,
-                                          .failed = in->failed_records,
-                                          .failing_since_ms = (int64_t)env_now_ms(s->env) - in->failing_ms};
+        inherit_trend(g, in, (int64_t)env_now_ms(s->env));
     }
     peer_respond_bytes(t, (const uint8_t *)"", 0);
 }
 
-static void describe(const struct group_status *g, int64_t now_ms, Cairn__Native__GroupStall *out)
+static void describe(const struct group_status *g, Cairn__Native__GroupStall *out)
 {
+    const struct failure_trend *t = &g->account.failing;
+
     cairn__native__group_stall__init(out);
     out->group = (char *)(uintptr_t)g->name;
-    if (g->trend.failing) {
-        out->failing_ms = now_ms - g->trend.failing_since_ms;
-        out->read_records = g->trend.read;
-        out->failed_records = g->trend.failed;
+    if (t->failing) {
+        out->failing_topic_id = (ProtobufCBinaryData){sizeof t->topic, (uint8_t *)(uintptr_t)t->topic.bytes};
+        out->failing_ms = g->account.failing_ms;
+        out->read_records = t->streak.read;
+        out->failed_records = MIN(t->streak.failed, t->streak.unresolved);
     }
     if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0) {
         struct partition_status *p = &g->partitions[g->stalled];
@@ -68,9 +87,9 @@ void lag_announce_stalls(struct service *s)
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL && m.n_stalls < STALLS_MAX;
          g = service_next_group_status(s, g)) {
-        if (((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0 || g->trend.failing) &&
+        if (((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0 || g->account.failing.failing) &&
             strlen(g->name) <= NAME_MAX_BYTES) {
-            describe(g, (int64_t)env_now_ms(s->env), &stalls[m.n_stalls]);
+            describe(g, &stalls[m.n_stalls]);
             pointers[m.n_stalls] = &stalls[m.n_stalls];
             m.n_stalls++;
         }

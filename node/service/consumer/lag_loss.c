@@ -147,7 +147,7 @@ static void observe(const struct service_lag *l, struct service_lag_group *group
         if (t == NULL || t->rules.deletes || !MUTANT(COMPACTION_LOSS_NOT_COUNTED)) {
             p->lost_ahead = observe_queue(p, l->acknowledge, c);
         }
-    } else if (p->error == 0 && p->offset >= 0 && (p->subscribed || p->role == LAG_ROLE_RETRY)) {
+    } else if (p->error == 0 && p->offset >= 0 && (p->subscribed || p->watched || p->role == LAG_ROLE_RETRY)) {
         p->lost_ahead = observe_offsets(t, p, l->acknowledge, c);
         if (p->role == LAG_ROLE_RETRY) { /* in case that the offset is deleted */
             (void)add_step(c, LOSS_SKIP, 0, MIN(p->offset, p->log_start));
@@ -223,19 +223,20 @@ static void stored(struct shard_op *op)
     service_lag_release(w->lag);
 }
 
-static void store(struct service_lag *l, struct service_lag_group *group, struct loss_change *changes, uint32_t n)
+/* Takes over @entry (NULL: out of memory). */
+static void store(struct service_lag *l, struct service_lag_group *group, struct entry *entry,
+                  void (*done)(struct shard_op *op))
 {
     struct loss_write *w = calloc(1, sizeof *w);
 
-    if (w != NULL) {
-        w->op.entry = entry_of(group->group, changes, n);
-    }
-    if (w == NULL || w->op.entry == NULL) {
+    if (w == NULL || entry == NULL) {
+        entry_release(entry);
         free(w);
         fail(l, group, ERR_NOMEM);
         return;
     }
-    w->op.op = (struct shard_op){.run = coordinator_loss_run, .done = stored};
+    w->op.op = (struct shard_op){.run = coordinator_loss_run, .done = done};
+    w->op.entry = entry;
     w->op.group = service_internal_group(l->service, group->group);
     w->op.name = group->group;
     w->lag = l;
@@ -288,9 +289,33 @@ void lag_count_losses(struct service_lag *l, struct service_lag_group *group, co
         urgent = urgent || change.urgent;
     }
     if (n > 0 && is_due(l, group->group, urgent)) {
-        store(l, group, changes, n);
+        store(l, group, entry_of(group->group, changes, n), stored);
     }
     free(changes);
+}
+
+static void uptime_stored(struct shard_op *op)
+{
+    service_lag_release(
+        container_of(op, struct loss_write, op.op)->lag); /* after an error, the next sample tries again */
+}
+
+void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
+{
+    Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
+    Cairn__Command__ConsumerGroupUptime uptime = CAIRN__COMMAND__CONSUMER_GROUP_UPTIME__INIT;
+    const struct group_status *g;
+
+    HASH_FIND_STR(l->service->consumer->statuses, group->group, g);
+    if (g == NULL || !g->history.begun || group->missing || lag_uptime_hours(&g->history) == f->activity.uptime_hours ||
+        metadata_fsm_version(service_metadata(l->service)) < WATCHED_GROUPS_VERSION) {
+        return;
+    }
+    uptime.group = (char *)(uintptr_t)group->group;
+    uptime.hours = lag_uptime_hours(&g->history);
+    command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_UPTIME;
+    command.uptime = &uptime;
+    store(l, group, consumer_groups_entry(&command), uptime_stored);
 }
 
 void lag_free_writes(struct service_lag *l)

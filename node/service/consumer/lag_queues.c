@@ -43,6 +43,8 @@ static struct lag_queue queue_of(const Cairn__Native__QueueStatus *q, bool has_m
                               .acknowledged_lost = (int64_t)q->acknowledged_lost,
                               .dropped = (int64_t)q->dropped,
                               .acknowledged_dropped = (int64_t)q->acknowledged_dropped,
+                              .rejected = (int64_t)q->rejected,
+                              .dead = (int64_t)q->dead,
                               .lag = q->lag,
                               .end_offset = q->end_offset,
                               .due_offset = skips_retries ? q->due_offset : 0,
@@ -70,6 +72,19 @@ static bool belongs_to_account(const struct service_lag_group *group, const stru
     }
 }
 
+/* The counts wait in l->queues, after the group's queues, until its parts exist. */
+static void take_failures(struct service_lag *l, struct service_lag_group *group, const Cairn__Native__QueueStatus *q)
+{
+    for (size_t i = 0; i < q->n_failures; i++) {
+        const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(l->service), q->failures[i]->topic);
+
+        if (t != NULL) {
+            l->queues[l->n_queues++] = (struct service_lag_part){.topic = t->id, .reported = q->failures[i]->records};
+            group->n_reported++;
+        }
+    }
+}
+
 static void take_queue(struct service_lag *l, struct service_lag_group *group, struct coordinator_fetch *f,
                        const Cairn__Native__QueueStatus *q)
 {
@@ -94,6 +109,7 @@ static void take_queue(struct service_lag *l, struct service_lag_group *group, s
     if (q->kind == QUEUE_SHARE && part->queue.deleted) { /* only its position in GROUP.retry is left */
         part->queue.kind = QUEUE_RETIRED;
         part->queue.acknowledged_dropped = part->queue.dropped;
+        part->queue.rejected = 0;
     } else if (q->kind == QUEUE_SHARE) { /* in place of its commit */
         f->parts[f->n_parts++] =
             (struct coordinator_part){.topic = part->topic, .partition = part->partition, .offset = part->offset};
@@ -106,14 +122,21 @@ static void take_queues(void *data, int error, Cairn__Native__QueueStatus **queu
     struct service_lag_group *group = &l->groups[l->looked];
     struct coordinator_fetch *f = &l->fetch->calls[l->looked++].op.u.fetch;
     struct coordinator_part *parts = realloc(f->parts, (f->n_parts + n + 1) * sizeof *parts);
-    struct service_lag_part *all = realloc(l->queues, (l->n_queues + n + 1) * sizeof *all);
+    size_t room = l->n_queues + n + 1;
 
+    for (size_t i = 0; i < n; i++) {
+        room += queues[i]->n_failures;
+    }
+    struct service_lag_part *all = realloc(l->queues, room * sizeof *all);
     f->parts = parts != NULL ? parts : f->parts;
     l->queues = all != NULL ? all : l->queues;
     f->request.error = parts == NULL || all == NULL ? ERR_NOMEM : error;
     group->first_queue = l->n_queues;
     for (size_t i = 0; f->request.error == 0 && i < n; i++) {
         take_queue(l, group, f, queues[i]);
+    }
+    for (size_t i = 0; f->request.error == 0 && i < n; i++) {
+        take_failures(l, group, queues[i]);
     }
     lag_ask_queues(l->fetch);
 }
@@ -182,6 +205,7 @@ static int add_topic(struct service_lag *l, struct service_lag_group *group, uin
         struct service_lag_part *p = &l->parts[i];
         if (uuid_equal(&p->topic, &t->id) && (uint32_t)p->partition < t->n_partitions) {
             p->role = role;
+            p->watched = false; /* the account has the warnings about these topics */
             has_part[p->partition] = true;
         }
     }
@@ -250,6 +274,7 @@ static int add_due_offsets(struct service_lag *l, uint32_t first)
             return ERR_NOMEM;
         }
         part->role = LAG_ROLE_DUE;
+        part->watched = own.watched;
         part->twin = l->ends.n - 1 - i;
     }
     return 0;
@@ -300,6 +325,16 @@ static int add_deleted_retries(struct service_lag *l, struct service_lag_group *
     return rv;
 }
 
+static void add_reported(struct service_lag *l, uint32_t first, const struct service_lag_part *count)
+{
+    for (uint32_t i = first; i < l->ends.n; i++) {
+        if (uuid_equal(&l->parts[i].topic, &count->topic)) {
+            l->parts[i].reported += count->reported;
+            return;
+        }
+    }
+}
+
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
                         uint32_t first)
 {
@@ -315,6 +350,9 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
             assert(part < l->parts + l->ends.n && uuid_equal(&part->topic, &l->queues[group->first_queue + i].topic));
             (part++)->queue = l->queues[group->first_queue + i].queue;
         }
+    }
+    for (uint32_t i = 0; i < group->n_reported; i++) {
+        add_reported(l, first, &l->queues[group->first_queue + group->n_queues + i]);
     }
     group->n_parts = l->ends.n - first;
     rv = add_queues(l, group, QUEUE_FAILED, false);
@@ -383,6 +421,7 @@ static bool acknowledge(struct service_lag_group *group, struct service_lag_part
         .raft_group = q->raft_group, .offset = q->lost, .kind = q->kind, .dropped = (uint64_t)q->dropped};
     group->acknowledged += q->dropped - q->acknowledged_dropped;
     q->acknowledged_dropped = q->dropped;
+    q->rejected = 0;
     return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#define HOUR_MS INT64_C(3600000)
 #define TREND_MARGIN 20    /* a change of less than a twentieth is no trend */
 #define TREND_FIRST_MS 900 /* the first estimate needs this much time */
 #define CLOCK_NOISE_MS 500 /* inactive_ms comes from the wall clock, and now_ms does not */
@@ -21,6 +22,7 @@ void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v)
         sum->status = LAG_UNKNOWN;
     }
     sum->alarms |= v->alarms;
+    sum->notes |= v->notes;
     sum->behind_ms = MAX(sum->behind_ms, v->behind_ms);
     sum->stalled_ms = MAX(sum->stalled_ms, v->stalled_ms);
     sum->catch_up_ms = sum->status == LAG_CATCHING_UP ? MAX(sum->catch_up_ms, v->catch_up_ms) : -1;
@@ -79,9 +81,19 @@ static void note_activity(struct lag_group_history *g, const struct lag_group_sa
     g->active_ms = active_ms;
 }
 
+static bool is_stopped_service(const struct lag_group_history *g, const struct lag_group_sample *gs)
+{
+    return !gs->has_members && lag_uptime_hours(g) == LAG_SERVICE_HOURS && gs->inactive_ms >= lag_alarm_ms(g, gs);
+}
+
 void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample *gs, int64_t waited_ms)
 {
     note_activity(g, gs);
+    if (!g->begun && gs->uptime_hours > 0) {
+        g->had_members = true;
+        g->members_seen_ms = gs->has_members ? gs->now_ms : g->active_ms;
+        g->members_since_ms = g->members_seen_ms - gs->uptime_hours * HOUR_MS;
+    }
     if (!g->begun || gs->commit_stamp != g->commit_stamp) {
         if (g->begun) { /* time in which there was nothing to commit does not count */
             int64_t gap_ms = g->longest_gap_ms > 0 ? g->longest_gap_ms : gs->now_ms - g->commit_seen_ms;
@@ -104,7 +116,7 @@ void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample 
         g->allowed_ms = MAX(gs->tolerance_ms, LAG_INTERVALS_ALLOWED * commit_interval_ms(g));
     }
     g->running = gs->has_members || (gs->commits_alone && gs->inactive_ms <= g->allowed_ms);
-    g->abandoned = !g->running && gs->objective_ms == 0 && gs->inactive_ms >= LAG_ABANDONED_MS;
+    g->needed = gs->objective_ms > 0 || g->running || is_stopped_service(g, gs);
 }
 
 int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_sample *gs)
@@ -112,9 +124,9 @@ int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_s
     return gs->objective_ms > 0 ? gs->objective_ms : MAX(g->allowed_ms, LAG_ALARM_FACTOR * gs->tolerance_ms);
 }
 
-bool lag_was_service(const struct lag_group_history *g)
+uint32_t lag_uptime_hours(const struct lag_group_history *g)
 {
-    return g->members_seen_ms - g->members_since_ms >= LAG_SERVICE_MS;
+    return (uint32_t)MIN((g->members_seen_ms - g->members_since_ms) / HOUR_MS, LAG_SERVICE_HOURS);
 }
 
 /* ---- a partition ------------------------------------------------------------------------------------------------- */
@@ -211,14 +223,32 @@ static void track_rewinds(struct lag_history *h, int64_t offset, bool unread, in
     }
 }
 
+/* Some applications commit the offset of the last record that they have processed, instead of the next one. */
+static bool may_commit_last_offset(const struct lag_group_history *g, const struct lag_group_sample *gs,
+                                   const struct lag_history *h, const struct lag_sample *s)
+{
+    return s->one_short && g->running && gs->objective_ms == 0 && !h->reached_end && !h->stall_inherited &&
+           s->age_ms + CLOCK_NOISE_MS >= gs->inactive_ms;
+}
+
+/* Without a commit, the consumer may have begun at the end. Only records that arrive later certainly wait for it. */
+static int64_t position_of(const struct lag_history *h, const struct lag_sample *s)
+{
+    if (s->committed) {
+        return MIN(s->offset, s->end_offset);
+    }
+    if (s->watched) {
+        return 0;
+    }
+    return h->begun ? h->offset : s->end_offset;
+}
+
 /* Returns the age of the oldest unread record. */
 static int64_t remember(const struct lag_group_history *g, const struct lag_group_sample *gs, struct lag_history *h,
                         const struct lag_sample *s)
 {
-    /* Without a commit, the consumer may have begun at the end. Only records that arrive later certainly wait for it.
-     */
-    int64_t offset = s->committed || !h->begun ? MIN(s->committed ? s->offset : INT64_MAX, s->end_offset) : h->offset;
-    bool unread = s->readable && offset < s->end_offset;
+    int64_t offset = position_of(h, s);
+    bool unread = s->readable && offset < s->end_offset && !may_commit_last_offset(g, gs, h, s);
     bool moved = h->begun && (offset != h->offset || s->backs_off);
     /* The wait of a consumer that is no member goes on: only its next commit shows that it is there. */
     bool waits = unread && s->subscribed && (g->running || gs->commits_alone);
@@ -245,6 +275,7 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
         h->inherited_ms = g->first_sample && s->committed && !gs->share ? MAX(MIN(now.age_ms, gs->inactive_ms), 0) : 0;
     }
     h->waiting = waits;
+    h->reached_end |= s->offset > 0 && !s->readable && !s->one_short;
     h->offset = offset;
     h->begun = true;
     return unread ? now.age_ms : -1;
@@ -287,7 +318,7 @@ static enum lag_status status_of(const struct lag_group_history *g, const struct
     if (age_ms > g->allowed_ms && no_progress_ms(g, gs, h) >= g->allowed_ms) {
         return LAG_STALLED;
     }
-    if (!g->running) {
+    if (!g->running || (s->watched && !s->subscribed)) {
         return LAG_STOPPED;
     }
     if (is_loop(&h->failed_runs, LOOP_RUNS, gs)) {
@@ -308,7 +339,7 @@ static enum lag_status status_of(const struct lag_group_history *g, const struct
 }
 
 static unsigned alarms_of(const struct lag_group_history *g, const struct lag_group_sample *gs,
-                          const struct lag_history *h, const struct lag_verdict *v)
+                          const struct lag_history *h, const struct lag_sample *s, const struct lag_verdict *v)
 {
     /* Members that get no work, or keep leaving without a commit, are not waiting for a long commit interval. */
     bool cautious = !gs->share && !gs->not_ready && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN &&
@@ -320,14 +351,16 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
     if (gs->objective_ms > 0) {
         stall_ms = alarm_ms;
     }
-    if (v->status == LAG_STALLED && v->stalled_ms >= stall_ms) {
+    /* The time after the last attempt does not count, or a few runs of a debugging consumer would be a crash loop. */
+    int64_t tried_ms = g->running ? v->stalled_ms : v->stalled_ms - gs->inactive_ms;
+    if (v->status == LAG_STALLED && tried_ms >= stall_ms && !s->blocked) {
         alarms |= 1u << LAG_ALARM_STALLED;
     }
     if (v->status == LAG_FALLING_BEHIND && h->trend == LAG_FALLING_BEHIND && h->trend_settled &&
         gs->objective_ms == 0 && v->behind_ms >= stall_ms) {
         alarms |= 1u << LAG_ALARM_FALLING_BEHIND;
     }
-    if (v->status == LAG_STOPPED && lag_was_service(g) && MIN(v->behind_ms, gs->inactive_ms) >= alarm_ms) {
+    if (v->status == LAG_STOPPED && is_stopped_service(g, gs) && v->behind_ms >= alarm_ms) {
         alarms |= 1u << LAG_ALARM_STOPPED;
     }
     if (gs->objective_ms > 0 && v->behind_ms > gs->objective_ms) {
@@ -336,30 +369,73 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
     if (v->status >= LAG_FALLING_BEHIND && v->loss_in_ms >= 0 && v->loss_in_ms < v->behind_ms / LAG_RISK_SHARE) {
         alarms |= 1u << LAG_ALARM_AT_RISK;
     }
-    return g->abandoned ? 0 : alarms;
+    return alarms;
+}
+
+/* The consumers will skip the records up to that offset, or reset it. No record's age shows that. */
+static struct lag_verdict beyond_end(const struct lag_group_history *g, const struct lag_group_sample *gs,
+                                     struct lag_history *h, const struct lag_sample *s)
+{
+    struct lag_verdict v = LAG_VERDICT_NONE;
+
+    if (h->offset != s->offset) {
+        *h = (struct lag_history){.begun = true, .offset = s->offset, .waiting_since_ms = gs->now_ms};
+    }
+    v.status = LAG_STOPPED;
+    if (g->running || s->watched) {
+        v.status = LAG_STALLED;
+        v.stalled_ms = gs->now_ms - h->waiting_since_ms;
+        v.alarms = (unsigned)(v.stalled_ms >= lag_alarm_ms(g, gs)) << LAG_ALARM_STALLED;
+    }
+    return v;
 }
 
 struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag_group_sample *gs,
                              struct lag_history *h, const struct lag_sample *s)
 {
     struct lag_verdict v = LAG_VERDICT_NONE;
-    int64_t age_ms = remember(g, gs, h, s);
 
-    if (!s->subscribed && !is_loop(&h->failed_runs, LOOP_RUNS, gs)) {
+    if (s->offset > s->end_offset && (s->subscribed || s->watched)) {
+        return beyond_end(g, gs, h, s);
+    }
+    int64_t age_ms = remember(g, gs, h, s);
+    if (!s->subscribed && !s->watched && !is_loop(&h->failed_runs, LOOP_RUNS, gs)) {
         return v; /* unless the members that read this topic keep crashing, the group has given it up */
     }
     if (age_ms < 0) {
         v.status = s->committed || !s->readable ? LAG_KEEPING_UP : LAG_UNKNOWN;
+        v.notes = (unsigned)(s->one_short && s->age_ms >= lag_alarm_ms(g, gs)) << LAG_ALARM_STALLED;
         return v;
     }
     v.status = status_of(g, gs, h, s, age_ms);
     v.behind_ms = age_ms;
-    v.loss_in_ms = s->committed ? s->expires_in_ms : -1;
+    v.loss_in_ms = s->committed || s->watched ? s->expires_in_ms : -1;
     if (v.status == LAG_STALLED) {
         v.stalled_ms = no_progress_ms(g, gs, h);
     } else if (v.status == LAG_CATCHING_UP && h->trend == LAG_CATCHING_UP) {
         v.catch_up_ms = (int64_t)MIN((double)s->lag / h->shrink_per_ms, (double)INT32_MAX * 1000);
     }
-    v.alarms = alarms_of(g, gs, h, &v);
+    v.alarms = alarms_of(g, gs, h, s, &v);
+    if (!g->needed && (v.alarms >> LAG_ALARM_STALLED & 1) == 0) {
+        v.notes = v.alarms;
+        v.alarms = 0;
+    }
     return v;
+}
+
+void lag_add_loss(const struct lag_group_history *g, const struct lag_history *h, const struct lag_sample *s,
+                  struct lag_verdict *v)
+{
+    bool is_read = (g->needed && s->subscribed) || (v->alarms >> LAG_ALARM_STALLED & 1) != 0;
+    bool may_be_processed = s->lost == 1 && !h->reached_end; /* see may_commit_last_offset() */
+
+    v->lost = s->lost;
+    if (s->lost == 0) {
+        return;
+    }
+    if (s->watched || s->of_retries || (is_read && !may_be_processed)) {
+        v->alarms |= 1u << LAG_ALARM_LOST;
+    } else {
+        v->notes |= 1u << LAG_ALARM_LOST;
+    }
 }

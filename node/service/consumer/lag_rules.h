@@ -1,7 +1,8 @@
 /* Decides the status of a consumer group in each partition, and which alarms it raises. Pure: the caller passes in
  * samples and the time. deploy/site/run/lag.md explains the rules to users.
  *
- * The rules go by the age of the oldest unread record, and by how long it has waited for the running group. They do not
+ * A group with a lag objective is watched: the age of its oldest unread record decides, and the rest explains why.
+ * For other groups, the rules also go by how long that record has waited for running members. They do not
  * go by a window of commits, which fails on topics with little traffic (Burrow's issues 303 and 745). */
 #ifndef CAIRN_SERVICE_LAG_RULES_H
 #define CAIRN_SERVICE_LAG_RULES_H
@@ -9,17 +10,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LAG_ALARM_FACTOR 5                       /* an alarm needs this many times the tolerance, ... */
-#define LAG_CAUTIOUS_FACTOR 60                   /* ... or this many, until it is known how often the group commits */
-#define LAG_COMMIT_INTERVALS 8                   /* that are remembered */
-#define LAG_COMMITS_TO_LEARN 3                   /* after this many commits, their interval is known */
-#define LAG_COMMIT_BURST_MS 1000                 /* commits within this time count as one */
-#define LAG_INTERVALS_ALLOWED 3                  /* a group may be behind by this many of its commit intervals */
-#define LAG_TREND_MS 30000                       /* a trend is measured over at least this time */
-#define LAG_RETRY_GAP_MAX_MS 3600000             /* so long after its last attempt, a loop is over */
-#define LAG_SERVICE_MS (INT64_C(12) * 3600000)   /* a group that has had members for so long is no batch job */
-#define LAG_ABANDONED_MS (INT64_C(72) * 3600000) /* without members and commits */
-#define LAG_RISK_SHARE 3                         /* at risk when less than a third of the record's age is left */
+#define LAG_ALARM_FACTOR 5           /* an alarm needs this many times the tolerance, ... */
+#define LAG_CAUTIOUS_FACTOR 60       /* ... or this many, until it is known how often the group commits */
+#define LAG_COMMIT_INTERVALS 8       /* that are remembered */
+#define LAG_COMMITS_TO_LEARN 3       /* after this many commits, their interval is known */
+#define LAG_COMMIT_BURST_MS 1000     /* commits within this time count as one */
+#define LAG_INTERVALS_ALLOWED 3      /* a group may be behind by this many of its commit intervals */
+#define LAG_TREND_MS 30000           /* a trend is measured over at least this time */
+#define LAG_RETRY_GAP_MAX_MS 3600000 /* so long after its last attempt, a loop is over */
+#define LAG_SERVICE_HOURS 12         /* a group that has had members for so long is no batch job */
+#define LAG_RISK_SHARE 3             /* at risk when less than a third of the record's age is left */
 
 /* In order of severity: a group has the highest status of its partitions. X(NAME, the word in answers and metrics) */
 #define LAG_STATUSES(X)                                                                                                \
@@ -61,6 +61,7 @@ extern const char *const lag_alarm_codes[LAG_ALARM_COUNT];
 struct lag_verdict {
     enum lag_status status;
     unsigned alarms;     /* bits 1 << enum lag_alarm */
+    unsigned notes;      /* the same for findings on which nobody must act */
     int64_t behind_ms;   /* the age of the oldest readable record that is unread */
     int64_t stalled_ms;  /* for how long; -1: it is not stalled */
     int64_t catch_up_ms; /* the expected time; -1: it is not catching up, or its speed is not known yet */
@@ -74,7 +75,9 @@ void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v);
 struct lag_group_sample {
     int64_t now_ms; /* monotonic */
     int64_t tolerance_ms;
-    int64_t objective_ms; /* 0: none */
+    int64_t objective_ms;  /* 0: none */
+    int64_t failed_max;    /* lag.max.failed.records; -1: none */
+    uint32_t uptime_hours; /* as stored */
     bool share;
     bool has_members;
     bool not_ready;     /* its coordinator can assign nothing */
@@ -109,13 +112,17 @@ struct lag_group_history {
     bool first_sample;
     bool members_came_and_left; /* between the last two samples */
     bool member_replaced;       /* the same; one that is killed stays a member until its session times out */
-    bool abandoned;
-    int64_t allowed_ms; /* a partition that is behind by more is not keeping up */
+    bool needed;                /* it is watched, is running, or is a service that has stopped */
+    int64_t allowed_ms;         /* a partition that is behind by more is not keeping up */
 };
 
 struct lag_sample {
     bool committed;
     bool subscribed; /* false: the members no longer read this topic */
+    bool watched;    /* the partition counts whatever the members do */
+    bool of_retries; /* it is in GROUP.retry or GROUP.failed */
+    bool blocked;    /* watched, and @readable only after an open transaction has ended */
+    bool one_short;  /* the committed offset is that of the partition's last record */
     bool readable;   /* some unread record can be read now */
     bool backs_off;  /* a share group's record waits for its next attempt, which holds the offset */
     int64_t offset;
@@ -123,6 +130,7 @@ struct lag_sample {
     int64_t lag;
     int64_t age_ms; /* of the batch at @offset */
     int64_t expires_in_ms;
+    int64_t lost;
 };
 
 /* Consecutive attempts of a group that have not got it any further. */
@@ -138,7 +146,8 @@ struct lag_history {
     bool begun;
     bool waiting; /* a readable record waits */
     bool was_caught_up;
-    int64_t offset; /* without a commit: the end of the partition at the first sample */
+    bool reached_end; /* the group has committed past the last record */
+    int64_t offset;   /* without a commit: the end of the partition at the first sample */
     int64_t waiting_since_ms;
     int64_t caught_up_ms; /* when nothing was unread last */
     /* The trend compares samples at which the offset had moved, so that it does not see the sawtooth of commits. */
@@ -167,12 +176,14 @@ void lag_note_commit(struct lag_group_history *g, int64_t now_ms);
 /* Call it once for a sample, before the partitions. @waited_ms is the highest lag_waited_ms() of these. */
 void lag_judge_group(struct lag_group_history *g, const struct lag_group_sample *gs, int64_t waited_ms);
 int64_t lag_alarm_ms(const struct lag_group_history *g, const struct lag_group_sample *gs); /* before a warning */
-bool lag_was_service(const struct lag_group_history *g);                                    /* and no batch job */
+uint32_t lag_uptime_hours(const struct lag_group_history *g); /* to be stored; at most LAG_SERVICE_HOURS */
 int64_t lag_waited_ms(const struct lag_history *h, int64_t now_ms);
 /* Before the first lag_judge() of a partition whose @offset the previous coordinator has reported as stalled. */
 void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms, uint32_t failed_runs, int64_t now_ms);
-/* Leaves the verdict's losses to the caller. */
+/* Leaves the verdict's losses to lag_add_loss(), which needs no answer of the partition's leader. */
 struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag_group_sample *gs,
                              struct lag_history *h, const struct lag_sample *s);
+void lag_add_loss(const struct lag_group_history *g, const struct lag_history *h, const struct lag_sample *s,
+                  struct lag_verdict *v);
 
 #endif

@@ -121,6 +121,7 @@ static void forget(struct service *s, struct group_status *g)
     blob_release(g->stalled_member);
     blob_release(g->stalled_host);
     free(g->partitions);
+    free(g->trends.items);
     free(g);
 }
 
@@ -158,23 +159,17 @@ const struct group_status *service_next_group_status(const struct service *s, co
 
 bool service_group_is_muted(const struct service *s, const char *group)
 {
-    const char *muted = cluster_config_named(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, group);
-    char prefix[CLUSTER_CONFIG_KEY_SIZE];
+    return strcmp(cluster_config_by_prefix(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, group), "true") == 0;
+}
 
-    (void)snprintf(prefix, sizeof prefix - 1, "%s", group);
-    /* Some applications give their groups a new name at each start. The longest prefix decides. */
-    for (size_t size = strlen(prefix); muted == NULL && size > 0; size--) {
-        memcpy(prefix + size, "*", sizeof "*");
-        muted = cluster_config_named(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_MUTED, prefix);
-    }
-    return muted != NULL && strcmp(muted, "true") == 0;
+int64_t lag_config(const struct service *s, enum cluster_config id, const char *group)
+{
+    return strtoll(cluster_config_by_prefix(service_metadata(s), id, group), NULL, 10);
 }
 
 unsigned service_group_alarms(const struct service *s, const struct group_status *g, const struct lag_verdict *v)
 {
-    unsigned alarms = g->history.abandoned ? v->alarms & ACCOUNT_ALARMS : v->alarms;
-
-    return alarms == 0 || service_group_is_muted(s, g->name) ? 0 : alarms;
+    return v->alarms == 0 || service_group_is_muted(s, g->name) ? 0 : v->alarms;
 }
 
 /* ---- partitions -------------------------------------------------------------------------------------------------- */
@@ -260,6 +255,7 @@ static void judge_unseen(const struct service *s, struct group_status *g, const 
             struct lag_sample sample = p->sample;
 
             sample.subscribed = false;
+            sample.watched = false;
             sample.age_ms += gs->now_ms - p->measured_ms;
             p->verdict = lag_judge(&g->history, gs, &p->history, &sample);
             keep = true;
@@ -326,10 +322,10 @@ static void find_owners(const struct service *s, const struct group_status *g, c
 
 /* ---- evaluation -------------------------------------------------------------------------------------------------- */
 
-static struct lag_group_sample sample_group(const struct service *s, const struct coordinator_fetch *f)
+static struct lag_group_sample sample_group(const struct service *s, const struct coordinator_fetch *f,
+                                            int64_t objective_ms)
 {
     const struct metadata_fsm *m = service_metadata(s);
-    const char *objective = cluster_config_named(m, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, f->group);
     uint32_t members_hash = 0;
 
     for (uint32_t i = 0; i < f->activity.n_members; i++) {
@@ -338,7 +334,9 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
     return (struct lag_group_sample){
         .now_ms = (int64_t)env_now_ms(s->env),
         .tolerance_ms = 1000 * cluster_config_number(m, CLUSTER_CONFIG_GROUPS_LAG_TOLERANCE),
-        .objective_ms = objective == NULL ? 0 : 1000 * strtoll(objective, NULL, 10),
+        .objective_ms = objective_ms,
+        .failed_max = lag_config(s, CLUSTER_CONFIG_GROUP_LAG_FAILED_MAX, f->group),
+        .uptime_hours = f->activity.uptime_hours,
         .share = f->share,
         .has_members = f->activity.n_members > 0,
         .n_members = f->activity.n_members,
@@ -362,9 +360,14 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
                                 const struct service_lag_part *part)
 {
     struct lag_verdict v = LAG_VERDICT_NONE;
-    const struct lag_sample sample = {
+    struct lag_sample sample = {
         .committed = part->offset >= 0,
         .subscribed = part->subscribed,
+        .watched = part->watched,
+        .of_retries = part->role != LAG_ROLE_INPUT,
+        .blocked = part->blocked,
+        .one_short = !part->queue.exists && part->offset >= 0 && part->offset == part->unread.readable_end - 1,
+        .lost = part->verdict.lost,
         .readable = part->readable,
         .backs_off = part->queue.delayed > 0 && part->queue.due_offset == 0,
         .offset = MAX(part->offset, part->queue.due_offset > 0 ? part->queue.due_offset : -1),
@@ -374,6 +377,9 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         .expires_in_ms = part->unread.known ? part->unread.expires_in_ms : -1,
     };
 
+    if (part->standby) { /* a mirror may copy an offset before its records */
+        sample.offset = MIN(sample.offset, sample.end_offset);
+    }
     if (part->error == 0 && !g->missing) {
         inherit_stall(&g->inherited, p, gs->now_ms);
         p->sample = sample;
@@ -381,12 +387,11 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         v = lag_judge(&g->history, gs, &p->history, &sample);
     }
     p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
-    v.lost = part->verdict.lost;
+    lag_add_loss(&g->history, &p->history, &sample, &v);
     v.incomplete = part->error != 0;
     if (v.status == LAG_KEEPING_UP && v.lost > 0 && part->offset < part->log_start) { /* deletion has removed its lag */
         v.status = g->history.running ? LAG_FALLING_BEHIND : LAG_STOPPED;
     }
-    v.alarms |= v.lost > 0 ? 1u << LAG_ALARM_LOST : 0;
     return v;
 }
 
@@ -429,9 +434,12 @@ static void evaluate_account(struct group_status *g, struct service_lag_group *g
     group->account = account_of(group, &g->history);
     group->has_account = true;
     if (group->account.complete) {
-        account_follow_trend(&g->trend, &group->account, gs->now_ms);
+        account_follow_trends(&g->trends, &group->account, group, gs);
+    } else if (g->has_account) {
+        group->account.failing_ms = g->account.failing_ms;
+        group->account.failing = g->account.failing;
     }
-    account_evaluate(&group->account, &g->trend, &g->history, gs);
+    account_evaluate(&group->account, &g->history, gs);
     account_add_to(&group->account, &group->verdict);
     if (sees_all) {
         g->account = group->account;
@@ -460,7 +468,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
 {
     struct service *s = l->service;
     struct group_status *g = lag_status_of(s, group->group);
-    const struct lag_group_sample gs = sample_group(s, f);
+    const struct lag_group_sample gs = sample_group(s, f, group->objective_ms);
     int64_t waited_ms = 0;
 
     if (g == NULL || !add_partitions(g, group)) {
@@ -492,7 +500,8 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
     if (l->ctx == &lag_monitor_context) { /* other callers may not see all partitions */
         judge_unseen(s, g, &gs);
     }
-    g->objective_ms = group->objective_ms = gs.objective_ms;
+    g->objective_ms = gs.objective_ms;
+    g->failed_max = gs.failed_max;
     g->round = s->consumer->round;
     summarize(g);
     group->verdict.alarms = service_group_alarms(s, g, &group->verdict);

@@ -2,7 +2,7 @@
  * call of service_lag() updates it. The monitor makes such calls for all groups, every LAG_MONITOR_MS.
  *
  * It is kept in memory only. A new coordinator measures waits and trends from the start, except for what
- * lag_handover.c has told it. Hub thread. */
+ * lag_handover.c has told it, and for the stored uptime. Hub thread. */
 #ifndef CAIRN_SERVICE_LAG_STATUS_H
 #define CAIRN_SERVICE_LAG_STATUS_H
 
@@ -34,12 +34,13 @@ struct group_status {
     bool missing;               /* the group does not exist, but has left retries or dead letters */
     bool waits_for_transaction; /* an open one holds back GROUP.failed */
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
-    struct account_trend trend;
+    struct account_trends trends;
     bool share;
     struct uuid own_failures;     /* its members subscribe to this topic with its failed records; zero: to none */
     struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */
     struct lag_group_history history;
     int64_t objective_ms;
+    int64_t failed_max;
     struct partition_status *partitions; /* sorted by topic id and number */
     uint32_t n_partitions;
     /* The partition that has been stalled longest. Its blobs are NULL if no member has it. */
@@ -63,8 +64,7 @@ struct group_status {
 /* Iterate: NULL begins and ends. */
 const struct group_status *service_next_group_status(const struct service *s, const struct group_status *previous);
 bool service_group_is_muted(const struct service *s, const char *group);
-/* The alarms of @v that people should get: none if the group is muted, and only those of its account if it is
- * abandoned. */
+/* The alarms of @v that people should get: none if the group is muted. */
 unsigned service_group_alarms(const struct service *s, const struct group_status *g, const struct lag_verdict *v);
 
 /* The offset that the group had committed when the partition was last measured. -1: not known. */

@@ -154,6 +154,8 @@ struct service_lag_part {
     /* used by the service */
     enum lag_role role;
     bool subscribed;
+    bool watched; /* this and the next: see struct lag_sample */
+    bool blocked;
     bool cut_off;  /* the group has members, but they have lost the permission to read the topic */
     bool standby;  /* the topic follows a mirror */
     bool imported; /* no client has committed @offset here */
@@ -164,6 +166,7 @@ struct service_lag_part {
     uint32_t twin;   /* with LAG_ROLE_DUE: so many parts before this one is the partition's own */
     struct unread_answer unread;
     int64_t lost_ahead; /* the part of verdict.lost that is not stored with the group */
+    int64_t reported;   /* failures of the whole topic (TopicFailures in queue.proto); only in its first part */
     struct lag_queue {  /* see QueueStatus in queue.proto */
         bool exists;    /* the partition keeps the group's progress, and the coordinator does not */
         bool deleted;   /* its topic, which may still be undeleted. Also without @exists */
@@ -174,6 +177,8 @@ struct service_lag_part {
         int64_t acknowledged_lost;
         int64_t dropped;
         int64_t acknowledged_dropped;
+        int64_t rejected;
+        int64_t dead;
         int64_t lag;
         int64_t end_offset; /* 0: the leader runs an older release */
         int64_t due_offset; /* 0: it is the start offset */
@@ -189,7 +194,7 @@ struct service_lag_group {
     int error;         /* ERR_GROUP_NOT_FOUND, ERR_NOT_COORDINATOR, ... */
     struct service_lag_part *parts;
     uint32_t n_parts;
-    struct lag_verdict verdict; /* of all @parts and the account. A muted or abandoned group has no alarms */
+    struct lag_verdict verdict; /* of all @parts and the account. A muted group has no alarms */
     int64_t objective_ms;       /* 0: none */
     int64_t acknowledged;       /* lost and dropped records that this request has cleared */
     bool topics_hidden;         /* from the client, so that @parts are incomplete */
@@ -200,7 +205,7 @@ struct service_lag_group {
     bool queues_hidden; /* from the client, or they were not looked up */
     uint32_t n_all;     /* @parts, and after them those that only the account needs */
     uint32_t n_retries; /* the first of the latter. They join @parts unless they are empty */
-    uint32_t first_queue, n_queues; /* in service_lag.queues */
+    uint32_t first_queue, n_queues, n_reported; /* in service_lag.queues */
 };
 struct service_lag {
     struct service *service;

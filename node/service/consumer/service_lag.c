@@ -46,7 +46,9 @@ static void measure(struct service_lag_part *part, const struct cluster_log_end 
     part->unread = end->unread;
     part->readable = part->lag > part->queue.delayed && part->role != LAG_ROLE_FAILED;
     part->due_ms = part->lag_ms;
-    if (end->unread.known && from >= end->unread.readable_end) {
+    bool at_readable_end = end->unread.known && from >= end->unread.readable_end;
+    part->blocked = part->watched && at_readable_end && MAX(from, end->unread.stable_end) < end->high_watermark;
+    if (at_readable_end && !part->blocked) {
         part->readable = false;
         part->due_ms = 0;
         part->lag_ms = from >= end->unread.stable_end ? part->lag_ms : 0; /* an open transaction has real records */
@@ -114,6 +116,7 @@ static void ends_told(struct cluster_log_ends *ends)
         } else if (!l->service->ending && l->groups[g].error == 0) {
             lag_skip_unknown_retries(l->service, &l->groups[g]);
             lag_count_losses(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
+            lag_store_uptime(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
             list_retries(&l->groups[g]);
             lag_write_queues(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
         }
@@ -168,7 +171,6 @@ static void take_uncommitted(struct service_lag *l, uint32_t at, const struct me
     l->parts[at].topic = t->id;
     l->parts[at].partition = (int32_t)partition;
     l->parts[at].offset = -1;
-    l->parts[at].subscribed = true;
     l->ends.ends[at].question = (struct unread_question){.asked = true, .lost_from = INT64_MAX};
     l->ends.ends[at].offset = 0;
     l->ends.ends[at].group = t->partitions[partition].group;
@@ -179,17 +181,19 @@ struct read_topic {
     struct uuid id;
     const struct metadata_topic *topic;
     bool *committed; /* one flag per partition */
+    bool subscribed;
     UT_hash_handle hh;
 };
 
 struct read_topics {
     const struct service *service;
     struct read_topic *table;
+    uint32_t n_subscribed; /* they come first */
     bool failed; /* out of memory */
     bool named;  /* the members subscribe to some topic, which need not exist */
 };
 
-static void add_topic(struct read_topics *topics, const struct metadata_topic *t)
+static void add_topic(struct read_topics *topics, const struct metadata_topic *t, bool subscribed)
 {
     struct read_topic *r;
 
@@ -207,6 +211,8 @@ static void add_topic(struct read_topics *topics, const struct metadata_topic *t
     }
     r->id = t->id;
     r->topic = t;
+    r->subscribed = subscribed;
+    topics->n_subscribed += subscribed;
     r->committed = (bool *)(r + 1);
     HASH_ADD(hh, topics->table, id, sizeof r->id, r);
     if (r->hh.tbl == NULL) {
@@ -224,7 +230,7 @@ static void add_named(void *data, const char *name, size_t size)
     if (size <= METADATA_NAME_MAX) {
         memcpy(text, name, size);
         text[size] = '\0';
-        add_topic(topics, metadata_fsm_topic_named(service_metadata(topics->service), text));
+        add_topic(topics, metadata_fsm_topic_named(service_metadata(topics->service), text), true);
     }
 }
 
@@ -239,8 +245,8 @@ static void free_topics(struct read_topics *topics)
 }
 
 /* Collect the topics that the group's members subscribe to, and mark the partitions where it has committed. If no member
- * is left, the topics with a commit are those that are known to have been read. */
-static void gather_topics(const struct service *s, const struct coordinator_fetch *f, struct read_topics *topics)
+ * is left, or if the group is @watched, the topics with a commit count too. */
+static void gather_topics(const struct service *s, const struct coordinator_fetch *f, bool watched, struct read_topics *topics)
 {
     /* In a consumer-protocol group, the subscriptions have only the topics that exist. */
     *topics = (struct read_topics){.service = s, .named = f->activity.managed && f->n_subscriptions > 0};
@@ -249,8 +255,8 @@ static void gather_topics(const struct service *s, const struct coordinator_fetc
             consumer_subscription_each(f->subscriptions[i], add_named, topics);
         }
     }
-    for (uint32_t i = 0; i < f->n_parts && f->n_subscriptions == 0 && f->by_members; i++) {
-        add_topic(topics, metadata_fsm_topic(service_metadata(s), &f->parts[i].topic));
+    for (uint32_t i = 0; i < f->n_parts && (watched || (f->n_subscriptions == 0 && f->by_members)); i++) {
+        add_topic(topics, metadata_fsm_topic(service_metadata(s), &f->parts[i].topic), !topics->named);
     }
     for (uint32_t i = 0; i < f->n_parts; i++) {
         struct read_topic *r;
@@ -322,8 +328,7 @@ static void take_crash_loops(struct service_lag *l, struct service_lag_group *gr
             continue;
         }
         if (service_sees_topic(l->service, l->ctx, t->name)) {
-            take_uncommitted(l, l->ends.n, t, (uint32_t)p->partition);
-            l->parts[l->ends.n++].subscribed = false;
+            take_uncommitted(l, l->ends.n++, t, (uint32_t)p->partition);
         } else {
             group->topics_hidden = true;
         }
@@ -337,7 +342,7 @@ static void find_cut_off(struct service_lag *l, uint32_t first, const struct coo
                          const struct read_topics *topics, const struct group_status *status)
 {
     const struct metadata_topic *retry = queue_retry_topic(service_metadata(l->service), f->group);
-    bool only_retries = HASH_COUNT(topics->table) == 1 && topics->table->topic == retry;
+    bool only_retries = topics->n_subscribed == 1 && topics->table->topic == retry;
     const struct metadata_topic *t = NULL;
     bool cannot_join = f->activity.n_members == 0 && lag_status_is_refused(l->service, status);
     bool has_clients = f->activity.n_members > 0 || cannot_join;
@@ -362,7 +367,7 @@ static struct uuid find_own_failures(struct service *s, const struct coordinator
     }
     const struct queue_rules *rules = service_queue_rules(s, f->group);
 
-    for (const struct read_topic *r = topics->table; r != NULL && f->n_subscriptions > 0; r = r->hh.next) {
+    for (const struct read_topic *r = topics->table; r != NULL && r->subscribed && f->n_subscriptions > 0; r = r->hh.next) {
         if ((rules->failed.n > 0 && strcmp(r->topic->name, rules->failed.name) == 0) ||
             (rules->dead.n > 0 && strcmp(r->topic->name, rules->dead.name) == 0)) {
             return r->id;
@@ -381,7 +386,8 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
 
     HASH_FIND_STR(l->service->consumer->statuses, group->group, status);
     n += status != NULL ? status->n_partitions : 0;
-    gather_topics(l->service, f, &topics);
+    group->objective_ms = 1000 * lag_config(l->service, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, group->group);
+    gather_topics(l->service, f, group->objective_ms > 0, &topics);
     for (r = topics.table; r != NULL; r = r->hh.next) {
         n += r->topic->n_partitions;
     }
@@ -394,7 +400,7 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
         /* This leaves out deleted topics, and __consumer_offsets, whose offsets say little about a backlog. */
         if (f->share || metadata_fsm_topic(service_metadata(l->service), &f->parts[i].topic) != NULL) {
             HASH_FIND(hh, topics.table, &f->parts[i].topic, sizeof r->id, r);
-            l->parts[l->ends.n].subscribed = r != NULL || (topics.table == NULL && !topics.named);
+            l->parts[l->ends.n].subscribed = r != NULL ? r->subscribed : !topics.named;
             take_part(l, l->ends.n++, f, &f->parts[i]);
         }
     }
@@ -403,9 +409,13 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
         group->topics_hidden |= !seen;
         for (uint32_t i = 0; seen && i < r->topic->n_partitions; i++) {
             if (!r->committed[i]) {
-                take_uncommitted(l, l->ends.n++, r->topic, i);
+                take_uncommitted(l, l->ends.n, r->topic, i);
+                l->parts[l->ends.n++].subscribed = r->subscribed;
             }
         }
+    }
+    for (uint32_t i = n; i < l->ends.n; i++) {
+        l->parts[i].watched = group->objective_ms > 0;
     }
     find_cut_off(l, n, f, &topics, status);
     if (status != NULL) {

@@ -10,6 +10,7 @@
 #define NAMED_MAX 5 /* groups for each code, so that many groups do not push other findings out */
 #define QUOTED_SIZE 128
 #define WORDS_SIZE 32
+#define FIX_TRANSACTION "cairn txn list; wait for its timeout, or if its producer is gone: cairn txn abort ID"
 
 static const char *duration(int64_t ms, char out[WORDS_SIZE])
 {
@@ -46,6 +47,24 @@ static void describe_wait(const struct service *s, const char *what, const struc
                    w->records == 1 ? " has" : "s have", topic_name(s, &w->topic), duration(w->age_ms, time));
 }
 
+static void describe_failing(const struct service *s, const struct group_status *g, char *out, size_t size)
+{
+    const struct group_account *a = &g->account;
+    const char *topic = topic_name(s, &a->failing.topic);
+    char time[WORDS_SIZE];
+    int n;
+
+    if (g->failed_max >= 0) {
+        n = snprintf(out, size, "tolerates %lld failed record%s, but has %lld", (long long)g->failed_max,
+                     plural(g->failed_max), (long long)a->retrying + a->dead_letters + a->dropped);
+    } else {
+        n = snprintf(out, size, "has been failing on its recent records%s%.80s for %s", topic[0] != '\0' ? " in " : "",
+                     topic, duration(a->failing_ms, time));
+    }
+    (void)snprintf(out + n, size - (size_t)n, ": %lld wait for another attempt, and it has %lld open dead letter%s",
+                   (long long)a->retrying, (long long)a->dead_letters, plural(a->dead_letters));
+}
+
 static void describe_account(const struct service *s, const struct group_status *g, enum lag_alarm alarm, char *out,
                              size_t size)
 {
@@ -54,11 +73,7 @@ static void describe_account(const struct service *s, const struct group_status 
 
     switch (alarm) {
     case LAG_ALARM_FAILING:
-        (void)snprintf(out, size,
-                       "has been failing on its recent records for %s: %lld wait for another attempt, and it has %lld "
-                       "open dead letter%s",
-                       duration(a->failing_ms, time), (long long)a->retrying, (long long)a->dead_letters,
-                       plural(a->dead_letters));
+        describe_failing(s, g, out, size);
         break;
     case LAG_ALARM_RETRIES_UNREAD:
         describe_wait(s, g->missing ? "does not exist, so nobody reads its retries" : "does not read its retries",
@@ -76,8 +91,8 @@ static void describe_account(const struct service *s, const struct group_status 
                       &a->unread_topic, out, size);
         break;
     case LAG_ALARM_DROPPED:
-        (void)snprintf(out, size, "dropped %lld failed record%s, because it has no dead-letter topic",
-                       (long long)a->dropped, plural(a->dropped));
+        (void)snprintf(out, size, "dropped %lld %s record%s, because it has no dead-letter topic",
+                       (long long)a->dropped, a->dropped > a->rejected ? "failed" : "rejected", plural(a->dropped));
         break;
     case LAG_ALARM_LETTERS_EXPIRING:
         (void)snprintf(out, size,
@@ -102,12 +117,22 @@ static void describe_stall(const struct service *s, const struct group_status *g
     char time[WORDS_SIZE];
     char where[2 * WORDS_SIZE] = "without a commit in";
 
+    if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) == 0) {
+        (void)snprintf(out, size,
+                       "stays one record behind: it is stuck there, or commits its last offset instead of the next");
+        return;
+    }
     if (p->sample.committed) {
         (void)snprintf(where, sizeof where, "at offset %lld of", (long long)p->history.offset);
     }
     int n = snprintf(out, size, "has been stalled for %s %s %.80s/%d", duration(p->verdict.stalled_ms, time), where,
                      t != NULL ? t->name : "", p->partition);
 
+    if (p->sample.offset > p->sample.end_offset) {
+        (void)snprintf(out + n, size - (size_t)n, ": that is beyond the end, %lld, so reset it",
+                       (long long)p->sample.end_offset);
+        return;
+    }
     if (p->history.failed_runs.count > 1) {
         (void)snprintf(out + n, size - (size_t)n, ": its members have left %u times without advancing it",
                        p->history.failed_runs.count);
@@ -127,6 +152,42 @@ static void describe_stall(const struct service *s, const struct group_status *g
                    log_quote(host, sizeof host, g->stalled_host->data + (g->stalled_host->data[0] == '/')));
 }
 
+/* Why a watched group is late in the partition where it is furthest behind. */
+struct cause {
+    const struct partition_status *at;
+    const char *text;
+    const char *fix;
+};
+
+static struct cause cause_of(const struct group_status *g)
+{
+    const struct partition_status *p = g->partitions;
+
+    assert(g->n_partitions > 0);
+    for (uint32_t i = 1; i < g->n_partitions; i++) {
+        if (g->partitions[i].verdict.behind_ms > p->verdict.behind_ms) {
+            p = &g->partitions[i];
+        }
+    }
+    if (!p->sample.subscribed) {
+        return (struct cause){p, "no member subscribes to",
+                              "cairn group lag GROUP; start the topic's consumers, or if the group no longer needs it: "
+                              "cairn group delete-offsets GROUP --topic TOPIC"};
+    }
+    if (p->sample.blocked) {
+        return (struct cause){p, "an open transaction holds back", FIX_TRANSACTION};
+    }
+    if (!g->history.running) {
+        return (struct cause){p, "no consumer is running to read", "cairn group lag GROUP; start its consumers"};
+    }
+    if (!p->sample.committed) {
+        return (struct cause){p, "it has never committed in", "cairn group lag GROUP"};
+    }
+    return (struct cause){
+        p, p->sample.one_short ? "it has not committed past the last record of" : "its oldest unread record is in",
+        "cairn group lag GROUP"};
+}
+
 static void describe(const struct service *s, const struct group_status *g, enum lag_alarm alarm, char *out,
                      size_t size)
 {
@@ -134,6 +195,7 @@ static void describe(const struct service *s, const struct group_status *g, enum
     int64_t lost = v->lost - g->account.lost_letters;
     char behind[WORDS_SIZE];
     char other[WORDS_SIZE];
+    struct cause cause;
 
     if ((g->account.uncounted >> alarm & 1) != 0) {
         (void)snprintf(out, size,
@@ -162,8 +224,10 @@ static void describe(const struct service *s, const struct group_status *g, enum
         (void)snprintf(out, size, "reads more slowly than records arrive, and is %s behind", behind);
         break;
     case LAG_ALARM_OBJECTIVE:
-        (void)snprintf(out, size, "is %s behind, but its lag objective is %s", behind,
-                       duration(g->objective_ms, other));
+        cause = cause_of(g);
+        (void)snprintf(out, size, "is %s behind, but its lag objective is %s: %s %.80s/%d", behind,
+                       duration(g->objective_ms, other), cause.text, topic_name(s, &cause.at->topic),
+                       cause.at->partition);
         break;
     default:
         describe_account(s, g, alarm, out, size);
@@ -184,13 +248,15 @@ static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
         return g->verdict.status == LAG_STOPPED ? "cairn group lag GROUP; start its consumers, or if nobody needs the "
                                                   "group: cairn group delete GROUP"
                                                 : "cairn group lag GROUP";
+    case LAG_ALARM_OBJECTIVE:
+        return cause_of(g).fix;
     case LAG_ALARM_FAILING:
         return "cairn group describe GROUP; find the cause in the logs of its consumers";
     case LAG_ALARM_RETRIES_UNREAD:
         return "run consumers that subscribe to GROUP.retry, and have the permission Read on it";
     case LAG_ALARM_RETRIES_STOPPED:
         return g->waits_for_transaction
-                   ? "cairn txn list; wait for its timeout, or if its producer is gone: cairn txn abort ID"
+                   ? FIX_TRANSACTION
                    : "cairn group retries GROUP on; if they still wait, this says why: cairn group describe GROUP";
     case LAG_ALARM_TOPIC_UNREAD:
         return "allow its consumers to read the topic, and revoke deny rules";
@@ -219,12 +285,14 @@ static const char *name_in_fix(const char *fix, const char *group, char out[2 * 
     return out;
 }
 
-static const char *kind_of(const struct group_status *g, bool abandoned)
+static const char *kind_of(const struct group_status *g)
 {
-    if (abandoned) {
-        return g->share ? "Abandoned share" : "Abandoned consumer";
-    }
     return g->share ? "Share" : "Consumer";
+}
+
+static unsigned findings_of(const struct lag_verdict *v, enum check_severity severity)
+{
+    return severity == CHECK_NOTE ? v->notes & ~v->alarms : v->alarms;
 }
 
 static void report(struct check *c, const struct group_status *g, enum lag_alarm alarm, enum check_severity severity)
@@ -237,13 +305,13 @@ static void report(struct check *c, const struct group_status *g, enum lag_alarm
     const char *fix = group_remedy(c->service, g, alarm, name_in_fix(fix_of(g, alarm), g->name, general), specific);
 
     describe(c->service, g, alarm, text, sizeof text);
-    f = check_add(c, severity, lag_alarm_codes[alarm], fix, "%s group %s %s", kind_of(g, severity == CHECK_NOTE),
+    f = check_add(c, severity, lag_alarm_codes[alarm], fix, "%s group %s %s", kind_of(g),
                   log_quote(quoted, sizeof quoted, g->name), text);
     for (const struct partition_status *p = g->partitions; p != NULL && p < g->partitions + g->n_partitions; p++) {
         const struct metadata_partition *at = metadata_topic_partition(
             metadata_fsm_topic(service_metadata(c->service), &p->topic), (uint32_t)p->partition);
 
-        if (at != NULL && (p->verdict.alarms >> alarm & 1) != 0) {
+        if (at != NULL && (findings_of(&p->verdict, severity) >> alarm & 1) != 0) {
             check_concerns(f, at);
         }
     }
@@ -258,7 +326,7 @@ static void report_letters(struct check *c, const struct group_status *g)
 
     check_add(c, CHECK_NOTE, "group_dead_letters",
               name_in_fix("cairn dead list GROUP; then redrive or discard them", g->name, fix),
-              "%s group %s has %lld open dead letter%s; the oldest is %s old", kind_of(g, false),
+              "%s group %s has %lld open dead letter%s; the oldest is %s old", kind_of(g),
               log_quote(quoted, sizeof quoted, g->name), (long long)a->dead_letters, plural(a->dead_letters),
               duration(MAX(a->letter_age_ms, 0), time));
 }
@@ -327,15 +395,18 @@ static int64_t weight_of(const struct group_status *g, enum lag_alarm alarm)
     }
 }
 
-static void check_warnings(struct check *c)
+static void check_alarms(struct check *c, enum check_severity severity)
 {
     const struct service *s = c->service;
     struct ranking rankings[LAG_ALARM_COUNT] = {0};
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
-        unsigned alarms = service_group_alarms(s, g, &g->verdict);
+        unsigned alarms = findings_of(&g->verdict, severity);
 
+        if (alarms == 0 || service_group_is_muted(s, g->name)) {
+            continue;
+        }
         for (enum lag_alarm alarm = 0; alarm < LAG_ALARM_COUNT; alarm++) {
             if ((alarms >> alarm & 1) != 0) {
                 rank(&rankings[alarm], g, weight_of(g, alarm));
@@ -346,10 +417,11 @@ static void check_warnings(struct check *c)
         const struct ranking *r = &rankings[alarm];
 
         for (uint32_t i = 0; i < MIN(r->count, NAMED_MAX); i++) {
-            report(c, r->worst[i].group, alarm, CHECK_WARNING);
+            report(c, r->worst[i].group, alarm, severity);
         }
         if (r->count > NAMED_MAX) {
-            check_add(c, CHECK_WARNING, lag_alarm_codes[alarm], "see the metric cairn_group_alarm for their names",
+            check_add(c, severity, lag_alarm_codes[alarm],
+                      severity == CHECK_NOTE ? "cairn group list" : "see the metric cairn_group_alarm for their names",
                       "Node %u coordinates %u more consumer groups with the finding %s", service_self(s),
                       r->count - NAMED_MAX, lag_alarm_codes[alarm]);
         }
@@ -359,21 +431,16 @@ static void check_warnings(struct check *c)
 static void check_notes(struct check *c)
 {
     const struct service *s = c->service;
-    struct ranking abandoned = {0};
     struct ranking letters = {0};
     struct ranking unknown = {0};
 
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
-        bool has_losses = g->history.abandoned && (g->verdict.alarms >> LAG_ALARM_LOST & 1) != 0;
         bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
                            (g->verdict.alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0;
 
-        if (!(has_losses || has_letters || g->unknown_retries > 0) || service_group_is_muted(s, g->name)) {
+        if (!(has_letters || g->unknown_retries > 0) || service_group_is_muted(s, g->name)) {
             continue;
-        }
-        if (has_losses) {
-            rank(&abandoned, g, weight_of(g, LAG_ALARM_LOST));
         }
         if (has_letters) {
             rank(&letters, g, g->account.dead_letters);
@@ -381,9 +448,6 @@ static void check_notes(struct check *c)
         if (g->unknown_retries > 0) {
             rank(&unknown, g, g->unknown_retries);
         }
-    }
-    for (uint32_t i = 0; i < MIN(abandoned.count, NAMED_MAX); i++) {
-        report(c, abandoned.worst[i].group, LAG_ALARM_LOST, CHECK_NOTE);
     }
     for (uint32_t i = 0; i < MIN(unknown.count, NAMED_MAX); i++) {
         report_unknown_retries(c, unknown.worst[i].group);
@@ -400,6 +464,7 @@ static void check_notes(struct check *c)
 
 void check_groups(struct check *c)
 {
-    check_warnings(c);
+    check_alarms(c, CHECK_WARNING);
+    check_alarms(c, CHECK_NOTE);
     check_notes(c);
 }

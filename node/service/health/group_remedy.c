@@ -120,11 +120,9 @@ static void add_permission(struct remedy *r, const struct group_status *g)
     const struct metadata_topic *t = metadata_fsm_topic(r->metadata, &g->account.unread_topic.topic);
     const char *topic = t != NULL ? remedy_name(t->name, "TOPIC") : "TOPIC";
 
-    add(r, "allow its consumers to read the topic, and revoke deny rules; if they no longer need it, stop them, and "
-           "then: ");
-    add(r, "%s %s --topic %s",
-        g->share ? "kafka-share-groups.sh --bootstrap-server HOST:PORT --delete-offsets --group"
-                 : "cairn group delete-offsets",
+    add(r,
+        "allow its consumers to read the topic, and revoke deny rules; if they no longer need it, stop them, and "
+        "then: cairn group delete-offsets %s --topic %s",
         remedy_name(g->name, "NAME"), topic);
 }
 

@@ -67,6 +67,9 @@ static bool may_show(const struct service *s, const struct describing *d, Cairn_
     if (d->ctx == &account_context) {
         return true;
     }
+    while (q->n_failures > 0) { /* the client may not see those topics */
+        cairn__native__topic_failures__free_unpacked(q->failures[--q->n_failures], NULL);
+    }
     return q->kind != QUEUE_RETIRED && !metadata_fsm_group_deleted(service_metadata(s), q->raft_group) &&
            !metadata_fsm_group_restorable(service_metadata(s), q->raft_group) && service_sees_topic(s, d->ctx, q->topic);
 }

@@ -319,7 +319,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
 
     *n = 0;
     HASH_ITER (hh, shard->replicas, r, next) {
-        const struct partition *p = container_of(r, struct partition, replica);
+        struct partition *p = container_of(r, struct partition, replica);
         struct partition_size *size;
         if (sizes == NULL || !r->leading) {
             continue;
@@ -346,6 +346,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));
             }
             size->oldest_ms = partition_oldest_ms(p);
+            size->blocked_ms = partition_unread_blocked_ms(p);
         }
     }
     return sizes;

@@ -69,6 +69,7 @@ struct partition_size {
     int64_t bytes; /* of the record batches */
     int64_t log_start;
     int64_t oldest_ms; /* when the oldest batch was appended; -1: there is none */
+    int64_t blocked_ms; /* by an open transaction */
     int64_t high_watermark;
     struct once_figures once;
     struct tier_figures tier;

@@ -12,6 +12,7 @@
 #include "proto/record/record_marker.h"
 
 #define FORECAST_MAX_MS (INT64_C(3650) * 86400000) /* anything later counts as never */
+#define RECENT_OFFSETS 1000
 
 /* ---- where the readable records end ------------------------------------------------------------------------------ */
 
@@ -39,6 +40,11 @@ void partition_unread_applied(struct partition *p, const struct entry *entry)
     }
     u = state_at(p, h.base_offset);
     u->next = record_batch_offset_next(&h);
+    if (u->recent_offsets > RECENT_OFFSETS) {
+        u->recent_offsets /= 2;
+        u->recent_records /= 2;
+    }
+    u->recent_offsets += u->next - h.base_offset;
     if (record_batch_is_control(&h)) {
         readable = record_marker_read(entry->data, entry->length, &marker) == 0 && marker.commit;
         if (!readable && h.producer_id == u->data_producer) {
@@ -48,6 +54,7 @@ void partition_unread_applied(struct partition *p, const struct entry *entry)
         u->data_end = u->next;
         u->data_end_min = h.base_offset + h.count; /* less than its end if duplicates were dropped from it */
         u->data_producer = h.producer_id;
+        u->recent_records += h.count;
         readable = !record_batch_is_transactional(&h);
     }
     if (readable) {
@@ -275,6 +282,23 @@ static int64_t expires_in_ms(const struct partition *p, int64_t offset, bool hel
     return ms == INT64_MAX ? -1 : MAX(ms, 0);
 }
 
+int64_t partition_unread_blocked_ms(struct partition *p)
+{
+    struct partition_unread *u = &p->unread;
+    int64_t now_ms = env_wall_ms(p->replica.shard->env);
+    int64_t stable = partition_fsm_last_stable(p->fsm);
+    struct partition_span span;
+
+    if (stable >= partition_fsm_high_watermark(p->fsm)) {
+        return 0;
+    }
+    if (u->open_since_ms == 0 || u->open_offset != stable) {
+        u->open_offset = stable;
+        u->open_since_ms = partition_span_at(p, stable, &span) ? span.summary.last_ms : now_ms;
+    }
+    return MAX(now_ms - u->open_since_ms, 0);
+}
+
 struct unread_answer partition_unread_answer(struct partition *p, int64_t offset, const struct unread_question *q)
 {
     int64_t now_ms = env_wall_ms(p->replica.shard->env);
@@ -286,5 +310,8 @@ struct unread_answer partition_unread_answer(struct partition *p, int64_t offset
     find_miss(p, &q->jump, now_ms, &a);
     a.passed = count_lost(p, q->lost_from, offset);
     a.ahead = count_lost(p, MAX(q->lost_from, from), INT64_MAX);
+    if (p->unread.recent_offsets > p->unread.recent_records) {
+        a.empty_percent = (uint32_t)(100 - 100 * p->unread.recent_records / p->unread.recent_offsets);
+    }
     return a;
 }

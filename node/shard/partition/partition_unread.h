@@ -39,6 +39,7 @@ struct unread_answer {
     int64_t missed_end;
     struct unread_lost passed; /* before the group's offset */
     struct unread_lost ahead;
+    uint32_t empty_percent; /* of the recent offsets: transaction markers and dropped duplicates */
 };
 
 /* Part of each partition; not replicated. The end of the readable records is known to be between two bounds. Applying a
@@ -53,6 +54,10 @@ struct partition_unread {
     int64_t readable_end_max;
     int64_t scanned_begin; /* reads have found no readable record in this range of offsets */
     int64_t scanned_end;
+    int64_t recent_offsets;
+    int64_t recent_records; /* at those offsets */
+    int64_t open_offset;    /* the last stable offset has been here, with records behind it, ... */
+    int64_t open_since_ms;  /* ... since this time of the wall clock; 0: it never was */
     struct unread_miss {
         int64_t offset;
         int64_t log_start;
@@ -75,6 +80,8 @@ int64_t partition_unread_scan_from(const struct partition *p, int64_t offset);
 void partition_unread_compacted(struct partition *p);
 /* Stop asking about @offset: assume that a readable record follows it. */
 void partition_unread_assume(struct partition *p, int64_t offset);
+/* For how long an open transaction has held back records, at least. */
+int64_t partition_unread_blocked_ms(struct partition *p);
 struct unread_answer partition_unread_answer(struct partition *p, int64_t offset, const struct unread_question *q);
 
 #endif

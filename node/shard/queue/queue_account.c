@@ -2,6 +2,8 @@
  * and dead letters, and it counts the records that are dropped or lost. node/service/consumer/account.h adds them up.
  */
 #include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -120,12 +122,33 @@ void queue_verify_letters(struct queue_desk *d)
     }
 }
 
-void queue_count_drop(struct queue_desk *d, struct queue_change *change)
+void queue_count_drop(struct queue_desk *d, bool rejected, struct queue_change *change)
 {
+    if (rejected && shard_queues(d->office->shard)->book->cluster_version >= WATCHED_GROUPS_VERSION) {
+        change->command.rejected++;
+    }
     if (queue_stores_account(d->office->shard)) {
         change->command.dropped += !MUTANT(DROP_NOT_COUNTED);
     } else {
         d->unstored_drops++;
+    }
+}
+
+/* The failures of a topic that finds no room still count for the group as a whole. */
+void queue_count_failures(struct queue_desk *d, const char *topic, int64_t records)
+{
+    for (uint32_t i = 0; i < d->n_origins; i++) {
+        if (strcmp(d->origins[i].topic, topic) == 0) {
+            d->origins[i].failures += records;
+            return;
+        }
+    }
+    struct queue_origin *grown =
+        d->n_origins < QUEUE_ORIGINS_MAX ? realloc(d->origins, (d->n_origins + 1) * sizeof *grown) : NULL;
+    if (grown != NULL) {
+        d->origins = grown;
+        (void)snprintf(grown[d->n_origins].topic, sizeof grown->topic, "%s", topic);
+        grown[d->n_origins++].failures = records;
     }
 }
 
@@ -175,6 +198,7 @@ void queue_describe_account(const struct partition *p, const struct queue *q, Ca
     s->dropped = q->dropped + (q->desk != NULL ? q->desk->unstored_drops : 0);
     s->acknowledged_lost = q->acknowledged_lost;
     s->acknowledged_dropped = q->acknowledged_dropped;
+    s->rejected = q->rejected;
     s->end_offset = partition_fsm_high_watermark(p->fsm);
     s->due_offset = q->next;
     for (uint32_t i = q->first; q->kind != QUEUE_DEAD && i < q->n; i++) {

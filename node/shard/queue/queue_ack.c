@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "node/shard/queue/queue_office.h"
+#include "proto/base/mutant.h"
 
 static void fail(struct queue_desk *d, uint32_t i, bool final, uint32_t delay_ms, const char *reason,
                  struct queue_change *change)
@@ -20,7 +21,7 @@ static void fail(struct queue_desk *d, uint32_t i, bool final, uint32_t delay_ms
         queue_change_add(change, &item, QUEUE_LEAVING);
     } else {
         queue_change_mark(change, item.offset, QUEUE_DONE);
-        queue_count_drop(d, change);
+        queue_count_drop(d, final || MUTANT(FAILURE_COUNTS_AS_REJECTED), change);
     }
 }
 

@@ -210,6 +210,7 @@ static void close_desk(struct queue *q)
         queue_set_all(q, QUEUE_LOCKED, QUEUE_READY);
         queue_set_all(q, QUEUE_CHANGING, QUEUE_READY);
         free(q->desk->parcel);
+        free(q->desk->origins);
         free(q->desk);
         q->desk = NULL;
     }

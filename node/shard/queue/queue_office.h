@@ -14,6 +14,7 @@
 #define QUEUE_STEP_RECORDS 2048u /* that one step looks at */
 #define QUEUE_RETRY_MS 100u      /* after a step has failed */
 #define QUEUE_BLAMED 3           /* keys */
+#define QUEUE_ORIGINS_MAX 64     /* topics whose failures a queue counts separately */
 
 /* What a step returns for a request, besides 0 and errors. */
 enum { QUEUE_LATER = -1, QUEUE_PROPOSED = -2 /* it ends with its command */ };
@@ -65,6 +66,11 @@ struct queue_desk {
     struct queue_resume resume; /* the last one that was answered */
     uint64_t resume_until_ms;   /* before this time, the next one may be under way */
     uint64_t unstored_drops; /* before GROUP_ACCOUNT_VERSION, only the leader counts them */
+    struct queue_origin {
+        char topic[QUEUE_NAME_SIZE];
+        int64_t failures; /* see TopicFailures in queue.proto */
+    } *origins;
+    uint32_t n_origins;
     /* Dead letters are read again after compaction or erasure: see queue_verify_letters(). */
     uint64_t verified_extract;
     int64_t verified_offset;
@@ -144,7 +150,8 @@ int desk_write(struct queue_desk *d, struct queue_change *change, enum queue_job
 const struct queue_home *queue_unopened_home(const struct partition *p, const struct queue_home *previous);
 bool queue_home_is_used(struct queue_office *o, const struct queue_home *home); /* so its queue is to be opened */
 void queue_verify_letters(struct queue_desk *d);
-void queue_count_drop(struct queue_desk *d, struct queue_change *change);
+void queue_count_drop(struct queue_desk *d, bool rejected, struct queue_change *change);
+void queue_count_failures(struct queue_desk *d, const char *topic, int64_t records);
 uint64_t queue_lost_unadmitted(const struct partition *p, const struct queue *q);
 /* Fills in the counts of lost and dropped records, and the fields for the account. */
 void queue_describe_account(const struct partition *p, const struct queue *q, Cairn__Native__QueueStatus *s);

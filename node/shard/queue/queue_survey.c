@@ -124,6 +124,8 @@ static int describe(struct partition *p, struct queue *q, struct queue_op *op)
     Cairn__Native__QueueStatus s = CAIRN__NATIVE__QUEUE_STATUS__INIT;
     Cairn__Native__QueueKey keys[QUEUE_BLAMED];
     Cairn__Native__QueueKey *pointers[QUEUE_BLAMED];
+    Cairn__Native__TopicFailures failures[QUEUE_ORIGINS_MAX];
+    Cairn__Native__TopicFailures *failure_pointers[QUEUE_ORIGINS_MAX];
     const struct queue_office *o = office_of(p);
     char problem[ERRMSG_SIZE];
 
@@ -148,6 +150,13 @@ static int describe(struct partition *p, struct queue *q, struct queue_op *op)
         pointers[s.n_keys++] = &keys[i];
     }
     s.keys = pointers;
+    s.failures = failure_pointers;
+    for (uint32_t i = 0; q->desk != NULL && i < q->desk->n_origins; i++) {
+        cairn__native__topic_failures__init(&failures[i]);
+        failures[i].topic = q->desk->origins[i].topic;
+        failures[i].records = q->desk->origins[i].failures;
+        s.failures[s.n_failures++] = &failures[i];
+    }
     s.problem = q->desk != NULL ? q->desk->problem : s.problem;
     if (q->desk != NULL && o->unreadable_error != 0 && o->unreadable_offset >= s.start_offset &&
         o->unreadable_offset <= q->next) {

@@ -163,6 +163,7 @@ static bool admit_failure(struct queue_desk *d, const struct queue_reader *r, st
         dies = letter.final || letter.bare || item.attempts >= d->rules->attempts;
         item.delay_ms = dies ? 0 : queue_backoff_ms(d->rules, item.attempts);
         queue_change_add(change, &item, dies ? QUEUE_LEAVING : QUEUE_READY);
+        queue_count_failures(d, letter.original.topic, letter.attempts == 0);
     } else if (report == REPORT_REPEATED && item.key != 0) {
         queue_change_add(change, &item, QUEUE_REMEMBERED);
     }

@@ -392,6 +392,7 @@ static void work(struct account_ledger *l)
     }
     ack.offset = record.offset;
     ack.type = draw(0, 1) == 0 ? ACK_RELEASE : (uint32_t)draw(ACK_ACCEPT, ACK_REJECT);
+    l->rejections += ack.type == ACK_REJECT;
     if (ack.type == ACK_RELEASE) {
         s.released = record.offset;
         s.released_key = (char)record.key[0];

@@ -51,7 +51,11 @@ bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native
     if ((lag->account != NULL && !a->complete) || sum < l->least || sum > l->most) {
         return false;
     }
-    check_warning(o, lag, "group_dropped_records", a->dropped_records);
+    if (is_current && a->rejected_records > l->rejections) {
+        oracle_violation(o, "account: group %s has rejected at most %" PRId64 " records, not %" PRId64, l->group,
+                         l->rejections, a->rejected_records);
+    }
+    check_warning(o, lag, "group_dropped_records", a->dropped_records - a->rejected_records);
     check_warning(o, lag, "group_dead_letters_lost", a->lost_dead_letters);
     check_warning(o, lag, "group_lost_records", a->lost_records - a->lost_dead_letters);
     oracle_trace(o, "account: %s", why);

@@ -32,25 +32,29 @@ static void failing_follows_the_recent_records(void **state)
         {"nearly all", {{360, 100, 0, 90, true}, {3, 100, 0, 2, false}}},
         {"the attempts are used up", {{5, 100, 100, 0, true}, {5, 0, -100, 100, true}, {1, 100, 0, 0, false}}},
         {"the commits come late", {{1, 0, 0, 1000, false}, {10, 100, 0, 0, true}, {1, 100, 0, 0, false}}},
-        {"the letters are discarded", {{5, 100, 0, 100, true}, {100, 0, 0, 0, true}, {1, 0, 0, -500, false}}},
+        {"the letters are discarded", {{5, 100, 0, 100, true}, {20, 0, 0, 0, true}, {1, 0, 0, -500, false}}},
         {"retries wait, and succeed", {{5, 100, 100, 0, true}, {1, 100, 0, 0, true}, {5, 0, -100, 0, false}}},
+        {"no more records come", {{5, 100, 0, 100, true}, {40, 0, 0, 0, false}}},
+        {"the same, but retries wait", {{5, 100, 100, 0, true}, {400, 0, 0, 0, true}}},
         {"poison among successes", {{1000, 100, 0, 5, false}, {1, 9, 0, 9, false}}},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct group_account a = {.position = 1000};
-        struct account_trend t = {0};
+        struct failure_counts now = {.read = 1000};
+        struct lag_group_sample gs = {.tolerance_ms = 60000};
+        struct failure_trend t = {0};
 
-        account_follow_trend(&t, &a, 0);
+        (void)failure_trend_follow(&t, &now, 0, &gs);
         for (const struct phase *p = rows[i].phases; p < rows[i].phases + PHASES && p->samples > 0; p++) {
             for (int k = 0; k < p->samples; k++) {
                 bool was_right = t.failing == p->failing;
 
-                a.position += p->read;
-                a.retrying += p->retrying;
-                a.dead_letters += p->letters;
-                a.failures = a.retrying + a.dead_letters;
-                account_follow_trend(&t, &a, 0);
+                now.read += p->read;
+                now.retrying += p->retrying;
+                now.unresolved += p->retrying + p->letters;
+                now.failed = now.unresolved;
+                gs.now_ms += LAG_MONITOR_MS;
+                (void)failure_trend_follow(&t, &now, 0, &gs);
                 if (t.failing != p->failing && (was_right || k + 1 == p->samples)) {
                     fail_msg("%s: phase %td, sample %d", rows[i].name, p - rows[i].phases, k);
                 }
@@ -59,17 +63,16 @@ static void failing_follows_the_recent_records(void **state)
     }
 }
 
-static void only_new_letters_count_in_the_first_sample(void **state)
+static void failures_are_compared_with_records_and_must_go_on(void **state)
 {
-    struct group_account a = {.position = 50, .dead_letters = 50, .failures = 50, .letter_age_ms = 5000};
-    struct account_trend recent = {0};
-    struct account_trend old = {0};
+    const struct failure_counts now = {.read = 200, .failed = 40, .unresolved = 40};
+    struct lag_group_sample gs = {.tolerance_ms = 60000};
+    struct failure_trend with_markers = {0};
 
-    account_follow_trend(&recent, &a, 0);
-    a.letter_age_ms = OLD_MS;
-    account_follow_trend(&old, &a, 0);
-    assert_true(recent.failing);
-    assert_false(old.failing);
+    assert_int_equal(failure_trend_follow(&(struct failure_trend){0}, &now, 0, &gs), -1);
+    for (; gs.now_ms <= LAG_ALARM_FACTOR * gs.tolerance_ms; gs.now_ms += LAG_MONITOR_MS) {
+        assert_int_equal(failure_trend_follow(&with_markers, &now, 50, &gs), 0);
+    }
 }
 
 /* A partition that ends at offset 10. */
@@ -121,16 +124,16 @@ static void old_records_warn_if_they_are_stuck(void **state)
          5,
          0},
     };
-    const struct lag_group_sample gs = {.tolerance_ms = 60000};
-    const struct account_trend trend = {0};
+    const struct lag_group_sample gs = {.tolerance_ms = 60000, .failed_max = -1};
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct service_lag_part part = rows[i].part;
         const struct service_lag_group group = {.parts = &part, .n_parts = 1, .n_all = 1};
-        const struct lag_group_history g = {.running = rows[i].running, .allowed_ms = gs.tolerance_ms};
+        const struct lag_group_history g = {
+            .running = rows[i].running, .needed = rows[i].running, .allowed_ms = gs.tolerance_ms};
         struct group_account a = account_of(&group, &g);
 
-        account_evaluate(&a, &trend, &g, &gs);
+        account_evaluate(&a, &g, &gs);
         if (a.retrying != rows[i].retrying || a.alarms != rows[i].alarms) {
             fail_msg("%s: %lld wait, alarms %x", rows[i].name, (long long)a.retrying, a.alarms);
         }
@@ -162,7 +165,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failing_follows_the_recent_records),
-        cmocka_unit_test(only_new_letters_count_in_the_first_sample),
+        cmocka_unit_test(failures_are_compared_with_records_and_must_go_on),
         cmocka_unit_test(old_records_warn_if_they_are_stuck),
         cmocka_unit_test(deleted_letters_are_open_until_they_count_as_lost),
     };

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "node/fsm/cluster_features.h"
-#include "node/service/consumer/lag_status.h"
+#include "node/service/consumer/consumer_internal.h"
 #include "node/service/service_parts.h"
 #include "node/service/service_view.h"
 #include "node/shard/partition/partition_internal.h"
@@ -566,12 +566,12 @@ static void description_omits_hidden_topics(void **state)
     }
 }
 
-static void offsets_of_a_topic_that_is_no_longer_read_are_no_alarm(void **state)
+static void offsets_of_a_topic_that_is_no_longer_read_count_if_watched(void **state)
 {
     struct uuid other;
 
     assert_int_equal(door_create_topic(&d, "u", 1, 3, &other), 0);
-    set_config("group.g.lag.objective.seconds", "1");
+    set_config("group.lag.tolerance.seconds", "1");
     commit("g", 0);
     (void)join("g", "u", false);
     write_records(&topic, 0, 100);
@@ -579,6 +579,42 @@ static void offsets_of_a_topic_that_is_no_longer_read_are_no_alarm(void **state)
     door_run(&d, 2 * (uint64_t)LAG_MONITOR_MS);
     assert_string_equal(ask_lag("g", false)->status->status, "keeping_up");
     assert_int_equal(answer->groups[0]->n_alarms, 0);
+
+    set_config("group.g*.lag.objective.seconds", "1");
+    assert_true(warns("group_lag_objective", "no member subscribes to t/0"));
+    assert_true(has_finding("group_lost_records", "lost 50", ""));
+    set_config("group.g.lag.objective.seconds", "0");
+    assert_int_equal(ask_lag("g", false)->n_alarms, 0);
+}
+
+static void offset_beyond_the_end_is_a_stall(void **state)
+{
+    set_config("group.g.lag.objective.seconds", "1");
+    write_records(&topic, 0, 10);
+    commit("g", 500);
+    assert_string_equal(lag_of("g")->status->status, "stalled");
+    assert_true(warns("group_stalled", "beyond the end, 10"));
+    commit("g", 10);
+    expect_healthy("g");
+}
+
+static void stopped_service_outlasts_a_restart(void **state)
+{
+    Cairn__Native__ConsumerHeartbeatRequest leave = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+
+    set_config("group.lag.tolerance.seconds", "1");
+    commit_as("g", "m", join("g", "t", false), 0);
+    expect_healthy("g");
+    struct group_status *g = lag_status_of(node_service(d.nodes[coordinator_of("g") - 1].node), "g");
+    g->history.members_since_ms -= LAG_SERVICE_HOURS * INT64_C(3600000); /* in place of running for so long */
+    leave.group = TEXT("g");
+    leave.member = TEXT("m");
+    leave.epoch = -1;
+    release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &leave, consumer_heartbeat));
+    write_records(&topic, 0, 10);
+    door_run(&d, LAG_MONITOR_MS + 1000);
+    restart_all();
+    assert_true(warns("group_stopped", "has no members any more"));
 }
 
 static void subscription_to_a_missing_topic_is_no_stall(void **state)
@@ -891,9 +927,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(forecast_follows_retention_by_age_and_by_size, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(markers_and_aborted_records_at_the_end_are_neither_lag_nor_loss, open_monitored,
                                         close_all),
-        cmocka_unit_test_setup_teardown(offsets_of_a_topic_that_is_no_longer_read_are_no_alarm, open_monitored,
+        cmocka_unit_test_setup_teardown(offsets_of_a_topic_that_is_no_longer_read_count_if_watched, open_monitored,
                                         close_all),
         cmocka_unit_test_setup_teardown(subscription_to_a_missing_topic_is_no_stall, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(offset_beyond_the_end_is_a_stall, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(stopped_service_outlasts_a_restart, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stall_outlasts_its_coordinator, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
                                         open_monitored, close_all),

@@ -95,6 +95,8 @@ static void sample(void)
     int64_t age_ms = age_of(w.committed);
     const struct lag_sample partition = {.committed = !w.never_commits,
                                          .subscribed = !w.unsubscribed,
+                                         .watched = w.objective_ms > 0,
+                                         .one_short = !w.never_commits && w.committed == w.end - w.markers - 1,
                                          .readable = w.committed < w.end - w.markers,
                                          .offset = w.never_commits ? -1 : w.committed,
                                          .end_offset = w.end,
@@ -227,7 +229,7 @@ static void abandoned_test_group_is_no_alarm(void **state)
     w.members = false;
     run(8 * DAY);
     expect(STATUS(STOPPED), 0);
-    assert_true(w.group.abandoned);
+    assert_int_equal(w.last.notes, ALARM(AT_RISK));
 }
 
 static void markers_at_the_end_are_no_alarm(void **state)
@@ -370,6 +372,7 @@ static void service_that_stops_is_an_alarm(void **state)
 static void retention_risk_comes_before_the_loss(void **state)
 {
     w.retention_ms = 4 * HOUR;
+    w.objective_ms = DAY;
     w.produces = 100;
     run(MINUTE);
     w.members = false;
