@@ -165,6 +165,9 @@ int native_group_lag(struct native_session *session, struct native_call *call)
     r->lag.done = measured;
     r->lag.all = m->n_groups == 0;
     r->lag.acknowledge = m->acknowledge;
+    if (r->lag.all && m->filter != NULL && m->filter->traced_topic[0] != '\0') {
+        r->lag.filter = (struct lag_filter){m->filter->traced_topic, m->filter->groups, m->filter->n_groups};
+    }
     if (r->lag.all && m->acknowledge) {
         native_fail(&r->request, ERR_INVALID, "name the groups whose lost records are to be acknowledged");
         return 0;

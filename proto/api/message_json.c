@@ -136,6 +136,7 @@ static const struct shape shapes[] = {
     {OF(queue_status), "overdue_ms", NULL, HIDDEN},
     {OF(queue_status), "rejected", NULL, HIDDEN},
     {OF(queue_status), "failures", NULL, HIDDEN},
+    {OF(queue_status), "failures_complete", NULL, HIDDEN},
     {OF(partition_lag), "topic_id", NULL, HIDDEN},
     {OF(partition_lag), "offset", "committed", PLAIN},
     {OF(partition_lag), "end_offset", "end", PLAIN},

@@ -4,6 +4,7 @@ import json
 import re
 import time
 
+import wire
 from cluster import check, say, wait_until
 from locked import PASSWORD, Http, Locked
 from queues import ACCEPT, LIMIT_S, REJECT, RELEASE, Member, Scene, equal
@@ -455,11 +456,35 @@ def audit_outage(env):
         check(re.search("audit_record_not_stored.*level=error", cluster.nodes[1].log()), "the last record is lost")
 
 
+def groups_of_other_topics(s):
+    """A new leader still knows whose letters it has. A coordinator evaluates only the readers of a topic."""
+    s.cairn(SLOW)
+    s.cairn("topic create @.other --partitions 1")
+    s.write("k")
+    s.write("k", "@.other")
+    commit(s, 1, "@.other")
+    fail(s, 0, failure_final="1")
+    s.await_count("dead", 1)
+    s.node.kill()
+    s.cluster.begin()
+    s.native = wire.Native(s.node)
+    wait_until(
+        "the leaders have read the origins",
+        lambda: sum(s.native.ask("describe_queues", group=s.name).all("failures_complete")) == 2,
+        LIMIT_S,
+    )
+    equal(states(s, "@ k"), [(0, "@", "dead_letter")])
+    for topic, evaluated in (s.name, False), (s.name + ".other", True):
+        answer = s.native.ask("group_lag", groups=[], traced_topic=topic)
+        equal(f"{s.name}.other".encode() in answer.all("topic"), evaluated)
+
+
 def trace_records(env):
     with Locked(env.build_dir) as cluster:
         cluster.shards = 2
         cluster.begin()
         for case in (
+            groups_of_other_topics,
             consumer_group,
             share_group,
             deleted_and_lost,

@@ -411,7 +411,8 @@ static void trace_next_group(struct task *t, void *data)
         const GroupLag *lag = trace->groups->groups[trace->n_traced++];
         bool is_repeated =
             trace->n_traced > 1 && strcmp(lag->group, trace->groups->groups[trace->n_traced - 2]->group) == 0;
-        if (is_repeated || !service_may(t->service, trace->q->ctx, ACL_DESCRIBE, ACL_GROUP, lag->group)) {
+        if (is_repeated || lag->error == ERR_NOT_FOUND ||
+            !service_may(t->service, trace->q->ctx, ACL_DESCRIBE, ACL_GROUP, lag->group)) {
             continue;
         }
         if (is_at_limit(t)) {
@@ -439,21 +440,12 @@ static int by_name(const void *a, const void *b)
     return order != 0 ? order : (y->status != NULL || y->error != 0) - (x->status != NULL || x->error != 0);
 }
 
-/* A group can have retries and dead letters although it does not exist. */
 static void groups_listed(struct task *t)
 {
-    const struct queue_book *book = service_queue_book(t->service);
     struct trace *trace = t->state;
 
     if (merge_silent(&trace->coverage) > 0) {
         note(t, "not_searched", "some groups: their coordinator has not answered");
-    }
-    for (uint32_t i = 1; i < book->n; i++) {
-        GroupLag *lag = message_add(trace->groups, "groups");
-        if (lag == NULL || !trace_set_text(&lag->group, book->rules[i]->group)) {
-            task_cancel(t);
-            return;
-        }
     }
     message_sort(trace->groups, "groups", by_name, false);
     trace_next_group(t, NULL);
@@ -481,17 +473,32 @@ static void list_received(struct task *t, void *data)
         return;
     }
     m.long_answer = true;
+    m.filter = &((struct trace *)t->state)->filter;
     struct trace_call *c = ask(t, list->node, &m, lag_received);
     if (c != NULL) {
         c->list = list->answer;
     }
 }
 
+static void list_groups(struct task *t)
+{
+    Cairn__Native__ListGroupsRequest list = CAIRN__NATIVE__LIST_GROUPS_REQUEST__INIT;
+    const struct metadata_fsm *m = service_metadata(t->service);
+
+    if (!trace_choose_groups(t)) {
+        return;
+    }
+    list.long_answer = true;
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        (void)ask(t, metadata_fsm_node_at(m, i)->node, &list, list_received);
+    }
+    task_when_idle(t, groups_listed);
+}
+
 /* ---- the request ---- */
 
 static void begin(struct task *t, struct service_question *q, const struct metadata_topic *topic)
 {
-    Cairn__Native__ListGroupsRequest list = CAIRN__NATIVE__LIST_GROUPS_REQUEST__INIT;
     const struct metadata_fsm *m = service_metadata(t->service);
     struct trace *trace = t->state;
 
@@ -530,11 +537,8 @@ static void begin(struct task *t, struct service_question *q, const struct metad
          s = schedule_source_after(m, topic->name, s)) {
         find_timers(t, s);
     }
-    list.long_answer = true;
-    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
-        (void)ask(t, metadata_fsm_node_at(m, i)->node, &list, list_received);
-    }
-    task_when_idle(t, groups_listed);
+    trace_ask_for_queues(t);
+    task_when_idle(t, list_groups);
 }
 
 static void trace_cancelled(struct task *t)

@@ -36,6 +36,9 @@ struct trace {
     bool names_are_exact;
     bool out_of_memory;
     struct merge_coverage coverage;
+    uint32_t answered[METADATA_NODES_MAX]; /* the nodes that have described their queues */
+    uint32_t n_answered;
+    Cairn__Native__LagFilter filter; /* it borrows the names in @groups */
     Cairn__Native__GroupLagResponse *groups;
     size_t n_traced; /* of these */
     struct group_trace group;
@@ -50,5 +53,9 @@ TracedGroup *trace_result_of(struct trace *trace, TracedRecord *r);
 TracedRecord *trace_keep_record(const struct trace *trace, TraceResponse *out, const TracedRecord *from, bool missing);
 /* Enters a copy that the leader of the present step has listed. False: out of memory. */
 bool trace_add_copy(struct trace *trace, TracedRecord *copy);
+
+/* trace_groups.c. When the task is idle after the first, the second fills in trace->filter. False: it was cancelled. */
+void trace_ask_for_queues(struct task *t);
+bool trace_choose_groups(struct task *t);
 
 #endif

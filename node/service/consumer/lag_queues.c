@@ -11,6 +11,7 @@
 #include "proto/base/mutant.h"
 
 #define QUEUE_GROUPS_MAX 1000u /* of one request, whose queues are looked up; each lookup asks every node */
+#define FILTER_TIMEOUT_MS 4000 /* a trace must answer before its client repeats the request */
 
 static const struct metadata_topic *topic_of(const struct service *s, const char *group, const char *suffix)
 {
@@ -141,6 +142,31 @@ static void take_queues(void *data, int error, Cairn__Native__QueueStatus **queu
     lag_ask_queues(l->fetch);
 }
 
+static int by_text(const void *text, const void *item)
+{
+    return strcmp(text, *(char *const *)item);
+}
+
+/* A consumer group whose other offsets have expired may have retries of any topic. */
+static bool passes_filter(const struct service_lag *l, const struct coordinator_fetch *f)
+{
+    const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(l->service), l->filter.topic);
+    const struct metadata_topic *retry = topic_of(l->service, f->group, QUEUE_RETRY_SUFFIX);
+    bool only_retries = retry != NULL && f->n_parts > 0;
+    bool reads = false;
+
+    for (uint32_t i = 0; i < f->n_parts; i++) {
+        reads |= t != NULL && uuid_equal(&f->parts[i].topic, &t->id);
+        only_retries = only_retries && uuid_equal(&f->parts[i].topic, &retry->id);
+    }
+    for (uint32_t i = 0; i < f->n_subscriptions && !reads; i++) {
+        reads = consumer_subscribes(f->subscriptions[i], l->filter.topic);
+    }
+    return reads || only_retries || t == retry ||
+           (l->filter.n_groups > 0 &&
+            bsearch(f->group, (void *)l->filter.groups, l->filter.n_groups, sizeof(char *), by_text) != NULL);
+}
+
 /* Metrics do not ask: there each leader tells of its own queues, and the account is that of the monitor. */
 void lag_ask_queues(struct service_groups *fetch)
 {
@@ -151,11 +177,17 @@ void lag_ask_queues(struct service_groups *fetch)
         struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
         struct service_lag_group *group = &l->groups[l->looked];
 
+        if (!s->ending && l->filter.topic != NULL && f->request.error == 0 && !passes_filter(l, f)) {
+            f->request.error = ERR_NOT_FOUND;
+        }
         if (s->ending || !(f->share || lag_may_have_queues(s, f->group))) {
             continue;
         }
         if (l->ctx == &lag_monitor_context && service_internal_group(s, f->group) == 0) {
             f->request.error = 0; /* no group exists yet */
+        }
+        if (l->filter.topic != NULL && f->request.error == 0 && env_now_ms(s->env) > l->began_ms + FILTER_TIMEOUT_MS) {
+            f->request.error = ERR_TIMEOUT;
         }
         if (f->request.error != 0) {
             continue;

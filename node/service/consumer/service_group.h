@@ -214,6 +214,11 @@ struct service_lag {
     bool retire;                      /* the groups are about to be deleted: store how far they have read GROUP.retry */
     /* Clear the groups' counts of lost and dropped records. Errors of a group: ERR_VERSION, ERR_BUSY, ERR_NOT_COORDINATOR. */
     bool acknowledge;
+    struct lag_filter { /* see LagFilter in native.proto */
+        const char *topic; /* NULL: there is none */
+        char **groups;
+        size_t n_groups;
+    } filter;
     struct service_lag_group *groups; /* belongs to the caller, unless @all is set */
     uint32_t n_groups;
     /* of the whole request: ERR_NOMEM, or, with @all, ERR_LEADER_NOT_READY if some internal groups could not be
@@ -228,6 +233,7 @@ struct service_lag {
     struct service_groups *fetch;
     uint32_t looked; /* so many of its groups have their offsets */
     uint32_t shares; /* of these, so many have queues */
+    uint64_t began_ms;
     struct cluster_log_ends ends;
     struct service_lag_part *parts; /* of all groups */
     struct service_lag_part *queues; /* of all groups, in their order */

@@ -547,6 +547,7 @@ void service_lag(struct service *s, const struct service_context *ctx, struct se
 {
     service_enter(ctx);
     l->ctx = ctx;
+    l->began_ms = env_now_ms(s->env);
     l->service = s;
     l->error = 0;
     l->fetch = NULL;

@@ -145,10 +145,31 @@ void queue_count_failures(struct queue_desk *d, const char *topic, int64_t recor
     }
     struct queue_origin *grown =
         d->n_origins < QUEUE_ORIGINS_MAX ? realloc(d->origins, (d->n_origins + 1) * sizeof *grown) : NULL;
+    d->origins_full |= grown == NULL;
     if (grown != NULL) {
         d->origins = grown;
         (void)snprintf(grown[d->n_origins].topic, sizeof grown->topic, "%s", topic);
         grown[d->n_origins++].failures = records;
+    }
+}
+
+/* A new leader reads the topics of the reports and letters that it finds, so that a trace can pass over the queue. */
+void queue_find_origins(struct queue_desk *d)
+{
+    struct queue_reader reader = {.office = d->office};
+    const struct queue *q = d->queue;
+    struct letter letter;
+
+    while (d->origins_end < q->next) {
+        d->origins_end = queue_next_unfinished(q, d->origins_end);
+        if (d->origins_end >= q->next || !queue_read(&reader, d->origins_end)) {
+            return;
+        }
+        if (reader.found) {
+            letter_read(q, &reader.record, &letter);
+            queue_count_failures(d, letter.original.topic, 0);
+        }
+        d->origins_end++;
     }
 }
 
@@ -201,6 +222,7 @@ void queue_describe_account(const struct partition *p, const struct queue *q, Ca
     s->rejected = q->rejected;
     s->end_offset = partition_fsm_high_watermark(p->fsm);
     s->due_offset = q->next;
+    s->failures_complete = q->desk != NULL && !q->desk->origins_full && q->desk->origins_end >= s->end_offset;
     for (uint32_t i = q->first; q->kind != QUEUE_DEAD && i < q->n; i++) {
         const struct queue_item *item = &q->items[i];
         int64_t due_ms = wall_ms - item->last_ms - item->delay_ms;

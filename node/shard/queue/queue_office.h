@@ -71,6 +71,8 @@ struct queue_desk {
         int64_t failures; /* see TopicFailures in queue.proto */
     } *origins;
     uint32_t n_origins;
+    bool origins_full;   /* a topic has found no room */
+    int64_t origins_end; /* the unfinished records before this offset have their topics in @origins */
     /* Dead letters are read again after compaction or erasure: see queue_verify_letters(). */
     uint64_t verified_extract;
     int64_t verified_offset;
@@ -152,6 +154,7 @@ bool queue_home_is_used(struct queue_office *o, const struct queue_home *home); 
 void queue_verify_letters(struct queue_desk *d);
 void queue_count_drop(struct queue_desk *d, bool rejected, struct queue_change *change);
 void queue_count_failures(struct queue_desk *d, const char *topic, int64_t records);
+void queue_find_origins(struct queue_desk *d);
 uint64_t queue_lost_unadmitted(const struct partition *p, const struct queue *q);
 /* Fills in the counts of lost and dropped records, and the fields for the account. */
 void queue_describe_account(const struct partition *p, const struct queue *q, Cairn__Native__QueueStatus *s);

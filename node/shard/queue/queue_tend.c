@@ -127,6 +127,9 @@ void queue_tend(struct queue_desk *d)
     if (!d->busy[JOB_TRIM] && d->queue->kind == QUEUE_DEAD) {
         queue_verify_letters(d);
     }
+    if (d->queue->kind == QUEUE_FAILED || d->queue->kind == QUEUE_DEAD) {
+        queue_find_origins(d);
+    }
 }
 
 /* ---- new records ------------------------------------------------------------------------------------------------- */
@@ -180,13 +183,14 @@ static void admit_record(const struct queue_desk *d, const struct queue_reader *
     queue_change_add(change, &item, QUEUE_READY);
 }
 
-static void admit_letter(const struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
+static void admit_letter(struct queue_desk *d, const struct queue_reader *r, struct queue_change *change)
 {
     struct letter letter;
 
     letter_read(d->queue, &r->record, &letter);
     if (letter.ours) { /* groups may share the topic */
         queue_change_mark(change, r->record.offset, QUEUE_READY);
+        queue_count_failures(d, letter.original.topic, 0);
     }
 }
 
@@ -232,6 +236,9 @@ void queue_admit(struct queue_desk *d)
         } else if (reader.given_up) {
             change.command.lost += (uint64_t)(reader.next - at);
         }
+    }
+    if (q->kind != QUEUE_SHARE && d->origins_end >= q->next) {
+        d->origins_end = at;
     }
     change.command.next = at;
     d->hungry = desk_write(d, &change, JOB_ADMIT, NULL) != QUEUE_PROPOSED;

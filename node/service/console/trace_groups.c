@@ -1,0 +1,111 @@
+/* Finds the groups whose queues may hold records of the traced topic, with one request to each node. The coordinators
+ * add the groups that read it. All others cost the trace no request and no read. */
+#include <string.h>
+
+#include "node/fsm/metadata/topic_origins.h"
+#include "node/service/console/trace_internal.h"
+#include "node/service/queue/service_queue_internal.h"
+#include "node/service/service_view.h"
+
+static void add_group(struct trace *trace, const char *name)
+{
+    GroupLag *lag = message_add(trace->groups, "groups");
+
+    trace->out_of_memory |= lag == NULL || !trace_set_text(&lag->group, name);
+}
+
+static bool names_other_topic(const struct service *s, const struct metadata_topic *traced, const char *name)
+{
+    const struct metadata_topic *named = metadata_fsm_topic_named(service_metadata(s), name);
+
+    return named != NULL && named != traced && topic_origins_is_unique(service_queue_book(s)->origins, name) &&
+           !queue_may_have_had_name(s, traced, name);
+}
+
+/* A report that has moved on still counts, because its retry may be unread. */
+static bool may_hold(const struct service *s, const struct metadata_topic *traced, const Cairn__Native__QueueStatus *q)
+{
+    const struct metadata_partition *p = metadata_fsm_partition_of_group(service_metadata(s), q->raft_group);
+
+    if (traced == NULL || (p != NULL && p->topic == traced)) {
+        return true;
+    }
+    if (q->kind == QUEUE_SHARE && !queue_is_retry_topic(q->group, q->topic)) {
+        return false;
+    }
+    for (size_t i = 0; i < q->n_failures; i++) {
+        if (!names_other_topic(s, traced, q->failures[i]->topic)) {
+            return true;
+        }
+    }
+    return q->lag > 0 && !q->failures_complete;
+}
+
+static void queues_received(struct task *t, struct peer_response *response)
+{
+    struct trace *trace = t->state;
+    const struct metadata_topic *traced = metadata_fsm_topic_named(service_metadata(t->service), trace->request->topic);
+    const Cairn__Native__QueueAnswer *m = response->message;
+
+    if (response->error != 0) {
+        return;
+    }
+    assert(trace->n_answered < METADATA_NODES_MAX);
+    trace->answered[trace->n_answered++] = response->node;
+    for (size_t i = 0; i < m->n_queues; i++) {
+        if (may_hold(t->service, traced, m->queues[i])) {
+            add_group(trace, m->queues[i]->group);
+        }
+    }
+}
+
+void trace_ask_for_queues(struct task *t)
+{
+    Cairn__Native__QueueAsk ask = CAIRN__NATIVE__QUEUE_ASK__INIT;
+
+    ask.verb = QUEUE_SURVEY;
+    ask.topic = ((struct trace *)t->state)->request->topic;
+    task_call(t, &(struct peer_call){.name = PEER_QUEUES, .request = &ask, .node = PEER_ALL_LIVE_NODES},
+              queues_received);
+}
+
+static bool leader_has_answered(const struct task *t, uint64_t raft_group)
+{
+    const struct trace *trace = t->state;
+    uint32_t leader = service_leader_of(t->service, raft_group, NULL);
+    bool found = false;
+
+    for (uint32_t i = 0; i < trace->n_answered && !found; i++) {
+        found = trace->answered[i] == leader;
+    }
+    return found;
+}
+
+static int by_group(const void *a, const void *b)
+{
+    return strcmp(((const GroupLag *)a)->group, ((const GroupLag *)b)->group);
+}
+
+bool trace_choose_groups(struct task *t)
+{
+    const struct queue_book *book = service_queue_book(t->service);
+    struct trace *trace = t->state;
+
+    for (size_t i = 0; i < book->n_homes; i++) {
+        if (!leader_has_answered(t, book->homes[i].raft_group)) {
+            add_group(trace, book->homes[i].group);
+        }
+    }
+    if (trace->out_of_memory) {
+        task_cancel(t);
+        return false;
+    }
+    message_sort(trace->groups, "groups", by_group, true);
+    cairn__native__lag_filter__init(&trace->filter);
+    trace->filter.traced_topic = trace->request->topic;
+    trace->filter.groups = (char **)task_alloc(t, trace->groups->n_groups + 1, sizeof(char *));
+    for (size_t i = 0; trace->filter.groups != NULL && i < trace->groups->n_groups; i++) {
+        trace->filter.groups[trace->filter.n_groups++] = trace->groups->groups[i]->group;
+    }
+    return trace->filter.groups != NULL;
+}
