@@ -16,6 +16,7 @@
   - Consumer groups: build/groups.md
   - Transactions: build/transactions.md
   - Retries, dead letters and queues: build/queues.md
+  - Spring: build/spring.md
   - Deduplication: build/once.md
   - Scheduled delivery: build/schedule.md
   - Replay after a bug: build/replay.md

@@ -479,12 +479,51 @@ def groups_of_other_topics(s):
         equal(f"{s.name}.other".encode() in answer.all("topic"), evaluated)
 
 
+def external_dead_letters(s):
+    def spring(topic, offset, group=s.name):
+        fields = {"topic": s.name, "partition": "\0" * 4, "offset": "\0" * 7 + chr(offset), "consumer-group": group}
+        headers = {f"kafka_dlt-original-{name}": value for name, value in fields.items()}
+        s.write("k", topic, **headers, **{"kafka_dlt-exception-message": "declined"})
+
+    def await_letters(n):
+        def counted():
+            return json.loads(s.cairn("group lag @ --json", None) or "{}").get("account", {}).get("dead_letters") == n
+
+        wait_until(f"the account has {n} letters", counted, LIMIT_S)
+
+    key = "errors.deadletterqueue.external.topics"
+    s.cairn("topic create @.DLT --partitions 1")
+    s.write("kkk")
+    commit(s, 3)
+    spring("@.DLT", 0)
+    spring("@.DLT", 1, "another")
+    s.write("x", "@.DLT", **{"kafka_dlt-original-offset": "1"})
+    s.cairn(f"config set group.@.{key}=@.retry", 1, "manages")
+    s.set(f"{key}=@.DLT,@-later")
+    await_letters(2)
+    s.cairn("dead discard @ --key x --yes", says="1 dead letter discarded")
+    s.cairn("dead redrive @", 1, "needs a retry topic")
+    s.set(f"{key}=")
+    await_letters(0)
+    s.set(f"{key}=@.DLT")
+    s.cairn(SLOW)
+    spring("@.failed", 2)
+    equal(s.node.term(), 0)
+    s.cluster.begin()
+    await_letters(1)
+    wanted = [(0, "@", "dead_letter", "declined"), (1, "@", "committed_past", ""), (2, "@", "retrying", "declined")]
+    equal(states(s, "@ k", "reason"), wanted)
+    s.cairn("dead redrive @", says="1 dead letter redriven")
+    equal(s.read("@.retry", 1)[0]["original_topic"], s.name)
+
+
 def trace_records(env):
     with Locked(env.build_dir) as cluster:
         cluster.shards = 2
         cluster.begin()
         for case in (
             groups_of_other_topics,
+            external_dead_letters,
             consumer_group,
             share_group,
             deleted_and_lost,

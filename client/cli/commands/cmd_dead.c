@@ -426,8 +426,8 @@ const struct command command_dead_list = {
     .summary = "List a group's dead letters that were neither redriven nor discarded",
     .operands = "GROUP",
     .examples = "  cairn dead list billing\n  cairn dead list billing --reason timeout --time -2h\n",
-    .notes = "Letters in the group's previous dead-letter topics come first, and are named TOPIC/PARTITION/OFFSET. They "
-             "can be redriven and discarded like the others.",
+    .notes = "Letters in the group's previous and external dead-letter topics come first, and are named "
+             "TOPIC/PARTITION/OFFSET. They can be redriven and discarded like the others.",
     .args = args + 2,
     .run = run,
 };

@@ -103,6 +103,39 @@ int queue_check_retry_names(const char *group, char *text)
     return ERR_INVALID_CONFIG;
 }
 
+bool queue_next_name(const char **list, char name[CLUSTER_CONFIG_KEY_SIZE])
+{
+    *list += strspn(*list, ", ");
+    size_t size = strcspn(*list, ", ");
+    snprintf(name, CLUSTER_CONFIG_KEY_SIZE, "%.*s", (int)size, *list);
+    *list += size;
+    return size > 0;
+}
+
+static int check_external(const struct metadata_fsm *m, const char *group, const char *list, char *text)
+{
+    char name[CLUSTER_CONFIG_KEY_SIZE];
+    char room[CLUSTER_CONFIG_KEY_SIZE];
+
+    for (uint32_t n = 0; queue_next_name(&list, name); n++) {
+        if (n == QUEUE_EXTERNAL_MAX) {
+            snprintf(text, ERRMSG_SIZE, "a group can declare at most %d dead-letter topics", QUEUE_EXTERNAL_MAX);
+            return ERR_INVALID_CONFIG;
+        }
+        snprintf(room, sizeof room, "%s" QUEUE_FAILED_SUFFIX, group);
+        if (strncmp(name, "__", 2) == 0 || queue_is_retry_topic(group, name) ||
+            (strcmp(name, room) == 0 && queue_usable_topic(m, name) != NULL) ||
+            strcmp(name, queue_config(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, group, room)) == 0) {
+            snprintf(text, ERRMSG_SIZE, "the cluster manages \"%.128s\" itself: name the application's own dead-letter topics", name);
+            return ERR_INVALID_CONFIG;
+        }
+        if (metadata_check_topic_name(name, text) != 0) {
+            return ERR_INVALID_CONFIG;
+        }
+    }
+    return 0;
+}
+
 int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, const char *group, const char *value,
                        char *text)
 {
@@ -116,6 +149,9 @@ int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, con
     if (id == CLUSTER_CONFIG_QUEUE_START && parse_start(value) == START_INVALID) {
         snprintf(text, ERRMSG_SIZE, "share.auto.offset.reset is latest, earliest, or like by_duration:PT1H");
         return ERR_INVALID_CONFIG;
+    }
+    if (id == CLUSTER_CONFIG_QUEUE_EXTERNAL) {
+        return check_external(m, group, value, text);
     }
     if (id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
         return 0;
@@ -182,12 +218,8 @@ const struct metadata_topic *queue_retry_topic(const struct metadata_fsm *m, con
 }
 
 /* False: out of memory. */
-static bool find_topic(const struct metadata_fsm *m, const char *name, const char *suffix, struct queue_topic *out)
+static bool take_partitions(const struct metadata_topic *t, struct queue_topic *out)
 {
-    const struct metadata_topic *t;
-
-    snprintf(out->name, sizeof out->name, "%s%s", name, suffix);
-    t = queue_usable_topic(m, out->name);
     if (t == NULL) {
         return true;
     }
@@ -196,6 +228,42 @@ static bool find_topic(const struct metadata_fsm *m, const char *name, const cha
         out->groups[out->n] = t->partitions[out->n].group;
     }
     return out->groups != NULL;
+}
+
+static bool find_topic(const struct metadata_fsm *m, const char *name, const char *suffix, struct queue_topic *out)
+{
+    snprintf(out->name, sizeof out->name, "%s%s", name, suffix);
+    return take_partitions(queue_usable_topic(m, out->name), out);
+}
+
+bool queue_is_external(const struct queue_rules *rules, const char *topic)
+{
+    bool found = false;
+
+    for (uint32_t i = 0; i < rules->n_external; i++) {
+        found |= strcmp(rules->external[i].name, topic) == 0;
+    }
+    return found;
+}
+
+/* Nodes only read these topics, so they need no consent in their configs. */
+static bool find_external(const struct metadata_fsm *m, const char *list, struct queue_rules *r)
+{
+    struct queue_topic topic = {0};
+
+    while (queue_next_name(&list, topic.name)) {
+        struct queue_topic *grown = realloc(r->external, (r->n_external + 1) * sizeof *grown);
+        if (grown == NULL) {
+            return false;
+        }
+        r->external = grown;
+        struct queue_topic *added = &grown[r->n_external++];
+        *added = topic;
+        if (!take_partitions(metadata_fsm_topic_named(m, topic.name), added)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool derive(const struct metadata_fsm *m, const struct own *own, struct queue_rules *r)
@@ -219,7 +287,7 @@ static bool derive(const struct metadata_fsm *m, const struct own *own, struct q
     r->copies = strcmp(TEXT(DEAD_COPIES), "true") == 0;
     r->retries = strcmp(TEXT(RETRIES), "true") == 0;
     return find_topic(m, TEXT(DEAD_TOPIC), "", &r->dead) && find_topic(m, r->group, QUEUE_RETRY_SUFFIX, &r->retry) &&
-           (!r->retries || find_topic(m, r->group, QUEUE_FAILED_SUFFIX, &r->failed));
+           (!r->retries || find_topic(m, r->group, QUEUE_FAILED_SUFFIX, &r->failed)) && find_external(m, TEXT(EXTERNAL), r);
 #undef NUMBER
 #undef TEXT
 }
@@ -230,6 +298,10 @@ static void rules_release(struct queue_rules *r)
         free(r->failed.groups);
         free(r->retry.groups);
         free(r->dead.groups);
+        for (uint32_t i = 0; i < r->n_external; i++) {
+            free(r->external[i].groups);
+        }
+        free(r->external);
         free(r);
     }
 }
@@ -272,7 +344,8 @@ static bool topic_is_current(const struct metadata_fsm *m, const struct queue_to
 /* Append the rules of a group whose configs have not changed. Its topics may have. False: out of memory. */
 static bool add_kept(struct queue_book *book, const struct metadata_fsm *m, struct queue_rules *r)
 {
-    if (!topic_is_current(m, &r->dead) || !topic_is_current(m, &r->retry) || !topic_is_current(m, &r->failed)) {
+    if (r->n_external > 0 || !topic_is_current(m, &r->dead) || !topic_is_current(m, &r->retry) ||
+        !topic_is_current(m, &r->failed)) {
         return add_derived(book, m, r->group);
     }
     r->refs++;
@@ -430,6 +503,9 @@ static bool index_homes(struct queue_book *book, const struct metadata_fsm *m)
     }
     for (uint32_t i = 0; i < book->n; i++) {
         n += book->rules[i]->dead.n;
+        for (uint32_t k = 0; k < book->rules[i]->n_external; k++) {
+            n += book->rules[i]->external[k].n;
+        }
         strays -= book->rules[i]->failed.n > 0;
     }
     book->homes = calloc(n + 1, sizeof *book->homes);
@@ -440,6 +516,9 @@ static bool index_homes(struct queue_book *book, const struct metadata_fsm *m)
     for (uint32_t i = 0; i < book->n; i++) {
         add_homes(book, book->rules[i]->group, QUEUE_FAILED, &book->rules[i]->failed);
         add_homes(book, book->rules[i]->group, QUEUE_DEAD, &book->rules[i]->dead);
+        for (uint32_t k = 0; k < book->rules[i]->n_external; k++) {
+            add_homes(book, book->rules[i]->group, QUEUE_DEAD, &book->rules[i]->external[k]);
+        }
     }
     for (const struct metadata_topic *t = NULL; book->n_strays < strays && (t = queue_next_failed_topic(m, t)) != NULL;) {
         add_if_stray(book, t);
@@ -534,7 +613,12 @@ static bool topics_equal(const struct queue_topic *a, const struct queue_topic *
 /* Rules begin zeroed, so their padding is equal too. */
 bool queue_rules_equal(const struct queue_rules *a, const struct queue_rules *b)
 {
-    return memcmp(a, b, offsetof(struct queue_rules, failed)) == 0 && topics_equal(&a->failed, &b->failed) &&
+    bool equal = a->n_external == b->n_external;
+
+    for (uint32_t i = 0; equal && i < a->n_external; i++) {
+        equal = topics_equal(&a->external[i], &b->external[i]);
+    }
+    return equal && memcmp(a, b, offsetof(struct queue_rules, failed)) == 0 && topics_equal(&a->failed, &b->failed) &&
            topics_equal(&a->retry, &b->retry) && topics_equal(&a->dead, &b->dead);
 }
 

@@ -7,6 +7,7 @@
 #include "node/fsm/queue/queue.h"
 
 #define QUEUE_DELAY_MAX_MS 604800000u
+#define QUEUE_EXTERNAL_MAX 32
 #define QUEUE_START_LATEST (-1)
 #define QUEUE_START_EARLIEST (-2)
 
@@ -33,6 +34,8 @@ struct queue_rules {
     bool copies; /* dead letters have key, value and headers */
     bool retries;
     struct queue_topic failed, retry, dead;
+    struct queue_topic *external; /* dead-letter topics that the application writes */
+    uint32_t n_external;
     _Atomic uint32_t refs; /* books share the rules that have not changed */
 };
 
@@ -76,6 +79,8 @@ const struct queue_home *queue_book_next_home(const struct queue_book *book, uin
                                               const struct queue_home *previous);
 bool queue_book_equal(const struct queue_book *a, const struct queue_book *b); /* in their rules and homes */
 bool queue_rules_equal(const struct queue_rules *a, const struct queue_rules *b);
+bool queue_is_external(const struct queue_rules *rules, const char *topic);
+bool queue_next_name(const char **list, char name[CLUSTER_CONFIG_KEY_SIZE]); /* of a list with commas; false: no more */
 
 /* The topic @name, if it exists and its owner allows nodes to use it for retries and dead letters. Otherwise NULL. */
 const struct metadata_topic *queue_usable_topic(const struct metadata_fsm *m, const char *name);

@@ -69,7 +69,7 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
         command->dropped > 0 || command->acknowledged_lost > 0 || command->acknowledged_dropped > 0) {
         c.version = 8;
     }
-    if (command->rejected > 0) {
+    if (command->rejected > 0 || (command->open != NULL && command->open->external)) {
         c.version = 9;
     }
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "node/fsm/queue/spring_headers.h"
 #include "proto/base/mutant.h"
 
 enum field {
@@ -171,11 +172,39 @@ static bool owns_headers(const struct queue *q, const struct record *record, con
     return false;
 }
 
+/* Spring's headers stand in for failed_at. Of two reasons, the later header counts. */
+static void read_spring(const struct queue *q, const struct record *record, const struct record_header *found,
+                        const struct spring_headers *spring, struct letter *out)
+{
+    if (spring->reason.key != NULL && (found[REASON].key == NULL || found[REASON].key < spring->reason.key)) {
+        copy_text(&spring->reason, out->reason, sizeof out->reason);
+    }
+    if (q->kind == QUEUE_FAILED && found[FAILED_AT].value_length <= 0 && spring->last.topic[0] != '\0') {
+        out->original = out->failed_at = spring->last;
+        uint64_t place = letter_record_hash(out, record, spring->last.topic);
+        out->failure = mix(identify(q, record, found), (const uint8_t *)&place, sizeof place);
+    }
+}
+
+/* In a topic that the group has declared, a record is its letter unless Spring names another group. One that was
+ * redriven before still has its origin in a node's headers. */
+static void adopt(const struct record *record, const struct spring_headers *spring, struct letter *out)
+{
+    out->attempts = spring->attempts;
+    out->last_ms = record->timestamp > 0 ? record->timestamp : 0;
+    if (!out->ours) {
+        out->original = spring->first.topic[0] != '\0' ? spring->first : out->original;
+        out->first_ms = out->last_ms;
+    }
+    out->ours = true;
+}
+
 void letter_read(const struct queue *q, const struct record *record, struct letter *out)
 {
     struct record_header found[FIELDS + 1] = {0};
     struct record rest = *record;
     struct letter_place named;
+    struct spring_headers spring;
     struct record_header h;
 
     while (record_header_next(&rest, &h)) {
@@ -191,6 +220,10 @@ void letter_read(const struct queue *q, const struct record *record, struct lett
         read_place(&found[FAILED_AT], &out->failed_at);
         out->original = out->failed_at.topic[0] != '\0' ? out->failed_at : out->original;
     }
+    spring_headers_read(*record, q->group, &spring);
+    if (!spring.of_other_group) {
+        read_spring(q, record, found, &spring, out);
+    }
     copy_text(&found[TOPIC], named.topic, sizeof named.topic);
     named.partition = (int32_t)number_of(&found[PARTITION], INT32_MAX);
     named.offset = number_of(&found[OFFSET], INT64_MAX);
@@ -205,6 +238,9 @@ void letter_read(const struct queue *q, const struct record *record, struct lett
         out->first_ms = number_of(&found[FIRST], RECORD_TIMESTAMP_MAX);
         out->last_ms = number_of(&found[LAST], RECORD_TIMESTAMP_MAX);
         out->bare = out->bare || found[OMITTED].key != NULL;
+    }
+    if (q->external && !spring.of_other_group) {
+        adopt(record, &spring, out);
     }
 }
 

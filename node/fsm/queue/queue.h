@@ -74,6 +74,7 @@ struct queue {
     int64_t began_ms; /* 0: it was never reset, so @epoch tells; see queue_began_ms() */
     int64_t next;   /* records before it are items, or finished */
     bool imported;  /* a mirror has set @next, and no record was admitted since. So it may set it again */
+    bool external;  /* it has dead letters that the application writes itself */
     uint64_t lost;
     uint64_t dead;
     uint64_t dropped;           /* given up by a share group that has no dead-letter topic */

@@ -163,6 +163,7 @@ static int open_queue(struct queues *set, const Cairn__Command__QueueCommand *c,
     q->epoch = c->open->epoch != 0 ? c->open->epoch : next_serial(set, time_ms);
     q->began_ms = c->open->began_ms;
     q->imported = c->open->imported;
+    q->external = c->open->external;
     q->dead = c->open->dead;
     list_push_back(&set->all, &q->link);
     set->n++;
@@ -239,6 +240,7 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
     crc = q->rejected == 0 ? crc : crc32c(crc, &q->rejected, sizeof q->rejected);
     crc = (counts[0] | counts[1] | counts[2]) == 0 ? crc : crc32c(crc, counts, sizeof counts);
     crc = q->imported ? ~crc : crc;
+    crc = q->external ? crc + 1 : crc;
     return crc32c(crc, words, sizeof words);
 }
 
@@ -279,6 +281,7 @@ static int put_items(const struct queue *q, struct snapshot *s)
         open.epoch = q->epoch;
         open.began_ms = q->began_ms;
         open.imported = q->imported;
+        open.external = q->external;
         open.dead = q->dead;
         open.move = q->move;
         open.move_source = q->move_source;

@@ -6,6 +6,7 @@ import {needs} from './rights.js'
 
 const PREFIX = 'dlq.' // of the topics that have them, unless a group names another
 const DEAD_TOPIC_KEY = /^group\.(.+)\.errors\.deadletterqueue\.topic\.name$/s
+const EXTERNAL_KEY = /^group\.(.+)\.errors\.deadletterqueue\.external\.topics$/s
 
 const ask = ({group, ...request}, verb, more) => post(`groups/:${encodeURIComponent(group)}/dead/${verb}`, {...request, ...more, schema: true})
 const command = (verb, {group, dead_topic: _, ...filter}) => [`cairn dead ${verb} ${word(group)}`, (filter.key || verb === 'list') && '--schema',
@@ -131,11 +132,12 @@ export function deadLetters({id, name, q}) {
   const reading = readers.data?.groups.map(g => g.name) ?? []
   const owning = owners.data?.topics.filter(t => t.name.startsWith(PREFIX)).map(t => t.name.slice(PREFIX.length)) ?? []
   const configs = use('configs').data ?? []
-  const own = ownersOf(name, configs, name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : owning)
+  const declaring = configs.map(c => c.value?.split(/[, ]/).includes(name) && EXTERNAL_KEY.exec(c.name)?.[1]).filter(Boolean)
+  const own = declaring.length ? declaring : ownersOf(name, configs, name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : owning)
   const groups = own.length ? own : [...owning.filter(g => reading.includes(g)), ...owning.filter(g => !reading.includes(g))]
   const filter = {group: q.group ?? groups[0], topic: own.length ? undefined : name, reason: q.reason, key: q.key, avro_bytes: q.avro_bytes}
   const present = configs.find(c => DEAD_TOPIC_KEY.exec(c.name)?.[1] === filter.group)?.value ?? PREFIX + filter.group
-  if (name.startsWith(PREFIX) && name !== present) filter.dead_topic = name // a previous one
+  if (declaring.length || name.startsWith(PREFIX) && name !== present) filter.dead_topic = name // an external or a previous one
   return html`<form data-submit="${on(go)}"><div class="fields">
     ${field('Group', 'group', filter.group)}${field('Reason contains', 'reason', q.reason)}${field('Key', 'key', q.key)}</div>
     <div class="row apart"><button>Show</button>${groups.length > 1 && html`<span class="soft">Groups with dead letters:</span>${

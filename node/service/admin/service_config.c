@@ -63,15 +63,16 @@ static int veto_listener(struct service_config *c, const struct metadata_setting
     return ERR_INVALID_CONFIG;
 }
 
-/* Nodes write dead letters with their own rights. So whoever chooses the topic must have the right to write to it. */
-static int veto_dead_topic(struct service_config *c, const char *topic)
+/* Nodes write or read dead letters with their own rights. So whoever chooses the topic must have that right. */
+static int veto_dead_topic(struct service_config *c, enum acl_operation operation, const char *topic)
 {
     int rv = service_has_right(c->service, c->ctx, ACL_ALTER_CONFIGS, ACL_CLUSTER, ACL_CLUSTER_NAME)
                  ? 0
-                 : service_authorize_as(c->service, c->ctx, ACL_WRITE, ACL_TOPIC, topic);
+                 : service_authorize_as(c->service, c->ctx, operation, ACL_TOPIC, topic);
 
     if (rv != 0) {
-        snprintf(c->text, sizeof c->text, "this needs permission to write to topic %.200s", topic);
+        snprintf(c->text, sizeof c->text, "this needs permission to %s topic %.200s",
+                 operation == ACL_WRITE ? "write to" : "read", topic);
     }
     return rv;
 }
@@ -110,7 +111,10 @@ static int veto_queue(struct service_config *c, enum cluster_config id, const st
     int rv = queue_config_check(service_metadata(c->service), id, group, change->value, c->text);
 
     if (rv == 0 && id == CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
-        rv = veto_dead_topic(c, change->value);
+        rv = veto_dead_topic(c, ACL_WRITE, change->value);
+    }
+    for (const char *list = change->value; rv == 0 && id == CLUSTER_CONFIG_QUEUE_EXTERNAL && queue_next_name(&list, name);) {
+        rv = veto_dead_topic(c, ACL_READ, name);
     }
     /* A share group that names its topic for dead letters needs none of its own name. */
     if (rv == 0 && enables_retries(c, change, name) && !will_be_set(c, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, group)) {

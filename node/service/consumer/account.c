@@ -218,6 +218,8 @@ static bool follow_trend(struct failure_trend *t, struct group_account *a, const
         empty_percent = 0; /* a mean of several topics would say nothing */
     }
     int64_t failing_ms = failure_trend_follow(t, &now, empty_percent / n, gs);
+    /* Old letters appear at once when their topic is declared or undeleted. No later commit stands for them. */
+    t->streak.unresolved = MIN(t->streak.unresolved, t->streak.read + a->unread + a->retrying);
     if (failing_ms > a->failing_ms || (failing_ms == a->failing_ms && !is_whole)) {
         a->failing_ms = failing_ms;
         a->failing = *t;

@@ -86,7 +86,7 @@ static const char *next_missing(struct service *s, struct monitor_round *r)
         size_t i = r->next_name++;
         const char *name = i < r->book->n ? r->book->rules[i]->group : r->book->strays[i - r->book->n].group;
         const struct queue_rules *rules = queue_book_find(r->book, name);
-        bool has_topics = rules->retries || rules->retry.n > 0 || rules->dead.n > 0;
+        bool has_topics = rules->retries || rules->retry.n > 0 || rules->dead.n > 0 || rules->n_external > 0;
         const struct group_status *g;
 
         if ((i < r->book->n) != has_topics || !lag_status_is_kept_here(s, name)) {

@@ -84,6 +84,13 @@ void check_retry_topics(struct check *c)
     for (uint32_t i = 0; book != NULL && i < book->n; i++) {
         const struct queue_rules *rules = book->rules[i];
 
+        for (uint32_t k = 0; k < rules->n_external; k++) {
+            if (rules->external[k].n == 0) {
+                check_add(c, CHECK_NOTE, "retry_topic_unusable",
+                          "create it, or correct errors.deadletterqueue.external.topics",
+                          "Topic \"%.120s\" is declared for dead letters, but does not exist", rules->external[k].name);
+            }
+        }
         if (rules->retries) {
             report_if_unusable(c, rules, &rules->failed);
             report_if_unusable(c, rules, &rules->retry);

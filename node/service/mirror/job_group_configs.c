@@ -295,7 +295,8 @@ static void take_config(struct mirror_round *round, const char *group,
         return;
     }
     char *value = is_set ? round_text(round, from->value) : NULL;
-    bool has_names = id == CLUSTER_CONFIG_QUEUE_DEAD_TOPIC || id == CLUSTER_CONFIG_STREAMS_RACK_TAGS;
+    bool has_names = id == CLUSTER_CONFIG_QUEUE_DEAD_TOPIC || id == CLUSTER_CONFIG_QUEUE_EXTERNAL ||
+                     id == CLUSTER_CONFIG_STREAMS_RACK_TAGS;
     for (char *p = value; p != NULL && *p != '\0' && *p != ':' && !has_names; p++) {
         *p = (char)tolower((unsigned char)*p); /* Kafka takes its words in any case */
     }

@@ -213,6 +213,17 @@ void job_read_retries(struct task *task)
     }
 }
 
+static void read_letters(struct mirror_round *round, const char *name, const char *topic)
+{
+    const struct job_topic *t = round_find_topic(round, kafka_string(topic));
+    const char *group = t != NULL && t->source == JOB_SOURCE_SAME ? round_text(round, kafka_string(name)) : NULL;
+    const bool *selected = group != NULL ? round_select_groups(round, &group, 1) : NULL;
+
+    if (selected != NULL && *selected) {
+        request_starts(round, t, group, READ_LETTERS);
+    }
+}
+
 void job_read_letters(struct task *task)
 {
     struct mirror_round *round = task->state;
@@ -225,18 +236,19 @@ void job_read_letters(struct task *task)
     }
     cluster_config_for_each (setting, m) {
         enum cluster_config id = cluster_config_find(setting->key, name);
+        /* The response about one topic names the group's others. */
+        bool needs_external = id == CLUSTER_CONFIG_QUEUE_EXTERNAL &&
+                              queue_config(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, name, room)[0] == '\0';
+        for (const char *list = setting->value; needs_external && queue_next_name(&list, room);) {
+            needs_external = round_find_topic(round, kafka_string(room)) == NULL;
+            read_letters(round, name, room);
+        }
         if (id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC &&
             (id != CLUSTER_CONFIG_QUEUE_RETRIES ||
              cluster_config_named(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, name) != NULL)) {
             continue;
         }
-        const struct job_topic *t =
-            round_find_topic(round, kafka_string(queue_config(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, name, room)));
-        const char *group = t != NULL && t->source == JOB_SOURCE_SAME ? round_text(round, kafka_string(name)) : NULL;
-        const bool *selected = group != NULL ? round_select_groups(round, &group, 1) : NULL;
-        if (selected != NULL && *selected) {
-            request_starts(round, t, group, READ_LETTERS);
-        }
+        read_letters(round, name, queue_config(m, CLUSTER_CONFIG_QUEUE_DEAD_TOPIC, name, room));
     }
 }
 

@@ -322,7 +322,29 @@ static int check_topic(struct service *s, const struct service_context *ctx, con
 
 const char *service_letters_topic(const struct service *s, const Cairn__Native__DeadLettersRequest *m)
 {
-    return m->dead_topic[0] != '\0' ? m->dead_topic : service_queue_rules(s, m->group)->dead.name;
+    const struct queue_rules *rules = service_queue_rules(s, m->group);
+
+    if (m->dead_topic[0] != '\0') {
+        return m->dead_topic;
+    }
+    return rules->dead.name[0] == '\0' && rules->n_external > 0 ? rules->external[0].name : rules->dead.name;
+}
+
+static int check_external(struct service *s, const struct service_context *ctx,
+                          const Cairn__Native__DeadLettersRequest *m, char *text)
+{
+    const char *name = service_letters_topic(s, m);
+    int rv = service_authorize_as(s, ctx, ACL_READ, ACL_TOPIC, name);
+
+    if (rv == 0 && metadata_fsm_topic_named(service_metadata(s), name) == NULL) {
+        snprintf(text, ERRMSG_SIZE, "the declared dead-letter topic \"%.150s\" does not exist", name);
+        return ERR_NOT_FOUND;
+    }
+    if (rv == 0 && m->action == LETTERS_REDRIVE && service_queue_rules(s, m->group)->retry.n == 0) {
+        snprintf(text, ERRMSG_SIZE, "a redrive needs a retry topic: run \"cairn group retries %.128s on\"", m->group);
+        return ERR_NOT_FOUND;
+    }
+    return rv;
 }
 
 static int check_letters(struct service *s, const struct service_context *ctx,
@@ -336,7 +358,11 @@ static int check_letters(struct service *s, const struct service_context *ctx,
         snprintf(text, ERRMSG_SIZE, "the group keeps no dead letters: run \"cairn group retries %.128s on\"", m->group);
         return ERR_NOT_FOUND;
     }
-    rv = check_topic(s, ctx, service_letters_topic(s, m), ACL_READ, text);
+    if (!queue_is_external(rules, service_letters_topic(s, m))) {
+        rv = check_topic(s, ctx, service_letters_topic(s, m), ACL_READ, text);
+    } else {
+        rv = check_external(s, ctx, m, text);
+    }
     rv = rv == 0 && m->action == LETTERS_REDRIVE ? check_topic(s, ctx, rules->retry.name, ACL_WRITE, text) : rv;
     const struct metadata_topic *retry = metadata_fsm_topic_named(service_metadata(s), rules->retry.name);
     if (rv == 0 && m->action == LETTERS_REDRIVE && !m->dry_run && retry != NULL &&

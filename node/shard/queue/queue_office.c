@@ -245,6 +245,7 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     open.topic = (char *)(uintptr_t)op->topic;
     open.partition = op->partition;
     open.imported = op->verb == QUEUE_IMPORT;
+    open.external = kind == QUEUE_DEAD && queue_is_external(queue_book_find(shard_queues(o->shard)->book, op->group), op->topic);
     if (old != NULL && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
         open.began_ms = queue_began_ms(old);
     }

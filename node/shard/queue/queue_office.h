@@ -122,6 +122,18 @@ static inline uint32_t queues_count_shares(const struct queues *set)
     return n;
 }
 
+/* The group no longer declares this dead-letter topic. The queue stays, since this node's rules may just be behind. */
+static inline bool queue_is_dormant(const struct shard *shard, const struct queue *q)
+{
+    const struct shard_queues *all = shard_queues(shard);
+
+    if (!q->external || all == NULL) {
+        return false;
+    }
+    const struct queue_rules *rules = queue_book_find(all->book, q->group);
+    return !queue_is_external(rules, q->topic) && strcmp(rules->dead.name, q->topic) != 0;
+}
+
 static inline bool queue_stores_account(const struct shard *shard)
 {
     return shard_queues(shard)->book->cluster_version >= GROUP_ACCOUNT_VERSION;

@@ -178,7 +178,7 @@ void queue_survey_run(struct shard *shard, struct shard_op *shard_op)
         queues_for_each (q, partition_fsm_queues(p->fsm)) {
             bool wanted = op->group[0] == '\0' ? p->replica.ready : strcmp(op->group, q->group) == 0;
             wanted |= op->group[0] == '\0' && op->topic != NULL && strcmp(op->topic, q->topic) == 0; /* for a trace */
-            if (op->error == 0 && wanted && q->kind != QUEUE_SCHEDULED) {
+            if (op->error == 0 && wanted && q->kind != QUEUE_SCHEDULED && !queue_is_dormant(shard, q)) {
                 op->error = describe(p, q, op);
             }
         }

@@ -190,7 +190,7 @@ static void admit_letter(struct queue_desk *d, const struct queue_reader *r, str
     letter_read(d->queue, &r->record, &letter);
     if (letter.ours) { /* groups may share the topic */
         queue_change_mark(change, r->record.offset, QUEUE_READY);
-        queue_count_failures(d, letter.original.topic, 0);
+        queue_count_failures(d, letter.original.topic, d->queue->external);
     }
 }
 
@@ -203,7 +203,10 @@ static bool wants_records(const struct queue_desk *d)
     if (queue_check_writer(d->office->partition) != 0) {
         return false; /* until the promotion, the source looks after these records */
     }
-    return d->queue->kind == QUEUE_DEAD || (d->queue->kind == QUEUE_FAILED && d->rules->failed.n > 0);
+    if (d->queue->kind == QUEUE_DEAD) {
+        return !queue_is_dormant(d->office->shard, d->queue);
+    }
+    return d->queue->kind == QUEUE_FAILED && d->rules->failed.n > 0;
 }
 
 void queue_admit(struct queue_desk *d)
