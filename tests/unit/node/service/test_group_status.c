@@ -332,6 +332,7 @@ static void share_group_loses_records_too(void **state)
     assert_true(warns("group_lost_records", "lost 50 records"));
     assert_int_equal(ask_lag("g", true)->acknowledged_records, 50);
     delete_records(70);
+    door_run(&d, 1000); /* the queue counts the loss with a command of its own */
     assert_int_equal(lag_of("g")->status->lost_records, 10);
 }
 
