@@ -400,6 +400,7 @@ static void summarize(struct group_status *g)
     const struct coordinator_owner *owner = NULL;
 
     g->verdict = LAG_VERDICT_NONE;
+    g->stalled = 0;
     for (uint32_t i = 0; i < g->n_partitions; i++) {
         if (g->partitions[i].verdict.stalled_ms > g->verdict.stalled_ms) {
             g->stalled = i;
