@@ -7,6 +7,9 @@
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
 
+#define UNANSWERED_MAX 32 /* partitions; asking more of them again would use up the time of the topic's own groups */
+#define UNANSWERED_TEXT "the groups that do not read the topic now: their leaders have not answered"
+
 static void add_group(struct trace *trace, const char *name)
 {
     GroupLag *lag = message_add(trace->groups, "groups");
@@ -81,6 +84,31 @@ static bool leader_has_answered(const struct task *t, uint64_t raft_group)
     return found;
 }
 
+static void add_unanswered(struct task *t)
+{
+    const struct queue_book *book = service_queue_book(t->service);
+    struct trace *trace = t->state;
+    const char *groups[UNANSWERED_MAX];
+    size_t n = 0;
+
+    for (size_t i = 0; i < book->n_homes; i++) {
+        if (leader_has_answered(t, book->homes[i].raft_group)) {
+            continue;
+        }
+        if (n == UNANSWERED_MAX) {
+            trace->out_of_memory |= !trace_add_text(trace->out, "not_searched", UNANSWERED_TEXT);
+            return;
+        }
+        groups[n++] = book->homes[i].group;
+    }
+    for (size_t i = 0; i < n; i++) {
+        add_group(trace, groups[i]);
+    }
+    if (trace->n_answered == 0) {
+        trace->out_of_memory |= !trace_add_text(trace->out, "not_searched", UNANSWERED_TEXT);
+    }
+}
+
 static int by_group(const void *a, const void *b)
 {
     return strcmp(((const GroupLag *)a)->group, ((const GroupLag *)b)->group);
@@ -88,14 +116,9 @@ static int by_group(const void *a, const void *b)
 
 bool trace_choose_groups(struct task *t)
 {
-    const struct queue_book *book = service_queue_book(t->service);
     struct trace *trace = t->state;
 
-    for (size_t i = 0; i < book->n_homes; i++) {
-        if (!leader_has_answered(t, book->homes[i].raft_group)) {
-            add_group(trace, book->homes[i].group);
-        }
-    }
+    add_unanswered(t);
     if (trace->out_of_memory) {
         task_cancel(t);
         return false;
