@@ -1,7 +1,10 @@
 """Follows the fixes that "cairn cluster check" prints for a group: none repeats a finished record, or gives one up."""
 
 import json
+import os
+import pty
 import re
+import subprocess
 
 from cluster import check, wait_until
 from group_account import Group
@@ -118,6 +121,21 @@ def unread_topic_of_share_group(g):
     wait_until("the warnings end", lambda: not g.findings("warning"), LIMIT_S, 0.3)
 
 
+def suggested_objective(g):
+    def at_terminal():
+        ours, theirs = pty.openpty()
+        command = [g.cluster.program, "-b", g.cluster.bootstrap(), "group", "retries", g.name, "on", "--timeout", "60"]
+        subprocess.run(command, stdout=theirs, stderr=theirs, check=True)
+        os.write(theirs, b"end\n")
+        with open(ours) as terminal, open(theirs):
+            return "".join(iter(terminal.readline, "end\n"))
+
+    g.set("lag.objective.seconds=")
+    check(f"group.{g.name}.lag.objective.seconds=" in at_terminal(), "no objective is suggested")
+    g.cairn("config alter group.suggested*.lag.objective.seconds=60")
+    check("lag.objective" not in at_terminal(), "the group has one already")
+
+
 CASES = [
     deleted_group,
     deleted_group_with_many_partitions,
@@ -126,6 +144,7 @@ CASES = [
     deleted_dead_letters,
     unread_topic,
     unread_topic_of_share_group,
+    suggested_objective,
 ]
 
 

@@ -171,7 +171,7 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
         json_print(message_json(m));
     } else if (rv == 0) {
         retries_print(m);
-        if (on) {
+        if (on && cli->terminal_err) {
             suggest_objective(cli, group);
         }
     }
@@ -213,7 +213,8 @@ const struct command command_group_retries = {
                 "  cairn group retries billing\n",
     .notes = "It works for consumer groups and share groups, even before they exist. The defaults cover a one-hour "
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
-             "30 days. With off, the topics stay.",
+             "30 days. With off, the topics stay. "
+             "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
     .args = args,
     .run = run,
 };
