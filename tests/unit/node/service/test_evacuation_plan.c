@@ -15,7 +15,7 @@
 #define LARGE 5
 #define PARTITIONS 2
 #define RECORD_BYTES (512 << 10)
-#define RECORDS 24 /* of a partition; they do not fit on the small node */
+#define RECORDS 32 /* of a partition; they do not fit on the small node */
 #define LIMIT_MS 120000
 
 static struct door d;
