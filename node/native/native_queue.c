@@ -18,6 +18,7 @@ struct fetch_request {
     struct share_wish wishes[]; /* the acknowledgements follow */
 };
 
+/* @attempts has room for two numbers for each record. */
 static void fill_result(struct share_part *part, uint32_t *attempts, Cairn__Native__QueuePartitionResult *out)
 {
     cairn__native__queue_partition_result__init(out);
@@ -30,6 +31,14 @@ static void fill_result(struct share_part *part, uint32_t *attempts, Cairn__Nati
     for (; out->n_attempts < part->op.n_taken; out->n_attempts++) {
         attempts[out->n_attempts] = part->op.taken[out->n_attempts].attempt;
     }
+    out->not_held = part->op.not_held;
+    out->n_not_held = part->op.n_not_held;
+    out->lock = part->op.lock;
+    out->epoch = part->op.epoch;
+    out->isolation = attempts + part->op.n_taken;
+    for (; out->lock != 0 && out->n_isolation < part->op.n_taken; out->n_isolation++) {
+        out->isolation[out->n_isolation] = part->op.taken[out->n_isolation].isolation;
+    }
 }
 
 static void fetched(struct service_share *share)
@@ -41,7 +50,7 @@ static void fetched(struct service_share *share)
     size_t size = 1;
 
     for (uint32_t i = 0; i < share->n_parts; i++) {
-        size += sizeof *results + sizeof results + share->parts[i].op.n_taken * sizeof *attempts;
+        size += sizeof *results + sizeof results + share->parts[i].op.n_taken * sizeof *attempts * 2;
     }
     results = share->error != 0 ? NULL : malloc(size);
     if (results == NULL) {
@@ -55,7 +64,7 @@ static void fetched(struct service_share *share)
     for (uint32_t i = 0; i < share->n_parts; i++) {
         if (share_part_has_news(&share->parts[i])) {
             fill_result(&share->parts[i], attempts, &results[i]);
-            attempts += results[i].n_attempts;
+            attempts += results[i].n_attempts + results[i].n_isolation;
             response.partitions[response.n_partitions++] = &results[i];
         }
     }
@@ -73,7 +82,7 @@ static void read_wishes(const Cairn__Native__QueueFetchRequest *m, struct share_
         native_uuid(&p->topic_id, &wishes[i].topic_id); /* a bad one names no topic */
         for (size_t k = 0; k < p->n_acks; k++) {
             const Cairn__Native__QueueAck *a = p->acks[k];
-            *acks++ = (struct queue_ack){a->offset, a->offset, a->type, a->delay_ms, a->reason};
+            *acks++ = (struct queue_ack){a->offset, a->offset, a->type, a->delay_ms, a->reason, a->lock, a->epoch};
         }
     }
 }
@@ -101,6 +110,7 @@ int native_queue_fetch(struct native_session *session, struct native_call *call)
         .member = m->member,
         .epoch = m->close ? SHARE_EPOCH_CLOSE : SHARE_EPOCH_OPEN,
         .plain = true,
+        .stored_locks = m->stored_locks,
         .fetches = m->max_records > 0,
         .wishes = r->wishes,
         .n_wishes = (uint32_t)m->n_partitions,
@@ -166,6 +176,7 @@ static void described(void *data, int error, Cairn__Native__QueueStatus **queues
     response.backoff_ms = rules->backoff_ms;
     response.backoff_max_ms = rules->backoff_max_ms;
     response.ordered = rules->ordered;
+    response.ordered_by_partition = rules->ordered_by_partition;
     response.dead_topic = (char *)(uintptr_t)rules->dead.name;
     response.previous_dead_topics = (char **)calloc(n + 1, sizeof(char *));
     if (response.previous_dead_topics == NULL) {

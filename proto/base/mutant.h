@@ -221,6 +221,14 @@
     X(REPLAY_RETRIES_EXPIRE, "the offsets in GROUP.retry expire while retries are on")                                 \
     X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     X(FLUSH_HIDES_FAILED_ACK, "libcairn's queue reports a flush as durable although an acknowledgement failed")        \
+    X(LOCKS_NOT_INHERITED, "a new leader hands out the records that have a stored lock")                               \
+    X(CRASH_COSTS_ISOLATED_JOBS, "a crash costs an attempt of the isolated records that were not begun")               \
+    X(ACCEPT_IGNORES_RESET, "an acceptance from before a reset finishes a record")                                     \
+    X(ACK_NOT_REPEATED, "libcairn does not send an acknowledgement again to the new leader")                           \
+    X(UNSEEN_JOB_COSTS_ATTEMPT, "libcairn abandons the jobs that the program never saw")                               \
+    X(POISON_NOT_ISOLATED, "libcairn begins an isolated job while others are running")                                 \
+    X(ACCEPT_BEFORE_RESULT, "a worker accepts a job whose result could not be written")                                \
+    X(LONG_JOB_NOT_RENEWED, "libcairn does not renew the lock of a running job")                                       \
     X(NEW_PARTITION_SKIPPED, "a share group begins at the end of a partition that was added to its topic")             \
     X(DROP_NOT_COUNTED, "a share group drops a record after its last attempt without counting it")                     \
     X(SNAPSHOT_WITHOUT_DROPS, "a snapshot lacks the count of dropped records")                                         \

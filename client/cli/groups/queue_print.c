@@ -39,8 +39,11 @@ void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
         uint32_t first_ms = m->backoff_ms < m->backoff_max_ms ? m->backoff_ms : m->backoff_max_ms;
         printf("with delays from %g s to %g s, ", first_ms / 1000.0, m->backoff_max_ms / 1000.0);
     }
-    printf("then %s%s.%s\n", m->dead_topic[0] != '\0' ? "a dead letter in " : "the record is dropped", m->dead_topic,
-           m->ordered ? " The records of a key are in order." : "");
+    printf("then %s%s.", m->dead_topic[0] != '\0' ? "a dead letter in " : "the record is dropped", m->dead_topic);
+    if (m->ordered) {
+        printf(" The records of a %s are in order.", m->ordered_by_partition ? "partition" : "key");
+    }
+    printf("\n");
 }
 
 static void print_notes(const Cairn__Native__QueueStatus *q)

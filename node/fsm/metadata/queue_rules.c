@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/schedule_routes.h"
 #include "node/fsm/metadata/topic_origins.h"
@@ -153,6 +154,12 @@ int queue_config_check(const struct metadata_fsm *m, enum cluster_config id, con
     if (id == CLUSTER_CONFIG_QUEUE_EXTERNAL) {
         return check_external(m, group, value, text);
     }
+    if (id == CLUSTER_CONFIG_QUEUE_ORDER && strcmp(value, "partition") == 0 &&
+        metadata_fsm_version(m) < STORED_LOCKS_VERSION) {
+        snprintf(text, ERRMSG_SIZE,
+                 "share.order=partition needs an upgraded cluster: run \"cairn cluster upgrade --finalize\"");
+        return ERR_INVALID_CONFIG;
+    }
     if (id != CLUSTER_CONFIG_QUEUE_DEAD_TOPIC) {
         return 0;
     }
@@ -280,7 +287,8 @@ static bool derive(const struct metadata_fsm *m, const struct own *own, struct q
     r->locks_max = NUMBER(LOCKS);
     r->unfinished_max = NUMBER(UNFINISHED);
     r->start = parse_start(TEXT(START));
-    r->ordered = strcmp(TEXT(ORDER), "key") == 0;
+    r->ordered_by_partition = strcmp(TEXT(ORDER), "partition") == 0;
+    r->ordered = r->ordered_by_partition || strcmp(TEXT(ORDER), "key") == 0;
     r->committed = strcmp(TEXT(ISOLATION), "read_committed") == 0;
     r->renews = strcmp(TEXT(RENEWS), "true") == 0;
     r->adaptive = strcmp(TEXT(ADAPTIVE), "true") == 0;

@@ -27,7 +27,8 @@ struct queue_rules {
     uint32_t locks_max;
     uint32_t unfinished_max;
     int64_t start; /* of a new queue: QUEUE_START_..., or so many ms ago */
-    bool ordered;
+    bool ordered; /* by key, at least */
+    bool ordered_by_partition;
     bool committed; /* members get committed records only */
     bool renews;
     bool adaptive; /* deliveries are sized to the member's speed */

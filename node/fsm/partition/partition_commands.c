@@ -72,6 +72,11 @@ struct entry *partition_fsm_queue_entry(Cairn__Command__QueueCommand *command)
     if (command->rejected > 0 || (command->open != NULL && command->open->external)) {
         c.version = 9;
     }
+    for (size_t i = 0; i < command->n_runs; i++) {
+        if (command->runs[i]->lock != 0 || command->runs[i]->crashes > 0) {
+            c.version = 9;
+        }
+    }
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_QUEUE;
     c.queue = command;
     return partition_command_entry(&c);

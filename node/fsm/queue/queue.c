@@ -106,6 +106,7 @@ static void append(struct queue *q, const struct queue_item *item, enum queue_st
         uint32_t *slot = slot_of(q, item->key);
         if (q->kind == QUEUE_SHARE && *slot != 0 && queue_is_open(q->states[*slot - 1]) && queue_is_open(state)) {
             q->items[*slot - 1].follower = i;
+            q->items[i].lock = 0;
             state = QUEUE_BEHIND;
         }
         *slot = i + 1;
@@ -158,6 +159,7 @@ static int take_failure(struct queue_item *item, const Cairn__Command__QueueRun 
         return 0;
     }
     item->attempts = run->attempts;
+    item->crashes = run->crashes;
     item->delay_ms = run->delay_ms;
     item->last_ms = (int64_t)((uint64_t)base_ms + (uint64_t)run->last_ms);
     item->first_ms = (int64_t)((uint64_t)item->last_ms - (uint64_t)run->failing_ms);
@@ -178,6 +180,7 @@ static void enter(struct queue *q, uint32_t i, enum queue_state state)
         queue_set(q, item->follower, QUEUE_READY);
         item->follower = 0;
     }
+    item->lock = 0;
     if (state == QUEUE_DONE) {
         free(item->reason);
         item->reason = NULL;
@@ -187,7 +190,7 @@ static void enter(struct queue *q, uint32_t i, enum queue_state state)
 
 static int add(struct queue *q, int64_t offset, const Cairn__Command__QueueRun *run, int64_t base_ms)
 {
-    struct queue_item item = {.offset = offset, .key = run->key};
+    struct queue_item item = {.offset = offset, .key = run->key, .lock = run->lock};
     int rv = q->n == q->capacity ? rebuild(q) : 0;
 
     if (rv != 0 || state_of(run) == QUEUE_DONE) {
@@ -218,7 +221,12 @@ static int apply_run(struct queue *q, int64_t begin, const Cairn__Command__Queue
     int rv = 0;
 
     for (uint32_t i = queue_seek(q, begin); rv == 0 && i < q->n && q->items[i].offset < end; i++) {
-        if (may_become(q->states[i], state_of(run))) {
+        if (!may_become(q->states[i], state_of(run))) {
+            continue;
+        }
+        if (run->lock != 0) {
+            q->items[i].lock = run->lock; /* the state is the leader's, which may have proposed the next change */
+        } else {
             rv = take_failure(&q->items[i], run, base_ms);
             q->lost += run->state == QUEUE_LOST && !(q->kind == QUEUE_DEAD && MUTANT(LETTER_LOSS_NOT_COUNTED));
             enter(q, i, state_of(run));
@@ -261,7 +269,7 @@ int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t 
     for (size_t i = 0; rv == 0 && i < c->n_runs; i++) {
         const Cairn__Command__QueueRun *run = c->runs[i];
         if (run->state > QUEUE_REMEMBERED || run->more >= QUEUE_ITEMS_MAX || run->skip < 0 ||
-            run->skip >= next - at - run->more) {
+            run->skip >= next - at - run->more || (run->lock != 0 && run->state != QUEUE_READY)) {
             return ERR_MALFORMED;
         }
         rv = apply_run(q, at + run->skip, run, c->base_ms);

@@ -52,10 +52,13 @@ struct queue_item {
     uint32_t delay_ms; /* it is due so long after the last failure */
     uint32_t attempts; /* that have failed */
     char *reason;      /* while it leaves or moves; may be NULL */
+    uint64_t lock;     /* the id of its stored lock; 0: it has none. Only an open record that is not behind has one */
+    uint32_t crashes;  /* how many members with a stored lock went away with it, since one last released it */
     /* not replicated */
+    bool begun;        /* the holder may be working on it, so the loss of the lock costs an attempt */
     uint32_t follower; /* index of the next record of its key; 0: none */
     union {
-        uint32_t holder;     /* of the lock */
+        uint32_t holder;     /* of the lock; 0: an earlier leader gave it, and the member has not renewed it here */
         uint32_t topic_hash; /* nobody locks a dead letter; see MatchRequest for this and @record_hash */
     };
     union {
@@ -162,7 +165,7 @@ void queue_change_close(struct queue_change *c);
 void queue_change_add(struct queue_change *c, const struct queue_item *item, enum queue_state state);
 /* The same for a record of which only the state changes. */
 void queue_change_mark(struct queue_change *c, int64_t offset, enum queue_state state);
-/* The command was proposed: its open items are QUEUE_CHANGING. */
+/* The command was proposed: its open items are QUEUE_CHANGING, unless it only locks them. */
 void queue_change_proposed(const struct queue_change *c, struct queue *q);
 
 #endif

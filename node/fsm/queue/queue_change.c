@@ -24,7 +24,7 @@ static bool continues(const Cairn__Command__QueueRun *a, const Cairn__Command__Q
 {
     return b->skip == 0 && a->state == b->state && a->key == b->key && a->attempts == b->attempts &&
            a->delay_ms == b->delay_ms && a->last_ms == b->last_ms && a->failing_ms == b->failing_ms &&
-           a->reason.data == b->reason.data;
+           a->reason.data == b->reason.data && a->lock == b->lock && a->crashes == b->crashes;
 }
 
 static bool push(struct queue_change *c, const Cairn__Command__QueueRun *run)
@@ -56,9 +56,11 @@ void queue_change_add(struct queue_change *c, const struct queue_item *item, enu
     run.skip = item->offset - c->end;
     run.state = queue_is_open(state) ? QUEUE_READY : state;
     run.key = item->key;
+    run.lock = item->lock;
     if (item->attempts > 0) {
         m->base_ms = m->base_ms != 0 ? m->base_ms : item->last_ms | 1;
         run.attempts = item->attempts;
+        run.crashes = item->crashes;
         run.delay_ms = item->delay_ms;
         run.last_ms = (int64_t)((uint64_t)item->last_ms - (uint64_t)m->base_ms);
         run.failing_ms = (int64_t)((uint64_t)item->last_ms - (uint64_t)item->first_ms);
@@ -86,7 +88,7 @@ void queue_change_proposed(const struct queue_change *c, struct queue *q)
         int64_t begin = end + c->command.runs[k]->skip;
         end = begin + c->command.runs[k]->more + 1;
         for (uint32_t i = queue_seek(q, begin); i < q->n && q->items[i].offset < end; i++) {
-            if (queue_is_open(q->states[i]) && q->states[i] != QUEUE_BEHIND) {
+            if (queue_is_open(q->states[i]) && q->states[i] != QUEUE_BEHIND && c->command.runs[k]->lock == 0) {
                 queue_set(q, i, QUEUE_CHANGING);
             }
         }

@@ -20,6 +20,10 @@ static const char *check_item(const struct queue *q, uint32_t i)
     if (i <= q->first && finished != (i < q->first)) {
         return "a queue does not start at its first unfinished item";
     }
+    /* A new leader locks these records again. */
+    if (item->lock != 0 && (!queue_is_open(state) || state == QUEUE_BEHIND)) {
+        return "a record that no member can have has a stored lock";
+    }
     /* The next record of a key waits exactly as long as this one is open. */
     if (follower != 0 && (!queue_is_open(state) || follower <= i || follower >= q->n ||
                           q->states[follower] != QUEUE_BEHIND || q->items[follower].key != item->key)) {

@@ -233,6 +233,9 @@ static uint32_t digest_queue(const struct queue *q, uint32_t crc)
         if (state != QUEUE_DONE) {
             crc = crc32c(crc32c(crc, &state, 1), item, offsetof(struct queue_item, reason));
             crc = item->reason == NULL ? crc : crc32c(crc, item->reason, strnlen(item->reason, QUEUE_REASON_MAX));
+            if (item->lock != 0 || item->crashes > 0) {
+                crc = crc32c(crc32c(crc, &item->lock, sizeof item->lock), &item->crashes, sizeof item->crashes);
+            }
         }
     }
     crc = q->move_source == 0 ? crc : crc32c(crc, &q->move_source, sizeof q->move_source);

@@ -64,6 +64,7 @@ struct service_share {
     /* The session opens by itself and counts nothing. Each fetch names all partitions. An acknowledgement that does not
      * count leaves the others valid. Such clients renew their locks, so their deliveries are not sized. */
     bool plain;
+    bool stored_locks; /* see QueueFetchRequest */
     bool fetches; /* the partitions of @wishes become part of the session */
     const struct share_wish *wishes;
     uint32_t n_wishes;

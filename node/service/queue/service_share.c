@@ -1,5 +1,5 @@
 /* Share sessions, and their requests. A session is what one member has on this node: the partitions that it fetches
- * from, and a number under which it holds locks. It is not replicated, and neither are the locks. */
+ * from, and a number under which it holds locks. It is not replicated. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -510,6 +510,7 @@ static void prepare_parts(struct share_run *run, const struct share_session *ses
     }
     for (struct share_part *part = run->parts; part < run->parts + run->n; part++) {
         bool fetched = r->fetches && part->wanted;
+        part->op.stored_locks = r->stored_locks;
         if (part->refusal == 0 && (fetched || part->named)) {
             part->refusal = service_authorize(run->service, run->ctx, ACL_TOPIC, part->topic);
         }

@@ -54,6 +54,14 @@ int queue_op_answer(struct queue_op *op, const Cairn__Native__QueueAnswer *answe
 
 void queue_op_release(struct queue_op *op)
 {
+    queue_op_drop_records(op);
+    free(op->not_held);
+    op->not_held = NULL;
+    op->n_not_held = 0;
+}
+
+void queue_op_drop_records(struct queue_op *op)
+{
     free(op->bytes);
     free(op->taken);
     op->bytes = NULL;
@@ -194,6 +202,8 @@ static bool open_desk(struct queue_office *o, struct queue *q)
     }
     q->desk->office = o;
     q->desk->queue = q;
+    q->desk->rules = queue_book_find(shard_queues(o->shard)->book, q->group);
+    queue_inherit_locks(q->desk);
     q->desk->step = q->move != 0 && MUTANT(MOVE_UNDER_NEW_NUMBER) ? MOVE_HOMELESS : MOVE_PACKING;
     if (q->counts[QUEUE_BEHIND] > 0 && MUTANT(KEY_FORGOTTEN_AT_FAILOVER)) {
         queue_set_all(q, QUEUE_BEHIND, QUEUE_READY);
@@ -373,6 +383,7 @@ static int serve(struct queue_office *o, struct queue_op *op)
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;
     case QUEUE_ACK:
+        op->n_not_held = 0; /* of an earlier run of this step */
         return q == NULL ? ERR_RECORD_NOT_HELD : queue_ack(q->desk, op);
     case QUEUE_LET_GO:
         return q == NULL ? 0 : queue_let_go(q->desk, op);
@@ -403,7 +414,7 @@ static void serve_all(struct queue_office *o, struct list *ended)
             office_wake_at(o, op->grace_end_ms);
             continue;
         }
-        /* Members do not repeat acknowledgements, so these wait for room in the log. */
+        /* Kafka's clients do not repeat acknowledgements, so these wait for room in the log. */
         if ((rv == QUEUE_LATER && !op->hurried) || (rv == ERR_BUSY && op->verb >= QUEUE_ACK)) {
             continue;
         }

@@ -144,6 +144,11 @@ static inline const struct topic_origins *office_origins(const struct queue_offi
     return shard_queues(o->shard)->book->origins;
 }
 
+static inline bool queue_stores_locks(const struct queue_desk *d, const struct queue_op *op)
+{
+    return op->stored_locks && shard_queues(d->office->shard)->book->cluster_version >= STORED_LOCKS_VERSION;
+}
+
 /* ---- queue_office.c */
 
 void office_wake_at(struct queue_office *o, uint64_t ms);
@@ -211,8 +216,10 @@ int queue_tell_began(const struct queue_office *o, const struct queue *q, struct
 int queue_take(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_ack(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
-/* An attempt has ended without a word from the member. */
-void queue_lapse(struct queue_desk *d, uint32_t i, const char *reason, struct queue_change *change);
+void queue_expire_lock(struct queue_desk *d, uint32_t i, struct queue_change *change);
+void queue_inherit_locks(struct queue_desk *d); /* the stored ones, when a leader begins to serve the queue */
+/* On how many records a member may work at once if @item is among them. 0: any number. */
+uint32_t queue_isolation(const struct queue_desk *d, const struct queue_item *item);
 void queue_move(struct queue_desk *d);
 /* The letter of item @i, whose record is @record, as a move would write it. */
 void queue_read_letter(const struct queue_desk *d, uint32_t i, const struct record *record, struct letter *letter);

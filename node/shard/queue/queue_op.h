@@ -47,14 +47,26 @@ enum queue_origin_state {
     ORIGIN_RETRYING /* a waiting retry will deliver it */
 };
 
-/* Kafka's numbers. */
-enum queue_ack_type { ACK_GAP, ACK_ACCEPT, ACK_RELEASE, ACK_REJECT, ACK_RENEW };
+enum queue_ack_type {
+    /* Kafka's numbers */
+    ACK_GAP,
+    ACK_ACCEPT,
+    ACK_RELEASE,
+    ACK_REJECT,
+    ACK_RENEW,
+    /* only for stored locks */
+    ACK_RETURN, /* the program never saw the record: no attempt, and no backoff */
+    ACK_BEGIN,  /* renews the lock of an isolated record, whose loss costs an attempt from now on */
+    ACK_ABANDON /* the member leaves although it has begun the record */
+};
 struct queue_ack {
     int64_t first;
     int64_t last;
     uint32_t type;
     uint32_t delay_ms;  /* release: at least so long */
     const char *reason; /* NULL or "": none was given */
+    uint64_t lock;      /* not 0: it is about this stored lock, and @first is @last */
+    uint64_t epoch;     /* with @lock: of the queue that gave it */
 };
 
 /* A record that has failed often allows only so many records in its fetch: queue_company(). */
@@ -80,6 +92,7 @@ struct queue_allowance {
 struct queue_taken {
     int64_t offset;
     uint32_t attempt; /* 1 at the first delivery */
+    uint32_t isolation; /* queue_isolation() */
 };
 
 /* The records of a scheduled delivery take the path of a producer's batch, so that once.by, compression.type and
@@ -108,6 +121,7 @@ struct queue_op {
     const struct queue_ack *acks; /* by rising offset */
     uint32_t n_acks;
     bool lenient; /* an acknowledgement that does not count leaves the others valid */
+    bool stored_locks; /* see QueueFetchRequest */
     struct queue_allowance *allowance;
     bool wait; /* for records, until @hurry is submitted */
     /* results; queue_op_release() frees them */
@@ -117,6 +131,10 @@ struct queue_op {
     size_t size;
     struct queue_taken *taken;
     uint32_t n_taken;
+    uint64_t lock; /* these three: see QueuePartitionResult */
+    uint64_t epoch;
+    int64_t *not_held;
+    uint32_t n_not_held;
     /* the shard's */
     struct list link;
     int64_t offered_bytes; /* what it has subtracted from @missing_bytes */
@@ -132,6 +150,7 @@ void queue_hurry_run(struct shard *shard, struct shard_op *op);
  * the op can visit one shard after the other. */
 void queue_survey_run(struct shard *shard, struct shard_op *op);
 void queue_op_release(struct queue_op *op);
+void queue_op_drop_records(struct queue_op *op); /* but not the results of acknowledgements */
 
 /* A share group whose locks keep expiring in a partition. */
 struct queue_expiring {

@@ -138,6 +138,11 @@ static int choose(struct taking *t, struct queue_change *skipped)
         const struct queue_item *item = &q->items[i];
         uint32_t company = queue_company(t->desk->rules, item->attempts, op->allowance->records_max);
         bool extra = completes_batch(t, item->offset);
+        uint32_t isolation = 0;
+        if (queue_stores_locks(t->desk, op)) { /* this member isolates records itself, across all nodes */
+            isolation = queue_isolation(t->desk, item);
+            company = UINT32_MAX;
+        }
         company = MIN(company, window);
         if (item->offset >= end || op->n_taken >= t->most || passed == QUEUE_STEP_RECORDS ||
             (is_spent(op->allowance) && !extra)) {
@@ -168,9 +173,23 @@ static int choose(struct taking *t, struct queue_change *skipped)
         if ((op->allowance->records-- <= 0 && !extra) || !join_party(op->allowance, company)) {
             break; /* another shard was faster */
         }
-        op->taken[op->n_taken++] = (struct queue_taken){item->offset, item->attempts + 1};
+        op->taken[op->n_taken++] = (struct queue_taken){item->offset, item->attempts + 1, isolation};
     }
     return send_batch(t);
+}
+
+/* The member gets its records when this is committed, so every later leader knows that it has them. */
+static int store_lock(struct queue_desk *d, struct queue_op *op)
+{
+    struct queue_change change;
+
+    op->lock = env_random(d->office->shard->env) | 1;
+    op->epoch = d->queue->epoch;
+    queue_change_init(&change, d->queue->group, QUEUE_SHARE);
+    for (uint32_t k = 0; k < op->n_taken; k++) {
+        queue_change_add(&change, &(struct queue_item){.offset = op->taken[k].offset, .lock = op->lock}, QUEUE_READY);
+    }
+    return desk_write(d, &change, JOB_ANY, op);
 }
 
 static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
@@ -183,18 +202,22 @@ static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
     op->taken = malloc(most * sizeof *op->taken);
     rv = op->taken == NULL ? ERR_NOMEM : choose(&(struct taking){.desk = d, .op = op, .most = most}, &skipped);
     desk_write(d, &skipped, JOB_ANY, NULL);
-    if (rv != 0 || op->n_taken == 0) {
-        queue_op_release(op);
+    if (rv == 0 && op->n_taken > 0 && queue_stores_locks(d, op)) {
+        rv = store_lock(d, op);
+    }
+    if (rv > 0 || op->n_taken == 0) {
+        queue_op_drop_records(op);
         return rv;
     }
     for (uint32_t k = 0; k < op->n_taken; k++) {
         uint32_t i = queue_seek(q, op->taken[k].offset);
         assert(i < q->n && q->states[i] == QUEUE_READY); /* no other member has it */
         q->items[i].holder = op->holder;
+        q->items[i].begun = op->taken[k].isolation == 0;
         queue_time(d, i, QUEUE_LOCKED, d->rules->lock_ms);
     }
     d->office->shard->stats.fetched_bytes += op->size;
-    return 0;
+    return rv;
 }
 
 /* Whether the partitions of the fetch have its minimum of bytes ready, or waiting would not bring more. Nothing is

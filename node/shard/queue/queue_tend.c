@@ -1,5 +1,6 @@
 /* What a leader does for a queue by itself: it admits new records, ends locks and delays, and counts what is lost. */
 #include <assert.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "node/shard/partition/partition_tiered.h"
@@ -9,6 +10,7 @@
 #define SWEEP_ITEMS_PER_MS 1000u /* a sweep looks at all that wait, so long queues are swept less often */
 #define EXPIRIES_REPORTED 3      /* one or two are a member that hung, or whose deliveries were still too large */
 #define EXPIRIES_KEPT_MS 900000u /* after the lock's duration */
+#define INHERITED_LOCK_MS 10000u /* for a member to find the new leader; libcairn renews its locks every second */
 
 /* ---- time -------------------------------------------------------------------------------------------------------- */
 
@@ -21,6 +23,20 @@ void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64
     queue_set(d->queue, i, state);
     d->queue->items[i].until_ms = until_ms;
     d->sweep_ms = until_ms < d->sweep_ms ? until_ms : d->sweep_ms;
+}
+
+/* The member may have died, or may never have got the response. So the lock is short, and its expiry costs nothing. */
+void queue_inherit_locks(struct queue_desk *d)
+{
+    struct queue *q = d->queue;
+
+    for (uint32_t i = q->first; i < q->n; i++) {
+        if (q->items[i].lock != 0 && !MUTANT(LOCKS_NOT_INHERITED)) {
+            q->items[i].holder = 0;
+            q->items[i].begun = false;
+            queue_time(d, i, QUEUE_LOCKED, MIN(d->rules->lock_ms, INHERITED_LOCK_MS));
+        }
+    }
 }
 
 /* The wall clock only says how much of a delay has passed under earlier leaders. A wrong one cannot prolong it. */
@@ -83,8 +99,10 @@ static void sweep(struct queue_desk *d)
     queue_change_init(&change, q->group, q->kind);
     queue_for_each (i, q, QUEUE_LOCKED) {
         if (is_over(d, i)) {
-            queue_lapse(d, i, "the member did not answer before its lock ended", &change);
-            count_expiry(d);
+            queue_expire_lock(d, i, &change);
+            if (q->items[i].begun) {
+                count_expiry(d);
+            }
         }
     }
     if (desk_write(d, &change, JOB_ANY, NULL) > 0) {
@@ -177,7 +195,9 @@ static void admit_record(const struct queue_desk *d, const struct queue_reader *
 {
     struct queue_item item = {.offset = r->record.offset};
 
-    if (d->rules->ordered && r->record.key_length >= 0) {
+    if (d->rules->ordered_by_partition) {
+        item.key = 1; /* as if all records had the same key */
+    } else if (d->rules->ordered && r->record.key_length >= 0) {
         item.key = XXH3_64bits_withSeed(r->record.key, (size_t)r->record.key_length, d->queue->epoch);
     }
     queue_change_add(change, &item, QUEUE_READY);
