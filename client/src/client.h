@@ -72,5 +72,8 @@ struct option_field {
 /* Writes the values of @options (may be NULL) to @fields. Errors: ERR_CONFIG. */
 int options_apply(const struct cairn_options *options, const struct option_field *fields, size_t count,
                   struct cairn_error *error) MUST_USE;
+/* The same, but copies the options that are not in @fields to *@rest. The caller frees that, also after an error. */
+int options_apply_known(const struct cairn_options *options, const struct option_field *fields, size_t count,
+                        struct cairn_options **rest, struct cairn_error *error) MUST_USE;
 
 #endif

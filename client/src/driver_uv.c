@@ -112,7 +112,7 @@ static void loop_main(void *arg)
  * own threads. So this thread blocks them. It does not block signals that it causes itself by a fault: these are for
  * the program's crash handler. The threads that resolve names are created by this thread and inherit its
  * mask. */
-static int thread_create_without_signals(struct driver *d)
+int driver_create_thread(uv_thread_t *thread, uv_thread_cb run, void *arg)
 {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT, SIGTRAP, SIGSYS};
     sigset_t blocked;
@@ -126,7 +126,7 @@ static int thread_create_without_signals(struct driver *d)
     if (pthread_sigmask(SIG_BLOCK, &blocked, &before) != 0) {
         return UV_EINVAL;
     }
-    rv = uv_thread_create(&d->thread, loop_main, d);
+    rv = uv_thread_create(thread, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rv;
 }
@@ -173,7 +173,7 @@ int driver_start(struct driver *d, const struct engine_config *config, struct dr
     d->prepare.data = d;
     d->timer.data = d;
     uv_prepare_start(&d->prepare, on_prepare);
-    if (thread_create_without_signals(d) != 0) {
+    if (driver_create_thread(&d->thread, loop_main, d) != 0) {
         uv_close((uv_handle_t *)&d->async, NULL);
         uv_close((uv_handle_t *)&d->prepare, NULL);
         uv_close((uv_handle_t *)&d->timer, NULL);

@@ -50,6 +50,8 @@ void driver_wake(struct driver *d);
  * runs at once, so it must do no harm in the middle of a turn. */
 void driver_run(struct driver *d, void (*run)(struct engine *engine, void *arg), void *arg);
 bool driver_on_loop(struct driver *d);
+/* Like uv_thread_create(), but the thread blocks the program's signals. */
+int driver_create_thread(uv_thread_t *thread, uv_thread_cb run, void *arg) MUST_USE;
 /* The clock that the engine's turns use. */
 uint64_t driver_now_ns(void);
 

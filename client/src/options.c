@@ -174,3 +174,24 @@ int options_apply(const struct cairn_options *options, const struct option_field
     }
     return 0;
 }
+
+int options_apply_known(const struct cairn_options *options, const struct option_field *fields, size_t count,
+                        struct cairn_options **rest, struct cairn_error *error)
+{
+    const struct option_pair *pair = options != NULL ? options->pairs : NULL;
+    int rv = 0;
+
+    *rest = cairn_options_new();
+    for (; pair != NULL && rv == 0; pair = pair->next) {
+        size_t i = 0;
+        while (i < count && strcmp(fields[i].name, pair->name) != 0) {
+            i++;
+        }
+        if (i < count) {
+            rv = pair_apply(pair, &fields[i], 1, error);
+        } else if (cairn_options_set(*rest, pair->name, pair->value) != 0) {
+            rv = error_set(error, ERR_NOMEM, "option %.80s: out of memory", pair->name);
+        }
+    }
+    return rv;
+}

@@ -8,19 +8,9 @@
 
 #include "client/src/admin_call.h"
 #include "client/src/consumer.h"
-#include "client/src/engine/queue.h"
 #include "client/src/producer.h"
 #include "client/src/queue_describe.h"
-
-struct cairn_queue {
-    struct engine_queue engine;
-    struct consumer_host host;
-    struct cairn_client *client;
-    int ready_fd;
-    uv_mutex_t mutex;
-    uv_cond_t changed;
-    bool readable;
-};
+#include "client/src/queue_host.h"
 
 static void host_lock(struct consumer_host *host)
 {
@@ -32,20 +22,39 @@ static void host_unlock(struct consumer_host *host)
     uv_mutex_unlock(&container_of(host, struct cairn_queue, host)->mutex);
 }
 
-static void queue_changed(struct consumer_host *host)
+void queue_host_set_readable(struct cairn_queue *q, bool readable)
 {
-    struct cairn_queue *q = container_of(host, struct cairn_queue, host);
-    bool readable = !list_empty(&q->engine.ready) || q->engine.trouble.code != 0 || !q->engine.wanted;
-
     if (readable != q->readable) {
         q->readable = readable;
         (void)(readable ? eventfd_write(q->ready_fd, 1) : eventfd_read(q->ready_fd, &(eventfd_t){0}));
     }
+}
+
+static void queue_changed(struct consumer_host *host)
+{
+    struct cairn_queue *q = container_of(host, struct cairn_queue, host);
+
+    queue_host_set_readable(q, engine_queue_can_take(&q->engine) || q->engine.trouble.code != 0 || !q->engine.wanted);
     uv_cond_broadcast(&q->changed);
 }
 
-/* Locked. False: the time is up. */
-static bool await_change(struct cairn_queue *q, uint64_t deadline_ns)
+void queue_host_notify(struct cairn_queue *q)
+{
+    if (q->engine.due) {
+        driver_wake(&q->client->driver);
+    }
+    q->host.changed(&q->host);
+}
+
+int queue_host_take_error(struct cairn_queue *q, struct cairn_error *error)
+{
+    int code = (int)q->engine.trouble.code;
+
+    q->engine.trouble.code = 0;
+    return code == 0 ? 0 : error_set(error, code, "%s", q->engine.trouble.text);
+}
+
+bool queue_host_wait(struct cairn_queue *q, uint64_t deadline_ns)
 {
     uint64_t now_ns = driver_now_ns();
     return now_ns < deadline_ns && uv_cond_timedwait(&q->changed, &q->mutex, deadline_ns - now_ns) == 0;
@@ -53,7 +62,7 @@ static bool await_change(struct cairn_queue *q, uint64_t deadline_ns)
 
 /* ---- open and close ---------------------------------------------------------------------------------------------- */
 
-static void queue_delete(struct cairn_queue *q)
+void queue_host_delete(struct cairn_queue *q)
 {
     for (size_t i = 0; i < q->engine.topic_count; i++) {
         free(q->engine.topics[i]);
@@ -67,7 +76,7 @@ static void queue_delete(struct cairn_queue *q)
     free(q);
 }
 
-static struct cairn_queue *queue_new(struct cairn_client *client, size_t topics)
+struct cairn_queue *queue_host_new(struct cairn_client *client, const char *group, size_t topics)
 {
     struct cairn_queue *q = calloc(1, sizeof *q + (topics + 1) * sizeof *q->engine.topics);
 
@@ -85,6 +94,11 @@ static struct cairn_queue *queue_new(struct cairn_client *client, size_t topics)
     engine_queue_init(&q->engine, &q->host);
     q->engine.topics = (char **)(q + 1);
     q->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    q->engine.group = strdup(group);
+    if (q->engine.group == NULL || q->ready_fd < 0) {
+        queue_host_delete(q);
+        return NULL;
+    }
     return q;
 }
 
@@ -117,24 +131,53 @@ static int ask_rules(struct cairn_queue *q, struct cairn_error *error)
 
     if (rv == 0) {
         q->engine.attempts = rules->attempts;
+        if (rules->ordered) {
+            q->order = rules->ordered_by_partition ? ORDER_PARTITION : ORDER_KEY;
+        }
         rv = rules->dead_topic[0] != '\0' ? add_topic(q, q->engine.group, ".retry", error) : 0;
         cairn__native__describe_queues_response__free_unpacked(rules, NULL);
     }
     return rv;
 }
 
-static int configure(struct cairn_queue *q, const char *group, const struct cairn_options *options,
-                     struct cairn_error *error)
+int queue_host_subscribe(struct cairn_queue *q, const char *const *topics, size_t count, struct cairn_error *error)
+{
+    for (size_t i = 0; i < count; i++) {
+        int rv = add_topic(q, topics[i], "", error);
+        if (rv != 0) {
+            return rv;
+        }
+    }
+    return ask_rules(q, error);
+}
+
+void queue_host_start(struct cairn_queue *q)
+{
+    driver_run(&q->client->driver, engine_queue_start, &q->engine);
+    q->client->users++;
+}
+
+int queue_host_stop(struct cairn_queue *q, uint64_t deadline_ns)
+{
+    uv_mutex_lock(&q->mutex);
+    engine_queue_leave(&q->engine);
+    driver_wake(&q->client->driver);
+    while (!q->engine.closed && queue_host_wait(q, deadline_ns)) {
+    }
+    int rv = engine_queue_flushed(&q->engine);
+    uv_mutex_unlock(&q->mutex);
+    driver_run(&q->client->driver, engine_queue_stop, &q->engine);
+    q->client->users--;
+    return rv;
+}
+
+static int configure(struct cairn_queue *q, const struct cairn_options *options, struct cairn_error *error)
 {
     const struct option_field fields[] = {
-        {"max_jobs", OPTION_U32, &q->engine.max_jobs, 1, 10000, NULL},
+        {"max_jobs", OPTION_U32, &q->engine.max_jobs, 1, QUEUE_JOBS_MAX, NULL},
         {"max_hold_ms", OPTION_U32, &q->engine.max_hold_ms, 0, UINT32_MAX, NULL},
     };
 
-    q->engine.group = strdup(group);
-    if (q->engine.group == NULL || q->ready_fd < 0) {
-        return error_set(error, ERR_NOMEM, "open queue: out of memory or descriptors");
-    }
     return options_apply(options, fields, sizeof fields / sizeof fields[0], error);
 }
 
@@ -145,21 +188,19 @@ int cairn_queue_open(struct cairn_client *client, const char *group, const char 
     int rv = client_check_waits(client, "open queue", error);
 
     rv = rv != 0 ? rv : ARGUMENTS("open queue", error, {"group", group}, {"topics", topics}, {"out", out});
-    q = rv != 0 ? NULL : queue_new(client, count);
+    q = rv != 0 ? NULL : queue_host_new(client, group, count);
     if (q == NULL) {
-        return rv != 0 ? rv : error_set(error, ERR_NOMEM, "open queue: out of memory");
+        return rv != 0 ? rv : error_set(error, ERR_NOMEM, "open queue: out of memory or descriptors");
     }
-    rv = configure(q, group, options, error);
-    for (size_t i = 0; rv == 0 && i < count; i++) {
-        rv = add_topic(q, topics[i], "", error);
+    rv = configure(q, options, error);
+    if (rv == 0) {
+        rv = queue_host_subscribe(q, topics, count, error);
     }
-    rv = rv != 0 ? rv : ask_rules(q, error);
     if (rv != 0) {
-        queue_delete(q);
+        queue_host_delete(q);
         return rv;
     }
-    driver_run(&client->driver, engine_queue_start, &q->engine);
-    client->users++;
+    queue_host_start(q);
     *out = q;
     return 0;
 }
@@ -172,15 +213,8 @@ int cairn_queue_close(struct cairn_queue *q, uint32_t timeout_ms)
     if (q == NULL || rv != 0) {
         return rv;
     }
-    uv_mutex_lock(&q->mutex);
-    engine_queue_leave(&q->engine);
-    driver_wake(&q->client->driver);
-    while (!q->engine.closed && await_change(q, deadline_ns)) {
-    }
-    uv_mutex_unlock(&q->mutex);
-    driver_run(&q->client->driver, engine_queue_stop, &q->engine);
-    q->client->users--;
-    queue_delete(q);
+    (void)queue_host_stop(q, deadline_ns);
+    queue_host_delete(q);
     return 0;
 }
 
@@ -197,16 +231,13 @@ int cairn_queue_take(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_jo
     }
     *job = NULL;
     uv_mutex_lock(&q->mutex);
-    q->engine.wanted = true;
-    while (list_empty(&q->engine.ready) && q->engine.trouble.code == 0 && await_change(q, deadline_ns)) {
-    }
-    if (q->engine.trouble.code != 0) {
-        rv = error_set(error, (int)q->engine.trouble.code, "%s", q->engine.trouble.text);
-        q->engine.trouble.code = 0;
-    } else {
-        *job = (struct cairn_job *)engine_queue_take(&q->engine);
-    }
-    queue_changed(&q->host);
+    do {
+        rv = queue_host_take_error(q, error);
+        if (rv == 0) {
+            *job = (struct cairn_job *)engine_queue_take(&q->engine);
+        }
+    } while (rv == 0 && *job == NULL && queue_host_wait(q, deadline_ns));
+    queue_host_notify(q);
     uv_mutex_unlock(&q->mutex);
     return rv;
 }
@@ -226,7 +257,7 @@ static void end(struct cairn_job *shown, uint32_t type, const char *reason, uint
     }
     uv_mutex_lock(&q->mutex);
     engine_queue_end(job, type, reason, delay_ms);
-    driver_wake(&q->client->driver);
+    queue_host_notify(q);
     uv_mutex_unlock(&q->mutex);
 }
 
@@ -254,7 +285,7 @@ int cairn_queue_flush(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_e
         return rv;
     }
     uv_mutex_lock(&q->mutex);
-    while (q->engine.unsettled > 0 && await_change(q, deadline_ns)) {
+    while (q->engine.unsettled > 0 && queue_host_wait(q, deadline_ns)) {
     }
     rv = engine_queue_flushed(&q->engine);
     uv_mutex_unlock(&q->mutex);

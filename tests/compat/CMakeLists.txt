@@ -25,3 +25,6 @@ add_test(NAME compat_previous_93ee1c2a
 set_tests_properties(compat_previous_93ee1c2a PROPERTIES LABELS "compat;full;previous" TIMEOUT 5400 RUN_SERIAL ON)
 add_test(NAME compat_self_check COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_compat.py ${CMAKE_BINARY_DIR})
 set_tests_properties(compat_self_check PROPERTIES LABELS compat TIMEOUT 600 PROCESSORS 2)
+add_test(NAME compat_worker_93ee1c2a
+         COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run worker 93ee1c2a --build-dir ${CMAKE_BINARY_DIR})
+set_tests_properties(compat_worker_93ee1c2a PROPERTIES LABELS "compat;full" TIMEOUT 1800 PROCESSORS 2)

@@ -11,7 +11,7 @@ cairn_test(test_checker_verify SOURCES checker/test_verify.c LIBS checker_rules)
 set(examples ${CMAKE_CURRENT_BINARY_DIR}/examples)
 set(first_example ${CMAKE_SOURCE_DIR}/tests/unit/client/first_example.awk)
 file(MAKE_DIRECTORY ${examples})
-foreach(name access admin cairn client consumer error group group_admin operate options producer queue)
+foreach(name access admin cairn client consumer error group group_admin operate options producer queue worker)
     set(header ${CMAKE_SOURCE_DIR}/client/include/cairn/${name}.h)
     add_custom_command(OUTPUT ${examples}/${name}.c
         COMMAND awk -f ${first_example} ${header} > ${examples}/${name}.c
@@ -52,6 +52,17 @@ if(CAIRN_EXAMPLES)
     set_target_properties(system_reader PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${examples})
 endif()
 
+add_executable(worker_calls examples/worker_calls.c)
+add_custom_command(OUTPUT ${examples}/manual_worker.c DEPENDS ${c_page} VERBATIM
+    COMMAND sed -n -e "/^#include/,$!d" -e "/^```$/q" -e "w ${examples}/manual_worker.c" ${c_page})
+add_executable(manual_worker ${examples}/manual_worker.c)
+target_compile_options(manual_worker PRIVATE -include ${CMAKE_CURRENT_SOURCE_DIR}/examples/redirect.h)
+foreach(program manual_worker header_worker header_queue)
+    target_sources(${program} PRIVATE examples/slow_jobs.c)
+    target_link_options(${program} PRIVATE LINKER:--wrap=cairn_job_accept)
+endforeach()
+list(APPEND example_programs manual_worker worker_calls)
+
 foreach(program ${example_programs})
     target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
     target_link_libraries(${program} PRIVATE cairn_client Threads::Threads)
@@ -89,7 +100,8 @@ scenarios("default;sanitized" group_failover queues trace exactly_once)
 scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors examples certificates bombs wiped_disk
           client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated
           io_threads_delegated_two_shards shards_auto roles)
-cairn_label(threads integration_io_threads_delegated_two_shards)
+scenarios(sanitized worker_calls worker_documented worker_ledger)
+cairn_label(threads integration_io_threads_delegated_two_shards integration_worker_calls)
 scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails failure_detection mirror_readiness
           client_certificates jwks_url listener_addresses name_servers backup_clone mirror_commands mirror_credentials
           mirror_replay mirror_reverse mirror_reverse_keeps_history mirror_reverse_schedules restore restore_settings tiered_readers

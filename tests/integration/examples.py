@@ -6,7 +6,9 @@ import subprocess
 import threading
 import time
 
+from cairntest import Cairn
 from cluster import SCALE, Cluster, check, say, wait_until
+from worker import prepare_group
 
 PATIENCE = 30.0
 QUIET_S = 1.5  # longer than the longest poll of an example that prints nothing while it waits
@@ -98,6 +100,11 @@ def headers(env, cluster):
                     "group.printers.share.auto.offset.reset=earliest"], check=True)
     with Example(env, cluster, "header_queue") as member:
         member.expect("hello")
+    prepare_group(Cairn(cluster), "charging")
+    with Example(env, cluster, "header_worker") as member:
+        member.expect("hello")
+        member.runs_on()
+        check(member.end(signal.SIGTERM) == 0, "header_worker does not end well")
     run(env, cluster, "header_access", says="billing may read")
     run(env, cluster, "header_operate", says="moves.concurrency=")
 
@@ -113,6 +120,7 @@ def programs(env, cluster):
     with Example(env, cluster, "group_consumer", node, "readers", "payments") as member:
         member.expect("payments 0 9 hello 9")
         check(member.end(signal.SIGINT) == 0, "group_consumer does not end well")
+    prepare_group(Cairn(cluster), "workers")
     with Example(env, cluster, "workers", node, "workers", "payments") as workers:
         for _ in range(10):
             workers.expect("hello ")

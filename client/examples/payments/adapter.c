@@ -233,6 +233,7 @@ void adapter_start(void)
     snprintf(group, sizeof group, "adapter-%s", setting("gateway"));
     say("calling the gateway at %s", setting("url"));
     jobs_start(&(struct worker){
-        .group = group, .topic = TOPIC_REQUESTS, .wants = wants, .has_room = throttle_has_room, .run = run});
+        .group = group, .topic = TOPIC_REQUESTS, .wants = wants, .concurrency = "1000",
+        .has_room = throttle_has_room, .run = run});
     http_serve(routes);
 }

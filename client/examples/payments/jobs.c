@@ -8,14 +8,14 @@
 #include "client/examples/payments/payment.h"
 
 static struct worker worker;
-static struct cairn_queue *queue;
-static int queue_fd;
+static struct cairn_worker *member;
+static int member_fd;
 static struct job *ready;
 static size_t ready_count;
 
 void jobs_run(void)
 {
-    while (ready != NULL && worker.has_room()) {
+    while (ready != NULL && (worker.has_room == NULL || worker.has_room())) {
         struct job *job = ready;
 
         DL_DELETE(ready, job);
@@ -75,7 +75,7 @@ void job_wait(struct job *job, int64_t delay_ms)
     loop_after(delay_ms, go_on, job);
 }
 
-static void add(struct cairn_job *held)
+static void add(void *arg, struct cairn_job *held)
 {
     struct job *job = must(malloc(sizeof *job));
 
@@ -93,31 +93,26 @@ static void add(struct cairn_job *held)
     ready_count++;
 }
 
-static void take(void *arg)
+static void dispatch(void *arg)
 {
-    struct cairn_error error;
-    struct cairn_job *held;
+    int rv = cairn_worker_dispatch(member);
 
-    for (;;) {
-        cluster_check(cairn_queue_take(queue, 0, &held, &error), &error);
-        if (held == NULL) {
-            break;
-        }
-        add(held);
+    if (rv != 0) {
+        die("take the jobs of group %s: %s", worker.group, cairn_error_text(rv));
     }
     jobs_run();
 }
 
 void jobs_start(const struct worker *w)
 {
-    /* The rest waits in the log. Jobs wait here while a gateway is away, so their locks are renewed for up to a week.
-     */
-    struct cairn_options *options = options_of((const char *[]){"max_jobs", "400", "max_hold_ms", "604800000", NULL});
+    /* Jobs wait here while a gateway is away, so their locks are renewed for up to a week. */
+    struct cairn_options *options =
+        options_of((const char *[]){"threads", "0", "concurrency", w->concurrency, "max_hold_ms", "604800000", NULL});
     struct cairn_error error;
 
     worker = *w;
-    cluster_check(cairn_queue_open(cluster(), w->group, &w->topic, 1, options, &queue, &error), &error);
+    cluster_check(cairn_worker_open(cluster(), w->group, &w->topic, 1, options, add, NULL, &member, &error), &error);
     cairn_options_free(options);
-    queue_fd = cairn_queue_fd(queue);
-    loop_watch(&queue_fd, take, NULL);
+    member_fd = cairn_worker_fd(member);
+    loop_watch(&member_fd, dispatch, NULL);
 }

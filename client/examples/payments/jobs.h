@@ -1,4 +1,4 @@
-/* Works on many records at once, as a member of a share group. The cluster hands out one record of a key at a time,
+/* Works on many records at once, with libcairn's worker. The cluster hands out one record of a key at a time,
  * counts the attempts, waits between them and keeps the dead letters: see README.md for the group's settings. A program
  * has one set of jobs. */
 #ifndef EXAMPLES_JOBS_H
@@ -21,7 +21,8 @@ struct job {
 struct worker {
     const char *group, *topic;
     bool (*wants)(const struct event *event);
-    bool (*has_room)(void);
+    const char *concurrency;
+    bool (*has_room)(void); /* for a lower limit that changes; may be NULL */
     /* Must lead to one of the functions job_...(), at once or later. */
     void (*run)(struct job *job);
 };

@@ -5,22 +5,16 @@
 #include "client/examples/payments/jobs.h"
 #include "client/examples/payments/payment.h"
 
-#define CALLS_MAX 32
-
-static int calls;
-
 static void on_reply(void *arg, const struct reply *reply)
 {
     struct job *job = arg;
 
-    calls--;
     if (reply->status / 100 == 2) {
         journal_add(json_pack("{ss}", "id", job->event->id)); /* needs no sync: to lose it only causes a repeat */
         job_done(job);
     } else {
         job_failed(job, "the merchant does not accept the webhook", reply->retry_after_ms);
     }
-    jobs_run();
 }
 
 static void run(struct job *job)
@@ -34,7 +28,6 @@ static void run(struct job *job)
     }
     digest(setting("webhook-secret"), merchant, secret); /* one merchant cannot sign for another */
     snprintf(url, sizeof url, "%s/%s", setting("url"), merchant);
-    calls++;
     http_call(&(struct call){.url = url,
                              .body = job->event->json,
                              .secret = secret,
@@ -50,14 +43,9 @@ static bool wants(const struct event *event)
     return same(kind, "charged") || same(kind, "declined") || same(kind, "refunded");
 }
 
-static bool has_room(void)
-{
-    return calls < CALLS_MAX;
-}
-
 void webhooks_start(void)
 {
     journal_open("webhooks.jsonl");
     jobs_start(&(struct worker){
-        .group = "webhooks", .topic = TOPIC_RESULTS, .wants = wants, .has_room = has_room, .run = run});
+        .group = "webhooks", .topic = TOPIC_RESULTS, .wants = wants, .concurrency = "32", .run = run});
 }

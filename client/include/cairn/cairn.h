@@ -25,5 +25,6 @@
 #include <cairn/options.h>
 #include <cairn/producer.h>
 #include <cairn/queue.h>
+#include <cairn/worker.h>
 
 #endif

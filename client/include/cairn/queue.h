@@ -2,6 +2,7 @@
  *
  * The members of a share group take single records, from the same partitions. Each record is locked for its member
  * until that accepts, releases or rejects it. A record can come again after a crash, so the work must bear repetition.
+ * <cairn/worker.h> runs the jobs for you, and says what a cluster before release 0.7.0 cannot promise.
  *
  *     #include <cairn/cairn.h>
  *     #include <stdio.h>
@@ -62,7 +63,8 @@ struct cairn_job {
 
 /* Joins the share group. If the group keeps dead letters, the queue also reads GROUP.retry, where redriven ones arrive.
  * @options may be NULL:
- *     max_jobs      100      The most records that it holds of each node, taken or not. Use few if each takes long.
+ *     max_jobs      100      The most records that it holds of each node, taken or not. Within that limit, it
+ *                            prefetches about as many as the program takes in a second.
  *     max_hold_ms   300000   So long it renews the lock of a record. Then another member gets the record, and
  *                            this queue fetches nothing until the job has ended.
  * Errors: CAIRN_ERR_CONFIG, CAIRN_ERR_INVALID, CAIRN_ERR_TIMEOUT (no node has answered within request_timeout_ms),
@@ -92,7 +94,8 @@ CAIRN_API void cairn_job_reject(struct cairn_job *job, const char *reason);
  * these records may come again: CAIRN_ERR_RECORD_NOT_HELD, CAIRN_ERR_UNKNOWN_OUTCOME, CAIRN_ERR_TIMEOUT. */
 CAIRN_API int cairn_queue_flush(struct cairn_queue *queue, uint32_t timeout_ms, struct cairn_error *error);
 
-/* Sends the ends of jobs, releases all other records, and leaves the group, within @timeout_ms. NULL is allowed. Errors
+/* Sends the ends of jobs, and leaves the group, within @timeout_ms. A job that was taken and not ended uses up an
+ * attempt; a prefetched one does not. NULL is allowed. Errors
  * (nothing was closed): CAIRN_ERR_INVALID (called in a callback, or after fork()). */
 CAIRN_API int cairn_queue_close(struct cairn_queue *queue, uint32_t timeout_ms);
 

@@ -9,7 +9,22 @@
 #include "proto/record/record_iter.h"
 
 #define JOB_REASON_MAX 1024
-enum { JOB_OPEN, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT, JOB_RENEW }; /* QueueAck.type */
+#define QUEUE_JOBS_MAX 10000                /* of the options max_jobs and concurrency */
+#define QUEUE_WAITING_MAX_BYTES (16u << 20) /* no fetch begins while the jobs that were not begun have this size */
+
+/* QueueAck.type */
+enum { JOB_OPEN, JOB_ACCEPT, JOB_RELEASE, JOB_REJECT, JOB_RENEW, JOB_RETURN, JOB_BEGIN, JOB_ABANDON };
+
+/* A job only moves down this list. Most begin as JOB_READY. */
+enum job_state {
+    JOB_SUSPECT,   /* it may have crashed other members, and waits until it can run in isolation */
+    JOB_ANNOUNCED, /* its turn has come, and the leader is being told */
+    JOB_READY,     /* the program can take it */
+    JOB_RUNNING,   /* the program has it */
+    JOB_WRITING,   /* the program has ended it, but some of its results are not durable yet */
+    JOB_ENDED,     /* it stays until a leader has answered its acknowledgement */
+    JOB_STATES
+};
 
 struct job {
     struct cairn_job shown;
@@ -19,11 +34,24 @@ struct job {
         int64_t partition;
         int64_t offset;
     } place;
-    struct queue_node *node; /* that has the lock */
-    struct list link;        /* in the queue's @ready, until the program takes it */
+    struct meta_topic *topic;
+    enum job_state state;
+    struct list link; /* in the queue's list for @state */
+    uint64_t since_ns; /* in @state */
     uint64_t fetched_ns;
     uint64_t renewed_ns;
-    Cairn__Native__QueueAck ack; /* owns its reason, which may be NULL */
+    size_t size_bytes;
+    uint32_t isolation; /* not 0: at most so many jobs may run together with it, itself included */
+    uint32_t results;   /* records that the program has sent for it, and that have no outcome yet */
+    bool result_failed;
+    uint32_t outcome; /* the type of its last acknowledgement; JOB_OPEN until the program ends it */
+    bool lock_lost;
+    bool replaced; /* the record was delivered again, and a new job has its place in the queue's table */
+    struct queue_node *node; /* that has the lock, as far as is known */
+    struct list ack_link;    /* in that node's @unsent or @sent, or in neither */
+    /* Owns its reason, which may be NULL. Its type is JOB_OPEN unless the job is in @sent. With a lock of 0, only @node
+     * knows the lock, as before cluster version 13. */
+    Cairn__Native__QueueAck ack;
     UT_hash_handle hh;
     uint8_t bytes[];
 };
@@ -32,12 +60,27 @@ struct queue_node {
     struct engine_queue *queue;
     struct queue_node *next;
     uint32_t id;
-    uint32_t jobs;
-    uint32_t sent; /* ended jobs in @acking */
+    uint32_t jobs;      /* that have not ended */
+    struct list unsent; /* jobs for the next call that acknowledges */
+    struct list sent;   /* those of @acking */
     bool closed;
-    uint64_t fetch_ns; /* when the fetch under way began, or when the next one may */
+    uint64_t conn_serial; /* of the connection that its locks depend on; 0: there is none */
+    uint64_t fetch_ns;    /* when the fetch under way began, or when the next one may */
+    uint64_t ack_ns;      /* when @acking began */
     struct engine_call *fetching;
     struct engine_call *acking;
+    struct {
+        struct meta_topic **topics; /* of @fetching; the assignment may lose them before its records arrive */
+        size_t count;
+    } asked;
+};
+
+/* The program's speed, counted in periods of a second. */
+struct queue_pace {
+    uint64_t period_end_ns;
+    uint32_t jobs;       /* in this period: those that a queue's program has taken, or that a worker's has ended */
+    uint32_t per_second; /* the estimate */
+    bool ran_dry;        /* in this period, the program would have taken more */
 };
 
 struct engine_queue {
@@ -50,6 +93,8 @@ struct engine_queue {
     uint32_t attempts;
     uint32_t max_jobs;
     uint32_t max_hold_ms;
+    uint32_t concurrency; /* of a worker; 0: the program takes as many jobs as it likes */
+    _Atomic bool stopping; /* no job begins any more. Set it without the lock, and give the engine a turn */
     /* the background thread's */
     char member[32];
     int32_t epoch; /* -1: it has left */
@@ -58,17 +103,24 @@ struct engine_queue {
     uint64_t beat_ns;
     uint64_t tick_ns;
     uint64_t lock_ns;
+    bool warned_of_version;
     struct membership_parts parts;
     struct queue_node *nodes;
     struct codec_scratch scratch;
     /* host->lock protects the rest */
-    struct job *jobs; /* by place: all whose end was not sent yet */
-    struct list ready;
+    uint64_t now_ns;  /* of the last turn */
+    struct job *jobs; /* by place */
+    struct list lists[JOB_STATES]; /* the longest in the state first */
+    uint32_t counts[JOB_STATES];
+    uint32_t isolated;    /* jobs with an isolation */
+    size_t waiting_bytes; /* of the jobs before JOB_RUNNING */
+    struct queue_pace pace;
+    bool stopped; /* the engine has seen @stopping */
     bool due;    /* the next turn has work */
     bool wanted; /* the program has asked for a job since one waited in vain */
     bool closing;
     bool closed;
-    size_t unsettled;           /* jobs that have ended, and have no answer yet */
+    size_t unsettled;           /* jobs that the program has ended, and that have no answer yet */
     int ack_error;              /* for the next flush */
     struct cairn_error trouble; /* for the next take */
 };
@@ -79,13 +131,16 @@ void engine_queue_init(struct engine_queue *q, struct consumer_host *host);
 void engine_queue_start(struct engine *engine, void *queue);
 void engine_queue_stop(struct engine *engine, void *queue);
 
-/* For the program's threads. The caller holds the lock, and the engine needs a turn after the last two. */
+/* For the program's threads. The caller holds the lock, and the engine needs a turn when @due is set. */
 
-/* NULL: no job is ready. */
+bool engine_queue_can_take(const struct engine_queue *q);
+/* NULL: no job can begin now. */
 struct job *engine_queue_take(struct engine_queue *q);
 /* 0: the ends of all jobs since the last call are durable. ERR_TIMEOUT: some have no answer yet. */
 int engine_queue_flushed(struct engine_queue *q);
 void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32_t delay_ms);
+/* One of job->results has its outcome. @failure, unless it is NULL, turns an acceptance into a release. */
+void engine_queue_result_done(struct job *job, const char *failure);
 /* Sends the ends of jobs and leaves the group. q->closed says when that is done. */
 void engine_queue_leave(struct engine_queue *q);
 

@@ -58,10 +58,9 @@ static void on_changed(struct consumer_host *host)
 {
     struct real_queue *m = container_of(host, struct real_queue, host);
 
-    list_for_each (pos, &m->queue.ready) {
-        const struct job *job = list_entry(pos, struct job, link);
+    for (const struct job *job = m->queue.jobs; job != NULL; job = job->hh.next) {
         unsigned n = number_of(m, job);
-        if (m->seen_ns[n] != job->fetched_ns) {
+        if (job->state <= JOB_READY && m->seen_ns[n] != job->fetched_ns) {
             m->seen_ns[n] = job->fetched_ns;
             clerk_handed_out(m->books, n, job->shown.attempt, m->asked_ns[job->node->id]);
         }
@@ -90,6 +89,7 @@ static void open_queue(struct real_queue *m)
     m->queue.attempts = m->books->attempts;
     m->queue.max_jobs = (uint32_t)real_draw(m->driver.env, 1, 8);
     m->queue.max_hold_ms = real_draw(m->driver.env, 0, 3) == 0 ? 100 : m->queue.max_hold_ms;
+    m->queue.concurrency = (uint32_t)real_draw(m->driver.env, 0, 1) * TAKEN_MAX; /* as a queue, or as a worker */
     engine_queue_start(&m->driver.engine, &m->queue);
     m->state = WORKER_TAKING;
 }

@@ -1,0 +1,175 @@
+/* What <cairn/worker.h> promises, against a real cluster. worker.py prepares the topic "work" with JOBS records of
+ * different keys, and checks the results and dead letters.  worker_calls HOST:PORT */
+#undef NDEBUG
+#include <assert.h>
+#include <cairn/cairn.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+
+#define JOBS 40
+#define WAIT_MS 100000
+#define OPTIONS(...) ((const char *[]){__VA_ARGS__, NULL})
+
+static const char *const topic = "work";
+static struct cairn_client *client;
+static struct cairn_worker *worker;
+static struct cairn_error error;
+static atomic_int calls;
+static atomic_int version_warnings;
+static struct cairn_job *held[JOBS];
+static pthread_t main_thread;
+
+static void expect(int rv, int code)
+{
+    if (rv != code) {
+        (void)fprintf(stderr, "got %d instead of %d; the last error: %s\n", rv, code, error.text);
+    }
+    assert(rv == code);
+}
+
+static int open_worker(const char *group, void (*handle)(void *, struct cairn_job *), const char **pairs)
+{
+    struct cairn_options *options = cairn_options_new();
+
+    for (; pairs[0] != NULL; pairs += 2) {
+        expect(cairn_options_set(options, pairs[0], pairs[1]), 0);
+    }
+    calls = 0;
+    int rv = cairn_worker_open(client, group, &topic, 1, options, handle, NULL, &worker, &error);
+    cairn_options_free(options);
+    return rv;
+}
+
+static void hold(void *arg, struct cairn_job *job)
+{
+    (void)arg;
+    assert(pthread_equal(pthread_self(), main_thread));
+    expect(cairn_worker_dispatch(worker), CAIRN_ERR_INVALID);
+    held[calls++] = job;
+}
+
+static void bad_arguments_are_refused(void)
+{
+    expect(open_worker("unordered", hold, OPTIONS("threads", "1")), CAIRN_ERR_CONFIG);
+    assert(strstr(error.text, "cairn group retries unordered on --order key") != NULL);
+    expect(open_worker("loop", hold, OPTIONS("order", "partition")), CAIRN_ERR_CONFIG);
+    expect(open_worker("loop", hold, OPTIONS("concurrency", "0")), CAIRN_ERR_CONFIG);
+    expect(open_worker("loop", hold, OPTIONS("concurency", "5")), CAIRN_ERR_CONFIG);
+    expect(open_worker("loop", hold, OPTIONS("transactional_id", "x")), CAIRN_ERR_CONFIG);
+    expect(open_worker("loop", NULL, OPTIONS("threads", "1")), CAIRN_ERR_INVALID);
+    expect(cairn_worker_dispatch(NULL), CAIRN_ERR_INVALID);
+    expect(cairn_job_send(NULL, NULL), CAIRN_ERR_INVALID);
+    expect(cairn_worker_close(NULL, 0), 0);
+
+    expect(open_worker("plain", hold, OPTIONS("order", "none", "threads", "1")), 0);
+    expect(cairn_worker_run(worker, &error), CAIRN_ERR_GROUP_NOT_FOUND);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+static int dispatch(void)
+{
+    expect(poll(&(struct pollfd){.fd = cairn_worker_fd(worker), .events = POLLIN}, 1, WAIT_MS), 1);
+    return cairn_worker_dispatch(worker);
+}
+
+static void *accept_held(void *arg)
+{
+    for (int i = 1; i < calls; i++) {
+        cairn_job_accept(held[i]);
+    }
+    return arg;
+}
+
+static void an_event_loop_ends_its_jobs_later(void)
+{
+    pthread_t thread;
+
+    expect(open_worker("loop", hold, OPTIONS("threads", "0", "concurrency", "5")), 0);
+    while (calls < 5) {
+        expect(dispatch(), 0);
+    }
+    expect(poll(&(struct pollfd){.fd = cairn_worker_fd(worker), .events = POLLIN}, 1, 200), 0);
+    cairn_job_accept(held[0]);
+    while (calls < 6) {
+        expect(dispatch(), 0);
+    }
+    expect(cairn_worker_close(worker, 10), CAIRN_ERR_TIMEOUT);
+    expect(cairn_client_close(client), CAIRN_ERR_BUSY);
+    expect(pthread_create(&thread, NULL, accept_held, NULL), 0);
+    expect(dispatch(), CAIRN_ERR_SHUTDOWN);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+    expect(pthread_join(thread, NULL), 0);
+    expect(calls, 6);
+}
+
+/* The result of record 0 is refused at once, and that of record 1 by the node. Both get two attempts. */
+static void send_result(void *arg, struct cairn_job *job)
+{
+    static const char large[5000];
+    struct cairn_message result = {
+        .topic = "receipts", .value = job->record.value, .value_size = job->record.value_size};
+
+    (void)arg;
+    assert(!pthread_equal(pthread_self(), main_thread));
+    expect(cairn_worker_close(worker, 0), CAIRN_ERR_INVALID);
+    if (job->record.offset == 0) {
+        result.partition = -7;
+    } else if (job->record.offset == 1) {
+        result = (struct cairn_message){.topic = "small", .value = large, .value_size = sizeof large};
+    }
+    expect(cairn_job_send(job, &result), job->record.offset == 0 ? CAIRN_ERR_INVALID : 0);
+    (void)poll(NULL, 0, 20);
+    cairn_job_accept(job);
+    if (++calls == JOBS + 2) {
+        cairn_worker_stop(worker);
+    }
+}
+
+static void threads_send_results(void)
+{
+    expect(open_worker("results", send_result, OPTIONS("concurrency", "8", "max_block_ms", "100000")), 0);
+    expect(cairn_worker_run(worker, &error), 0);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+static void prefetched_jobs_of_a_queue_keep_their_attempts(void)
+{
+    for (int run = 0; run < JOBS / 4; run++) {
+        struct cairn_queue *queue;
+        struct cairn_job *job;
+
+        expect(cairn_queue_open(client, "cron", &topic, 1, NULL, &queue, &error), 0);
+        for (int i = 0; i < 4; i++) {
+            expect(cairn_queue_take(queue, WAIT_MS, &job, &error), 0);
+            assert(job != NULL && job->attempt == 1);
+            cairn_job_accept(job);
+        }
+        expect(cairn_queue_close(queue, WAIT_MS), 0);
+    }
+}
+
+static void on_event(void *arg, const struct cairn_event *event)
+{
+    (void)arg;
+    version_warnings += event->kind == CAIRN_EVENT_GROUP_TROUBLE && event->code == CAIRN_ERR_VERSION;
+}
+
+int main(int argc, char **argv)
+{
+    assert(argc == 2);
+    main_thread = pthread_self();
+    expect(cairn_client_open(argv[1], NULL, &client, &error), 0);
+    expect(cairn_client_on_event(client, on_event, NULL), 0);
+    bad_arguments_are_refused();
+    an_event_loop_ends_its_jobs_later();
+    threads_send_results();
+    if (version_warnings == 0) {
+        prefetched_jobs_of_a_queue_keep_their_attempts();
+    }
+    expect(cairn_client_close(client), 0);
+    printf("%d workers warned of the version\n", version_warnings);
+    return 0;
+}

@@ -1,0 +1,290 @@
+/* libcairn's worker with slow handlers, on three nodes in the simulated world. Each worker is a process on a machine of
+ * its own. CAIRN_SIM_SEED selects other runs. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/fsm/cluster_features.h"
+#include "node/shard/partition/partition_internal.h"
+#include "tests/unit/node/fixture/queue_calls.h"
+#include "tests/unit/node/fixture/worker_process.h"
+
+#define WORKERS 2
+#define LIMIT_MS 300000
+
+static struct worker workers[WORKERS];
+
+/* ---- steps of the stories ---------------------------------------------------------------------------------------- */
+
+static bool has_exited(void *worker)
+{
+    return ((struct worker *)worker)->process == NULL;
+}
+
+static void stop_worker(struct worker *w)
+{
+    worker_terminate(w);
+    assert_true(door_until(&d, has_exited, w, GATEWAY_MS * 3 / 2 + 1000));
+}
+
+static void create_backlog(uint32_t partitions, uint32_t replicas, uint32_t records_per_key)
+{
+    assert_int_equal(door_create_topic(&d, "t", partitions, replicas, &topic), 0);
+    for (uint32_t i = 0; i < partitions * records_per_key; i++) {
+        write_records(&topic, i % partitions, KEYS);
+    }
+    ledger.offsets = records_per_key * KEYS;
+    ledger.expected = partitions * ledger.offsets;
+}
+
+static void finish_within(uint64_t limit_ms)
+{
+    for (uint64_t ms = 0; ms < limit_ms && ledger.paid < ledger.expected; ms += 100) {
+        door_run(&d, 100);
+        for (struct worker *w = workers; w < workers + WORKERS; w++) {
+            if (w->restarts && has_exited(w)) {
+                worker_start(w);
+            }
+        }
+    }
+    assert_int_equal(ledger.paid, ledger.expected);
+}
+
+static bool transferred;
+
+static void transfer_done(struct shard_op *op)
+{
+    transferred = true;
+}
+
+/* Of partition 0. */
+static void move_leader(void)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+    struct replica_transfer transfer = {.op = {.run = replica_transfer_run, .done = transfer_done},
+                                        .group = leader_partition(&topic)->replica.id,
+                                        .node = leader % d.n + 1};
+
+    transferred = false;
+    shards_submit(cluster_shards(node_cluster(d.nodes[leader - 1].node)), transfer.group, &transfer.op);
+    run_until_set(&transferred);
+}
+
+static bool is_down(void *node)
+{
+    return ((struct fleet_node *)node)->node == NULL;
+}
+
+static void restart_node(unsigned id)
+{
+    door_stop(&d, id);
+    assert_true(door_until(&d, is_down, &d.nodes[id - 1], LIMIT_MS));
+    door_run(&d, 1000);
+    door_start(&d, id);
+    door_run(&d, 3000);
+}
+
+static void open_world(uint32_t version_max)
+{
+    const char *seed = getenv("CAIRN_SIM_SEED");
+
+    door_defaults(&d);
+    d.seed = seed != NULL ? strtoull(seed, NULL, 10) : 1;
+    d.shards = 2;
+    d.version_max = version_max;
+    door_open(&d, 3);
+    admin = door_connect_admin(&d, 1);
+    door_run(&d, 2000);
+    set_config("group.g.share.auto.offset.reset", "earliest");
+    set_config("group.g.share.order", "key");
+    memset(&ledger, 0, sizeof ledger);
+    ledger.world = d.world;
+    ledger.stride = KEYS;
+    workers[0] = (struct worker){.machine = sim_node_new(d.world, "w0")};
+    workers[1] = (struct worker){.machine = sim_node_new(d.world, "w1")};
+}
+
+static int setup_current(void **state)
+{
+    open_world(0);
+    return 0;
+}
+
+/* ---- the stories ------------------------------------------------------------------------------------------------- */
+
+static void planned_changes_repeat_nothing(void **state)
+{
+    create_backlog(PARTITIONS, 3, 70);
+    for (uint32_t offset = 0; offset < ledger.offsets; offset += 7) {
+        ledger.payments[0][offset].failures = 1;
+    }
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    for (unsigned i = 0; i < 12; i++) {
+        door_run(&d, 777);
+        move_leader();
+        if (i % 3 == 2) {
+            stop_worker(&workers[i % WORKERS]);
+            worker_start(&workers[i % WORKERS]);
+        }
+    }
+    for (unsigned id = 1; id <= d.n; id++) {
+        restart_node(id);
+    }
+    assert_in_range(ledger.paid, 1000, ledger.expected - 1);
+    finish_within(LIMIT_MS);
+}
+
+static void a_long_job_outlasts_its_lock_duration_and_its_leaders(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "15000");
+    create_backlog(1, 3, 100);
+    ledger.payments[0][0].duration_ms = 50000;
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][0].running);
+    worker_start(&workers[1]);
+    door_run(&d, 2000);
+    worker_terminate(&workers[0]); /* it fetches nothing, so only its renewals find the new leaders */
+    move_leader();
+    door_run(&d, 3000);
+    sim_node_kill(d.nodes[door_leader(&d, &topic, 0) - 1].machine, SIM_END_POWER);
+    finish_within(LIMIT_MS);
+}
+
+static void a_restart_of_the_only_replica_repeats_nothing(void **state)
+{
+    create_backlog(1, 1, 20);
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    run_until_set(&ledger.payments[0][50].running);
+    restart_node(door_leader(&d, &topic, 0));
+    finish_within(LIMIT_MS);
+}
+
+static void a_killed_worker_repeats_only_unacknowledged_jobs(void **state)
+{
+    create_backlog(PARTITIONS, 3, 20);
+    ledger.attempts_may_be_lost = true;
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    for (unsigned i = 0; i < 4; i++) {
+        door_run(&d, 1111);
+        if (i % 2 == 1) {
+            move_leader();
+        }
+        sim_node_kill(workers[0].machine, SIM_END_KILL);
+        worker_start(&workers[0]);
+    }
+    finish_within(LIMIT_MS);
+}
+
+static void poison_jobs_take_no_others_with_them(void **state)
+{
+    set_config("group.g.share.session.timeout.ms", "6000");
+    create_backlog(PARTITIONS, 3, 3);
+    ledger.attempts_may_be_lost = true;
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        ledger.payments[i][1 + 4 * i].is_poison = true;
+        ledger.expected--;
+    }
+    workers[0].restarts = true;
+    finish_within(LIMIT_MS);
+}
+
+static void a_job_whose_result_is_not_written_is_retried(void **state)
+{
+    create_backlog(1, 3, 2);
+    ledger.payments[0][3].result_fails = true;
+    worker_start(&workers[0]);
+    finish_within(LIMIT_MS);
+    assert_int_equal(ledger.payments[0][3].attempt, 2);
+}
+
+static void a_partition_can_be_kept_in_order(void **state)
+{
+    set_config("group.g.share.order", "partition");
+    create_backlog(PARTITIONS, 3, 1);
+    ledger.stride = 1;
+    ledger.payments[0][3].failures = 2;
+    worker_start(&workers[0]);
+    worker_start(&workers[1]);
+    finish_within(LIMIT_MS);
+}
+
+static const struct queue *leader_queue(void)
+{
+    return queues_find(partition_fsm_queues(leader_partition(&topic)->fsm), "g", QUEUE_SHARE);
+}
+
+/* Worker 0 has only record 0, for another few seconds, and fetches no more. */
+static void hold_first_record(void)
+{
+    create_backlog(1, 3, 1);
+    ledger.payments[0][0].duration_ms = 8000;
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][0].running);
+    door_run(&d, 1000);
+    worker_terminate(&workers[0]);
+    door_run(&d, 1000);
+}
+
+static void an_acceptance_counts_after_its_lock_has_ended(void **state)
+{
+    hold_first_record();
+    sim_net_reset(d.world, workers[0].machine, d.nodes[door_leader(&d, &topic, 0) - 1].machine);
+    door_run(&d, 2000);
+    assert_int_equal(leader_queue()->counts[QUEUE_READY], 1);
+    assert_true(door_until(&d, has_exited, &workers[0], LIMIT_MS));
+    assert_int_equal(queue_start(leader_queue()), KEYS);
+}
+
+static void an_acceptance_from_before_a_reset_does_not_count(void **state)
+{
+    Cairn__Native__QueueAsk reset = CAIRN__NATIVE__QUEUE_ASK__INIT;
+    struct member other;
+
+    hold_first_record();
+    assert_int_equal(run_op(QUEUE_RESET, &reset), 0);
+    member_open(&other, "g", 0);
+    assert_int_equal(member_poll(&other), KEYS);
+    member_close(&other);
+    assert_true(door_until(&d, has_exited, &workers[0], LIMIT_MS));
+    assert_int_equal(queue_start(leader_queue()), 0);
+}
+
+static void no_lock_is_stored_before_the_upgrade_is_finalized(void **state)
+{
+    open_world(STORED_LOCKS_VERSION - 1);
+    assert_int_equal(try_config("group.g.share.order", "partition"), ERR_INVALID_CONFIG);
+    hold_first_record();
+    assert_int_equal(leader_queue()->counts[QUEUE_LOCKED], 1);
+    assert_int_equal(leader_queue()->items[0].lock, 0);
+    assert_true(door_until(&d, has_exited, &workers[0], LIMIT_MS));
+    assert_true(workers[0].warned_of_version);
+    assert_int_equal(queue_start(leader_queue()), KEYS);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_current, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(planned_changes_repeat_nothing),
+        TEST(a_long_job_outlasts_its_lock_duration_and_its_leaders),
+        TEST(a_restart_of_the_only_replica_repeats_nothing),
+        TEST(a_killed_worker_repeats_only_unacknowledged_jobs),
+        TEST(poison_jobs_take_no_others_with_them),
+        TEST(a_job_whose_result_is_not_written_is_retried),
+        TEST(a_partition_can_be_kept_in_order),
+        TEST(an_acceptance_counts_after_its_lock_has_ended),
+        TEST(an_acceptance_from_before_a_reset_does_not_count),
+        cmocka_unit_test_teardown(no_lock_is_stored_before_the_upgrade_is_finalized, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
