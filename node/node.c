@@ -11,6 +11,7 @@
 #include "node/native/native_inside.h"
 #include "node/node_metrics.h"
 #include "node/registry/rest.h"
+#include "node/service/queue/service_share_client.h"
 #include "node/service/access/service_login.h"
 #include "node/service/admin/service_config.h"
 #include "node/service/health/service_probes.h"
@@ -315,6 +316,7 @@ static void handed_over(void *data)
     if (n->http != NULL) {
         http_close(n->http, part_closed, n);
     }
+    service_keep_share_locks(n->service);
     conns_close(n->conns, part_closed, n);
     native_inside_close(&n->inside, part_closed, n);
     service_end(n->service);

@@ -229,6 +229,7 @@
     X(POISON_NOT_ISOLATED, "libcairn begins an isolated job while others are running")                                 \
     X(ACCEPT_BEFORE_RESULT, "a worker accepts a job whose result could not be written")                                \
     X(LONG_JOB_NOT_RENEWED, "libcairn does not renew the lock of a running job")                                       \
+    X(STOP_RELEASES_LOCKS, "a leader that stops releases the records of the connections that it closes")               \
     X(NEW_PARTITION_SKIPPED, "a share group begins at the end of a partition that was added to its topic")             \
     X(DROP_NOT_COUNTED, "a share group drops a record after its last attempt without counting it")                     \
     X(SNAPSHOT_WITHOUT_DROPS, "a snapshot lacks the count of dropped records")                                         \

@@ -14,6 +14,7 @@ struct queue_feature {
     bool publish_failed;     /* some shard may lack @book */
     struct list runs;        /* struct share_run */
     struct share_session *sessions;
+    bool keeps_locks;   /* see service_keep_share_locks() */
     uint32_t holders;   /* sessions so far */
     uint32_t listings;  /* requests of operators that are under way and may have large responses */
     size_t moving_bytes; /* of retries and dead letters that are on their way to other partitions */

@@ -10,6 +10,7 @@
 #include "node/service/service_audit.h"
 #include "node/service/service_fetch.h"
 #include "node/service/service_view.h"
+#include "proto/base/mutant.h"
 
 #define KEY_SIZE (QUEUE_NAME_SIZE + CONSUMER_MEMBER_ID_MAX + 1)
 #define SEATS_MAX (2 * SERVICE_PARTS_MAX)
@@ -328,7 +329,15 @@ static void session_end(struct share_session *session, struct share_run *run)
 
 static void session_close(struct share_session *session)
 {
-    session_end(session, session->service->ending ? NULL : run_new(session));
+    const struct service *s = session->service;
+    bool keeps_locks = s->ending || (s->queues->keeps_locks && !MUTANT(STOP_RELEASES_LOCKS));
+
+    session_end(session, keeps_locks ? NULL : run_new(session));
+}
+
+void service_keep_share_locks(struct service *s)
+{
+    s->queues->keeps_locks = true;
 }
 
 void share_client_init(struct share_client *client)

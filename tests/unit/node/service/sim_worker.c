@@ -159,11 +159,13 @@ static void a_long_job_outlasts_its_lock_duration_and_its_leaders(void **state)
 
 static void a_restart_of_the_only_replica_repeats_nothing(void **state)
 {
-    create_backlog(1, 1, 20);
+    create_backlog(PARTITIONS, 1, 100);
     worker_start(&workers[0]);
     worker_start(&workers[1]);
     run_until_set(&ledger.payments[0][50].running);
-    restart_node(door_leader(&d, &topic, 0));
+    for (unsigned i = 0; i < 3 * PARTITIONS; i++) {
+        restart_node(door_leader(&d, &topic, i % PARTITIONS));
+    }
     finish_within(LIMIT_MS);
 }
 
