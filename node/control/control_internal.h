@@ -120,8 +120,8 @@ const struct metadata_replica *reconcile_own_replica(const struct control *c, co
 
 /* ---- disks.c ------------------------------------------------------------------------------------------------- */
 
-/* Keeps control.preferred_leaders up to date. */
-void disks_note_preferred(struct control *c, struct local *l, bool preferred);
+/* Keeps control.preferred_leaders up to date. @p is NULL if the replica goes. */
+void disks_note_preferred(struct control *c, struct local *l, const struct metadata_partition *p);
 /* The shard for a new local replica of @group: one that was requested, or else one on the emptiest disk. */
 uint32_t disks_choose_shard(struct control *c, uint64_t group);
 void disks_free(struct control *c);

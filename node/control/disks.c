@@ -100,10 +100,16 @@ static void count_topic(const struct control *c, const struct metadata_partition
     }
 }
 
-void disks_note_preferred(struct control *c, struct local *l, bool preferred)
+/* @p->preferred_node changes only at the end of a move, when the new replicas have long had their shards. */
+static bool will_lead(const struct control *c, const struct metadata_partition *p)
+{
+    return (p->moves ? p->replicas[0].node : p->preferred_node) == c->node;
+}
+
+void disks_note_preferred(struct control *c, struct local *l, const struct metadata_partition *p)
 {
     c->preferred_leaders[l->shard] -= l->preferred;
-    l->preferred = preferred && !metadata_is_coordinator(l->group);
+    l->preferred = p != NULL && will_lead(c, p) && !metadata_is_coordinator(l->group);
     c->preferred_leaders[l->shard] += l->preferred;
 }
 
@@ -177,8 +183,7 @@ void disks_free(struct control *c)
 /* @allowed has a bit for each shard that may be chosen, and at least one. */
 static uint32_t best_shard(const struct control *c, const struct metadata_partition *p, uint32_t allowed)
 {
-    struct rank (*rank_of)(const struct candidate *) =
-        p->preferred_node == c->node ? rank_for_leader : rank_for_follower;
+    struct rank (*rank_of)(const struct candidate *) = will_lead(c, p) ? rank_for_leader : rank_for_follower;
     struct candidate shards[SHARDS_MAX] = {0};
     uint32_t least_weight = UINT32_MAX;
     uint32_t best = (uint32_t)__builtin_ctz(allowed);

@@ -95,7 +95,7 @@ static struct local *local_add(struct control *c, uint64_t group, uint64_t repli
 
 static void local_drop(struct control *c, struct local *l)
 {
-    disks_note_preferred(c, l, false);
+    disks_note_preferred(c, l, NULL);
     list_remove(&l->failed_link);
     HASH_DEL(c->reconcile.table, l);
     free(l);
@@ -499,7 +499,7 @@ static void match_group(struct control *c, uint64_t group)
     match_partition(c, p, &settings);
     struct local *l = reconcile_find(c, group);
     if (l != NULL) {
-        disks_note_preferred(c, l, p->preferred_node == c->node);
+        disks_note_preferred(c, l, p);
     }
 }
 

@@ -281,6 +281,33 @@ static void leaders_are_spread_over_the_shards(void **state)
     }
 }
 
+/* Every second replica that arrives will lead. */
+static void moved_leaders_are_spread_over_the_shards(void **state)
+{
+    fleet_init(&cl, 1, NODES);
+    fleet_node(&cl, NODES)->shards = 2;
+    for (uint32_t id = 1; id <= NODES; id++) {
+        fleet_start(&cl, id);
+    }
+    settle();
+    assert_int_equal(fleet_create_topic(&cl, 1, "t", 12, 3), 0);
+    for (uint32_t i = 0; i < 12; i++) {
+        move_partition(i, 1, 2, 3);
+    }
+    settle();
+    fleet_kill(&cl, NODES, SIM_END_KILL); /* so that it forgets where the replicas were */
+    fleet_start(&cl, NODES);
+    settle();
+    for (uint32_t i = 0; i < 12; i += 2) {
+        move_partition(i, NODES, 1, 2);
+        move_partition(i + 1, 1, 2, NODES);
+    }
+    settle();
+    assert_leaders_spread(NODES, "t");
+    assert_int_equal(shard_map_load(control_of(NODES)->shards, 0).partitions, 6);
+    fleet_close(&cl);
+}
+
 static void leaders_are_spread_over_the_disks(void **state)
 {
     fleet_init(&cl, 5, 3);
@@ -330,6 +357,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_disk_gets_no_replicas_and_peers_know_what_is_on_it, setup, teardown),
         cmocka_unit_test_setup_teardown(replicas_of_a_lost_disk_get_new_ids, setup, teardown),
         cmocka_unit_test(leaders_are_spread_over_the_shards),
+        cmocka_unit_test(moved_leaders_are_spread_over_the_shards),
         cmocka_unit_test(leaders_are_spread_over_the_disks),
         cmocka_unit_test_setup_teardown(a_new_disk_gets_the_next_replicas_and_the_others_stay, setup, teardown),
     };
