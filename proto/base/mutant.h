@@ -499,6 +499,15 @@
     X(LISTENER_IGNORES_CLIENTS, "new clients that succeed do not refute the failed probes of a listener")              \
     X(REMEDY_IGNORES_DISK, "the check advises to raise log.max.bytes for a log that its disk limits")                  \
     X(REMEDY_KEEPS_THROTTLE, "the throttle that the check advises ignores the rate of new records")                    \
+    X(ROOM_NOT_CHECKED, "a copy begins although its target has no room for it")                                        \
+    X(ROOM_PROMISED_TWICE, "a target does not count the copies that are under way")                                    \
+    X(PASS_RESTARTS_COPY, "in a nearly full log, compaction does not wait for a copy")                                 \
+    X(PASS_WAITS_UNTIL_FULL, "compaction waits for a copy until the log is full")                                      \
+    X(RESTARTED_COPY_THROTTLED, "a copy that compaction has restarted keeps the default throttle")                     \
+    X(LOW_SPACE_STOPS_BACKUP, "a nearly full log keeps nothing for a backup that works")                               \
+    X(LOW_SPACE_AWAITS_BUCKET, "a nearly full log keeps entries for a bucket that is down")                            \
+    X(ADDED_PARTITION_SKIPPED, "a group has no offset in a partition that was added to its topic")                     \
+    X(ADDED_PARTITION_REWINDS, "a group starts at the beginning of partitions older than itself")                      \
     X(UNUSED_LISTENER_RESIGNS, "a node resigns for a listener that no client uses")                                    \
     X(EXPIRED_CERTIFICATE_LEADS, "a node keeps leading although its certificate has expired")                          \
     X(CUT_LINK_KEEPS_CLIENTS, "a node keeps clients to which it cannot name a leader behind a cut link")               \

@@ -603,6 +603,10 @@ def guarantees_stay(s):
     equal(s.ask("create_partitions", name=s.name, count=2, assignments=None, timeout_ms=60000).errors(), [])
     wait_until("the node logs a warning", lambda: "key_order_at_risk" in s.node.log(), LIMIT_S)
     s.cairn("topic alter @ --partitions 3", says="new records can overtake")
+    s.cairn("consume @ --group behind --from earliest")
+    s.write("b")
+    s.cairn("topic alter @ --partitions 4 --dry-run", says='group "behind" still has a lag of 1 record ')
+    s.cairn("topic alter @ --partitions 4 --config cleanup.policy=compact --yes", says="since the topic is compacted")
 
 
 def harmful_configs(s):

@@ -12,6 +12,7 @@
 #include "client/cli/parser/times.h"
 #include "proto/native/native.pb-c.h"
 #include "client/cli/schedules/schedules.h"
+#include "client/cli/topics/partitions_warning.h"
 #include "client/cli/topics/tier_print.h"
 #include "client/cli/topics/topic_configs.h"
 #include "client/cli/topics/traffic_print.h"
@@ -443,6 +444,7 @@ static int add_partitions(struct cli *cli, const char *name, const struct alter_
     int rv = a->partitions > 0 ? admin_ask(cli->client, &m, m.timeout_ms, "create partitions", &response, error) : 0;
     if (response != NULL) {
         cli_warn_review(response->review, NULL, 0);
+        partitions_warn(cli, name);
     }
     message_free(response);
     return rv;

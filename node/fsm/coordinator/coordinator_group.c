@@ -340,6 +340,9 @@ int group_add_member(struct coordinator *c, struct live_group *g, struct consume
     m->group = g;
     m->fresh = true;
     m->session.kind = DEADLINE_SESSION;
+    if (g->n_members == 0) {
+        group_resume_added_partitions(c, g);
+    }
     list_push_back(&g->members, &m->link);
     g->n_members++;
     assert(g->n_members == HASH_COUNT(g->table));

@@ -51,6 +51,7 @@ struct topic_table {
     struct blob *names; /* as a subscription of the classic protocol. NULL: the topics were not looked up yet */
     struct blob *rows;  /* all rows by id, then all again by name */
     uint64_t revision;  /* of the metadata */
+    struct blob *additions; /* only in a table of replaced topics: struct named_addition, oldest first; may be NULL */
 };
 
 struct topic_found {

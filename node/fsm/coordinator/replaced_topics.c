@@ -22,20 +22,18 @@ static int partitions_held(const struct coordinator *c, const struct live_member
     return part_set_of_owned(&c->replaced, consumer_member_names(&m->info), out); /* during a cooperative rebalance */
 }
 
-/* Without an offset, a consumer with auto.offset.reset=latest would skip what is written while it joins again. */
-static void commit_start(struct coordinator *c, const struct live_group *g, const struct topic_row *topic)
+void group_commit_start(struct coordinator *c, const struct live_group *g, struct uuid id, uint32_t begin, uint32_t end)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ImportOffsets import = CAIRN__COMMAND__IMPORT_OFFSETS__INIT;
-    Cairn__Command__CommittedOffset *offsets = calloc(topic->n_partitions, sizeof *offsets);
-    struct uuid id = topic->id;
+    Cairn__Command__CommittedOffset *offsets = calloc(end - begin, sizeof *offsets);
 
-    import.offsets = (Cairn__Command__CommittedOffset **)calloc(topic->n_partitions, sizeof(void *));
+    import.offsets = (Cairn__Command__CommittedOffset **)calloc(end - begin, sizeof(void *));
     if (offsets != NULL && import.offsets != NULL) {
-        for (uint32_t i = 0; i < topic->n_partitions; i++) {
+        for (uint32_t i = 0; i < end - begin; i++) {
             cairn__command__committed_offset__init(&offsets[i]);
             offsets[i].topic_id = (ProtobufCBinaryData){sizeof id.bytes, id.bytes};
-            offsets[i].partition = (int32_t)i;
+            offsets[i].partition = (int32_t)(begin + i);
             import.offsets[import.n_offsets++] = &offsets[i];
         }
         import.group = g->id->data;
@@ -99,7 +97,7 @@ static bool has_old_position(const struct coordinator *c, const struct live_memb
 }
 
 /* A removed member joins again only at its next poll. If more of its topics are replaced before that, no member holds
- * them, so commit_start() is not called. */
+ * them, so group_commit_start() is not called. */
 static void save_restart(struct coordinator *c, const struct live_group *g, int32_t timeout_ms)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
@@ -142,8 +140,9 @@ static void restart_members(struct coordinator *c, struct live_group *g, bool sa
         return;
     }
     for (uint32_t i = 0; i < n_topics; i++) {
-        if (found[i] && topic_table_at(&c->replaced, i)->began_empty) {
-            commit_start(c, g, topic_table_at(&c->replaced, i));
+        const struct topic_row *row = topic_table_at(&c->replaced, i);
+        if (found[i] && row->began_empty) {
+            group_commit_start(c, g, row->id, 0, row->n_partitions);
         }
         found[i] = false;
     }
@@ -167,6 +166,7 @@ int coordinator_note_replaced(struct coordinator *c, const struct coordinator_re
     topic_table_set(&c->replaced, replaced);
     HASH_ITER (hh, c->groups, g, next) {
         if (g->revision < replaced->revision) {
+            group_start_added_partitions(c, g);
             restart_members(c, g, request->saves_restarts, found);
             coordinator_end(c, g);
         }

@@ -100,7 +100,7 @@ int topic_table_init(struct topic_table *t, struct topic_found *topics, uint32_t
 
 void topic_table_set(struct topic_table *to, const struct topic_table *from)
 {
-    struct topic_table copy = {blob_acquire(from->names), blob_acquire(from->rows), from->revision};
+    struct topic_table copy = {blob_acquire(from->names), blob_acquire(from->rows), from->revision, blob_acquire(from->additions)};
     topic_table_clear(to);
     *to = copy;
 }
@@ -109,6 +109,7 @@ void topic_table_clear(struct topic_table *t)
 {
     blob_release(t->names);
     blob_release(t->rows);
+    blob_release(t->additions);
     *t = (struct topic_table){0};
 }
 

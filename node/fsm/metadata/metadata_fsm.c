@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/partition_additions.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/fsm/metadata/topic_erasures.h"
@@ -57,6 +58,7 @@ void metadata_fsm_free(struct metadata_fsm *m)
         free(del);
     }
     cluster_configs_free(&m->configs);
+    free(m->additions);
     erasure_results_free(&m->erasure);
     HASH_CLEAR(by_id, m->topics_by_id);
     HASH_CLEAR(by_name, m->topics_by_name);
@@ -564,6 +566,9 @@ uint32_t metadata_fsm_digest(const struct metadata_fsm *m)
     }
     for (const struct deleted_topic *del = m->deleted; del != NULL; del = del->hh.next) {
         crc = crc32c(crc32c(crc, &del->id, sizeof del->id), del->name, strlen(del->name));
+    }
+    for (uint32_t i = 0; i < m->n_additions; i++) {
+        crc = crc32c(crc, &m->additions[i], sizeof m->additions[i]);
     }
     crc = name_history_digest(m, crc);
     crc = metadata_mirrors_digest(m, crc);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/partition_additions.h"
 #include "node/fsm/metadata/name_history.h"
 #include "proto/native/merge.h"
 #include "proto/native/state.pb-c.h"
@@ -52,8 +53,18 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s, const stru
     }
     head.configs = pointers;
     head.tombstones = calloc(m->n_tombstones + 1, sizeof head.tombstones[0]);
-    if (tombstones == NULL || head.tombstones == NULL) {
+    Cairn__State__PartitionAddition *additions = calloc(m->n_additions + 1, sizeof *additions);
+    head.additions = (Cairn__State__PartitionAddition **)calloc(m->n_additions + 1, sizeof *head.additions);
+    if (tombstones == NULL || head.tombstones == NULL || additions == NULL || head.additions == NULL) {
         goto out;
+    }
+    for (uint32_t i = 0; i < m->n_additions; i++) {
+        cairn__state__partition_addition__init(&additions[i]);
+        additions[i].topic_id = uuid_bytes(&m->additions[i].topic);
+        additions[i].index = m->additions[i].index;
+        additions[i].begin = m->additions[i].begin;
+        additions[i].end = m->additions[i].end;
+        head.additions[head.n_additions++] = &additions[i];
     }
     for (uint32_t i = 0; i < m->n_tombstones; i++) {
         cairn__state__metadata_tombstone__init(&tombstones[i]);
@@ -77,6 +88,8 @@ static int put_head(const struct metadata_fsm *m, struct snapshot *s, const stru
     item.head = &head;
     rv = snapshot_put(s, &item.base);
 out:
+    free((void *)head.additions);
+    free(additions);
     free(head.tombstones);
     free(tombstones);
     return rv;
@@ -419,6 +432,16 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
                      : ERR_MALFORMED;
         if (rv != 0) {
             return rv;
+        }
+    }
+    for (size_t i = 0; i < head->n_additions; i++) {
+        const Cairn__State__PartitionAddition *from = head->additions[i];
+        struct partition_addition added = {.index = from->index, .begin = from->begin, .end = from->end};
+        if (!get_uuid(&from->topic_id, &added.topic) || added.begin >= added.end || added.end > METADATA_PARTITIONS_MAX) {
+            return ERR_MALFORMED;
+        }
+        if (partition_additions_append(m, &added) != 0) {
+            return ERR_NOMEM;
         }
     }
     m->configs.recent_after = m->revision;

@@ -80,6 +80,8 @@ struct metadata_fsm {
     struct metadata_node *nodes[METADATA_NODES_MAX]; /* sorted by node id */
     struct metadata_tombstone *tombstones;
     uint32_t n_tombstones;
+    struct partition_addition *additions; /* see partition_additions.h */
+    uint32_t n_additions;
     struct topic_item *topics_by_id;
     struct topic_item *topics_by_name;
     /* may hold several topics with the same key, because older versions allowed them */

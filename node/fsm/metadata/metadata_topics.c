@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/partition_additions.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
@@ -567,7 +568,11 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
     metadata_topic_changed(m, t);
     metadata_mirror_topic_changed(m, t, index);
     reply->topic_id = t->id;
-    return 0;
+    if (m->cluster_version < ADDED_PARTITIONS_VERSION || topic_follows(&t->mirroring)) {
+        return 0; /* a mirror imports the offsets of its source */
+    }
+    struct partition_addition added = {t->id, index, t->n_partitions - (uint32_t)c->n_partitions, t->n_partitions};
+    return partition_additions_append(m, &added);
 }
 
 /* How many configs the command adds. For older command versions, configs that are only changed or unset count too, as

@@ -49,7 +49,8 @@ const grow = ({id, name}, now) => change({
   preview: async ({partitions}) => ({
     facts: [['Partitions', `${now} → ${+partitions}`], ['Bytes moved', 'None'], await readers(id)],
     obstacle: partitions <= now && 'The partition count can only be increased.',
-    warning: 'Most keys will map to a different partition, so their new records may be consumed before older ones.',
+    warning: 'Most keys will map to a different partition, so their new records may be consumed before older ones by a group with lag. ' +
+      'In a compacted topic, their old values also stay in the old partitions.',
     command: `cairn topic alter ${word(name)} --partitions ${+partitions}`,
     run: () => post(`topics/${id}/partitions`, {partitions}).then(() => `"${name}" has ${partitions} partitions.`),
   }),

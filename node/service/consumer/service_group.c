@@ -492,8 +492,8 @@ static void begin(struct service *s, const struct service_context *ctx, struct s
     }
 }
 
-/* Whether the call fetches offsets of a topic that this node does not know. "Nothing was committed" makes consumers
- * begin anew, so it must not be answered from old metadata. */
+/* Whether the call fetches offsets of a partition that this node does not know. "Nothing was committed" makes
+ * consumers begin anew, so it must not be answered from old metadata. */
 static bool lacks(const struct service *s, const struct coordinator_op *op)
 {
     const struct coordinator_fetch *f = &op->u.fetch;
@@ -501,7 +501,8 @@ static bool lacks(const struct service *s, const struct coordinator_op *op)
         return false;
     }
     for (uint32_t i = 0; !f->all && i < f->n_parts; i++) {
-        if (uuid_is_nil(&f->parts[i].topic) && topic_of(s, &f->parts[i]) == NULL) {
+        const struct metadata_topic *t = topic_of(s, &f->parts[i]);
+        if (t == NULL ? uuid_is_nil(&f->parts[i].topic) : metadata_topic_partition(t, f->parts[i].partition) == NULL) {
             return true;
         }
     }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/unit/node/fixture/access_calls.h"
 #include "tests/unit/node/fixture/kafka_group_calls.h"
 
 static void the_coordinator_is_found_in_every_version(void **state)
@@ -440,6 +441,79 @@ static void a_group_starts_at_the_beginning_of_each_recreated_topic(void **state
     assert_int_equal(error, 0);
 }
 
+static void grow_topic(uint32_t partitions)
+{
+    Cairn__Native__CreatePartitionsRequest m = CAIRN__NATIVE__CREATE_PARTITIONS_REQUEST__INIT;
+    char name[] = "t";
+
+    m.name = name;
+    m.partitions = partitions;
+    m.timeout_ms = 10000;
+    assert_int_equal(access_call(door_connect_admin(&d, 1), CALL_CREATE_PARTITIONS, &m.base), 0);
+}
+
+/* A new member subscribes to the topic whose name is @letter. Returns the generation. */
+static int32_t subscribe(const char *group, char letter, char member[CONSUMER_MEMBER_ID_MAX + 1])
+{
+    const uint8_t subscription[] = {0, 0, 0, 0, 0, 1, 0, 1, (uint8_t)letter, 0, 0, 0, 0};
+    struct kafka_join_group_request_protocol protocol = {kafka_string("range"), {subscription, sizeof subscription}};
+    struct kafka_join_group_request m;
+    struct kafka_join_group_response r;
+
+    kafka_join_group_request_init(&m);
+    m.group_id = kafka_string(group);
+    m.session_timeout_ms = m.rebalance_timeout_ms = 120000;
+    m.protocol_type = kafka_string("consumer");
+    m.protocols = &protocol;
+    m.protocols_count = 1;
+    kafka_door_send(&k, KAFKA_API_JOIN_GROUP, 3, &m);
+    ask_join_wait(&k, 3, &r);
+    copy_text(r.member_id, member);
+    assert_int_equal(ask_sync(3, group, member, r.generation_id), 0);
+    return r.generation_id;
+}
+
+static int64_t committed(const char *group, int32_t partition)
+{
+    int16_t error;
+    int64_t offset = ask_fetch(&k, 7, group, partition, &error).committed_offset;
+
+    assert_int_equal(error, 0);
+    return offset;
+}
+
+static void only_groups_that_read_a_topic_start_added_partitions_at_the_beginning(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+    int16_t codes[3];
+
+    subscribe("running", 't', member);
+    subscribe("other", 'u', member);
+    int32_t generation = subscribe("stopped", 't', member);
+    ask_commit(&k, 7, "stopped", member, generation, kafka_string(NULL), codes);
+    assert_int_equal(ask_leave(3, "stopped", member), 0);
+    grow_topic(5);
+    assert_int_equal(committed("running", 4), 0);
+    subscribe("late", 't', member);
+    grow_topic(6);
+    grow_topic(8);
+
+    kafka_door_close(&k);
+    door_kill(&d, 1);
+    door_start(&d, 1);
+    door_run(&d, 5000);
+    kafka_door_open(&k, &d, 1);
+    subscribe("stopped", 't', member);
+    for (int32_t partition = 4; partition < 8; partition++) {
+        assert_int_equal(committed("running", partition), 0);
+        assert_int_equal(committed("stopped", partition), 0);
+        assert_int_equal(committed("late", partition), partition == 4 ? -1 : 0);
+        assert_int_equal(committed("other", partition), -1);
+    }
+    assert_int_equal(committed("running", 3), -1);
+    assert_int_equal(committed("stopped", 3), 40);
+}
+
 int main(void)
 {
 #define ONE(test) cmocka_unit_test_setup_teardown(test, open_one_node, close_nodes)
@@ -462,6 +536,7 @@ int main(void)
         ONE(a_member_that_its_connection_has_abandoned_is_removed),
         ONE(a_client_may_hang_up_while_it_waits),
         ONE(a_group_starts_at_the_beginning_of_each_recreated_topic),
+        ONE(only_groups_that_read_a_topic_start_added_partitions_at_the_beginning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
