@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
+#include "node/control/reserve.h"
 
 /* ---- callbacks of the cluster ---------------------------------------------------------------------------------- */
 
@@ -38,6 +39,8 @@ static void on_tick(void *data, uint64_t now_ms)
         reconcile_tick(c, now_ms);
         replace_tick(c, now_ms);
         moves_tick(c, now_ms);
+        reserve_leader_tick(c, now_ms);
+        reserve_target_tick(c, now_ms);
         forget_tick(c, now_ms);
         purge_tick(c, now_ms);
     }
@@ -59,6 +62,8 @@ static void control_free(struct control *c)
     disks_free(c);
     copies_free(c);
     moves_free(c);
+    reserve_leader_free(c);
+    reserve_target_free(c);
     balance_free(c);
     forget_free(c);
     free(c->evacuate.targets);
@@ -100,6 +105,7 @@ int control_open(const struct control_params *params, struct control **out, char
     c->metadata = cluster_metadata(c->cluster);
     reconcile_open(c);
     cluster_on_ask(c->cluster, CLUSTER_ASK_COPIES, copies_serve, c);
+    cluster_on_ask(c->cluster, CLUSTER_ASK_ROOM, reserve_serve, c);
     *out = c;
 out:
     free(cluster);

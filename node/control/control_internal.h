@@ -166,6 +166,14 @@ void moves_init(struct control *c);
 void moves_tick(struct control *c, uint64_t now_ms);
 void moves_free(struct control *c);
 
+/* ---- reserve_leader.c, reserve_target.c: disk space for copies ----------------------------------------------- */
+
+struct reserve {
+    struct reserve_request *requests;        /* that this node has sent; a hash table by replica */
+    struct reservation *reservations;        /* on this node's disks; a hash table by group */
+    struct reserve_measurement *measurement; /* NULL: none is under way */
+};
+
 /* ---- throttle.c: the rate of this node's bulk copies --------------------------------------------------------- */
 
 /* @rate, or less if a node that @p moves to asks for less. */
@@ -259,6 +267,7 @@ struct control {
     struct missing missing;
     struct evacuate evacuate;
     struct moves moves;
+    struct reserve reserve;
     struct balance balance;
     struct forget forget;
     struct purge purge;

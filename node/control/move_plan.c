@@ -228,7 +228,7 @@ struct move_step move_plan(const struct move_view *v)
     }
     for (uint32_t i = 0; i < v->n_listed; i++) {
         const struct metadata_replica *r = &v->listed[i];
-        if (!r->removing && member(v, r->replica) == NULL) {
+        if (!r->removing && member(v, r->replica) == NULL && (r->returning || !v->lacks_room[i])) {
             return step(r->returning && !MUTANT(MOVE_TAKES_BACK) ? MOVE_RENEW : MOVE_ADD, r->replica, r->node);
         }
     }

@@ -31,6 +31,7 @@ struct move_member {
 struct move_view {
     struct metadata_replica listed[METADATA_LISTED_MAX]; /* as in struct metadata_partition */
     uint32_t n_listed;
+    bool lacks_room[METADATA_LISTED_MAX]; /* such a replica is not added yet, and holds up no other step */
     uint64_t issued; /* replicas with lower ids were issued when this copy of the metadata was made */
     struct move_member members[CORE_MEMBERS_MAX]; /* of the group's configuration, which is committed */
     uint32_t n_members;

@@ -7,11 +7,14 @@
 
 #include "node/cluster/leaders.h"
 #include "node/control/control_internal.h"
+#include "node/control/reserve.h"
 #include "node/control/throttle.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
+#include "node/shard/partition/partition_lag.h"
 #include "proto/base/mutant.h"
+#include "raft/wal/wal.h"
 
 #define RENEWAL_DELAY_MAX_MS 1000 /* no voter is removed if its copy would wait longer for the throttle */
 
@@ -25,6 +28,8 @@ struct members_op {
     bool moves; /* else only replicas were replaced */
     bool may_add; /* it is this group's turn to get new members, or to renew one */
     bool is_throttled; /* a new copy would get nothing for now */
+    bool reserves; /* the cluster has COPY_ROOM_VERSION */
+    bool is_granted[METADATA_LISTED_MAX]; /* space for this replica of @view */
     enum group_copy_kind copy_kind;
     uint64_t newest;
     struct living_node {
@@ -42,6 +47,8 @@ struct members_op {
     bool held;    /* the next step adds a member or begins a renewal, and has to wait */
     bool blocked; /* it waits for something that may take for ever */
     bool taken; /* the step was taken, or is confirmed by a majority */
+    uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
+    bool is_urgent; /* the partition takes no records, because logs are full */
 };
 
 /* ---- on the shard of the group --------------------------------------------------------------------------------- */
@@ -143,14 +150,21 @@ static bool take(struct members_op *op, struct group *g)
     }
 }
 
-static bool is_voter(const struct move_view *v, const struct metadata_replica *r)
+static const struct move_member *member_of(const struct move_view *v, const struct metadata_replica *r)
 {
     for (uint32_t i = 0; i < v->n_members; i++) {
         if (v->members[i].replica == r->replica) {
-            return v->members[i].voter;
+            return &v->members[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool is_voter(const struct move_view *v, const struct metadata_replica *r)
+{
+    const struct move_member *m = member_of(v, r);
+
+    return m != NULL && m->voter;
 }
 
 /* Whether a replica that the partition had before its move has a successor that is no voter yet. */
@@ -208,6 +222,23 @@ static void pace(struct members_op *op, struct group *g)
                   (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
 }
 
+/* Chooses another step if the replica that would be added has no space reserved. Coordinators need none, because they
+ * can use the reserve of a full log (I8), and a partition without records is like a new one. */
+static void check_room(struct members_op *op, struct shard *shard, struct group *g)
+{
+    struct replica_size size = replica_size_of(shard, op->group);
+
+    op->copy_bytes = op->reserves && size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
+    op->is_urgent = group_full_voter(g) != 0 || wal_accepts(shard_wal(shard)) != 0;
+    if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
+        return;
+    }
+    for (uint32_t i = 0; i < op->view.n_listed; i++) {
+        op->view.lacks_room[i] = !op->is_granted[i];
+    }
+    op->step = move_plan(&op->view);
+}
+
 static void members_run(struct shard *shard, struct shard_op *shard_op)
 {
     struct members_op *op = container_of(shard_op, struct members_op, op);
@@ -217,6 +248,7 @@ static void members_run(struct shard *shard, struct shard_op *shard_op)
         view_members(op, g);
         op->step = move_plan(&op->view);
         pace(op, g);
+        check_room(op, shard, g);
         if (!op->held && !take(op, g)) {
             return;
         }
@@ -301,6 +333,25 @@ static bool report(struct members_op *op)
     return op->step.kind == MOVE_CANCEL && propose_cancel(op);
 }
 
+/* For the copies that are under way, and for those that wait only for space. */
+static void reserve_space(struct members_op *op)
+{
+    for (uint32_t i = 0; i < op->view.n_listed && op->copy_bytes > 0; i++) {
+        const struct metadata_replica *r = &op->view.listed[i];
+        struct reserve_copy copy = {.group = op->group,
+                                    .replica = r->replica,
+                                    .node = r->node,
+                                    .bytes = op->copy_bytes,
+                                    .max_percent = r->adding && !op->is_urgent ? WAL_LEVEL_MOVE : WAL_LEVEL_REPAIR,
+                                    .has_begun = member_of(&op->view, r) != NULL};
+        if (!r->removing && !is_voter(&op->view, r) && (copy.has_begun || op->view.lacks_room[i])) {
+            reserve_request(op->control, &copy);
+            /* As in pace(), a group that has lost a voter to a renewal keeps its turn. */
+            op->blocked |= reserve_is_denied(op->control, r->replica) && (r->adding || r->wanted_shard == 0);
+        }
+    }
+}
+
 static void members_done(struct shard_op *shard_op)
 {
     struct members_op *op = container_of(shard_op, struct members_op, op);
@@ -308,6 +359,7 @@ static void members_done(struct shard_op *shard_op)
     struct local *l = reconcile_find(c, op->group);
 
     if (op->looked) {
+        reserve_space(op);
         cluster_note_copied(c->cluster, op->group, lowest_uncopied(&op->view));
     }
     if (l != NULL && op->looked) {
@@ -357,6 +409,10 @@ static bool aim(struct control *c, struct members_op *op)
     op->newest = newest_replica(p);
     op->view.n_listed = p->n_replicas;
     memcpy(op->view.listed, p->replicas, p->n_replicas * sizeof p->replicas[0]);
+    op->reserves = metadata_fsm_version(c->metadata) >= COPY_ROOM_VERSION;
+    for (uint32_t i = 0; i < p->n_replicas; i++) {
+        op->is_granted[i] = reserve_is_granted(c, p->replicas[i].replica);
+    }
     op->view.needless = evacuate_needless(c, p);
     op->view.issued = metadata_fsm_issued(c->metadata);
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && op->n_alive < METADATA_MEMBERS_MAX; i++) {

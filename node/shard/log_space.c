@@ -177,14 +177,19 @@ int log_space_accepts(struct shard *shard, char *text)
     return ERR_NO_SPACE;
 }
 
-/* While the bucket is down, tiered topics fill the log up to the warning. That must not stop other topics (I10). */
-bool log_space_accepts_copies(const struct shard *shard)
+bool log_space_is_below(const struct shard *shard, enum wal_level level)
 {
     struct wal_space space;
 
+    wal_space(shard->wal, &space);
+    return space.used_bytes < space.limit_bytes / 100 * level;
+}
+
+/* While the bucket is down, tiered topics fill the log up to the warning. That must not stop other topics (I10). */
+bool log_space_accepts_copies(const struct shard *shard)
+{
     if (shard->log_space != LOG_SPACE_LOW || shard->directory->tiered_replicas == 0) {
         return shard->log_space == LOG_SPACE_ENOUGH;
     }
-    wal_space(shard->wal, &space);
-    return space.used_bytes < space.limit_bytes / 100 * WAL_LEVEL_COPY;
+    return log_space_is_below(shard, WAL_LEVEL_COPY);
 }

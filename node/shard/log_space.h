@@ -36,6 +36,7 @@ struct log_directory {
     _Atomic uint32_t tiered_replicas;
     _Atomic uint64_t extract_bytes[SHARDS_MAX]; /* these two: partition/extract_room.h */
     _Atomic bool is_rewriting;
+    _Atomic uint64_t compacting_until_ms; /* a pass runs, or the cleaner is about to free what it has replaced */
 };
 
 struct wal_budget *log_space_budget(struct shard *shard); /* any thread */
@@ -47,6 +48,7 @@ void log_space_turn(struct shard *shard);
 uint64_t log_space_full_in_s(const struct shard *shard, const struct wal_space *space);
 /* 0, or ERR_NO_SPACE with @text (ERRMSG_SIZE): which limit was reached and what to do. Counts refusals. */
 int log_space_accepts(struct shard *shard, char *text) MUST_USE;
+bool log_space_is_below(const struct shard *shard, enum wal_level level); /* with the dead bytes */
 /* Whether mirrors may append. They leave room for the other topics. */
 bool log_space_accepts_copies(const struct shard *shard);
 

@@ -22,10 +22,18 @@ static bool keeps_entries_of(const struct group *g, const struct group_snapshot 
 {
     const struct group_host *host = g->host;
 
-    for (const struct group_export *x = g->exports; x != NULL && host->keeps_for_exports; x = x->next) {
+    if (host->keep == GROUP_KEEP_NOTHING || (host->keep == GROUP_KEEP_RECENT && g->snapshots.tight)) {
+        return false;
+    }
+    for (const struct group_export *x = g->exports; x != NULL; x = x->next) {
         if (x->index < snapshot->index) {
             return true;
         }
+    }
+    bool is_next =
+        g->leading && g->exported != 0 && g->exported >= core_snapshot_index(g->core) && g->exported < snapshot->index;
+    if (host->keep == GROUP_KEEP_UNEXPORTED && !is_next) {
+        return false;
     }
     return snapshot->taken_ms != 0 && host->now_ms < snapshot->taken_ms + host->keep_ms;
 }
@@ -34,7 +42,7 @@ uint32_t exports_limit_base(struct group *g, uint32_t end)
 {
     const struct group_snapshots *s = &g->snapshots;
 
-    while (end > 0 && !s->tight && s->ladder[end - 1].index > core_snapshot_index(g->core) &&
+    while (end > 0 && s->ladder[end - 1].index > core_snapshot_index(g->core) &&
            keeps_entries_of(g, &s->ladder[end - 1])) {
         note_kept(g);
         end--;
@@ -42,12 +50,27 @@ uint32_t exports_limit_base(struct group *g, uint32_t end)
     return end;
 }
 
+static bool holds_extract(const struct group_export *x)
+{
+    return x->group->host->keep != GROUP_KEEP_NOTHING && x->stage <= EXPORT_EXTRACT && x->extract_end != 0;
+}
+
+bool group_export_holds_extract(const struct group *g)
+{
+    for (const struct group_export *x = g->exports; x != NULL; x = x->next) {
+        if (holds_extract(x)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void exports_trim_extract(struct group *g)
 {
     uint64_t first = group_extract_oldest(&g->extracts.now);
 
-    for (const struct group_export *x = g->exports; x != NULL && g->host->keeps_for_exports; x = x->next) {
-        if (x->stage <= EXPORT_EXTRACT && x->extract_end != 0 && x->extract_first < first) {
+    for (const struct group_export *x = g->exports; x != NULL; x = x->next) {
+        if (holds_extract(x) && x->extract_first < first) {
             first = x->extract_first;
             note_kept(g);
         }
@@ -55,13 +78,13 @@ void exports_trim_extract(struct group *g)
     wal_group_trim(g->host->wal, g->extracts.log, first);
 }
 
-void group_host_keep(struct group_host *host, uint64_t keep_ms, bool for_exports)
+void group_host_keep(struct group_host *host, uint64_t keep_ms, enum group_keep keep)
 {
     struct list keeping;
     struct list *node;
 
     host->keep_ms = keep_ms;
-    host->keeps_for_exports = for_exports;
+    host->keep = (uint8_t)keep;
     list_init(&keeping);
     list_splice_back(&keeping, &host->keeping);
     while ((node = list_pop_front(&keeping)) != NULL) {
@@ -271,6 +294,7 @@ static void next_pass(struct group_export *x)
 
     if (!x->full || g->applied <= x->last || (x->catching_up && now_ms - x->pass_ms < LAST_PASS_MS)) {
         x->stage = EXPORT_FINISHED;
+        x->group->exported = x->index;
         return;
     }
     x->catching_up = true;

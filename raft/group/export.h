@@ -75,9 +75,17 @@ static inline bool group_export_is_reading(const struct group_export *x)
 bool group_export_may_wait(const struct group_export *x);
 void group_export_close(struct group_export *x); /* @done does not run any more */
 
-/* All groups of the host keep their entries for @keep_ms, even if their owners do not need them. With @for_exports they
- * also keep what open exports have yet to read. Call it about once a second, and a last time with (0, false): that is
- * when they free what they have kept for long enough. */
-void group_host_keep(struct group_host *host, uint64_t keep_ms, bool for_exports);
+bool group_export_holds_extract(const struct group *g); /* it would stay beside a newer one */
+
+/* What groups keep although their owners do not need it. */
+enum group_keep {
+    GROUP_KEEP_NOTHING,
+    GROUP_KEEP_UNEXPORTED, /* what open exports have yet to read, and on leaders the recent entries since the last one
+                            */
+    GROUP_KEEP_RECENT      /* also all other recent entries. Only this yields to group_free_space() */
+};
+/* Entries are recent for @keep_ms. Call it about once a second, and a last time with GROUP_KEEP_NOTHING: that is when
+ * the groups of the host free what they have kept for long enough. */
+void group_host_keep(struct group_host *host, uint64_t keep_ms, enum group_keep keep);
 
 #endif

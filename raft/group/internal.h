@@ -74,6 +74,8 @@ struct group_peer {
     uint64_t announced;    /* the commit index that it was told last in this way */
     uint64_t awaited;      /* it is told so until it knows of this one; see group_announce_commit() */
     bool copied; /* a bulk copy to it has ended */
+    uint8_t restarts; /* how often compaction has made its copy begin again, since it last kept up */
+    uint64_t copied_extract; /* one past the head of the extract when that copy sent its first piece; 0: it has not */
     struct group_copy copy;
     uint64_t extract_next;  /* it has asked for the extract from this index on, and waits for the throttle; 0: no */
     uint64_t extract_bytes; /* about so much of the extract, or of sealed files, is still to be sent to it */
@@ -306,6 +308,7 @@ struct group {
     struct group_install *install; /* a snapshot that the leader offers; NULL: none */
     struct group_repair *repair;   /* NULL: nothing has rotted */
     struct group_export *exports;  /* export.h */
+    uint64_t exported; /* the last entry that a finished export has read; 0: none has */
     struct list kept_link;         /* of host.keeping */
     int64_t time_ms; /* newest entry time known */
     uint64_t uncommitted_bytes;
@@ -405,7 +408,7 @@ struct group_host {
     uint64_t applied_bytes;       /* since snapshots_sweep() looked at all groups */
     uint64_t extract_pieces;      /* taken from other replicas */
     uint64_t keep_ms;             /* these two: group_host_keep() */
-    bool keeps_for_exports;
+    uint8_t keep; /* enum group_keep */
     struct list keeping; /* groups that would free entries without them */
     struct {
         uint64_t replica; /* a damaged one, whose entries before @next could be read */

@@ -100,6 +100,9 @@ void group_health(struct group *g, struct group_health *out)
         if (m->role == CORE_VOTER && m->id > out->newest_voter) {
             out->newest_voter = m->id;
         }
+        if (known && peer->copy.on && peer->restarts > out->restarts && nodes_lives(g->host, peer->node)) {
+            out->restarts = peer->restarts;
+        }
         if (m->role != CORE_VOTER && known) {
             add_learner(out, peer, match);
         } else if (out->n_level < GROUP_VOTERS_MAX && (m->id == g->replica || (known && keeps_up(peer, match)))) {

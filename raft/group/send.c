@@ -437,6 +437,10 @@ void feed_answered(struct group *g, const struct core_message *m)
         return;
     }
     if (match >= peer->goal) {
+        if (!peer->copy.on && g->host->now_ms < peer->goal_ms + GROUP_LEVEL_MS) { /* it keeps up */
+            peer->restarts = 0;
+            peer->copied_extract = 0;
+        }
         peer->goal = core_commit(g->core);
         peer->goal_ms = g->host->now_ms;
     }

@@ -161,11 +161,12 @@ def stalled_moves(env):
         load.end()
         load.finish()
 
-        say("the target is full, and then dead")
+        say("the target is too small, and then dead")
         operator.run("config set copy.max.bytes.per.second=200000000")
         operator.run("partition move big/0 --to 3")
         wait_state(operator, "big/0", "no_room")
-        check(wait_finding(operator, "log_full", "node 3")[0]["severity"] == "error", "the worst comes first")
+        findings = wait_finding(operator, "move_stalled", "would fill its disk")
+        check(all(f["code"] != "log_full" for f in findings), "the move has filled its target")
         cluster.nodes[3].kill()
         wait_state(operator, "big/0", "target_dead")
         operator.run("rebalance status", 0, "cairn rebalance cancel --stalled")
@@ -181,7 +182,9 @@ def stalled_moves(env):
         operator.run(CRAWL)
         operator.run("partition move big/0 --to 2")
         cluster.nodes[1].kill()
-        codes = {f["code"] for f in wait_finding(operator, "leaderless")}
+        findings = wait_finding(operator, "leaderless")
+        check(findings[0]["severity"] == "error", "the worst comes first")
+        codes = {f["code"] for f in findings}
         check({"metadata_no_quorum", "move_stalled"} <= codes, "findings: %s" % codes)
 
 

@@ -96,7 +96,7 @@ static void add_leaders(struct disk_plan *plan, const struct cluster_log_ends *l
     for (uint32_t i = 0; leaders != NULL && i < leaders->n; i++) {
         const struct cluster_log_end *end = &leaders->ends[i];
         struct disk_plan_replica told = {
-            {end->group, end->bytes, MAX(end->disk_bytes, end->bytes), end->spare_bytes}, 0, SHARDS_MAX};
+            {end->group, end->bytes, MAX(end->disk_bytes, end->bytes), end->spare_bytes, 0}, 0, SHARDS_MAX};
         struct disk_plan_replica *local = bsearch(&told, plan->by_group, n_local, sizeof told, by_group);
 
         if (end->error == 0 && local == NULL) {

@@ -6,6 +6,7 @@
 #include "node/cluster/leaders.h"
 #include "node/control/losses.h"
 #include "node/control/recover.h"
+#include "node/control/reserve.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
 #include "node/service/health/advice.h"
@@ -25,6 +26,8 @@ static void check_move(struct check *c, const struct survey_partition *part)
         check_concerns(check_add(c, CHECK_WARNING, "move_stalled", fix, "Moves are stalled, because %s", why), part->p);
     } else if (part->move != SURVEY_MOVE_NONE) {
         check_concerns(check_add(c, CHECK_NOTE, "moving", "cairn rebalance describe", "Partitions are moving"), part->p);
+    } else if (part->under_replicated && survey_explain_repair(c->survey, part, why, fix)) {
+        check_concerns(check_add(c, CHECK_WARNING, "move_stalled", fix, "Repairs are stalled, because %s", why), part->p);
     }
 }
 
@@ -111,8 +114,9 @@ static void check_replication(struct check *c, const struct survey_partition *pa
     char fix[2 * ERRMSG_SIZE];
     struct cluster *cluster = service_cluster(c->service);
     bool is_alive = service_node_presumed_alive(c->service, node);
-    bool is_full =
-        is_alive && cluster_log_full(cluster, node, part->p->group) && !cluster_node_has_still_log(cluster, node);
+    bool lacks_room = cluster_log_full(cluster, node, part->p->group) ||
+                      reserve_refusal(service_control(c->service), part->p).node == node;
+    bool is_full = is_alive && lacks_room && !cluster_node_has_still_log(cluster, node);
 
     if (part->at_risk && refilled != NULL && refilled->node == node && is_alive && !is_full) {
         check_concerns(check_add(c, CHECK_WARNING, "at_risk",

@@ -8,6 +8,7 @@
 #include "node/cluster/leaders.h"
 #include "node/control/losses.h"
 #include "node/control/recover.h"
+#include "node/control/reserve.h"
 #include "node/control/throttle.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
@@ -23,6 +24,8 @@
 #define FRESH_TIMEOUT_MS 3000
 #define THROTTLED_MS 3000 /* a copy that comes no closer for so long is stalled if the throttle explains it, ... */
 #define SLOW_MS 600000    /* ... and otherwise after so long */
+#define NO_ROOM_CANCEL_FIX "free space on node %u, or: cairn rebalance cancel --stalled"
+#define NO_ROOM_FIX "free space on node %u, or: cairn partition move TOPIC/PARTITION --to OTHER_NODES"
 
 const char *const survey_move_words[SURVEY_MOVES] = {
 #define X(NAME, word) word,
@@ -313,6 +316,13 @@ static enum survey_move judge_move(const struct service_survey *v, struct survey
     if (h == NULL) {
         return SURVEY_MOVE_COPYING;
     }
+    out->target = reserve_refusal(service_control(v->service), out->p).node;
+    if (out->target != 0) {
+        return SURVEY_MOVE_NO_ROOM;
+    }
+    if (h->restarts >= SURVEY_RESTARTS_STALLED) {
+        return SURVEY_MOVE_SLOW;
+    }
     if (h->vain_ms >= THROTTLED_MS && !out->p->automatic && h->incoming_bytes_per_s >= v->throttle_bytes_per_s / 2) {
         return SURVEY_MOVE_THROTTLED; /* two copies share the rate */
     }
@@ -438,9 +448,45 @@ static void explain_delay(const struct service *s, uint32_t node, char *why, cha
     snprintf(fix, ERRMSG_SIZE, "%.200s; or: cairn rebalance cancel --stalled", first);
 }
 
+static void explain_restarts(const struct service_survey *v, char *why, char *fix)
+{
+    uint32_t self = service_self(v->service);
+    int at = snprintf(fix, ERRMSG_SIZE, "free space on node %u", self);
+
+    (void)snprintf(why, ERRMSG_SIZE, "compaction on node %u cannot wait for the copy, and keeps restarting it", self);
+    if (!shards_throttle(cluster_shards(service_cluster(v->service)))->spares_repairs) {
+        (void)snprintf(fix + at, ERRMSG_SIZE - at, ", or: cairn rebalance resume --throttle %" PRIu64 "M",
+                       (4 * v->throttle_bytes_per_s >> 20) + 1);
+    }
+}
+
+/* The text is the same for all partitions, so that they share a finding. The log has the bytes. */
+static void explain_refusal(const struct reserve_refusal *refusal, char *why)
+{
+    (void)snprintf(why, ERRMSG_SIZE, "the target, node %u, has no room: the copy would fill its disk beyond %u %%",
+                   refusal->node, refusal->max_percent);
+}
+
+bool survey_explain_repair(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix)
+{
+    struct reserve_refusal refusal = reserve_refusal(service_control(v->service), part->p);
+
+    if (refusal.node != 0) {
+        explain_refusal(&refusal, why);
+        (void)snprintf(fix, ERRMSG_SIZE, NO_ROOM_FIX, refusal.node);
+        return true;
+    }
+    if (part->size->health.restarts >= SURVEY_RESTARTS_STALLED) {
+        explain_restarts(v, why, fix);
+        return true;
+    }
+    return false;
+}
+
 void survey_explain(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix)
 {
     const struct metadata_replica *refilled = metadata_refilled_replica(part->p);
+    struct reserve_refusal refusal = reserve_refusal(service_control(v->service), part->p);
     bool is_target = part->move == SURVEY_MOVE_TARGET_DEAD || part->move == SURVEY_MOVE_NO_ROOM;
     uint32_t origin[METADATA_REPLICAS_MAX];
     /* After a recovery, for example. To cancel such a move would leave the partition with too few replicas. */
@@ -459,16 +505,19 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
             fix, ERRMSG_SIZE,
             "start node %u; if it is permanently lost, add a node in its place, and then: cairn node decommission %u",
             part->target, part->target);
+    } else if (part->move == SURVEY_MOVE_NO_ROOM && refusal.node == part->target) {
+        explain_refusal(&refusal, why);
+        /* The cluster would begin its own move again after a cancellation. */
+        (void)snprintf(fix, ERRMSG_SIZE, grows || part->p->automatic ? NO_ROOM_FIX : NO_ROOM_CANCEL_FIX, part->target);
     } else if (part->move == SURVEY_MOVE_NO_ROOM && grows) {
         snprintf(why, ERRMSG_SIZE, "node %u, which should get a missing replica, has no room", part->target);
-        snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn partition move TOPIC/PARTITION --to OTHER_NODES",
-                 part->target);
+        snprintf(fix, ERRMSG_SIZE, NO_ROOM_FIX, part->target);
     } else if (part->move == SURVEY_MOVE_TARGET_DEAD) {
         snprintf(why, ERRMSG_SIZE, "the target, node %u, is dead", part->target);
         snprintf(fix, ERRMSG_SIZE, "start node %u, or: cairn rebalance cancel --stalled", part->target);
     } else if (part->move == SURVEY_MOVE_NO_ROOM) {
         snprintf(why, ERRMSG_SIZE, "the target, node %u, has no room", part->target);
-        snprintf(fix, ERRMSG_SIZE, "free space on node %u, or: cairn rebalance cancel --stalled", part->target);
+        snprintf(fix, ERRMSG_SIZE, NO_ROOM_CANCEL_FIX, part->target);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM && part->target != 0) {
         explain_delay(v->service, part->target, why, fix);
     } else if (part->move == SURVEY_MOVE_NO_QUORUM && !v->stale && loss_of(v, part->p) == LOSS_MAJORITY) {
@@ -478,6 +527,8 @@ void survey_explain(const struct service_survey *v, const struct survey_partitio
         snprintf(why, ERRMSG_SIZE, "there is no quorum: too few nodes of the partition or of the metadata are alive");
         snprintf(fix, ERRMSG_SIZE, "%s",
                  advice_for_missing(v->service, "start the nodes that are down: cairn cluster describe"));
+    } else if (part->size->health.restarts >= SURVEY_RESTARTS_STALLED) {
+        explain_restarts(v, why, fix);
     } else {
         explain_rate(v, part, why, fix);
     }

@@ -30,6 +30,7 @@ enum survey_move {
         SURVEY_MOVES
 };
 #define SURVEY_MOVE_STALLED SURVEY_MOVE_TARGET_DEAD
+#define SURVEY_RESTARTS_STALLED 2 /* after its first restart a copy is not throttled, and may still end */
 extern const char *const survey_move_words[SURVEY_MOVES];
 
 struct survey_partition {
@@ -91,5 +92,7 @@ const struct schedule_status *survey_schedule(const struct service_survey *v, co
 void survey_partition(const struct service_survey *v, const struct metadata_partition *p, struct survey_partition *out);
 /* Why a move is stalled, and the command that helps. Both texts have ERRMSG_SIZE. */
 void survey_explain(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix);
+/* The same for the repair of a partition that this node leads. False: it is not stalled. */
+bool survey_explain_repair(const struct service_survey *v, const struct survey_partition *part, char *why, char *fix);
 
 #endif

@@ -139,7 +139,9 @@ void full_copies_free(struct backup_shard *b);
 struct backup_shard {
     struct shard *shard;
     bool stopped;
-    bool keeps;            /* the groups keep entries for the backup */
+    enum group_keep keep;  /* what the groups keep for the backup */
+    uint64_t interval_ms;  /* between restore points; 0: backups are off */
+    uint64_t stored_ms;    /* when an upload last succeeded; 0: none has, or one has failed since */
     struct backup_op *op;  /* the question that waits; NULL: none */
     struct timer op_timer; /* its time limit */
     struct timer wake;

@@ -6,14 +6,16 @@
 #include <string.h>
 
 #include "node/shard/backup/backup_internal.h"
+#include "proto/base/mutant.h"
 #include "proto/native/merge.h"
 
 #define MEMORY_SHARE 12               /* an object takes at most this part of a shard's memory for buffers, ... */
 #define OBJECT_LEAST_BYTES (1u << 20) /* ... unless that is less than this */
 #define COPY_PATIENCE_LEAST_MS                                                                                         \
-    60000u                 /* a full copy is given up if no part is stored for so long, or five intervals              \
-                            */
-#define ERROR_LOG_MS 60000 /* errors are logged at most this often */
+    60000u                   /* a full copy is given up if no part is stored for so long, or five intervals            \
+                              */
+#define PROGRESS_INTERVALS 2 /* a backup makes progress if it has stored an object within so many */
+#define ERROR_LOG_MS 60000   /* errors are logged at most this often */
 
 static struct backup_shard *backup_of(const struct shard *shard)
 {
@@ -237,11 +239,35 @@ void backup_op_run(struct shard *shard, struct shard_op *shard_op)
     }
 }
 
+/* I10: a nearly full log keeps the least that a backup can go on with, and only while the bucket takes objects. */
+static enum group_keep what_to_keep(const struct backup_shard *b)
+{
+    if (b->interval_ms == 0) {
+        return GROUP_KEEP_NOTHING;
+    }
+    if (b->shard->log_space == LOG_SPACE_ENOUGH) {
+        return GROUP_KEEP_RECENT;
+    }
+    bool makes_progress =
+        b->stored_ms != 0 && env_now_ms(b->shard->env) - b->stored_ms <= PROGRESS_INTERVALS * b->interval_ms;
+    bool is_compacting = env_now_ms(b->shard->env) < b->shard->directory->compacting_until_ms;
+    bool has_room = log_space_is_below(b->shard, is_compacting ? WAL_LEVEL_HOLD_PASS : WAL_LEVEL_HOLD);
+    if (has_room && (makes_progress || MUTANT(LOW_SPACE_AWAITS_BUCKET)) && !MUTANT(LOW_SPACE_STOPS_BACKUP)) {
+        return GROUP_KEEP_UNEXPORTED;
+    }
+    return GROUP_KEEP_NOTHING;
+}
+
+static void update_keep(struct backup_shard *b)
+{
+    b->keep = what_to_keep(b);
+    group_host_keep(b->shard->host, b->interval_ms * BACKUP_KEEP_INTERVALS, b->keep);
+}
+
 void backup_tick_run(struct shard *shard, struct shard_op *op)
 {
     const struct backup_tick *tick = container_of(op, struct backup_tick, op);
     uint64_t keep_ms = tick->interval_ms * BACKUP_KEEP_INTERVALS;
-    bool keeps = keep_ms != 0 && shard->log_space == LOG_SPACE_ENOUGH; /* I10 */
     struct backup_shard *b = backup_of(shard);
 
     if (!b->stopped) {
@@ -252,8 +278,8 @@ void backup_tick_run(struct shard *shard, struct shard_op *op)
             full_copies_free(b);
         }
         full_copies_tick(b, keep_ms > COPY_PATIENCE_LEAST_MS ? keep_ms : COPY_PATIENCE_LEAST_MS);
-        group_host_keep(shard->host, keeps ? keep_ms : 0, keeps);
-        b->keeps = keeps;
+        b->interval_ms = tick->interval_ms;
+        update_keep(b);
     }
     shard_op_complete(op);
 }
@@ -284,9 +310,8 @@ static void backup_turn(struct shard *shard)
 {
     struct backup_shard *b = backup_of(shard);
 
-    if (b->keeps && !b->stopped && shard->log_space != LOG_SPACE_ENOUGH) {
-        b->keeps = false;
-        group_host_keep(shard->host, 0, false);
+    if (!b->stopped && b->keep != what_to_keep(b)) {
+        update_keep(b);
     }
 }
 

@@ -65,6 +65,7 @@ static void put_ended(struct bucket_request *request, int status)
 {
     struct upload *u = container_of(request, struct upload, request);
 
+    u->backup->stored_ms = status == 0 ? env_now_ms(u->backup->shard->env) : 0;
     if (status != 0) {
         backup_note_error(u->backup, "%s", request->errmsg);
         u->failures++;

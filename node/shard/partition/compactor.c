@@ -10,6 +10,8 @@
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
+#include "raft/group/copy/copy.h"
+#include "raft/group/export.h"
 #include "raft/wal/wal.h"
 
 #define PACED_STEP_BYTES (64u << 10)
@@ -202,6 +204,22 @@ static bool is_due(const struct partition *p)
            extract_room_is_due(p);
 }
 
+/* A nearly full log waits only for what makes progress, such as the move that will relieve it. It also waits for a full
+ * backup, for which it would otherwise keep two extracts. It does not wait if writes have stopped until a full follower
+ * gets the smaller extract. */
+static bool waits_despite_low_space(const struct partition *p, uint64_t index)
+{
+    struct group *g = p->replica.group;
+    struct group_health health;
+
+    if (group_full_voter(g) != 0 || (!log_space_is_below(p->replica.shard, WAL_LEVEL_HOLD) && !MUTANT(PASS_WAITS_UNTIL_FULL))) {
+        return false;
+    }
+    group_health(g, &health);
+    bool is_queued = health.waits && health.bytes_per_s == 0;
+    return group_export_holds_extract(g) || (group_extract_disturbs(g, index) && !is_queued && !MUTANT(PASS_RESTARTS_COPY));
+}
+
 /* A follower that catches up would have to begin again, with the new extract. But it cannot copy a half rewritten one.
  */
 static bool should_wait(const struct partition *p)
@@ -216,7 +234,10 @@ static bool should_wait(const struct partition *p)
         batch_index_find_offset(&p->index, p->fsm, end - 1, &index) != 0) {
         return true;
     }
-    return p->replica.shard->log_space == LOG_SPACE_ENOUGH && group_extract_disturbs(p->replica.group, index);
+    if (p->replica.shard->log_space != LOG_SPACE_ENOUGH) {
+        return waits_despite_low_space(p, index);
+    }
+    return group_extract_disturbs(p->replica.group, index);
 }
 
 /* A failure that repeats is logged once. */
@@ -473,6 +494,7 @@ void compactor_turn(struct shard *shard)
     struct list *next;
 
     if (c->pass != NULL && !c->busy) {
+        shard->directory->compacting_until_ms = env_now_ms(shard->env) + COMPACTOR_ROOM_MS;
         go_on(c);
     }
     while (c->pass == NULL && (next = list_pop_front(&c->waiting)) != NULL) {

@@ -95,7 +95,9 @@ struct replica_size {
     int64_t bytes;       /* of the record batches */
     int64_t disk_bytes;  /* of all that it has in the log */
     int64_t spare_bytes; /* that its log keeps free, to compact it */
+    int64_t required_bytes; /* of @disk_bytes: a log that is short of space gives up deleted and tiered records */
 };
 struct replica_size *replica_sizes(struct shard *shard, uint32_t *n);
+struct replica_size replica_size_of(struct shard *shard, uint64_t group); /* zeroed: it is no partition of @shard */
 
 #endif

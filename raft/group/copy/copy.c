@@ -72,9 +72,13 @@ static enum group_copy_kind kind_of(const struct group_peer *peer)
     return votes(peer) ? GROUP_COPY_REPAIR : peer->group->copy_kind;
 }
 
+/* At the same rate, a move that compaction has restarted would be restarted again. */
 static bool is_spared(const struct group_peer *peer)
 {
-    return peer->group->host->params.throttle->spares_repairs && kind_of(peer) == GROUP_COPY_REPAIR;
+    enum group_copy_kind kind = kind_of(peer);
+    bool is_restarted = kind == GROUP_COPY_MOVE && peer->restarts > 0 && !MUTANT(RESTARTED_COPY_THROTTLED);
+
+    return peer->group->host->params.throttle->spares_repairs && (kind == GROUP_COPY_REPAIR || is_restarted);
 }
 
 /* Extracts lie sorted on disk, so they take turns like other copies. */
@@ -393,6 +397,9 @@ void copy_sent(struct group_peer *peer, uint64_t bytes)
     uint64_t since_ns = now_ns - smaller(now_ns, COPY_BURST_MS * NS_PER_MS);
     uint64_t paid_ns = t->paid_ns;
 
+    if (peer->copied_extract == 0) {
+        peer->copied_extract = g->extracts.now.end + 1;
+    }
     peer->copy.sent_bytes += bytes;
     g->host->stats.copied_bytes += bytes;
     if (peer->copy.granted_bytes > 0) {

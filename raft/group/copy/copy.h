@@ -36,6 +36,7 @@ struct group_health {
     uint64_t incoming_bytes_per_s;
     uint64_t vain_ms; /* for how long the copy to a learner has run without coming closer */
     bool waits;       /* a learner waits until other copies have ended */
+    uint32_t restarts; /* how often compaction has made the present copy begin again */
 };
 /* On the leader. Elsewhere @out is zeroed. */
 void group_health(struct group *g, struct group_health *out);

@@ -89,6 +89,10 @@ bool install_give_extract(struct group *g, const struct state_message *ask)
         return false;
     }
     g->snapshots.held_ms = g->host->now_ms + INSTALL_HOLD_MS; /* a half rewritten extract is finished first */
+    if (peer != NULL && peer->copied_extract != 0 && peer->copied_extract != x->end + 1) {
+        peer->copied_extract = 0;
+        peer->restarts += peer->restarts < UINT8_MAX;
+    }
     if (peer != NULL && !peer->reading_state && first <= x->end && !core_failed(g->core)) {
         peer->extract_next = first;
         peer->extract_bytes = (x->end - first) * mean_entry_bytes(g);
