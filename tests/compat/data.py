@@ -20,6 +20,7 @@ FIRST_PORT = 9700  # Below the ports that other tests choose from. Addresses are
 VOLATILE = {"leader", "leader_epoch", "epoch", "coordinator", "behind_ms", "bytes", "lag_seconds", "open_ms"}
 VOLATILE |= {"once_memory_bytes", "help", "traffic", "in_sync", "status", "alarms"}
 VOLATILE |= {"catch_up_seconds", "stalled_seconds", "loss_in_seconds"}
+VOLATILE |= {"dead_letter_age_seconds", "dead_letter_loss_in_seconds"}
 VOLATILE |= {"late_ms", "delivered", "index_bytes", "wait_text", "notes", "readiness", "offsets_age_seconds"}
 VOLATILE |= {"lag_records", "source_end", "records_per_s", "bytes_per_s", "time_left_seconds"}
 VOLATILE_OF_NODE = {"address", "leaders", "version", "metadata_leader"}
