@@ -225,7 +225,7 @@ int cairn_consumer_close(struct cairn_consumer *c)
     driver_run(&c->client->driver, task_close, c);
     failure_reports_close(c);
     atomic_fetch_sub(&c->client->users, 1);
-    codec_scratch_close(&c->records.scratch);
+    records_close(&c->records);
     consumer_ready_close(c);
     uv_mutex_destroy(&c->mutex);
     free(c);

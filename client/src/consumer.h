@@ -18,6 +18,8 @@ struct cairn_records {
     bool in_batch;
     struct record_iter iter;
     struct codec_scratch scratch;
+    struct decompressed *decompressed; /* the batches that this poll's records point into, newest first */
+    size_t decompressed_bytes;
     int err;        /* a batch cannot be read; the next poll reports this */
     int64_t broken; /* if err is set: the first record that was not returned */
     bool skip_damaged;
@@ -79,6 +81,7 @@ struct consumer_partition *records_partition(const struct cairn_consumer *c);
 bool records_have_rest(const struct cairn_consumer *c);
 /* A poll returns c->records. */
 void records_begin(struct cairn_consumer *c, uint64_t now_ns);
+void records_close(struct cairn_records *r);
 /* The program reads the position of @p. */
 void records_note_position(struct cairn_consumer *c, const struct consumer_partition *p);
 /* The offset to commit when the program asks for @asked. */

@@ -4,9 +4,49 @@
  * time is up, and the next one continues with the chunk. To the program, this must look as if the chunk had been
  * smaller: both polls have at least one record, the last record stays valid, and the position is the offset after it. */
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/src/consumer.h"
+
+#define DECOMPRESSED_MAX_BYTES (8u << 20) /* a poll that holds so much ends before its next batch */
+
+struct decompressed {
+    struct decompressed *older;
+    uint8_t bytes[];
+};
+
+static void free_decompressed(struct decompressed **list)
+{
+    while (*list != NULL) {
+        struct decompressed *batch = *list;
+        *list = batch->older;
+        free(batch);
+    }
+}
+
+/* Records stay valid until the next poll, but the next batch overwrites the scratch. Errors: ERR_NOMEM. */
+static int keep_decompressed(struct cairn_records *r)
+{
+    size_t size = (size_t)(r->iter.end - r->iter.next);
+    struct decompressed *batch = malloc(sizeof *batch + size);
+
+    if (batch == NULL) {
+        return ERR_NOMEM;
+    }
+    batch->older = r->decompressed;
+    r->decompressed = batch;
+    r->decompressed_bytes += size;
+    r->iter.next = memcpy(batch->bytes, r->iter.next, size);
+    r->iter.end = batch->bytes + size;
+    return 0;
+}
+
+void records_close(struct cairn_records *r)
+{
+    free_decompressed(&r->decompressed);
+    codec_scratch_close(&r->scratch);
+}
 
 struct consumer_partition *records_partition(const struct cairn_consumer *c)
 {
@@ -36,6 +76,10 @@ void records_begin(struct cairn_consumer *c, uint64_t now_ns)
     if (r->ended_early && p->position == r->wanted) {
         p->position = r->chunk->end;
     }
+    if (r->decompressed != NULL) {
+        free_decompressed(&r->decompressed->older); /* this poll may continue with the newest */
+    }
+    r->decompressed_bytes = 0;
     r->ended_early = false;
     r->end_is_known = false;
     r->count = 0;
@@ -158,10 +202,14 @@ static bool records_open(struct cairn_records *r)
             r->left -= h.size;
             continue;
         }
-        if (h.count > 0 && records_are_due(r) && records_end_early(r)) {
+        bool is_full = r->count > 0 && r->decompressed_bytes >= DECOMPRESSED_MAX_BYTES;
+        if (h.count > 0 && (is_full || records_are_due(r)) && records_end_early(r)) {
             return false;
         }
         r->err = record_iter_init(&r->iter, batch, h.size, &r->scratch);
+        if (r->err == 0 && h.count > 0 && record_batch_codec(&h) != CODEC_NONE) {
+            r->err = keep_decompressed(r);
+        }
         r->in_batch = r->err == 0;
         return r->in_batch;
     }

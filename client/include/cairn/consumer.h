@@ -103,7 +103,7 @@ CAIRN_API int cairn_consumer_resume(struct cairn_consumer *consumer, const char 
 
 /* Returns the next records, all from one partition. *records is valid until the next poll or close. Records that the
  * program did not take with cairn_records_next come again with the next poll. If nothing came within @timeout_ms, the
- * call returns 0 and *records is NULL.
+ * call returns 0 and *records is NULL. A poll ends after it has decompressed about 8 MiB.
  *
  * Errors: CAIRN_ERR_OFFSET_OUT_OF_RANGE (only with on_out_of_range=error; seek to continue), CAIRN_ERR_UNKNOWN_TOPIC.
  * CAIRN_ERR_CORRUPT, CAIRN_ERR_MALFORMED and CAIRN_ERR_UNSUPPORTED_CODEC mean that a batch cannot be read; the text

@@ -347,6 +347,38 @@ static void damaged_batches_are_told_and_fetched_again(void **state)
     server_stop(&s);
 }
 
+static void compressed_records_last_for_the_whole_poll(void **state)
+{
+    enum { BATCHES = 50, EACH = 10000 }; /* more than one poll decompresses */
+    struct cairn_record *kept = calloc(BATCHES * EACH + 1, sizeof *kept);
+    struct server s;
+    struct cairn_consumer *consumer;
+    struct cairn_records *records;
+    char value[32];
+
+    server_start(&s, 1, 4);
+    for (int i = 0; i < BATCHES; i++) {
+        world_append(&s.world, 0, EACH, CODEC_ZSTD);
+    }
+    struct cairn_client *client = open_client(&s);
+    assert_int_equal(cairn_consumer_open(client, NULL, &consumer, NULL), 0);
+    assert_int_equal(cairn_consumer_assign(consumer, WORLD_TOPIC, 0, 0, NULL), 0);
+    for (int checked = 0, taken = 0; checked < BATCHES * EACH;) {
+        assert_int_equal(cairn_consumer_poll(consumer, 5000, &records, NULL), 0);
+        while (cairn_records_next(records, &kept[taken])) {
+            taken++;
+        }
+        for (; checked < taken; checked++) {
+            assert_int_equal(kept[checked].value_size, snprintf(value, sizeof value, "value-%d", checked));
+            assert_memory_equal(kept[checked].value, value, kept[checked].value_size);
+        }
+    }
+    free(kept);
+    cairn_consumer_close(consumer);
+    cairn_client_close(client);
+    server_stop(&s);
+}
+
 /* A batch that an older version acknowledged: its checksum is correct, but it cannot be decompressed. */
 static void damaged_batches_are_skipped_when_asked(void **state)
 {
@@ -553,6 +585,7 @@ int main(void)
         cmocka_unit_test(the_descriptor_tells_of_deliveries_and_room),
         cmocka_unit_test(threads_share_a_producer),
         cmocka_unit_test(every_codec_travels),
+        cmocka_unit_test(compressed_records_last_for_the_whole_poll),
         cmocka_unit_test(headers_and_nulls_travel),
         cmocka_unit_test(damaged_batches_are_told_and_fetched_again),
         cmocka_unit_test(damaged_batches_are_skipped_when_asked),
