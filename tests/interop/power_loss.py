@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """A leader freezes under librdkafka clients that would wait for it for five minutes: power_loss.py BUILD_DIR
 
-With kafka.failover.reconnect.producers=true, the other nodes make them reconnect. An open transaction and a group's member must
+With kafka.failover.reconnect.producers=true, the other nodes make them reconnect.
+An open transaction and a group's member must
 survive that, and a producer without idempotence must write nothing twice."""
 
 import itertools

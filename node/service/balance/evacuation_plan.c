@@ -5,8 +5,12 @@
 
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
+#include "proto/api/planner.h"
+#include "raft/wal/wal_shares.h"
 
 #define REPLAN_MS 30000
+
+_Static_assert(PLAN_FIT_PERCENT == WAL_LEVEL_MOVE, "a plan must not contain moves that the nodes refuse");
 
 static uint64_t generation(struct service *s, uint64_t key)
 {
