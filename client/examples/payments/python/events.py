@@ -37,8 +37,9 @@ def parse(record):
     return None
 
 
-def batches(arguments, topics, size=1000):
-    """Yields lists of (record, event). A batch is committed only after the caller has come back for the next one."""
+def batches(arguments, topics, size=100):
+    """Yields lists of (record, event). A batch is committed only after the caller has come back for the next one.
+    It must take less than max.poll.interval.ms, which allows 3 s for each of 100 records."""
     consumer = Consumer({"bootstrap.servers": arguments.kafka, "group.id": arguments.group,
                          "group.instance.id": arguments.instance, "auto.offset.reset": "earliest",
                          "enable.auto.offset.store": False, "auto.commit.interval.ms": 250})
