@@ -57,7 +57,7 @@ struct cairn_job {
     const char *topic;
     int32_t partition;
     uint32_t attempt; /* 1 at first */
-    bool last;        /* by the group's config when the queue was opened, no attempt follows this one */
+    bool last;        /* by the group's config when the queue was opened, no attempt follows a release */
     struct cairn_record record;
 };
 

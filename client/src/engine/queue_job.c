@@ -206,6 +206,7 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
 {
     struct engine_queue *q = node->queue;
     struct job_place place = {.partition = result->partition, .offset = record->offset};
+    uint32_t isolation = n < result->n_isolation ? result->isolation[n] : 0;
     struct job *job;
 
     memcpy(place.topic_id, topic->id, sizeof place.topic_id);
@@ -224,9 +225,14 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
         job->node = node;
         job->shown.attempt = result->attempts[n];
         job->shown.last = result->attempts[n] >= q->attempts;
-        job->isolation = n < result->n_isolation ? result->isolation[n] : 0;
-        q->isolated += job->isolation != 0;
-        link_state(job, job->isolation != 0 ? JOB_SUSPECT : JOB_READY);
+        link_state(job, isolation != 0 ? JOB_SUSPECT : JOB_READY);
+    }
+    if (isolation != 0) {
+        q->isolated += job->isolation == 0;
+        job->isolation = isolation;
+        if (job->state != JOB_SUSPECT) {
+            queue_job_post(job); /* announces it, or a job that hangs would never use up this attempt */
+        }
     }
     job->ack.lock = result->lock;
     job->ack.epoch = result->epoch;

@@ -37,16 +37,40 @@ static void fail(struct queue_desk *d, uint32_t i, struct failure f, struct queu
 
 /* ---- locks that end without an acknowledgement ------------------------------------------------------------------- */
 
+static bool is_last_attempt(const struct queue_desk *d, const struct queue_item *item)
+{
+    return item->attempts + 1 >= d->rules->attempts;
+}
+
 /* One crash says nothing about a record, and must not slow the group down. Each further one narrows the search. */
 uint32_t queue_isolation(const struct queue_desk *d, const struct queue_item *item)
 {
     static const uint32_t by_crashes[] = {0, 0, 64, 8};
-    bool is_last = item->attempts + 1 >= d->rules->attempts;
 
-    if (item->crashes >= sizeof by_crashes / sizeof by_crashes[0] || (item->crashes > 0 && is_last)) {
+    if (item->crashes >= sizeof by_crashes / sizeof by_crashes[0] || (item->crashes > 0 && is_last_attempt(d, item))) {
         return 1;
     }
     return by_crashes[item->crashes];
+}
+
+/* The member may only have prefetched the record, or another one may have crashed it. So a last attempt that was not
+ * isolated is repeated in isolation, unless the group allows no retries. Isolating every last attempt instead would
+ * make a member run one job at a time after an outage. */
+static void fail_unanswered(struct queue_desk *d, uint32_t i, struct failure f, struct queue_change *change)
+{
+    const struct queue_item *item = &d->queue->items[i];
+
+    if (item->lock != 0 && item->attempts > 0 && is_last_attempt(d, item) && queue_isolation(d, item) == 0) {
+        struct queue_item suspect = {.offset = item->offset,
+                                     .attempts = item->attempts,
+                                     .crashes = 1,
+                                     .first_ms = item->first_ms,
+                                     .last_ms = office_wall_ms(d->office)};
+        assert(queue_isolation(d, &suspect) == 1); /* so it is repeated only once */
+        queue_change_add(change, &suspect, QUEUE_READY);
+    } else {
+        fail(d, i, f, change);
+    }
 }
 
 void queue_expire_lock(struct queue_desk *d, uint32_t i, struct queue_change *change)
@@ -55,7 +79,7 @@ void queue_expire_lock(struct queue_desk *d, uint32_t i, struct queue_change *ch
     const struct failure f = {.reason = "the member did not answer before its lock ended", .crashes = item->crashes};
 
     if (item->begun) {
-        fail(d, i, f, change);
+        fail_unanswered(d, i, f, change);
     } else {
         queue_change_mark(change, item->offset, QUEUE_READY);
     }
@@ -75,7 +99,8 @@ int queue_let_go(struct queue_desk *d, struct queue_op *op)
         if (is_orderly || (!item->begun && !MUTANT(CRASH_COSTS_ISOLATED_JOBS))) {
             queue_change_mark(&change, item->offset, QUEUE_READY);
         } else {
-            fail(d, i, (struct failure){.reason = WENT_AWAY, .crashes = item->crashes + (item->lock != 0)}, &change);
+            struct failure f = {.reason = WENT_AWAY, .crashes = item->crashes + (item->lock != 0)};
+            fail_unanswered(d, i, f, &change);
         }
     }
     return desk_write(d, &change, JOB_ANY, op);

@@ -106,6 +106,17 @@ struct write {
     bool reshapes;
 };
 
+/* The member gets the records of a stored lock only now. If it went away earlier, they have lost no attempt. */
+static void mark_delivered(struct queue *q, const struct queue_op *op)
+{
+    for (uint32_t k = 0; k < op->n_taken; k++) {
+        uint32_t i = queue_seek(q, op->taken[k].offset);
+        if (i < q->n && q->items[i].offset == op->taken[k].offset && q->items[i].lock == op->lock) {
+            q->items[i].begun = op->taken[k].isolation == 0;
+        }
+    }
+}
+
 static void written(struct group_proposal *proposal, int status)
 {
     struct write *w = container_of(proposal, struct write, proposal);
@@ -115,6 +126,9 @@ static void written(struct group_proposal *proposal, int status)
     queues_for_each (q, partition_fsm_queues(p->fsm)) {
         if (q->epoch == w->epoch && q->desk != NULL) {
             q->desk->busy[w->job] = false;
+            if (status == 0 && w->op != NULL && w->op->lock != 0) {
+                mark_delivered(q, w->op);
+            }
         }
     }
     if (status != 0) {

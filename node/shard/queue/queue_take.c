@@ -213,7 +213,7 @@ static int take(struct queue_desk *d, struct queue_op *op, uint32_t most)
         uint32_t i = queue_seek(q, op->taken[k].offset);
         assert(i < q->n && q->states[i] == QUEUE_READY); /* no other member has it */
         q->items[i].holder = op->holder;
-        q->items[i].begun = op->taken[k].isolation == 0;
+        q->items[i].begun = !queue_stores_locks(d, op); /* see mark_delivered() */
         queue_time(d, i, QUEUE_LOCKED, d->rules->lock_ms);
     }
     d->office->shard->stats.fetched_bytes += op->size;

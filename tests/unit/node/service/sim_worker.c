@@ -17,6 +17,7 @@
 
 #define WORKERS 2
 #define LIMIT_MS 300000
+#define ATTEMPTS 5 /* the default */
 
 static struct worker workers[WORKERS];
 
@@ -224,6 +225,112 @@ static const struct queue *leader_queue(void)
     return queues_find(partition_fsm_queues(leader_partition(&topic)->fsm), "g", QUEUE_SHARE);
 }
 
+/* Finds a last attempt that is only prefetched, while at least two others run. */
+static bool has_prefetched_last_attempt(void *out)
+{
+    const struct queue *q = leader_queue();
+    struct payment **prefetched = (struct payment **)out;
+    unsigned running = 0;
+
+    *prefetched = NULL;
+    queue_for_each (i, q, QUEUE_LOCKED) {
+        struct payment *p = &ledger.payments[0][q->items[i].offset];
+        running += p->running && p->attempt == ATTEMPTS;
+        if (q->items[i].attempts == ATTEMPTS - 1 && p->attempt < ATTEMPTS) {
+            *prefetched = p;
+        }
+    }
+    return *prefetched != NULL && running >= 2;
+}
+
+static struct payment *fail_until_last_attempts(void)
+{
+    struct payment *prefetched;
+
+    set_config("group.g.share.session.timeout.ms", "6000");
+    create_backlog(1, 3, 1);
+    for (unsigned offset = 0; offset < KEYS; offset++) {
+        ledger.payments[0][offset].failures = ATTEMPTS - 1;
+        ledger.payments[0][offset].duration_ms = GATEWAY_MS;
+    }
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][0].running);
+    assert_true(door_until(&d, has_prefetched_last_attempt, (void *)&prefetched, LIMIT_MS));
+    for (unsigned offset = 0; offset < KEYS; offset++) {
+        ledger.payments[0][offset].failures = 0;
+    }
+    ledger.attempts_may_be_lost = true;
+    return prefetched;
+}
+
+static bool is_finished(void *unused)
+{
+    return queue_start(leader_queue()) == KEYS;
+}
+
+static void lose_worker_at_last_attempts(enum sim_end how)
+{
+    fail_until_last_attempts();
+    sim_node_kill(workers[0].machine, how);
+    worker_start(&workers[1]);
+    finish_within(LIMIT_MS);
+}
+
+static void last_attempts_survive_a_crash(void **state)
+{
+    lose_worker_at_last_attempts(SIM_END_KILL);
+}
+
+static void last_attempts_survive_a_power_loss(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "2000");
+    lose_worker_at_last_attempts(SIM_END_POWER);
+}
+
+static void last_attempts_survive_a_poison_job(void **state)
+{
+    struct payment *poison = fail_until_last_attempts();
+
+    poison->is_poison = true;
+    ledger.expected--;
+    workers[0].restarts = true;
+    finish_within(LIMIT_MS);
+    assert_true(door_until(&d, is_finished, NULL, LIMIT_MS));
+    assert_int_equal(poison->calls, ATTEMPTS + 1);
+}
+
+static bool has_uncommitted_lock(void *unused)
+{
+    const struct queue *q = leader_queue();
+
+    return q != NULL && q->counts[QUEUE_LOCKED] > 0 && q->items[0].lock == 0;
+}
+
+static void a_disconnect_before_the_delivery_costs_no_attempts(void **state)
+{
+    create_backlog(1, 3, 1);
+    unsigned leader = door_leader(&d, &topic, 0);
+    for (unsigned i = 1; i < d.n; i++) {
+        sim_net_slow(d.world, d.nodes[leader - 1].machine, d.nodes[(leader - 1 + i) % d.n].machine, 50 * SIM_MS);
+    }
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_uncommitted_lock, NULL, LIMIT_MS));
+    sim_net_reset(d.world, workers[0].machine, d.nodes[leader - 1].machine);
+    finish_within(LIMIT_MS);
+    assert_int_equal(ledger.payments[0][0].attempt, 1);
+}
+
+static void a_job_that_hangs_runs_out_of_attempts(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "2000");
+    create_backlog(1, 3, 1);
+    ledger.payments[0][0].duration_ms = 2 * LIMIT_MS;
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 3000);
+    run_until_set(&ledger.payments[0][0].running);
+    assert_true(door_until(&d, is_finished, NULL, LIMIT_MS));
+}
+
 /* Worker 0 has only record 0, for another few seconds, and fetches no more. */
 static void hold_first_record(void)
 {
@@ -284,6 +391,11 @@ int main(void)
         TEST(poison_jobs_take_no_others_with_them),
         TEST(a_job_whose_result_is_not_written_is_retried),
         TEST(a_partition_can_be_kept_in_order),
+        TEST(last_attempts_survive_a_crash),
+        TEST(last_attempts_survive_a_power_loss),
+        TEST(last_attempts_survive_a_poison_job),
+        TEST(a_disconnect_before_the_delivery_costs_no_attempts),
+        TEST(a_job_that_hangs_runs_out_of_attempts),
         TEST(an_acceptance_counts_after_its_lock_has_ended),
         TEST(an_acceptance_from_before_a_reset_does_not_count),
         cmocka_unit_test_teardown(no_lock_is_stored_before_the_upgrade_is_finalized, teardown),
