@@ -468,7 +468,7 @@ def redrive_beside_a_retry(s):
 def reset_preview(s):
     s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
     s.write("abcd")
-    s.write("x", "@.retry", group=s.name, original_topic=s.name, original_offset="3")
+    s.write("x", "@.retry")
     s.cairn("group reset-offsets @ -t @ -t @.retry --to-latest --no-dry-run", says="1 record that waits for a retry will be skipped")
     for offset in range(4):
         s.write("k", "@.failed", failed_at=f"{s.name}/0/{offset}", **{"failure_final": "1"} if offset == 3 else {})
@@ -508,8 +508,8 @@ def reset_all_topics(s, share=False):
     resets(deployed, [2])  # The waiting retries stay.
     resets("--to-latest --no-dry-run", [4, 4], says="4 records that wait for a retry will be skipped")
     resets("--to-earliest", [0])
-    resets("--to-offset 2", [2, 2], 2)
-    resets("--shift-by -1", [3, 1], 3)
+    resets("--to-offset 2", [2], says="leaves out")
+    resets("--shift-by -1", [3], says="leaves out")
     resets(deployed + " --no-dry-run", [2, 2], 2, says="2 processed retries")
     wait_until("the node logs it", lambda: f"retries_will_repeat group={s.name} " in s.node.log(), LIMIT_S)
     resets(deployed, [2])

@@ -125,21 +125,14 @@ class Ledger:
         done = self.cairn.attempt(f"group reset-offsets {self.group} {topics} {to} --no-dry-run --json")
         same(done.stderr, done.returncode, 0)
         said = json.loads(done.stdout)
-        offsets, retry_offset = list(self.offsets), self.retry_offset
+        same("topics", {row["topic"] for row in said["offsets"]} - {self.topic}, set())
+        offsets = list(self.offsets)
         for row in said["offsets"]:
-            if row["topic"] == self.topic:
-                offsets[row["partition"]] = row["new"]
-            else:
-                retry_offset = row["new"]
-                same("the reset that rewinds retries", (topics, to.split()[0]), ("--all-topics", "--shift-by"))
-        repeated = self.retries()[retry_offset : self.retry_offset]
-        same("announced retries", said["retries"]["repeated_retries"], len(repeated))
-        check(not {*repeated[:1]} & {*self.between(offsets, self.ends)}, "the retries were rewound too far")
-        self.retries_rewound(retry_offset)
+            offsets[row["partition"]] = row["new"]
         replayed = self.between(offsets, self.offsets)
         counts = [sum(key in replayed for key in keys) for keys in (waiting, letters)]
         same("preview", [said["retries"]["waiting_retries"], said["retries"]["dead_letters"]], counts)
-        same("warnings", done.stderr.count("warning:"), sum(count > 0 for count in [*counts, len(repeated)]))
+        same("warnings", done.stderr.count("warning:"), sum(count > 0 for count in counts))
         self.rewound(offsets)
 
     def retries_come_again(self, line):

@@ -315,7 +315,7 @@ static int item_plan(struct reset *r, struct plan_item *item)
     return EXIT_OK;
 }
 
-/* An offset or a shift means nothing in another topic, so only a time or the end takes GROUP.retry forward. A reset
+/* An offset or a shift means nothing in another topic, so it leaves GROUP.retry alone. A reset
  * that changes nothing may repeat a rewind, unless it leaves the group at the end. */
 static void choose_direction(struct reset *r)
 {
@@ -336,7 +336,7 @@ static void choose_direction(struct reset *r)
             r->items[i].is_chosen = true;
         }
         group_warn_of_delayed_retries(r->cli, r->group);
-    } else if ((r->kind == TO_OFFSET || r->kind == SHIFT_BY) && !back) {
+    } else if (r->kind == TO_OFFSET || r->kind == SHIFT_BY) {
         r->rewinds_retries = false;
         group_tell_retry_topic_kept(r->group);
     }
@@ -473,9 +473,7 @@ static int preview_and_execute(struct reset *r)
     if (offsets == NULL) {
         return EXIT_FAILED;
     }
-    if (r->kind == TO_OFFSET || r->kind == SHIFT_BY) {
-        rewind.since_ms = -1;
-    } else if (r->kind == TO_TIME && r->number > 0) {
+    if (r->kind == TO_TIME && r->number > 0) {
         rewind.since_ms = r->number;
     }
     size_t n = list_chosen(r, offsets);
@@ -545,7 +543,7 @@ const struct command command_group_reset_offsets = {
              "A share group gets every record from the new offset on again, with new attempts, and --all-topics "
              "selects all partitions of the topics that it has read. With --all-topics, a rewind takes GROUP.retry back "
              "to the first later retry whose original is not replayed, and going forward to a time or to the end "
-             "skips its waiting retries. "
+             "skips its waiting retries. --to-offset and --shift-by leave it out. "
              "The command warns of the waiting retries and open dead letters of the records that it replays.",
     .args = reset_table,
     .run = run_reset,

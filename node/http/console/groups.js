@@ -83,13 +83,13 @@ async function withRetryTopic(id, g, retry, plan, to, value) {
   const preview = (rows, rewind) => previewRetries(id, g, {...rewind && {rewind},
     offsets: rows.map(({topic, item: {partition, offset}}) => ({topic, partition, offset}))})
   const offsets = g.offsets.filter(p => p.topic === retry), back = plan.some(p => p.by < 0)
-  if (!offsets.length) return [plan, await preview(plan)]
+  if (!offsets.length || to === 'offset' || to === 'shift') return [plan, await preview(plan)]
   if (to === 'latest' || to === 'time' && !back && (plan.some(p => p.by > 0) || plan.every(p => p.atEnd))) {
     const all = [...plan, ...await planReset(offsets, to, value)], retries = await preview(all)
     if (g.queues?.some(q => q.kind !== SHARE_QUEUE && q.delayed > 0)) retries.warnings.push('retries that are not due yet are not skipped')
     return [all, retries]
   }
-  const retries = await preview(plan, {since_ms: {earliest: 0, time: Math.max(0, +new Date(value))}[to] ?? -1})
+  const retries = await preview(plan, {since_ms: to === 'time' ? Math.max(0, +new Date(value)) : 0})
   if (!retries.retry_offsets_complete) retries.warnings.push(`records that came as retries may not be replayed, because ${retry} could not be searched`)
   const rewound = await Promise.all((retries.retry_offsets ?? []).map(o => planReset(offsets.filter(p => p.partition === o.partition), 'offset', o.offset)))
   return [[...plan, ...rewound.flat()], retries]

@@ -6,9 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
-#include "node/cluster/cluster.h"
 #include "node/fsm/queue/letter.h"
 #include "node/service/consumer/service_group.h"
 #include "node/service/queue/service_queue_internal.h"
@@ -45,8 +43,7 @@ struct preview {
     const struct coordinator_fetch *committed;
     struct task_op op;
     Cairn__Native__QueueCountRequest ranges;
-    struct cluster_log_ends rewound; /* the partitions that go back, with their new offsets */
-    Cairn__Native__QueueAsk *names;  /* only its periods */
+    Cairn__Native__QueueAsk *names; /* only its periods */
     bool has_unknown_names;
     struct step *steps;
     size_t n_steps;
@@ -361,48 +358,15 @@ static void add_periods(struct task *t, const struct metadata_topic *topic)
     }
 }
 
-/* @since_ms -1: GROUP.retry is not rewound. */
-static void begin_counting(struct task *t, int64_t since_ms)
+/* @retry is NULL if the client may not see it. */
+static void plan_rewind(struct task *t, const struct metadata_topic *retry, struct step *steps)
 {
     struct preview *p = t->state;
-
-    for (size_t i = 0; i < p->n_steps && since_ms >= 0; i++) {
-        p->steps[i].finds_rewind = p->steps[i].source == SOURCE_RETRY && p->steps[i].reset_to < 0;
-        p->steps[i].since_ms = since_ms;
-    }
-    count_from(t, 0);
-}
-
-/* The latest time counts. With the earliest, one record of an idle partition would bring back weeks of retries. */
-static void times_received(struct cluster_log_ends *rewound)
-{
-    struct preview *p = container_of(rewound, struct preview, rewound);
-    int64_t since_ms = -1;
-
-    if (!task_op_end(&p->op)) {
-        return;
-    }
-    for (uint32_t i = 0; i < rewound->n; i++) {
-        p->response.retry_offsets_complete &= rewound->ends[i].error == 0;
-        since_ms = MAX(since_ms, rewound->ends[i].time_ms);
-    }
-    begin_counting(p->op.task, p->response.retry_offsets_complete ? since_ms : -1);
-}
-
-static void find_time_and_count(struct task *t, const struct metadata_topic *retry)
-{
-    struct preview *p = t->state;
-    const Cairn__Native__RetryRewind *rewind = p->request->rewind;
 
     p->response.retry_offsets_complete = retry == queue_retry_topic(service_metadata(t->service), p->request->group);
-    if (rewind == NULL || retry == NULL) {
-        begin_counting(t, -1);
-    } else if (rewind->since_ms >= 0) {
-        begin_counting(t, rewind->since_ms);
-    } else {
-        p->rewound.done = times_received;
-        task_op_begin(t, &p->op, NULL);
-        cluster_log_ends(service_cluster(t->service), &p->rewound);
+    for (uint32_t i = 0; p->request->rewind != NULL && i < size_of(retry); i++) {
+        steps[i].finds_rewind = steps[i].reset_to < 0;
+        steps[i].since_ms = p->request->rewind->since_ms;
     }
 }
 
@@ -421,10 +385,8 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
 
     p->steps = task_alloc(t, n + n_queues + size_of(failed) + size_of(retry) + size_of(dead) + 1, sizeof *p->steps);
     p->names = task_own(t, message_new(&cairn__native__queue_ask__descriptor), message_free);
-    p->rewound.ends = task_alloc(t, n + 1, sizeof *p->rewound.ends);
     p->response.retry_offsets = (Cairn__Native__ResetOffset **)task_alloc(t, size_of(retry) + 1, sizeof(void *));
-    if (ranges == NULL || p->steps == NULL || p->names == NULL || p->rewound.ends == NULL ||
-        p->response.retry_offsets == NULL) {
+    if (ranges == NULL || p->steps == NULL || p->names == NULL || p->response.retry_offsets == NULL) {
         return;
     }
     add_topic(p, failed, SOURCE_FAILED);
@@ -460,16 +422,14 @@ static void plan(struct task *t, Cairn__Native__QueueStatus **queues, size_t n_q
                 .source = SOURCE_SHARED, .raft_group = partition->group, .position = -1, .reset_to = begin};
         }
         bool goes_back = committed < 0 || begin < committed;
-        if (goes_back) {
-            p->rewound.ends[p->rewound.n++] = (struct cluster_log_end){.group = partition->group, .offset = begin};
-        }
         if (goes_back || p->request->rewind != NULL) { /* an earlier reset may have rewound it already */
             ranges[n_ranges++] = (struct range){letter_partition_id(o->topic, o->partition), begin,
                                                 committed < 0 ? INT64_MAX : committed};
         }
     }
     if (set_ranges(t, ranges, n_ranges)) {
-        find_time_and_count(t, retry);
+        plan_rewind(t, retry, retry_steps);
+        count_from(t, 0);
     }
 }
 
