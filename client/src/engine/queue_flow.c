@@ -78,8 +78,9 @@ uint32_t queue_flow_room(const struct queue_node *node)
     }
     uint32_t room = (uint32_t)MIN(wanted - q->counts[JOB_READY], q->max_jobs - node->jobs);
 
-    /* Each fetch costs a commit, so it waits until half of the prefetched jobs are used up. */
-    return room >= q->counts[JOB_READY] ? room : 0;
+    /* Each fetch costs a commit, so a worker waits until half of its prefetched jobs are used up. A queue's program
+     * may take all that are ready as one batch, which would then stay half empty. */
+    return q->concurrency == 0 || room >= q->counts[JOB_READY] ? room : 0;
 }
 
 /* ---- jobs that wait too long ------------------------------------------------------------------------------------- */
