@@ -9,6 +9,7 @@
 
 #include "client/src/consumer.h"
 
+#define WOKEN_POLL_MIN_NS (100 * NS_PER_MS) /* frequent wakeups must not cost a poll and a commit for each record */
 #define DECOMPRESSED_MAX_BYTES (8u << 20) /* a poll that holds so much ends before its next batch */
 
 struct decompressed {
@@ -142,7 +143,8 @@ static inline bool records_are_due(const struct cairn_records *r)
     }
     return atomic_load_explicit(&r->group->turn_ns, memory_order_relaxed) >= r->deadline_ns ||
            atomic_load_explicit(&r->group->event_waits, memory_order_relaxed) ||
-           atomic_load_explicit(&r->interrupted, memory_order_relaxed);
+           (atomic_load_explicit(&r->interrupted, memory_order_relaxed) &&
+            driver_now_ns() - r->polled_ns >= WOKEN_POLL_MIN_NS);
 }
 
 /* The time runs from the first record, or a program that is slow to begin would get one record from each poll. */

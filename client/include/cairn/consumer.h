@@ -142,7 +142,8 @@ CAIRN_API int cairn_consumer_done(struct cairn_consumer *consumer, const char *t
  * Slow work must not hold up commits and rebalances. So for a member of a group, this also returns false when a
  * rebalance waits, after cairn_consumer_wakeup, and about 3 s after the poll's first record (a quarter of
  * max_poll_interval_ms, if that is less). It never does so before the first record. The position then moves back to
- * the first remaining record, which the next poll returns. The option max_poll_records works in the same way. */
+ * the first remaining record, which the next poll returns. The option max_poll_records works in the same way.
+ * A wakeup does not end a poll in its first 100 ms. */
 CAIRN_API bool cairn_records_next(struct cairn_records *records, struct cairn_record *record);
 /* If @records is NULL, the next three functions return "", -1 and 0. */
 CAIRN_API const char *cairn_records_topic(const struct cairn_records *records);
