@@ -232,13 +232,13 @@ static bool may_commit_last_offset(const struct lag_group_history *g, const stru
 }
 
 /* Without a commit, the consumer may have begun at the end. Only records that arrive later certainly wait for it. */
-static int64_t position_of(const struct lag_history *h, const struct lag_sample *s)
+static int64_t position_of(const struct lag_group_sample *gs, const struct lag_history *h, const struct lag_sample *s)
 {
     if (s->committed) {
         return MIN(s->offset, s->end_offset);
     }
-    if (s->watched) {
-        return 0;
+    if (s->watched && !gs->has_members && s->age_ms < gs->inactive_ms) {
+        return 0; /* all have arrived since the group stopped, which a new coordinator knows too */
     }
     return h->begun ? h->offset : s->end_offset;
 }
@@ -247,7 +247,7 @@ static int64_t position_of(const struct lag_history *h, const struct lag_sample 
 static int64_t remember(const struct lag_group_history *g, const struct lag_group_sample *gs, struct lag_history *h,
                         const struct lag_sample *s)
 {
-    int64_t offset = position_of(h, s);
+    int64_t offset = position_of(gs, h, s);
     bool unread = s->readable && offset < s->end_offset && !may_commit_last_offset(g, gs, h, s);
     bool moved = h->begun && (offset != h->offset || s->backs_off);
     /* The wait of a consumer that is no member goes on: only its next commit shows that it is there. */
@@ -409,7 +409,7 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
     }
     v.status = status_of(g, gs, h, s, age_ms);
     v.behind_ms = age_ms;
-    v.loss_in_ms = s->committed || s->watched ? s->expires_in_ms : -1;
+    v.loss_in_ms = s->committed || (s->watched && h->offset == 0) ? s->expires_in_ms : -1;
     if (v.status == LAG_STALLED) {
         v.stalled_ms = no_progress_ms(g, gs, h);
     } else if (v.status == LAG_CATCHING_UP && h->trend == LAG_CATCHING_UP) {

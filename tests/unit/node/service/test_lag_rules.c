@@ -258,6 +258,32 @@ static void old_records_before_the_first_commit_are_no_alarm(void **state)
     assert_int_equal(w.last.alarms, ALARM(STALLED));
 }
 
+static void watched_group_may_begin_at_the_end(void **state)
+{
+    w.end = w.ends[0] = 1000;
+    w.never_commits = true;
+    w.objective_ms = 2 * MINUTE;
+    run(HOUR);
+    assert_int_equal(w.alarms, 0);
+    w.produces = 1;
+    run(3 * MINUTE);
+    assert_true(w.last.alarms & ALARM(OBJECTIVE));
+}
+
+static void watched_group_without_a_commit_is_late_for_a_new_coordinator(void **state)
+{
+    w.never_commits = true;
+    w.members = false;
+    w.objective_ms = 2 * MINUTE;
+    run(MINUTE);
+    w.produces = 1;
+    run(3 * MINUTE);
+    w.produces = 0;
+    w.partition = (struct lag_history){0};
+    run(STEP);
+    assert_true(w.last.alarms & ALARM(OBJECTIVE));
+}
+
 static void group_that_is_not_ready_gets_no_time_for_its_first_commits(void **state)
 {
     w.never_commits = true;
@@ -606,6 +632,8 @@ int main(void)
         cmocka_unit_test_setup(one_long_stall_does_not_raise_the_tolerance, setup),
         cmocka_unit_test_setup(slow_group_falls_behind_and_catches_up, setup),
         cmocka_unit_test_setup(frequent_commits_do_not_raise_a_short_tolerance, setup),
+        cmocka_unit_test_setup(watched_group_may_begin_at_the_end, setup),
+        cmocka_unit_test_setup(watched_group_without_a_commit_is_late_for_a_new_coordinator, setup),
         cmocka_unit_test_setup(burst_is_catching_up, setup),
         cmocka_unit_test_setup(service_that_stops_is_an_alarm, setup),
         cmocka_unit_test_setup(retention_risk_comes_before_the_loss, setup),
