@@ -78,7 +78,7 @@ void queue_find_resume(void *service, struct queue_resume *resume)
     uint64_t coordinator = service_internal_group(s, r->resume.group);
     uint64_t deadline_ms = service_deadline_ms(s, QUEUE_RESUME_MS);
     r->sent_ms = service_wall_ms(s);
-    service_queues_publish(s);               /* the partition must know if the topic has just been replaced */
+    service_queues_publish(s); /* the partition must know if the topic has just been replaced */
     const struct metadata_partition *own = metadata_fsm_partition_of_group(service_metadata(s), r->resume.raft_group);
     if (topic == NULL && own != NULL) { /* only resets count then, but the request must name some topic */
         topic = own->topic;
