@@ -78,8 +78,10 @@ static void respond(struct task *t)
     Cairn__Native__PreviewResetResponse *r = &p->response;
     char topic[WARNING_SIZE / 2];
 
-    (void)snprintf(topic, sizeof topic, " in %s" QUEUE_RETRY_SUFFIX " will be delivered again%s", p->request->group,
-                   p->request->delete_group ? " if the group comes back" : "");
+    (void)snprintf(topic, sizeof topic,
+                   " in %s" QUEUE_RETRY_SUFFIX
+                   " will be delivered again%s. Each attempt is a retry of its own, so one record can come many times",
+                   p->request->group, p->request->delete_group ? " if the group comes back" : "");
     r->warnings = p->warnings;
     warn(p, r->repeated_retries, "processed retry", "processed retries", topic);
     warn(p, r->waiting_retries, "retry is waiting", "retries are waiting",
