@@ -92,6 +92,8 @@ static const struct {
     {"partition move", 5, " dir from-dir node shard "},
     {"consume", 6, " key-format "},
     {"mirror replay", 6, " include-erased "},
+    {"partition move", 7, " force "},
+    {"produce", 7, " include-erased "},
     {"erase", 6, " fail-if-none request skip-scan until "},
     {"partition move", 7, " force "},
     {"rebalance plan", 7, " topic "},
