@@ -70,6 +70,7 @@ bool queue_has_shared_name(const struct service *s, const struct metadata_topic 
  * under the former name, and makes another one. */
 bool queue_may_have_had_name(const struct service *s, const struct metadata_topic *topic, const char *name)
 {
+    assert(topic != NULL);
     const struct metadata_topic *other = metadata_fsm_topic_named(service_metadata(s), name);
     const struct uuid *source = &topic->mirroring.source_id;
 
