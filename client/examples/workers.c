@@ -41,7 +41,7 @@ int main(int argc, char **argv)
         cairn_worker_open(client, argv[2], (const char *[]){argv[3]}, 1, NULL, handle, NULL, &worker, &error) != 0) {
         (void)fprintf(stderr, "%s\n", error.text);
         cairn_client_close(client);
-        return 1;
+        return argc != 4 ? 2 : 1;
     }
     (void)signal(SIGINT, stop);
     (void)signal(SIGTERM, stop);

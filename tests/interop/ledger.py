@@ -248,7 +248,7 @@ class ConsumerLedger(Ledger):
         consumer.close()
 
     def seek(self):
-        """New records fail, and fail again when the same member has sought back. Without a commit, those are repeats."""
+        """New records fail, and fail again after a seek of the same member. Without a commit, those are repeats."""
         self.pay()
         begins, consumer = list(self.offsets), self.open(False)
         self.consume(consumer, [AGAIN], False)
