@@ -15,8 +15,8 @@
  *
  *     static void handle(void *out, struct cairn_job *job)
  *     {
- *         if (fprintf(out, "%.*s\n", (int)job->record.value_size, (const char *)job->record.value) < 0 ||
- *             fflush(out) != 0) {
+ *         if (fprintf((FILE *)out, "%.*s\n", (int)job->record.value_size, (const char *)job->record.value) < 0 ||
+ *             fflush((FILE *)out) != 0) {
  *             cairn_job_release(job, "cannot print", 0);
  *         } else {
  *             cairn_job_accept(job);
