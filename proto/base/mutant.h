@@ -222,6 +222,7 @@
     X(RETRY_WITHOUT_DELAY, "a released record comes back at once")                                                     \
     X(FLUSH_HIDES_FAILED_ACK, "libcairn's queue reports a flush as durable although an acknowledgement failed")        \
     X(LOCKS_NOT_INHERITED, "a new leader hands out the records that have a stored lock")                               \
+    X(CRASH_ENDS_LAST_ATTEMPT, "a crash uses up the last attempt of a job that was only prefetched")                   \
     X(CRASH_COSTS_ISOLATED_JOBS, "a crash costs an attempt of the isolated records that were not begun")               \
     X(ACCEPT_IGNORES_RESET, "an acceptance from before a reset finishes a record")                                     \
     X(ACK_NOT_REPEATED, "libcairn does not send an acknowledgement again to the new leader")                           \

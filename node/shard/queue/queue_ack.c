@@ -60,7 +60,8 @@ static void fail_unanswered(struct queue_desk *d, uint32_t i, struct failure f, 
 {
     const struct queue_item *item = &d->queue->items[i];
 
-    if (item->lock != 0 && item->attempts > 0 && is_last_attempt(d, item) && queue_isolation(d, item) == 0) {
+    if (item->lock != 0 && item->attempts > 0 && is_last_attempt(d, item) && queue_isolation(d, item) == 0 &&
+        !MUTANT(CRASH_ENDS_LAST_ATTEMPT)) {
         struct queue_item suspect = {.offset = item->offset,
                                      .attempts = item->attempts,
                                      .crashes = 1,
