@@ -11,11 +11,12 @@ foreach(release ${releases})
     foreach(part ${parts})
         add_test(NAME compat_${part}_${release}
                  COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run ${part} ${release} --build-dir ${CMAKE_BINARY_DIR})
-        set_tests_properties(compat_${part}_${release} PROPERTIES LABELS "compat;default" TIMEOUT 1800 COST 50)
+        set_tests_properties(compat_${part}_${release} PROPERTIES LABELS compat TIMEOUT 1800 COST 50)
     endforeach()
     set_tests_properties(compat_long_${release} PROPERTIES LABELS "compat;full" PROCESSORS 2)
     set_tests_properties(compat_interface_${release} PROPERTIES COST 100)
 endforeach()
+cairn_label(default compat_abi_93ee1c2a compat_scripts_93ee1c2a compat_data_93ee1c2a)
 set_tests_properties(compat_data_658a482 compat_data_a24dc40 compat_data_bd6ead7 PROPERTIES RESOURCE_LOCK compat-ports)
 add_test(NAME compat_sick_57a20aa8
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run sick 57a20aa8 --build-dir ${CMAKE_BINARY_DIR})
