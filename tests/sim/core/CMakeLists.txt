@@ -6,7 +6,7 @@ target_link_libraries(core-sim PRIVATE core_sim_world)
 
 # All rules on: nothing breaks.
 add_test(NAME core-sim-all-rules COMMAND core-sim --seeds 3000 --jobs 1)
-set_tests_properties(core-sim-all-rules PROPERTIES TIMEOUT 600 LABELS "sim;heavy;default")
+set_tests_properties(core-sim-all-rules PROPERTIES TIMEOUT 600 LABELS "sim;heavy")
 
 # Each rule off: something breaks within so many seeds (README.md says what). Slow: sanitizers find no more there.
 foreach(rule 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 17 18 26 27 31)
