@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader"
           description: "Nobody can write or read them. Start their nodes: cairn partition list --leaderless"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsWithoutLeader"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/leaderless"
       - alert: CairnMetadataWithoutLeader
         expr: >-
           sum by (job, namespace) (cairn_metadata_leader) == 0
@@ -32,7 +32,7 @@ groups:
         annotations:
           summary: "The metadata group has no leader"
           description: "Topics and nodes cannot change. Start the nodes that are down: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataWithoutLeader"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/metadata_no_quorum"
       - alert: CairnPartitionsAtRisk
         expr: >-
           sum by (job, namespace) (cairn_partitions_at_risk) > 0
@@ -42,7 +42,7 @@ groups:
         annotations:
           summary: "The next failure stops {{ $value }} partitions"
           description: "Stop no other node. To see what is missing: cairn partition list --under-replicated"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnPartitionsAtRisk"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/at_risk"
       - alert: CairnLogFull
         expr: >-
           cairn_log_full == 1
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses records, because its log is full"
           description: "Enlarge the volume (and raise log.max.bytes unless it is auto), shorten the retention of topics that are not tiered, or delete topics."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFull"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/log_full"
       - alert: CairnDiskFull
         expr: cairn_check_finding{code="disk_full"} == 1
         for: 1m
@@ -60,7 +60,7 @@ groups:
         annotations:
           summary: "The file system of {{ $labels.instance }} is out of space or inodes"
           description: "Remove other programs' files, or enlarge it. Never delete files in data.dir."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDiskFull"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/disk_full"
       - alert: CairnDiskHangs
         expr: max by (job, namespace) (cairn_check_finding{code="disk_hangs"})
         for: 1m
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: "The disk of a node hangs"
           description: "If it does not recover, stop that node. To see which: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDiskHangs"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/disk_hangs"
       - alert: CairnGroupLostRecords
         expr: >-
           max by (job, namespace, group) (cairn_group_alarm{code="group_lost_records"})
@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: "Consumer group {{ $labels.group }} has lost unread records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupLostRecords"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_lost_records"
       - alert: CairnGroupFailing
         expr: max by (job, namespace, group) (cairn_group_alarm{code="group_failing"})
         for: 2m
@@ -86,7 +86,7 @@ groups:
         annotations:
           summary: "The recent records of group {{ $labels.group }} fail, and wait for another attempt or become dead letters"
           description: "Find the cause in the logs of its consumers. To see how many wait: cairn group lag NAME"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupFailing"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_failing"
       - alert: CairnGroupLate
         # The range bridges a change of the coordinator, or of a leader.
         expr: >-
@@ -97,7 +97,7 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} misses its lag objective"
           description: "To see the cause: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupLate"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_lag_objective"
       - alert: CairnNodeRestarting
         expr: count by (job, namespace) (resets(cairn_uptime_seconds[30m]) >= 5 and last_over_time(cairn_uptime_seconds[10m]) < 600)
         for: 1m
@@ -117,7 +117,7 @@ groups:
         annotations:
           summary: "The cluster has an error that affects clients: {{ $labels.code }}"
           description: "To see what to do: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnClientsAffected"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnNotScraped
         expr: up{job="cairn"} == 0
         for: 2m
@@ -133,7 +133,7 @@ groups:
         annotations:
           summary: "{{ $value }} nodes are missing"
           description: "Start or decommission them: cairn node list"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnNodesMissing"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/node_down"
       - alert: CairnLinkSlow
         expr: max by (job, namespace) (cairn_check_finding{code="link_slow"})
         for: 2m
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: "A link between nodes is stuck, slow or lossy"
           description: "Check the MTU and the network of the node that is named first by: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLinkSlow"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/link_slow"
       - alert: CairnMetadataBehind
         expr: max by (job, namespace) (cairn_check_finding{code="metadata_behind"})
         for: 1m
@@ -149,7 +149,7 @@ groups:
         annotations:
           summary: "A node does not get changes of the metadata"
           description: "Repair its disk or network, or stop it. To see which: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMetadataBehind"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/metadata_behind"
       - alert: CairnMovesStalled
         expr: sum by (job, namespace) (cairn_moves_stalled) > 0
         for: 10m
@@ -157,7 +157,7 @@ groups:
         annotations:
           summary: "{{ $value }} moves get no further"
           description: "To see why: cairn rebalance describe"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMovesStalled"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/move_stalled"
       - alert: CairnLogFilling
         expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
         for: 15m
@@ -165,7 +165,7 @@ groups:
         annotations:
           summary: "The log of {{ $labels.instance }} will soon be full"
           description: "cairn_topic_bytes shows which topics take the space."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogFilling"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/log_filling"
       - alert: CairnUpgradeNotFinalized
         expr: max by (job, namespace) (cairn_upgrade_not_finalized) == 1
         for: 1d
@@ -173,7 +173,7 @@ groups:
         annotations:
           summary: "An upgrade is not finalized"
           description: "If all nodes work well: cairn cluster upgrade --finalize"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnUpgradeNotFinalized"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/upgrade_not_finalized"
       - alert: CairnSlowDisk
         expr: histogram_quantile(0.99, rate(cairn_log_sync_duration_seconds_bucket[5m])) > 0.25 or on (job, namespace, instance) cairn_check_finding{code="disk_slow"}
         for: 15m
@@ -181,7 +181,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "Producers wait for it. Check the disk, or move partitions away."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnSlowDisk"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/disk_slow"
       - alert: CairnLoopStalls
         expr: increase(cairn_loop_stalls_total[15m]) > 3
         for: 5m
@@ -197,7 +197,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is slowed down by its CPU limit"
           description: "Raise or remove the CPU limit of its container or cgroup."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnCpuThrottled"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/cpu_throttled"
       - alert: CairnLogLinesDropped
         expr: increase(cairn_log_lines_dropped_total[10m]) > 0
         for: 1m
@@ -205,7 +205,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} drops log lines"
           description: "Its standard error or log.file is blocked, too slow or full."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLogLinesDropped"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/log_lines_dropped"
       - alert: CairnGroupRetentionRisk
         expr: >-
           max by (job, namespace, group) (cairn_group_alarm{code="group_retention_risk"})
@@ -215,7 +215,7 @@ groups:
         annotations:
           summary: "Retention will soon delete, or has deleted, records that consumer group {{ $labels.group }} has not read"
           description: "Increase the retention, and see why the group is behind: cairn group lag NAME"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupRetentionRisk"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_retention_risk"
       - alert: CairnGroupBehind
         expr: >-
           max by (job, namespace, group, code) (cairn_group_alarm{code!~"group_lost_records|group_retention_risk|group_failing|group_retries_.*|group_dead_letters_.*|group_dropped_records"})
@@ -225,7 +225,7 @@ groups:
         annotations:
           summary: "Consumer group {{ $labels.group }} is behind: {{ $labels.code }}"
           description: "To see the partitions and their members: cairn group lag NAME"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupBehind"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnRetriesStuck
         expr: >-
           max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_retries_.*"})
@@ -235,7 +235,7 @@ groups:
         annotations:
           summary: "Failed records of group {{ $labels.group }} get no further attempt: {{ $labels.code }}"
           description: "To see where they wait, and what to do: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnRetriesStuck"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnDeadLettersAtRisk
         expr: max by (job, namespace, group, code) (cairn_group_alarm{code=~"group_dead_letters_.*"})
         for: 1m
@@ -243,7 +243,7 @@ groups:
         annotations:
           summary: "Open dead letters of group {{ $labels.group }} will soon be deleted, or have been: {{ $labels.code }}"
           description: "Redrive or discard those that are left: cairn dead list NAME"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDeadLettersAtRisk"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnGroupDroppedRecords
         expr: max by (job, namespace, group) (cairn_group_alarm{code="group_dropped_records"})
         for: 1m
@@ -251,7 +251,7 @@ groups:
         annotations:
           summary: "Share group {{ $labels.group }} has dropped failed records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnGroupDroppedRecords"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_dropped_records"
       - alert: CairnTransactionOpen
         expr: max by (job, namespace, topic) (cairn_topic_open_transaction_seconds) > 300
         for: 1m
@@ -267,7 +267,7 @@ groups:
         annotations:
           summary: "Scheduled records are overdue"
           description: "To see the topic and the cause: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnScheduleLate"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/schedule_late"
       - alert: CairnDeduplicationOff
         # Only a topic with once.by has cairn_topic_once_values.
         expr: >-
@@ -286,7 +286,7 @@ groups:
         annotations:
           summary: "A topic with once.by keeps rejecting a producer's records"
           description: "To see the producer and the topic: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnDeduplicationRefusesRecords"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/once_records_refused"
       - alert: CairnMirrorStopped
         expr: count by (job, namespace, mirror, topic, cause) (cairn_mirror_partition_problem{state="stopped"})
         for: 1m
@@ -294,7 +294,7 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.mirror }} has stopped copying {{ $labels.topic }}: {{ $labels.cause }}"
           description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorStopped"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/mirror_stopped"
       - alert: CairnMirrorBehind
         expr: >-
           max by (job, namespace, mirror) (cairn_mirror_lag_seconds) > 300
@@ -305,7 +305,7 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.mirror }} is more than five minutes behind its source"
           description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorBehind"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/mirror_waiting"
       - alert: CairnMirrorSourceWritten
         expr: max by (job, namespace, mirror) (cairn_mirror_problems{code="source_still_written"})
         for: 1m
@@ -313,7 +313,7 @@ groups:
         annotations:
           summary: "The source of mirror {{ $labels.mirror }} has records that came after the promotion"
           description: "To see the partitions and the cause: cairn mirror describe {{ $labels.mirror }}"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnMirrorSourceWritten"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/mirror_source_written"
       - alert: CairnBackupFailing
         expr: max by (job, namespace, code) (cairn_check_finding{code=~"backup_.*|bucket_unclaimed"})
         for: 10m
@@ -321,7 +321,7 @@ groups:
         annotations:
           summary: "The backup is failing or behind: {{ $labels.code }}"
           description: "To see the cause: cairn backup describe"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnBackupFailing"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnErasureLate
         expr: max by (job, namespace) (cairn_check_finding{code="erasure_late"})
         for: 10m
@@ -329,7 +329,7 @@ groups:
         annotations:
           summary: "Deleted data is about to miss erase.deadline.ms, or has missed it"
           description: "To see what holds it up: cairn erase describe"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureLate"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/erasure_late"
       - alert: CairnErasureBlocked
         expr: max by (job, namespace) (cairn_check_finding{code="erasure_blocked"})
         for: 10m
@@ -337,7 +337,7 @@ groups:
         annotations:
           summary: "A partition or a log cannot erase its deleted data"
           description: "To see which one, and why: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnErasureBlocked"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/erasure_blocked"
       - alert: CairnCompactionFailing
         expr: sum without (shard) (increase(cairn_compactions_failed_total[30m])) > 0
         for: 1h
@@ -353,7 +353,7 @@ groups:
         annotations:
           summary: "Uploads of tiered topics fail or are behind: {{ $labels.code }}"
           description: "To see the cause: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTierUploadsBehind"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnTieredTopicUnavailable
         expr: max by (job, namespace, code) (cairn_check_finding{code=~"tier_records_refused|tier_segment_unreadable"})
         for: 2m
@@ -361,7 +361,7 @@ groups:
         annotations:
           summary: "A tiered topic cannot be written or read: {{ $labels.code }}"
           description: "To see the cause: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnTieredTopicUnavailable"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"
       - alert: CairnLimitNear
         expr: max by (job, namespace) (cairn_check_finding{code="limit_near", severity="warning"})
         for: 10m
@@ -369,7 +369,7 @@ groups:
         annotations:
           summary: "A limit of the cluster is nearly reached"
           description: "To see which one, and what to do: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnLimitNear"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/limit_near"
       - alert: CairnOtherFinding
         expr: max by (job, namespace, code) (cairn_check_finding{severity="warning", code!~"leaderless|at_risk|disk_full|disk_hangs|disk_slow|link_slow|metadata_behind|log_full|log_filling|node_down|move_stalled|cpu_throttled|log_lines_dropped|limit_near|group_.*|backup_.*|bucket_unclaimed|erasure_late|erasure_blocked|tier_.*|mirror_stopped|mirror_waiting|mirror_source_written|schedule_late|once_records_refused|upgrade_not_finalized"})
         for: 1h
@@ -377,4 +377,4 @@ groups:
         annotations:
           summary: "The cluster has a problem: {{ $labels.code }}"
           description: "To see what to do: cairn cluster check"
-          runbook_url: "{{ $externalLabels.cairn }}/docs/alerts/CairnOtherFinding"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/{{ $labels.code }}"

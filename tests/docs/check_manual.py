@@ -11,10 +11,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+from reference import NOTICE
+
 ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "deploy/site"
-WORDS_MAX = 46000
-NOT_IN_BUDGET = ("reference", "findings", "alerts")
+WORDS_MAX = 108000  # for all pages that are not generated
 NOT_IN_MENU = ("c/", "findings/", "alerts/", "404")
 # Addresses in the sources that are not meant to be pages.
 NOT_PAGES = {"404", "none", "alerts", "findings", "c"}
@@ -107,11 +108,11 @@ def references_in_sources(manual):
 
 
 def word_budget():
-    written = [path for path in SITE.rglob("*.md") if path.relative_to(SITE).parts[0] not in NOT_IN_BUDGET]
+    written = [path for path in SITE.rglob("*.md") if NOTICE not in path.read_text()]
     words = sum(len(path.read_text().split()) for path in written)
     print(f"the {len(written)} written pages have {words:,} of at most {WORDS_MAX:,} words")
     if words > WORDS_MAX:
-        yield "the written pages are too long: shorten them, or move details to the reference"
+        yield "the written pages are too long: merge them, leave details out, or move mechanisms to a module's README"
 
 
 def runbooks(manual):
@@ -122,10 +123,17 @@ def runbooks(manual):
     codes += re.findall(r'add_finding\(whole, \w+, "(\w+)"', (ROOT / "client/src/admin/admin_survey.c").read_text())
     wanted = {f"findings/{code}.html" for code in codes}
     for rule in (ROOT / "deploy/monitoring/alerts.yml").read_text().split("- alert: ")[1:]:
-        address = "alerts/" + rule.split()[0]
-        wanted.add(address + ".html")
-        if f'/docs/{address}"' not in rule:
-            yield f"alerts.yml: no runbook_url leads to /docs/{address}"
+        alert = rule.split()[0]
+        address = "".join(re.findall(r'runbook_url: ".*/docs/(.*)"', rule))
+        page = address + ".html"
+        if address == "findings/{{ $labels.code }}":
+            page = "reference/problems.html"
+            if not re.search(r"by \([^)]*\bcode\)", rule):
+                yield f"alerts.yml: the runbook_url of {alert} needs the label code"
+        elif address == f"alerts/{alert}":  # It has no finding whose page it could share.
+            wanted.add(page)
+        if f"<code>{alert}</code>" not in manual.pages.get(page, ""):
+            yield f"alerts.yml: the runbook_url of {alert} must lead to a page that names the alert"
     for name in wanted:
         if not {"What it means", "What to do"} <= set(manual.headings(name)):
             yield f'{name} must exist, with the sections "What it means" and "What to do"'

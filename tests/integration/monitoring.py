@@ -15,7 +15,7 @@ from operating import Operator
 
 DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy")
 USERS = ("monitoring/alerts.yml", "monitoring/grafana.json", "site/run/monitoring.md", "site/run/lag.md",
-         "site/reference/mirror-status.md", "site/reference/node-behavior.md")
+         "site/reference/mirrors.md", "site/reference/node-behavior.md")
 SECRET = "c2VjcmV0" * 5 + "AAA="
 CONFIG = {"http.listen": "127.0.0.1:0", "admin.user": "root",
           "admin.verifier": "SCRAM-SHA-256$4096:c2FsdA==$%s:%s" % (SECRET, SECRET)}

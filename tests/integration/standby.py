@@ -118,7 +118,7 @@ def refusals_change_nothing(east, west, line):
 
 
 def standby_permissions(env):
-    [grant] = [line for line, _ in commands_of("reference/mirror-setup.md") if line.startswith("acl allow")]
+    [grant] = [line for line, _ in commands_of("reference/mirrors.md") if line.startswith("acl allow")]
     with two_clusters(env) as (east, west):
         from_east, from_west = secure(east, grant), secure(west, grant)
         east.run("topic create ledger -p 1")

@@ -433,7 +433,7 @@ def failover(build_dir, _source, _bucket):
         status, _, errors = old.attempt(reverse + " --keep-both-keys")
         check(status == 0 and "Do not replay" in errors, errors)
         old_name, new_name = re.findall(r'in both clusters as "(late\.\w{8})-value"', errors)
-        recipe(new, "reference/mirror-procedures.md")["encrypt_again"](saved, "late", old_name)
+        recipe(new, "reference/mirrors.md")["encrypt_again"](saved, "late", old_name)
         new.run(f"produce --replay {saved}.new")
         read(new, "late", 2)
         for side in old, new:
