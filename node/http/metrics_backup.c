@@ -61,7 +61,8 @@ static void restore(struct metrics *m)
     }
     single(m, "cairn_restore_bytes", METRICS_GAUGE, "What the present restore copies, over all replicas and segments.",
            job != NULL, job != NULL ? job->spec->disk_bytes + job->spec->remote_bytes : 0);
-    single(m, "cairn_restore_copied_bytes", METRICS_GAUGE, "How much of that it has copied.", job != NULL, bytes);
+    single(m, "cairn_restore_copied_bytes", METRICS_GAUGE, "Bytes that the present restore has copied.", job != NULL,
+           bytes);
 }
 
 static void erasure(struct metrics *m)

@@ -60,7 +60,7 @@ void metrics_requests(struct metrics *m)
     traffic_family(m, "cairn_cross_rack_bytes_total", service_meter(m->service)->cross_rack_bytes,
                    "Bytes sent to nodes and consumers in other racks, and received from producers in other racks.");
     traffic_family(m, "cairn_unknown_rack_bytes_total", service_meter(m->service)->unknown_rack_bytes,
-                   "The same where one side has stated no rack. Kafka producers cannot state one.");
+                   "Traffic with nodes and clients whose rack is unknown. Kafka producers cannot state one.");
     family(m, "cairn_requests_total", METRICS_COUNTER, sample_requests, "Requests of clients.");
     family(m, "cairn_request_errors_total", METRICS_COUNTER, sample_errors,
            "Answers with an error, also for a single partition. The first error of an answer counts.");

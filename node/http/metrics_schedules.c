@@ -27,7 +27,7 @@ static const struct schedule_family {
     {"cairn_topic_schedule_next_due_timestamp_seconds", offsetof(struct schedule_totals, next_due_ms), true,
      "When the earliest of their records is due, in seconds since 1970. Absent if there is none."},
     {"cairn_topic_schedule_late_seconds", offsetof(struct schedule_totals, late_ms), true,
-     "How long that record has been due."},
+     "How long the earliest pending record has been due."},
     {"cairn_topic_schedule_waiting_partitions", offsetof(struct schedule_totals, waiting), false,
      "Those of the partitions in which delivery waits, for a reason that cairn schedule describe shows."},
 };

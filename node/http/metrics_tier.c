@@ -16,7 +16,9 @@ static const struct metrics_row node_rows[] = {
      "Reads that failed, or whose result had a wrong checksum."},
     {"cairn_tier_read_bytes_total", METRICS_COUNTER, REPORT(reads.bytes_read), "Bytes read from the bucket."},
     {"cairn_tier_cache_hits_total", METRICS_COUNTER, REPORT(reads.hits), "Requests for a block that was in the cache."},
-    {"cairn_tier_cache_misses_total", METRICS_COUNTER, REPORT(reads.misses), "Requests for a block that was not."},
+    {"cairn_tier_cache_misses_total", METRICS_COUNTER, REPORT(reads.misses),
+     "Requests for a block that was not in "
+     "the cache."},
     {"cairn_tier_cache_bytes", METRICS_GAUGE, REPORT(reads.bytes), "Memory of the cache for segments."},
     {"cairn_tier_cache_limit_bytes", METRICS_GAUGE, REPORT(reads.capacity_bytes), "The limit of that memory."},
 };
@@ -34,7 +36,7 @@ static const struct topic_family {
     {"cairn_topic_upload_lag_seconds", offsetof(struct tier_figures, lag_ms), true,
      "The age of the oldest of these records. A segment that is not full may wait for a day."},
     {"cairn_topic_upload_overdue_seconds", offsetof(struct tier_figures, overdue_ms), true,
-     "The same age for partitions whose uploads fail or are behind, and otherwise 0."},
+     "Age of the oldest record that is not uploaded, in partitions whose uploads fail or are behind, and otherwise 0."},
 };
 
 static void of_node(struct metrics *m, const struct metrics_row *row)

@@ -120,10 +120,10 @@ const struct command command_bucket_keys = {
     .name = "bucket keys",
     .summary = "Show what each encryption key, and plaintext, still covers in the bucket",
     .examples = "  cairn bucket keys\n",
-    .notes = "New objects get the current key. The newest restore point or a tiered topic uses a needed key, and only "
-             "older points use an expiring one. Only an unused key may be removed from the keyring. While a node is "
-             "down or a restore is running, such a key is unknown instead. PARTITIONS counts "
-             "those, including internal ones, whose backup may have the key. Nodes that are down are not asked. The "
-             "exit code is 1 if a node lacks a key that is in use.",
+    .notes = "A key is \"current\" if new objects are encrypted with it, \"needed\" if the newest restore point or a "
+             "tiered topic uses it, and \"expiring\" if only older points do. Remove a key from the keyring only when "
+             "it is \"unused\". Its state can be \"unknown\" while a node is down or a restore is running. PARTITIONS "
+             "counts those, including internal ones, whose backup may have the key. Nodes that are down are not "
+             "asked. The exit code is 1 if a node lacks a key that is in use.",
     .run = run_keys,
 };

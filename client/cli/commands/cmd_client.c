@@ -109,8 +109,8 @@ const struct command command_client_list = {
     .name = "client list",
     .summary = "List client connections with their address, user and TLS status",
     .examples = "  cairn client list\n  cairn client list --node 2 --json\n",
-    .notes = "Connections that differ only in their port share a line. \"...\" follows a name that fills the space "
-             "that a node has for it. The exit code is 1 if the list is not complete.",
+    .notes = "Connections that differ only in their port share a line. A name that ends in \"...\" may be truncated. "
+             "The exit code is 1 if the list is not complete.",
     .args = list_table,
     .run = run_list,
 };

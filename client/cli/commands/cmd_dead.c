@@ -449,10 +449,9 @@ const struct command command_dead_redrive = {
     .examples = "  cairn dead redrive billing --reason timeout --dry-run\n  cairn dead redrive billing\n",
     .notes = "The cluster writes them to GROUP.retry, oldest first, and their attempt count is reset. Each letter is "
              "redriven once, so it is safe to repeat the command. A record that has several letters after a replay is "
-             "delivered once, and its other letters are closed. So is the letter of a record that waits for a retry. Where "
-             "Cairn cannot tell, the command warns of a second delivery; --dry-run warns too. It returns when all are "
-             "written. "
-             "Dead letters without a copy of their record are skipped.",
+             "delivered once, and its other letters are closed. If a record is already waiting for a retry, its "
+             "letter is only closed. The command warns if a record might be delivered twice, also with --dry-run. It "
+             "returns when all are written. Dead letters without a copy of their record are skipped.",
     .args = args + 1,
     .run = run,
 };

@@ -314,7 +314,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
 
 const struct command command_erase_describe = {
     .name = "erase describe",
-    .summary = "Show up to when deleted data has left the disks and the bucket, and what holds that up",
+    .summary = "Show how far erasure has got on the disks and in the bucket, and what it waits for",
     .examples = "  cairn erase describe\n"
                 "  cairn erase describe --request 481516234299 --until disks --fail-if-none\n",
     .notes =

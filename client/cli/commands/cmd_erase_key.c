@@ -610,14 +610,13 @@ const struct command command_erase_key = {
                 "  cairn erase key accounts 17 --key-format long\n"
                 "  cairn erase key orders,payments --keys-file customers.txt\n",
     .notes =
-        "The next round erases the records that exist now; later ones stay. The command first reads the topics, "
-        "for at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key "
-        "under every schema that it finds. It warns of any other record that \"cairn consume\" can show with that key, "
-        "or with a key that shares its fields. The cluster never stores a key: it keeps a salted hash until one round "
+        "The next round erases the records that exist now; later ones stay. The command first reads the topics, for "
+        "at most --timeout unless it is a dry run. With --key-schema or --key-format json, it erases the key under "
+        "every schema that it finds. It warns of any other record that \"cairn consume\" can show with that key, or "
+        "with a key that shares its fields. The cluster never stores a key: it keeps a salted hash until one round "
         "later. In the file, blank lines and the blanks or quotes around a key do not count. Tiered topics and those "
-        "with deletion.protection are refused. A partition needs free space for a few segments, or below cluster "
-        "version 12 for all that it occupies: the command warns if that is lacking, and refuses if it can never be "
-        "there. It can have at most 200,000 keys waiting.",
+        "with deletion.protection are refused. The command also checks that there is enough disk space to rewrite "
+        "each partition. A partition can have at most 200,000 keys waiting.",
     .args = key_table,
     .run = run_key,
 };

@@ -17,7 +17,7 @@ static const struct arg replay_table[] = {
     {"include", 0, ARG_LIST, offsetof(struct replay, included), "TOPIC",
      "also write its held records, unless their schema is missing or their key may be erased; may be repeated"},
     {"include-erased", 0, ARG_LIST, offsetof(struct replay, included_erased), "TOPIC",
-     "do not hold its records for erased keys, and so bring those back; may be repeated", ARG_DANGEROUS},
+     "write this topic's records even if their keys were erased; may be repeated", ARG_DANGEROUS},
     {"exclude", 0, ARG_LIST, offsetof(struct replay, excluded), "TOPIC", "write none of its records; may be repeated"},
     {0},
 };

@@ -53,7 +53,7 @@ static const struct arg produce_table[] = {
     {"replay", 0, ARG_FLAG, offsetof(struct produce_args, replay), NULL,
      "instead of --topic: each line is a JSON record, and goes to the topic and the partition that it names"},
     {"include-erased", 0, ARG_LIST, offsetof(struct produce_args, included_erased), "TOPIC",
-     "with --replay: do not hold its records for erased keys, and so bring those back; may be repeated", ARG_DANGEROUS},
+     "with --replay: write this topic's records even if their keys were erased; may be repeated", ARG_DANGEROUS},
     {"fixed-key", 'k', ARG_TEXT, offsetof(struct produce_args, fixed_key), "KEY",
      "the key of every record that does not get one from its line"},
     {"key-delimiter", 'K', ARG_TEXT, offsetof(struct produce_args, delimiter), "TEXT",
@@ -827,11 +827,11 @@ const struct command command_produce = {
     .notes =
         "Exits with 1 if a record was not acknowledged. A record with an unknown outcome may be in the topic or not. "
         "Of a JSON record, the offset is ignored, and without --replay also topic and partition; a timestamp_ms that "
-        "is missing or 0 means now. With --replay, 0 is kept, and the records of a reversal or an export are compared "
-        "as by \"cairn mirror replay\", but those that it would hold are written, with a warning, unless they are too "
-        "large. Any record is held if a key with the same checksum was erased after its timestamp. "
-        "Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. Blank "
-        "lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key delimiter.",
+        "is missing or 0 means now. --replay keeps a timestamp of 0, and skips the same records as \"cairn mirror "
+        "replay\". It holds back only those that are too large or whose key was erased, and warns of other doubtful "
+        "ones. Text may have a byte order mark and CRLF line endings, and may be UTF-16, which is converted to UTF-8. "
+        "Blank lines and comments (# or //) are skipped where they cannot be records: in JSON, or without the key "
+        "delimiter.",
     .args = produce_table,
     .run = run_produce,
 };

@@ -539,12 +539,12 @@ const struct command command_group_reset_offsets = {
                 "  cairn group reset-offsets billing --topic orders --shift-by -100\n",
     .notes = "The command only shows the new offsets; --no-dry-run sets them. If an offset is before the first "
              "record, the group continues at the first record; if it is after the end, at the end. The last 6 ms "
-             "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. "
-             "A share group gets every record from the new offset on again, with new attempts, and --all-topics "
-             "selects all partitions of the topics that it has read. With --all-topics, a rewind takes GROUP.retry back "
-             "to the first later retry whose original is not replayed, and going forward to a time or to the end "
-             "skips its waiting retries. --to-offset and --shift-by leave it out. "
-             "The command warns of the waiting retries and open dead letters of the records that it replays.",
+             "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. A "
+             "share group gets every record from the new offset on again, with new attempts, and --all-topics selects "
+             "all partitions of the topics that it has read. With --all-topics, a rewind also replays the retries "
+             "that older records had after that time, and a reset to a later time or to the end skips the retries "
+             "that are due. --to-offset and --shift-by do not change GROUP.retry. The command warns of the waiting "
+             "retries and open dead letters of the records that it replays.",
     .args = reset_table,
     .run = run_reset,
 };

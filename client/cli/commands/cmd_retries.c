@@ -29,7 +29,7 @@ static const struct arg args[] = {
     {"longest-delay", 0, ARG_DURATION_MS, offsetof(struct retries_args, numbers[LONGEST_DELAY]), "TIME",
      "longest delay between attempts (default 5m)"},
     {"order", 0, ARG_TEXT, offsetof(struct retries_args, order), "key|partition|none",
-     "share groups: one record of each at a time (default none)"},
+     "share groups: deliver one record per key or partition at a time (default none)"},
     {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
     {"deliver-existing", 0, ARG_FLAG, offsetof(struct retries_args, deliver_existing), NULL,

@@ -393,11 +393,11 @@ const struct command command_schedule_cancel = {
                 "  cairn schedule cancel orders.timeouts '{\"id\": 7}' --key-schema orders-key\n",
     .notes = "It writes a tombstone for each key. It exits with 1 if a key had no pending record (not_pending in "
              "--json), or if that was already due by this machine's clock and may still be delivered (overdue). If "
-             "the key cannot be looked up, the outcome is unchecked, with a warning. Keys are compared byte for "
-             "byte, so name the format in which the producer wrote them. With json or a schema, it cancels the "
-             "given text and the usual spellings of its blanks and escapes, and counts them (timers). It never "
-             "rewrites a number, but names a pending key with Jackson's numbers, such as 2.5 for 2.50 "
-             "(other_spellings). For any other spelling, copy KEY-FORMAT and KEY from \"cairn schedule pending\".",
+             "the key cannot be looked up, the outcome is unchecked, with a warning. Keys are compared byte for byte, "
+             "so name the format in which the producer wrote them. A JSON key is also cancelled in its usual variants "
+             "of blanks and escapes; timers in --json counts them. A key that differs in a number's spelling, such as "
+             "2.5 for 2.50, is only listed (other_spellings). For any other spelling, copy KEY-FORMAT and KEY from "
+             "\"cairn schedule pending\".",
     .args = lookup_table,
     .run = run_cancel,
 };

@@ -512,8 +512,8 @@ const struct command command_user_list = {
     .name = "user list",
     .summary = "List the users who have a password or are administrators",
     .examples = "  cairn user list\n",
-    .notes = "Members of administrator roles who are no such users are named on standard error, and in the JSON field "
-             "role_admins.",
+    .notes = "Those who are administrators through a role but have no password are named on standard error, and in "
+             "the JSON field role_admins.",
     .run = run_list,
 };
 
