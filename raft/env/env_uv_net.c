@@ -55,6 +55,21 @@ static void resend_soon(struct env_conn *conn)
     }
 }
 
+/* Load balancers and NAT gateways silently drop a connection that is idle for a few minutes (4 at Azure), but by
+ * default Linux sends its first probe after two hours. A lower net.ipv4.tcp_keepalive_time stays in effect. */
+static void enable_keepalive(int fd)
+{
+    const int idle_max_s = 120;
+    const int on = 1;
+    int idle_s = 0;
+    socklen_t size = sizeof idle_s;
+
+    if (getsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, &size) == 0 && idle_s > idle_max_s) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_max_s, sizeof idle_max_s);
+    }
+    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}
+
 /* Owns @fd from now on, also on failure. */
 int env_uv_conn_adopt(struct env_uv *e, int fd, const struct sockaddr *peer, struct env_conn **out)
 {
@@ -71,6 +86,7 @@ int env_uv_conn_adopt(struct env_uv *e, int fd, const struct sockaddr *peer, str
     }
     uv_tcp_nodelay(&conn->tcp, 1);
     resend_soon(conn);
+    enable_keepalive(fd);
     env_uv_address_format(peer, conn->peer, sizeof conn->peer);
     *out = conn;
     return 0;

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "raft/env/env_uv_impl.h"
 #include "tests/unit/raft/env/loop_fixture.h"
 
 #define BUFFER_SIZE 65536
@@ -594,6 +595,25 @@ static void a_port_that_is_only_bound_refuses_until_it_is_started(void **state)
     assert_int_equal(net->client.status, 0);
 }
 
+static int socket_option(struct env_conn *conn, int level, int name)
+{
+    int value = 0;
+    uv_os_fd_t fd;
+    assert_int_equal(uv_fileno((uv_handle_t *)&conn->tcp, &fd), 0);
+    assert_int_equal(getsockopt(fd, level, name, &value, &(socklen_t){sizeof value}), 0);
+    return value;
+}
+
+static void an_accepted_connection_has_keepalive(void **state)
+{
+    struct net *net = *state;
+    net->server.on_open = stop_loop;
+    dial(net);
+    loop_run(net->loop);
+    assert_int_equal(socket_option(net->server.conn, SOL_SOCKET, SO_KEEPALIVE), 1);
+    assert_in_range(socket_option(net->server.conn, IPPROTO_TCP, TCP_KEEPIDLE), 1, 120);
+}
+
 static void connecting_by_name_resolves_it(void **state)
 {
     struct net *net = *state;
@@ -845,6 +865,7 @@ int main(void)
         T(closing_is_safe_inside_every_callback),
         T(connecting_to_nobody_is_refused),
         T(a_port_that_is_only_bound_refuses_until_it_is_started),
+        T(an_accepted_connection_has_keepalive),
         T(connecting_by_name_resolves_it),
         T(a_name_that_does_not_exist_is_not_found),
         T(connecting_to_a_bad_address_is_refused_at_once),
