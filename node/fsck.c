@@ -14,6 +14,7 @@
 #include "node/cluster/log_dirs.h"
 #include "proto/base/text.h"
 #include "raft/env/env_uv.h"
+#include "raft/env/env_uv_fs.h"
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_fresh.h"
 #include "raft/wal/wal_stats.h"
@@ -45,7 +46,7 @@ struct fsck {
     const char *shard_dir;
     json_t *replicas; /* of that shard */
     struct {
-        dev_t device;
+        uint64_t file_system;
         struct wal_start_needs needs;
     } logs[SHARDS_MAX];
 };
@@ -228,20 +229,21 @@ static void check_space(struct fsck *f, uint32_t shard, const char *dir, struct 
     uint64_t bytes = 0;
     uint64_t inodes = 0;
     struct statvfs disk;
-    struct stat st;
 
-    if (stat(dir, &st) != 0 || statvfs(dir, &disk) != 0) {
+    if (statvfs(dir, &disk) != 0) {
         add_finding(f, UNUSABLE, f->shard_dir, json_string(strerror(errno)), "The node cannot start. Check the disk.");
         return;
     }
     if ((disk.f_flag & ST_RDONLY) != 0) { /* a snapshot or a copy, on which no node will start */
         return;
     }
-    f->logs[shard].device = st.st_dev;
+    f->logs[shard].file_system = env_uv_fs_id(dir);
     f->logs[shard].needs = needs;
     for (uint32_t i = 0; i <= shard; i++) {
-        bytes += f->logs[i].device == st.st_dev ? f->logs[i].needs.bytes : 0;
-        inodes += f->logs[i].device == st.st_dev && f->logs[i].needs.inode;
+        if (f->logs[i].file_system == f->logs[shard].file_system) {
+            bytes += f->logs[i].needs.bytes;
+            inodes += f->logs[i].needs.inode;
+        }
     }
     bool lacks_bytes = needs.bytes > 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
     if (lacks_bytes || (needs.inode && disk.f_files > 0 && disk.f_favail < inodes)) {

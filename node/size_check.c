@@ -169,7 +169,8 @@ void size_check_warn(const struct config *c, FILE *out)
     free_node(id);
 }
 
-/* Another directory of the node on the file system of that of @shard. NULL: there is none. */
+/* Another directory of the node on the file system of that of @shard. NULL: there is none. A Btrfs subvolume of its
+ * own is no sign of a missing mount, so this compares st_dev. */
 static const char *neighbour_of(const struct identity *id, uint32_t shard)
 {
     struct stat own;

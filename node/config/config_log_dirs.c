@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "node/config/config_internal.h"
+#include "raft/env/env_uv_fs.h"
 
 #define MSG(...) snprintf(errmsg, CONFIG_ERRMSG_SIZE, __VA_ARGS__)
 
@@ -20,12 +21,18 @@ static bool same_directory(const char *a, const char *b)
     return strcmp(a, b) == 0 || (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-static bool same_file_system(const char *a, const char *b)
+/* Separate Btrfs subvolumes are created on purpose, so they are no sign of a missing mount. */
+static bool all_on_one_volume(const struct config_dirs *dirs)
 {
     struct stat x;
     struct stat y;
 
-    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev;
+    for (uint32_t i = 1; i < dirs->n; i++) {
+        if (stat(dirs->items[0].path, &x) != 0 || stat(dirs->items[i].path, &y) != 0 || x.st_dev != y.st_dev) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool has_identity(const char *dir)
@@ -93,10 +100,11 @@ void config_derive_dirs(struct config *c)
 
 uint32_t config_dirs_on_file_system(const struct config *c, uint32_t i)
 {
+    uint64_t id = env_uv_fs_id(c->log_dirs.items[i].path);
     uint32_t n = 1;
 
     for (uint32_t k = 0; k < c->n_log_dirs; k++) {
-        n += k != i && same_file_system(c->log_dirs.items[i].path, c->log_dirs.items[k].path);
+        n += k != i && id != 0 && env_uv_fs_id(c->log_dirs.items[k].path) == id;
     }
     return n;
 }
@@ -159,8 +167,7 @@ int config_check_dirs_mounted(const struct config *c, char *errmsg)
         holds_identity |=
             same_directory(dir, c->data_dir) || (strncmp(c->data_dir, dir, n) == 0 && c->data_dir[n] == '/');
     }
-    if (!holds_identity || c->n_log_dirs < 2 || config_dirs_on_file_system(c, 0) < c->n_log_dirs ||
-        has_identity(c->data_dir)) {
+    if (!holds_identity || c->n_log_dirs < 2 || !all_on_one_volume(&c->log_dirs) || has_identity(c->data_dir)) {
         return 0;
     }
     MSG("log.dirs: all directories are on one file system, and %s has no identity file; mount the disks. If this is a "

@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "raft/env/env_uv_fs.h"
 #include "raft/env/env_uv_impl.h"
 
 #define DIR_MODE 0750
@@ -90,12 +91,11 @@ int env_uv_disk_free(struct env *env, const char *path, uint64_t *bytes)
 int env_uv_file_system(struct env *env, const char *path, struct env_file_system *out)
 {
     struct statvfs fs;
-    struct stat st;
 
-    if (statvfs(path, &fs) != 0 || stat(path, &st) != 0) {
+    if (statvfs(path, &fs) != 0) {
         return err_from_errno(errno);
     }
-    *out = (struct env_file_system){.id = st.st_dev, .size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize};
+    *out = (struct env_file_system){.id = env_uv_fs_id(path), .size_bytes = (uint64_t)fs.f_blocks * fs.f_frsize};
     return 0;
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Another program fills the Btrfs file system of a node: btrfs.py BUILD_DIR
+"""A node on a full Btrfs, and on two subvolumes: btrfs.py BUILD_DIR
 
 The file system is on a loop device, mounted in a namespace of this test. Without the privileges, the kernel's support
 or mkfs.btrfs, the test is skipped.
@@ -98,6 +98,22 @@ def survives_a_full_disk(cluster, mount_point):
     cluster.check_running()
 
 
+def subvolumes_share_their_space(cairnd, mount_point):
+    check(mount_btrfs(mount_point), "a second Btrfs cannot be mounted")
+    dirs = [mount_point / name for name in ("a", "b")]
+    for path in dirs:
+        subprocess.run(["btrfs", "-q", "subvolume", "create", path], check=True)
+    config = {"log.file.bytes": "8M", "log.reserve.bytes": "32M", "log.max.bytes": "auto"}
+    with Cluster(cairnd, nodes=1, shards=2, config=config) as cluster:
+        node = cluster.nodes[1]
+        node.data_dir = str(dirs[0])
+        node.config["log.dirs"] = ",".join(map(str, dirs))
+        node.start()
+        cluster.wait_formed(limit_s=LIMIT_S)
+        wait_until("the limits are logged", lambda: "node_limits" in node.log(), LIMIT_S)
+        check(f"log_max_bytes={400 * MIB}" in node.log(), "auto is not 80 % of the file system")
+
+
 def main():
     if sys.argv[-1] != "--inside":
         probe = subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False)
@@ -113,8 +129,9 @@ def main():
             return SKIPPED
         try:
             survives_a_full_disk(cluster, mount_point)
+            subvolumes_share_their_space(cairnd, Path(cluster.dir, "subvolumes"))
         finally:
-            subprocess.run(["umount", "--lazy", mount_point], check=True)
+            subprocess.run(["umount", "--lazy", *filter(Path.is_mount, Path(cluster.dir).iterdir())], check=True)
     return 0
 
 
