@@ -8,7 +8,9 @@
 #include "node/service/health/check_disk_move.h"
 #include "node/service/service_view.h"
 #include "raft/env/env_uv_cow.h"
+#include "raft/env/env_uv_fs.h"
 
+#define IN_MEMORY "is in memory (tmpfs or ramfs), and is lost when the machine restarts"
 #define INODES_MIN 10 /* replacing a small file takes and frees one, so a full file system does not stay at 0 */
 #define INODES_LOW 1000
 #define LOW_DIVISOR 5 /* a small file system is not low on anything while a fifth of it is free */
@@ -108,11 +110,28 @@ static void check_inodes(struct check *c, const struct disk *d)
     }
 }
 
+/* The first directory of the node that is in memory. NULL: there is none. */
+static const char *dir_in_memory(const struct config *config)
+{
+    for (uint32_t i = 0; i < config->n_log_dirs; i++) {
+        if (env_uv_fs_is_in_memory(config->log_dirs.items[i].path)) {
+            return config->log_dirs.items[i].path;
+        }
+    }
+    return env_uv_fs_is_in_memory(config->data_dir) ? config->data_dir : NULL;
+}
+
 static void run(struct check_hook *hook, struct check *c)
 {
     const struct config *config = container_of(hook, struct disk_check, hook)->config;
     bool named = service_has_log_dirs(c->service);
+    const char *in_memory = dir_in_memory(config);
 
+    if (in_memory != NULL) {
+        check_add(c, CHECK_NOTE, "data_in_memory",
+                  "unless this is a test cluster, stop the node and move the directory to a disk",
+                  "The data of node %u is not durable: %s " IN_MEMORY, service_self(c->service), in_memory);
+    }
     for (uint32_t i = 0; i < service_shards(c->service); i++) {
         const char *dir = service_log_dir(c->service, i);
         struct disk d = {.shards = service_log_dir_shards(c->service, i), .key = named ? "log.dirs" : "data.dir"};
@@ -133,10 +152,15 @@ void disk_check_register(struct disk_check *check, struct service *service, cons
     service_on_check(service, &check->hook);
 }
 
-void disk_check_log_copy_on_write(const struct service *service, struct logger *logger)
+void disk_check_log_file_systems(const struct service *service, const struct config *config, struct logger *logger)
 {
     char quoted[2 * ENV_PATH_MAX];
+    const char *in_memory = dir_in_memory(config);
 
+    if (in_memory != NULL) {
+        log_event(logger, LOG_INFO, "data_in_memory", "dir=%s text=\"the data is not durable: it " IN_MEMORY "\"",
+                  log_quote(quoted, sizeof quoted, in_memory));
+    }
     for (uint32_t i = 0; i < service_shards(service); i++) {
         const char *dir = service_log_dir(service, i);
         const char *name = service_log_dir_shards(service, i) != 0 ? env_uv_cow_forced(dir) : NULL;

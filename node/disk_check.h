@@ -13,7 +13,7 @@ struct disk_check {
 
 /* Adds the check to @service. The caller keeps @check and @config while requests are served. Hub thread. */
 void disk_check_register(struct disk_check *check, struct service *service, const struct config *config);
-/* Warns of each directory with logs whose file system always copies on write. */
-void disk_check_log_copy_on_write(const struct service *service, struct logger *logger);
+/* Logs that a file system of the node is in memory, or always copies on write. */
+void disk_check_log_file_systems(const struct service *service, const struct config *config, struct logger *logger);
 
 #endif

@@ -472,7 +472,7 @@ static int run_node(struct program *p)
     service_on_check(node_service(p->node), &p->replaced);
     service_on_check(node_service(p->node), &p->log.check);
     disk_check_register(&p->disk_check, node_service(p->node), &p->config);
-    disk_check_log_copy_on_write(node_service(p->node), &p->logger);
+    disk_check_log_file_systems(node_service(p->node), &p->config, &p->logger);
     system_disk_start(&p->system_disk, node_service(p->node), &p->logger);
     cpu_throttling_start(&p->cpu_throttling, p->env, node_service(p->node));
     /* From here on, SIGTERM and SIGINT stop the node in order. Before this, they end the process at once, however long

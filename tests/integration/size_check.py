@@ -92,12 +92,25 @@ def warns_of_a_disk_that_is_not_mounted(cairnd):
         restart_with(system, warned=True)
 
 
+def notes_data_in_memory(cairnd, parent, severities):
+    with tempfile.TemporaryDirectory(dir=parent) as data, Cluster(cairnd, nodes=1, config=CONFIG) as cluster:
+        node = cluster.nodes[1]
+        node.data_dir = data
+        node.start()
+        cluster.wait_formed(limit_s=LIMIT_S)
+        found = [f for f in Cairn(cluster).json("cluster check", None)["findings"] if f["code"] == "data_in_memory"]
+        check([f["severity"] for f in found] == severities and all(data in f["text"] for f in found), str(found))
+        wait_until("the log", lambda: node.log().count("data_in_memory") == len(severities), LIMIT_S)
+
+
 def main():
     cairnd = str(Path(sys.argv[1], "node", "cairnd").absolute())
     warns_of_the_directory_that_holds_too_much(cairnd, [], enough="256M", too_little="128M")
     warns_of_the_directory_that_holds_too_much(cairnd, ["a", "b"], enough="448M", too_little="192M")
     warns_of_a_nested_directory(cairnd)
     warns_of_a_disk_that_is_not_mounted(cairnd)
+    notes_data_in_memory(cairnd, "/dev/shm", ["note"])
+    notes_data_in_memory(cairnd, "/var/tmp", [])
 
 
 if __name__ == "__main__":
