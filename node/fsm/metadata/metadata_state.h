@@ -256,6 +256,9 @@ int restore_undo_merge_subject(struct metadata_fsm *m, const Cairn__Native__Rest
 int restore_undo_add(struct metadata_fsm *m, const Cairn__Native__RestoreUndo *undo) MUST_USE; /* copies it */
 int restore_undo_all(struct metadata_fsm *m, uint64_t index) MUST_USE;
 
+#define METADATA_STATE_VERSION 1 /* of snapshots */
+int metadata_restore_item(void *fsm, struct restore *r, const uint8_t *bytes, size_t size); /* see struct fsm_kind */
+
 void metadata_refuse(struct metadata_reply *reply, int error, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 bool metadata_uuid(const ProtobufCBinaryData *bytes, struct uuid *out);
 

@@ -164,6 +164,11 @@ void partition_fetch_give_up(struct partition_fetch *fetch);
 int partition_fetch_tiered(struct partition *p, struct partition_fetch *fetch) MUST_USE;
 /* Whether @fetch may read its next batch, which has about @bytes: see its @oversized_read. */
 bool partition_fetch_take_oversized(struct partition_fetch *fetch, uint64_t bytes);
+
+/* Retention, tiering and compaction drop the aborted transactions before this offset. */
+int64_t partition_aborts_from(const struct partition *p);
+/* The last step of a read_committed fetch that has batches. @p is NULL if the partition is gone. */
+int partition_fetch_resolve_aborted(struct partition *p, struct partition_fetch *fetch) MUST_USE;
 /* A Kafka client drops a listed producer's batches until it sees an abort marker, so without one it loses committed
  * records. But the list comes from the state, and the extract may be newer: it may lack the markers before @expired.
  * This removes the transactions without markers from the list, and their batches too. Errors: ERR_NOMEM. */
