@@ -51,6 +51,18 @@ def check_spread(operator, nodes):
             check(max(counts) - min(counts) <= 1, f"{topic} is uneven: {partitions}")
 
 
+def check_formats(operator):
+    """A pipe gets further columns only on request, and dry runs print no tables into it."""
+    for line in f"rebalance plan {COUNTS}", "rebalance apply plan.json --dry-run":
+        rows = [row.split() for row in operator.run(line).splitlines()]
+        check(rows[0] == ["PARTITION", "FROM", "TO", "COPIES"], f"{line}: {rows}")
+        check(["NODE", "RACK", "REPLICAS", "LEADERS", "COORDINATORS", "BYTES", "LOAD/S"] in rows, f"{line}: {rows}")
+        wide = operator.run(f"{line} --wide", 0, "PEAK")
+        check(wide.splitlines()[1].split()[-1] in COUNTS.split()[1].split(","), f"no reason is shown: {wide}")
+    for line in "node decommission 1", "topic alter medium --replicas 5", "topic alter --all --replicas 5":
+        check("LEADERS" not in operator.run(f"{line} --dry-run"), f"{line} prints a plan into a pipe")
+
+
 def three_to_six_and_back(env):
     with Cluster(env.cairnd) as cluster:
         for number, node in cluster.nodes.items():
@@ -62,6 +74,8 @@ def three_to_six_and_back(env):
             cluster.create_topic(topic, partitions, 3)
             fill(env, operator, topic, megabytes)
         clients = Checker(env.checker, cluster, "busy", rate=300, partitions=12)
+        for text in "1 live node would be left", "--replicas 1 ":
+            operator.run("node decommission 1 2 --dry-run", 1, text)
         for number in 4, 5, 6:
             node = cluster.add_node()
             node.config["node.rack"] = rack_of(number)
@@ -73,6 +87,7 @@ def three_to_six_and_back(env):
         check({move["topic"] for move in some["moves"]} <= {"large", "medium"}, f"other topics move: {some}")
         check(0 < some["bytes"] <= 9 << 20 and some["unfinished"], f"the limit is not kept: {some}")
         whole_plan(operator, COUNTS)
+        check_formats(operator)
         operator.run("rebalance apply plan.json --yes")
         check_spread(operator, range(1, 7))
         check(not whole_plan(operator, COUNTS)["moves"], "a second plan is not empty")

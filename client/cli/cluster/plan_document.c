@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define MOVES_SHOWN_MAX 50
 
@@ -82,10 +83,26 @@ struct cairn_move *plan_moves(const json_t *document, size_t *n)
 
 /* ---- for people -------------------------------------------------------------------------------------------------- */
 
-static void print_moves(const struct cli *cli, const json_t *moves)
+void plan_copy_reasons(const json_t *saved, const json_t *shown)
+{
+    const json_t *moves = json_object_get(shown, "moves");
+    json_t *from;
+    size_t k;
+
+    json_array_foreach (json_object_get(saved, "moves"), k, from) {
+        json_t *reason = json_object_get(from, "reason");
+        for (size_t i = 0; json_is_string(reason) && i < json_array_size(moves) && i < MOVES_SHOWN_MAX; i++) {
+            if (number(json_array_get(moves, i), "id") == number(from, "id")) {
+                json_object_set(json_array_get(moves, i), "reason", reason);
+            }
+        }
+    }
+}
+
+static void print_moves(const struct cli *cli, const json_t *moves, bool wide)
 {
     static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES", "REASON"};
-    struct table *t = table_new(titles, "lllrl");
+    struct table *t = table_new(titles, wide ? "lllrl" : "lllr");
 
     for (size_t i = 0; i < json_array_size(moves) && i < MOVES_SHOWN_MAX; i++) {
         const json_t *m = json_array_get(moves, i);
@@ -136,15 +153,15 @@ static const char *fill_text(const json_t *item, const char *when, char out[3 * 
     return out;
 }
 
-static const char *state_text(const json_t *item)
+static const char *state_text(const json_t *item, bool wide)
 {
     if (json_is_false(json_object_get(item, "usable"))) {
         return " (down or leaving)";
     }
-    return json_is_true(json_object_get(item, "drained")) ? " (drained)" : "";
+    return wide && json_is_true(json_object_get(item, "drained")) ? " (drained)" : "";
 }
 
-static void add_rows(struct table *t, const json_t *loads)
+static void add_rows(struct table *t, const json_t *loads, bool wide)
 {
     for (size_t i = 0; i < json_array_size(loads); i++) {
         const json_t *item = json_array_get(loads, i);
@@ -152,7 +169,7 @@ static void add_rows(struct table *t, const json_t *loads)
         char cells[8][3 * HUMAN_SIZE];
         char node[48];
 
-        snprintf(node, sizeof node, "%lld%s", number(item, "node"), state_text(item));
+        snprintf(node, sizeof node, "%lld%s", number(item, "node"), state_text(item, wide));
         table_add(t, number(item, "node") != 0 ? node : "all", rack != NULL && rack[0] != '\0' ? rack : "-",
                   change_text(item, "replicas", cells[0]), change_text(item, "leaders", cells[1]),
                   change_text(item, "coordinators", cells[2]), change_text(item, "bytes", cells[3]),
@@ -180,45 +197,55 @@ static void print_load(const json_t *document)
     }
 }
 
-void plan_print_changes(const struct cli *cli, const json_t *document)
+static void print_tables(const struct cli *cli, const json_t *document, bool wide)
 {
     static const char *const titles[] = {"NODE", "RACK", "REPLICAS", "LEADERS", "COORDINATORS", "BYTES",
                                          "LOAD/S", "FILL", "PEAK", "AFTER"};
     const json_t *moves = json_object_get(document, "moves");
-    struct table *t = table_new(titles, "llrrrrrrrr");
+    struct table *t = table_new(titles, wide ? "llrrrrrrrr" : "llrrrrr");
 
     if (json_array_size(moves) > 0) {
-        print_moves(cli, moves);
+        print_moves(cli, moves, wide);
     }
-    add_rows(t, json_object_get(document, "nodes"));
-    add_rows(t, json_object_get(document, "racks"));
+    add_rows(t, json_object_get(document, "nodes"), wide);
+    add_rows(t, json_object_get(document, "racks"), wide);
     table_print(t, cli);
     table_free(t);
     printf("\n");
 }
 
-void plan_print(const struct cli *cli, const json_t *document, const char *if_empty)
+void plan_preview(const struct cli *cli, const json_t *document)
+{
+    if (!cli->json && isatty(STDOUT_FILENO)) {
+        print_tables(cli, document, true);
+    }
+}
+
+void plan_print(const struct cli *cli, const json_t *document, bool wide, const char *if_empty)
 {
     const json_t *moves = json_object_get(document, "moves");
     const json_t *unmet = json_object_get(document, "unmet");
     char texts[2][HUMAN_SIZE];
 
-    plan_print_changes(cli, document);
+    wide = wide || isatty(STDOUT_FILENO);
+    FILE *notes = wide ? stdout : stderr;
+    print_tables(cli, document, wide);
     print_load(document);
+    fflush(stdout);
     for (size_t i = 0; i < json_array_size(unmet); i++) {
         const json_t *item = json_array_get(unmet, i);
-        printf("The goal \"%s\" is not met. %s\n", json_string_value(json_object_get(item, "goal")),
+        fprintf(notes, "The goal \"%s\" is not met. %s\n", json_string_value(json_object_get(item, "goal")),
                json_string_value(json_object_get(item, "text")));
     }
     if (json_is_true(json_object_get(document, "unfinished"))) {
-        printf("Further moves would exceed --max-copy, or need the space that this plan frees. Plan again afterwards.\n");
+        fprintf(notes, "Further moves would exceed --max-copy, or need the space that this plan frees. Plan again afterwards.\n");
         if_empty = "No move is within that limit.";
     }
     if (number(document, "left_out") > 0) {
         printf("Partitions skipped because they are already moving or unhealthy: %lld.\n",
                number(document, "left_out"));
     }
-    if (json_array_size(moves) == 0) {
+    if (json_array_size(moves) == 0 && if_empty != NULL) {
         printf("%s\n", if_empty);
         return;
     }

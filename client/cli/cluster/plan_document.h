@@ -4,9 +4,13 @@
 
 #include "client/cli/cluster/survey.h"
 
-void plan_print_changes(const struct cli *cli, const json_t *document); /* the tables of moves and of nodes */
-/* Also its summary, or @if_empty if it has no moves. */
-void plan_print(const struct cli *cli, const json_t *document, const char *if_empty);
+/* The tables of moves and of nodes, only on a terminal. */
+void plan_preview(const struct cli *cli, const json_t *document);
+/* The tables and a summary. Without moves, @if_empty replaces the summary, unless it is NULL. Scripts rely on the format,
+ * so standard output has the reasons, fills and unmet goals only on a terminal, or if @wide. */
+void plan_print(const struct cli *cli, const json_t *document, bool wide, const char *if_empty);
+/* Why a move was chosen cannot be computed again, so the printed moves take that from the file. */
+void plan_copy_reasons(const json_t *saved, const json_t *shown);
 /* The moves of a document, which they borrow from; free() them. NULL: it is no plan, or there is no memory. */
 struct cairn_move *plan_moves(const json_t *document, size_t *n);
 

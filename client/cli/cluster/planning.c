@@ -134,8 +134,8 @@ int planning_set_replicas(struct cli *cli, struct cairn_move *moves, size_t n, b
     if (planning_choose_nodes(cli, moves, n, &plan, &error) != 0) {
         rv = cli_fail(&error);
     } else if (plan != NULL) {
-        if (dry_run && !cli->json) {
-            plan_print_changes(cli, plan);
+        if (dry_run) {
+            plan_preview(cli, plan);
         }
         rv = planning_check(plan, force);
     }

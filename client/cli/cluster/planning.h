@@ -18,7 +18,7 @@ int planning_check(const json_t *plan, bool force);
  * the cluster refuses one of them anyway, nothing is chosen and *@plan is NULL. Returns 0, or the code of @error. */
 int planning_choose_nodes(struct cli *cli, struct cairn_move *moves, size_t n, json_t **plan,
                           struct cairn_error *error);
-/* Does that, and checks the plan. A @dry_run also shows it. */
+/* Does that, and checks the plan. A @dry_run also shows it on a terminal. */
 int planning_set_replicas(struct cli *cli, struct cairn_move *moves, size_t n, bool force, bool dry_run);
 
 #endif

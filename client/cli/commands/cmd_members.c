@@ -49,7 +49,7 @@ static const struct cairn_node_state *find(const struct cairn_node_list *list, u
     return NULL;
 }
 
-static int ask(struct change *c, enum cairn_node_change change, bool dry_run)
+static int request(struct change *c, enum cairn_node_change change, bool dry_run)
 {
     struct cairn_error error;
 
@@ -59,6 +59,11 @@ static int ask(struct change *c, enum cairn_node_change change, bool dry_run)
         return cli_fail(&error);
     }
     cli_answered(c->cli);
+    return EXIT_OK;
+}
+
+static int check_obstacles(const struct change *c)
+{
     if (c->list->obstacle_count == 0) {
         return EXIT_OK;
     }
@@ -67,6 +72,13 @@ static int ask(struct change *c, enum cairn_node_change change, bool dry_run)
         fprintf(stderr, "  %s\n", c->list->obstacles[i]);
     }
     return EXIT_FAILED;
+}
+
+static int ask(struct change *c, enum cairn_node_change change, bool dry_run)
+{
+    int rv = request(c, change, dry_run);
+
+    return rv != EXIT_OK ? rv : check_obstacles(c);
 }
 
 /* @state is for programs, and @text follows "Node N" for people. */
@@ -182,9 +194,11 @@ static int check_nodes_left(const struct removal *r, const struct cairn_survey *
     const char *topic = NULL;
     size_t needed = 1;
     size_t left = 0;
+    bool all_alive = true;
 
     for (size_t i = 0; i < list->count; i++) {
         left += stays(r, &list->nodes[i]);
+        all_alive &= list->nodes[i].alive;
     }
     for (size_t i = 0; i < s->partition_count; i++) {
         if (s->partitions[i].replicas.count > needed) {
@@ -200,6 +214,10 @@ static int check_nodes_left(const struct removal *r, const struct cairn_survey *
         }
         fprintf(stderr, ".\n  Start or add %zu node%s, and repeat this command.\n", needed - left,
                 needed - left == 1 ? "" : "s");
+        if (left > 0 && topic != NULL && all_alive) { /* a repair must not end with fewer replicas */
+            fprintf(stderr, "  Or run, for each such topic: cairn topic alter %s --replicas %zu%s\n", topic, left,
+                    left < 3 ? " (then one node that fails stops it)" : "");
+        }
     }
     return left < needed ? EXIT_FAILED : EXIT_OK;
 }
@@ -289,8 +307,8 @@ static int check_plan(const struct removal *r, const struct cairn_survey *s)
         }
         plan = document_plan(admin_answer_of(s), &(struct plan_params){.removed = removed, .n_removed = r->count});
     }
-    if (plan != NULL && !r->cli->json && (fullest->dry_run || !fullest->yes)) {
-        plan_print_changes(r->cli, plan);
+    if (plan != NULL && (fullest->dry_run || !fullest->yes)) {
+        plan_preview(r->cli, plan);
     }
     int rv = planning_check(plan, fullest->force);
     if (rv != EXIT_OK && fullest->list->bytes > 0) {
@@ -312,6 +330,9 @@ static int check_removal(const struct removal *r)
     }
     if (r->count > 1) {
         rv = check_nodes_left(r, s);
+    }
+    for (size_t i = 0; rv == EXIT_OK && i < r->count; i++) {
+        rv = check_obstacles(&r->nodes[i]);
     }
     if (rv == EXIT_OK) {
         rv = check_plan(r, s);
@@ -397,8 +418,11 @@ static int decommission(const struct removal *r)
     int rv = EXIT_OK;
 
     for (struct change *c = r->nodes; rv == EXIT_OK && c < end; c++) {
-        rv = ask(c, c->cancel ? CAIRN_NODE_DECOMMISSION_CANCEL : CAIRN_NODE_DECOMMISSION, c->dry_run || !c->cancel);
+        rv = request(c, c->cancel ? CAIRN_NODE_DECOMMISSION_CANCEL : CAIRN_NODE_DECOMMISSION, c->dry_run || !c->cancel);
         any_to_leave |= rv == EXIT_OK && !c->cancel && is_to_leave(c);
+        if (rv == EXIT_OK && (r->count == 1 || !any_to_leave)) { /* otherwise check_nodes_left() comes first */
+            rv = check_obstacles(c);
+        }
         if (rv != EXIT_OK && c->cancel && !c->dry_run && c > r->nodes) {
             fprintf(stderr, "cairn: the decommission of the nodes named before %u was cancelled\n", c->node);
         }

@@ -14,6 +14,7 @@
 #include "proto/base/text.h"
 
 #define GOALS_HELP "what to balance: racks, load, topics, replicas, bytes, leaders (all of them)"
+#define WIDE_HELP "show the reasons and how full the logs get, as on a terminal"
 
 #define PLAN_MAX_BYTES (1u << 30)
 #define PLAN_ADVICE "To make one: cairn rebalance plan --output FILE\n"
@@ -27,6 +28,7 @@ struct rebalance_args {
     struct arg_list excluded;
     uint64_t max_copy;
     bool force;
+    bool wide;
     const char *goals;
     const char *file;
     struct moves_pace pace;
@@ -253,6 +255,7 @@ static const struct arg plan_table[] = {
     {"exclude-topic", 0, ARG_LIST, offsetof(struct rebalance_args, excluded), "NAME",
      "do not move this topic; may contain wildcards; can be repeated"},
     {"max-copy", 0, ARG_SIZE, offsetof(struct rebalance_args, max_copy), "BYTES", "copy at most so much, such as 200G"},
+    {"wide", 0, ARG_FLAG, offsetof(struct rebalance_args, wide), NULL, WIDE_HELP},
     {"output", 'o', ARG_TEXT, offsetof(struct rebalance_args, file), "FILE", "save the plan for \"rebalance apply\""},
     {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES",
      "estimate the duration with this throttle"},
@@ -274,7 +277,7 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
     } else if (cli->json) {
         json_print(json_incref(document));
     } else {
-        plan_print(cli, document, only_required(&a) ? "No partition changes." : BALANCED);
+        plan_print(cli, document, a.wide, only_required(&a) ? "No partition changes." : BALANCED);
         if (json_array_size(json_object_get(document, "moves")) > 0) {
             printf("To run it%s: cairn rebalance apply %s\n",
                    a.file != NULL ? "" : ", save it with --output FILE, and then", a.file != NULL ? a.file : "FILE");
@@ -313,6 +316,7 @@ static const struct arg apply_table[] = {
     {"detach", 0, ARG_FLAG, offsetof(struct rebalance_args, no_wait), NULL, NULL},
     ARG_DEFAULT_WAIT(offsetof(struct rebalance_args, no_wait)),
     {"dry-run", 0, ARG_FLAG, offsetof(struct rebalance_args, dry_run), NULL, "only show which moves would be skipped"},
+    {"wide", 0, ARG_FLAG, offsetof(struct rebalance_args, wide), NULL, WIDE_HELP},
     {"force", 0, ARG_FLAG, offsetof(struct rebalance_args, force), NULL, PLANNING_FORCE_HELP, ARG_DANGEROUS},
     {"yes", 'y', ARG_FLAG, offsetof(struct rebalance_args, yes), NULL, "do not ask for confirmation"},
     {0},
@@ -358,6 +362,7 @@ static int review_file(struct cli *cli, const struct rebalance_args *a, const ch
     }
     if (is_for_cluster(saved, file, s)) {
         *review = planning_describe(s, moves, n, a->pace.throttle);
+        plan_copy_reasons(saved, *review);
     } else {
         rv = EXIT_FAILED;
     }
@@ -383,7 +388,7 @@ static int apply(struct cli *cli, const struct rebalance_args *a, const char *fi
         shown = json_incref(document);
     }
     if (shown != NULL && !cli->json) {
-        plan_print(cli, shown, file != NULL ? "No move of this plan changes anything." : BALANCED);
+        plan_print(cli, shown, a->wide, n == 0 ? BALANCED : NULL);
         fflush(stdout);
     }
     if (rv == EXIT_OK) {

@@ -95,7 +95,7 @@ static const struct {
     {"partition move", 7, " force "},
     {"produce", 7, " include-erased "},
     {"erase", 6, " fail-if-none request skip-scan until "},
-    {"partition move", 7, " force "},
+    {"rebalance apply", 7, " wide "},
     {"rebalance plan", 7, " topic "},
 };
 
