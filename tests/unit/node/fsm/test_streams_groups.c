@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/coordinator/streams_beat.h"
+#include "node/fsm/metadata/partition_additions.h"
 #include "tests/unit/node/fsm/group_world.h"
 #include "tests/unit/node/fsm/snapshot_check.h"
 
@@ -435,9 +436,9 @@ static void only_new_groups_are_refused_when_topologies_fill_their_memory(void *
     world_close(&app.world);
 }
 
-static int64_t offset_of(unsigned topic)
+static int64_t offset_of(unsigned topic, int32_t partition)
 {
-    struct coordinator_part part = {.topic = topic_uuid(topic)};
+    struct coordinator_part part = {.topic = topic_uuid(topic), .partition = partition};
     struct call call = {.fetch = {.request.replaced = app.replaced, .group = "g", .parts = &part, .n_parts = 1}};
 
     coordinator_fetch(app.world.c, app.world.now_ms, &call.fetch);
@@ -467,13 +468,36 @@ static void members_of_a_replaced_topic_start_over(void **state)
 
     topic_table_clear(&app.replaced);
     assert_int_equal(topic_table_init(&app.replaced, found, 4, ++app.revision), 0);
-    assert_int_equal(offset_of(2), 0);
-    assert_int_equal(offset_of(3), 0);
-    assert_int_equal(offset_of(4), -1);
-    assert_int_equal(offset_of(5), -1);
+    assert_int_equal(offset_of(2, 0), 0);
+    assert_int_equal(offset_of(3, 0), 0);
+    assert_int_equal(offset_of(4, 0), -1);
+    assert_int_equal(offset_of(5, 0), -1);
     world_pass(&app.world, SESSION_MS);
     assert_int_equal(beat(n, &n->threads[1], 0), 0); /* the first member has not come back in time */
-    assert_int_equal(offset_of(3), -1);
+    assert_int_equal(offset_of(3, 0), -1);
+    world_close(&app.world);
+    topic_table_clear(&app.replaced);
+}
+
+static void added_partitions_of_an_input_start_at_the_beginning(void **state)
+{
+    const struct named_addition additions[] = {{{topic_uuid(0), 2, 6, 8}, "a"}, {{topic_uuid(1), 3, 6, 8}, "unread"}};
+    struct instance *n = app.instances;
+
+    open_application(1, 6, 1);
+    assert_int_equal(beat(n, &n->threads[0], 0), 0);
+    settle(1000);
+    world_change_leader(&app.world, 0);
+    app.partitions[0] = 8;
+    app.revision = 3;
+    assert_int_equal(topic_table_init(&app.replaced, (struct topic_found[1]){0}, 0, app.revision), 0);
+    app.replaced.additions = blob_new(additions, sizeof additions);
+    settle(1000);
+    assert_int_equal(n->threads[0].tasks[0] & 0xfff, 0xff);
+    assert_int_equal(offset_of(0, 5), -1);
+    assert_int_equal(offset_of(0, 6), 0);
+    assert_int_equal(offset_of(0, 7), 0);
+    assert_int_equal(offset_of(1, 6), -1);
     world_close(&app.world);
     topic_table_clear(&app.replaced);
 }
@@ -489,6 +513,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(new_coordinator_changes_nothing),
         cmocka_unit_test(only_new_groups_are_refused_when_topologies_fill_their_memory),
         cmocka_unit_test(members_of_a_replaced_topic_start_over),
+        cmocka_unit_test(added_partitions_of_an_input_start_at_the_beginning),
     };
 
     prints = argc > 1;
