@@ -13,6 +13,7 @@
 #include "node/fsm/metadata/metadata_fsm.h"
 #include "node/shard/partition/partition_lag.h"
 #include "node/shard/shard.h"
+#include "proto/base/node_rank.h"
 #include "raft/group/election/force.h"
 #include "raft/transport/transport.h"
 
@@ -146,6 +147,7 @@ bool cluster_node_heard_by_others(const struct cluster *c, uint32_t node);
 bool cluster_node_up_for(const struct cluster *c, uint32_t node, uint32_t ms);
 /* At least one log of @node is full, or its disk stands still. */
 bool cluster_node_full(const struct cluster *c, uint32_t node);
+enum rank_room cluster_node_room(const struct cluster *c, uint32_t node); /* for an empty replica */
 bool cluster_shard_full(const struct cluster *c, uint32_t shard); /* of this node */
 /* The same for the log that holds, or would hold, @group on @node. So that replica can neither lead nor be copied. */
 bool cluster_log_full(const struct cluster *c, uint32_t node, uint64_t group);

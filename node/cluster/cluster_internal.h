@@ -37,6 +37,7 @@ struct cluster_peer {
     bool in_cluster;   /* its hello named our cluster */
     bool member;       /* known to be one (cluster_peers_is_member) */
     uint32_t full_shards; /* one bit for each of its logs that it has reported as full */
+    enum rank_room room;  /* as it has reported */
     struct {
         uint64_t *exceptions; /* ascending; see FullGroups in cluster.proto */
         size_t n;
@@ -376,6 +377,7 @@ struct leaders {
     uint64_t next_all_ms;
     uint32_t own;         /* how many groups this node leads */
     uint32_t full_shards; /* one bit for each local shard whose log is full */
+    enum rank_room room;  /* of this node, as the peers were told */
     uint64_t map_revision; /* of the shard map, when the peers were last told which groups are in full logs */
 };
 

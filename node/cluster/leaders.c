@@ -246,6 +246,7 @@ void leaders_receive(struct cluster *c, uint32_t node, const uint8_t *message, s
     if (p != NULL) {
         p->shards = m->shards <= SHARDS_MAX ? m->shards : 0;
         p->full_shards = p->shards > 0 ? m->full_shards : (uint32_t)m->full;
+        p->room = m->room < RANK_ROOM_NONE ? (enum rank_room)m->room : RANK_ROOM_NONE;
         p->link_cut = m->link_cut;
         p->has_still_log = m->has_still_log;
         p->current_ms = p->starting ? env_now_ms(c->env) : p->current_ms;
@@ -292,6 +293,7 @@ Cairn__Cluster__Leaders leaders_message(const struct cluster *c)
     m.full = c->leaders.full_shards != 0;
     m.full_shards = c->leaders.full_shards;
     m.has_still_log = m.full && !c->closing && cluster_node_has_still_log(c, c->node);
+    m.room = c->leaders.room;
     m.shards = c->id.shards;
     m.link_cut = c->link_cut.is_cut;
     m.serving = c->metadata.current && c->condition.bits != 0;
@@ -409,6 +411,19 @@ bool cluster_node_full(const struct cluster *c, uint32_t node)
     return node == c->node ? c->leaders.full_shards != 0 : p != NULL && p->full_shards != 0;
 }
 
+enum rank_room cluster_node_room(const struct cluster *c, uint32_t node)
+{
+    const struct cluster_peer *p = cluster_peers_find(c, node);
+
+    if (cluster_node_full(c, node)) {
+        return RANK_ROOM_NONE;
+    }
+    if (node == c->node) {
+        return c->leaders.room;
+    }
+    return p != NULL ? p->room : RANK_ROOM_ENOUGH;
+}
+
 bool cluster_node_has_still_log(const struct cluster *c, uint32_t node)
 {
     const struct cluster_peer *p = cluster_peers_find(c, node);
@@ -500,8 +515,25 @@ static void ask_again(struct cluster *c, struct cluster_peer *p)
                                    cairn__cluster__leaders__pack(&m, message)) != 0;
 }
 
+/* As in a plan, all disks of the node count together. */
+static void announce_room(struct cluster *c)
+{
+    int64_t shards = shards_count(c->shards);
+    int64_t percents = 0;
+
+    for (uint32_t i = 0; i < shards; i++) {
+        percents += shard_map_load(c->shards, i).live_percent;
+    }
+    enum rank_room room = node_rank_room(percents <= shards * ROOM_FIT_PERCENT, percents, shards * 100);
+    if (room != c->leaders.room) {
+        c->leaders.room = room;
+        leaders_tell_fitness(c);
+    }
+}
+
 void leaders_tick(struct cluster *c, uint64_t now_ms)
 {
+    announce_room(c);
     for (struct cluster_peer *p = c->peers; p != NULL; p = p->hh.next) {
         if (p->ignored && p->up && cluster_peers_is_member(c, p->node)) {
             ask_again(c, p);

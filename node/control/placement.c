@@ -9,7 +9,6 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
-#include "proto/base/node_rank.h"
 #include "raft/env/env_uuid.h"
 
 #define RECOUNT_MS 10000 /* the nodes' load is read from the metadata at least this often */
@@ -40,7 +39,7 @@ static bool is_chosen(const uint32_t *chosen, uint32_t n, uint32_t node)
 static struct rank_facts facts_of(const struct placement_node *p)
 {
     return (struct rank_facts){.state = node_rank_state(p->alive, p->leaving),
-                               .room = p->full ? RANK_ROOM_NONE : RANK_ROOM_ENOUGH,
+                               .room = p->room,
                                .drained = p->drained,
                                .topic_replicas = p->topic_replicas,
                                .topic_leaders = p->topic_leaders,
@@ -71,13 +70,6 @@ static void count_replica(struct placement_node *p, int change)
     p->topic_replicas += (uint32_t)change;
 }
 
-static void count_leader(struct placement_node *p)
-{
-    p->leaders++;
-    p->topic_leaders++;
-}
-
-/* The first of a partition's nodes is its preferred leader. */
 static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const uint32_t *chosen, uint32_t n_chosen,
                           uint64_t salt)
 {
@@ -93,7 +85,8 @@ static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const 
         if (n_chosen > 0 && replica_rank(nodes, i, chosen, 0, false) > best_rank) {
             continue; /* even in a rack of its own; comparing the racks takes longer */
         }
-        node_rank rank = n_chosen == 0 ? leader_rank(&nodes[i]) : replica_rank(nodes, i, chosen, n_chosen, false);
+        struct rank_facts facts = facts_of(&nodes[i]);
+        node_rank rank = n_chosen == 0 ? node_rank_first(&facts) : replica_rank(nodes, i, chosen, n_chosen, false);
         if (rank < best_rank || (rank == best_rank && nodes[i].leaders < nodes[best].leaders)) {
             best = i;
             best_rank = rank;
@@ -136,10 +129,10 @@ bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, u
         uint32_t best = best_node(nodes, n, chosen, r, salt);
         chosen[r] = best;
         count_replica(&nodes[best], 1);
-        if (r == 0) {
-            count_leader(&nodes[best]);
-        }
         out[r] = nodes[best].node;
+    }
+    if (kept == 0) { /* leading takes no room, so the only node that has some must not lead the whole topic */
+        placement_prefer(nodes, n, out, replication);
     }
     return true;
 }
@@ -187,7 +180,8 @@ void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replic
             first = other;
         }
     }
-    count_leader(first);
+    first->leaders++;
+    first->topic_leaders++;
 }
 
 uint32_t placement_shrink(struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
@@ -255,7 +249,7 @@ uint32_t placement_gather(const struct control *c, struct placement_node nodes[M
                                            .rack = node->rack,
                                            .alive = cluster_node_alive(c->cluster, node->node),
                                            .drained = node->drained,
-                                           .full = cluster_node_full(c->cluster, node->node),
+                                           .room = cluster_node_room(c->cluster, node->node),
                                            .replicas = load.replicas,
                                            .leaders = load.leaders,
                                            .leaving = node->leaving};

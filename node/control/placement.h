@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "proto/base/node_rank.h"
 
 struct placement_node {
     uint32_t node;
@@ -15,7 +16,7 @@ struct placement_node {
     uint32_t replicas; /* replicas on the node; raised by each placement */
     uint32_t leaders;  /* partitions that prefer the node as leader */
     bool leaving;      /* it is chosen last, even after dead nodes */
-    bool full;         /* one of its disks is full, and a new replica might land on that one */
+    enum rank_room room;
     /* Of the topic that is being placed. */
     uint32_t topic_replicas;
     uint32_t topic_leaders;
@@ -37,7 +38,7 @@ bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, u
  * Such nodes remain because the last leaders are chosen without regard to their replicas. Returns whether it has
  * moved one, which may allow a move in another partition. */
 bool placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
-/* The partition has lost its preferred leader: puts the best of @replicas first. */
+/* The partition has no preferred leader: puts the best of @replicas first. */
 void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication);
 /* Drop the worst nodes until @replication are left. Returns how many are left. */
 uint32_t placement_shrink(struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],

@@ -274,6 +274,7 @@ static void surveyed(struct service_survey *v)
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;
         response.log_deleted_bytes += deleted_bytes(v->service, &v->shards[i]);
         response.log_dead_bytes += v->shards[i].freeable_bytes;
+        response.log_fragmented_bytes += v->shards[i].stats.stats.log_dead_bytes - v->shards[i].freeable_bytes;
     }
     if ((m->whole && !list_nodes(r, &response)) ||
         ((m->partitions || m->moving) && !(list_partitions(r, m, &response) && list_decisions(r, &response))) ||

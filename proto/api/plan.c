@@ -32,6 +32,7 @@ static void take_log(struct plan_node *n, const Cairn__Native__SurveyNode *from)
     n->log_bytes = from->log_bytes;
     if (!is_full(from)) { /* a full log refuses records, however much of it could be freed */
         n->log_bytes -= from->log_dead_bytes + from->log_deleted_bytes;
+        n->fragmented_bytes = from->log_fragmented_bytes;
         n->deleted_bytes = from->log_deleted_bytes;
     }
 }

@@ -71,8 +71,8 @@ static uint32_t bypassed_node(const struct plan *plan, const struct plan_partiti
         return PLAN_NODES_MAX;
     }
     set128_for_each (i, plan_better_racks(plan, p, added) & ~p->had) {
-        if (plan_room(&plan->nodes[i], PLAN_FIT_PERCENT) > most) {
-            most = plan_room(&plan->nodes[i], PLAN_FIT_PERCENT);
+        if (plan_room(&plan->nodes[i], ROOM_FIT_PERCENT) > most) {
+            most = plan_room(&plan->nodes[i], ROOM_FIT_PERCENT);
             roomiest = i;
         }
     }
@@ -83,14 +83,14 @@ static void add_lack_of_room(const struct review *r, uint32_t node, int64_t bypa
 {
     const Cairn__Native__SurveyNode *named = r->s->nodes[node];
     const struct plan_node *n = &r->plan->nodes[node];
-    int64_t lack_mb = (bypassed_bytes - plan_room(n, PLAN_FIT_PERCENT)) / MB + 1;
+    int64_t lack_mb = (bypassed_bytes - plan_room(n, ROOM_FIT_PERCENT)) / MB + 1;
 
     json_array_append_new(
         r->obstacles, json_sprintf("Node %u would be %d %% full%s, and takes copies only up to %d %%. Free %" PRId64
                                    " MB on it, enlarge its log by %" PRId64 " MB, or add a node%s.",
                                    named->node, plan_fill_percent(n, bypassed_bytes),
-                                   bypassed_bytes > 0 ? " unless replicas share a rack" : "", PLAN_FIT_PERCENT, lack_mb,
-                                   lack_mb * 100 / PLAN_FIT_PERCENT + 1, named->rack[0] != '\0' ? " in its rack" : ""));
+                                   bypassed_bytes > 0 ? " unless replicas share a rack" : "", ROOM_FIT_PERCENT, lack_mb,
+                                   lack_mb * 100 / ROOM_FIT_PERCENT + 1, named->rack[0] != '\0' ? " in its rack" : ""));
 }
 
 static void review_node(const struct review *r, uint32_t node, bool receives, int64_t bypassed_bytes)
@@ -100,13 +100,13 @@ static void review_node(const struct review *r, uint32_t node, bool receives, in
 
     if (!n->usable) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Node %u gets replicas, but its free space is not known.", id));
-    } else if (bypassed_bytes > 0 || (receives && plan_room(n, PLAN_FIT_PERCENT) < 0)) {
+    } else if (bypassed_bytes > 0 || (receives && plan_room(n, ROOM_FIT_PERCENT) < 0)) {
         add_lack_of_room(r, node, bypassed_bytes);
-    } else if (plan_room(n, PLAN_ROOM_PERCENT) < 0) {
+    } else if (plan_room(n, ROOM_TIGHT_PERCENT) < 0) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Node %u will be %d %% full.", id, plan_fill_percent(n, 0)));
-    } else if (receives && plan_room(n, PLAN_FIT_PERCENT) < n->outgoing_bytes) {
+    } else if (receives && plan_room(n, ROOM_FIT_PERCENT) < n->outgoing_bytes) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Copies to node %u may wait until other replicas have left it.", id));
-    } else if (receives && plan_room(n, PLAN_ROOM_PERCENT) < n->deleted_bytes) {
+    } else if (receives && plan_room(n, ROOM_TIGHT_PERCENT) < n->deleted_bytes) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Deleted topics will be purged early, to make room on node %u.", id));
     }
 }

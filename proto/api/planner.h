@@ -10,11 +10,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/node_rank.h"
 #include "proto/base/set128.h"
 
 #define PLAN_NODES_MAX SET128_SIZE
-#define PLAN_ROOM_PERCENT 75          /* no goal fills a log beyond this, and fuller ones are relieved */
-#define PLAN_FIT_PERCENT 90           /* nodes begin no copy that would fill a log beyond this */
+#define PLAN_NOISE_PERCENT 3 /* of a log: so near to ROOM_TIGHT_PERCENT, neither its room nor its excess starts a plan */
 #define PLAN_MARGIN_PERCENT 20        /* of the mean: nodes whose bytes differ by less are even, ... */
 #define PLAN_MARGIN_BYTES (256 << 20) /* ... and so are those that differ by less than this */
 #define PLAN_REQUEST_BYTES 4096       /* load is in bytes per second, and a request counts as so many */
@@ -44,6 +44,7 @@ struct plan_node {
     bool leaving; /* the plan empties it */
     int64_t log_bytes; /* that it cannot free by itself; then the result */
     int64_t log_bytes_max;
+    int64_t fragmented_bytes; /* of @log_bytes: dead, but in files that the cleaner leaves alone */
     int64_t deleted_bytes; /* of restorable topics, in addition. Only a required change may have them purged */
     /* plan_count() sets the rest. Coordinators are spread by themselves: [1] counts them, and [0] all others. */
     int32_t replicas[2];

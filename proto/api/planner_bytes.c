@@ -18,7 +18,8 @@
 /* Moves the replica whose size is nearest to @wanted, of the topic that @to lacks most. */
 static bool relieve(struct plan *plan, uint32_t from, uint32_t to, int64_t wanted)
 {
-    int64_t useless = -plan_room(&plan->nodes[from], PLAN_ROOM_PERCENT) / plan->n_partitions;
+    const struct plan_node *n = &plan->nodes[from];
+    int64_t useless = (plan_noise_bytes(plan, n) - plan_live_room(n)) / plan->n_partitions;
     struct plan_scan scan = plan_sample(plan, plan->work->all, from);
     uint32_t seen = 0;
     struct plan_step best = {0};
@@ -57,8 +58,8 @@ static bool step_room(struct plan *plan, set128 targets[PLAN_NODES_MAX])
     set128_for_each (i, plan->work->usable) {
         const struct plan_node *n = &plan->nodes[i];
         used_ppm[i] = (int64_t)(1e6 * (double)n->log_bytes / ((double)n->log_bytes_max + 1e6));
-        all_room += MAX(plan_room(n, PLAN_ROOM_PERCENT), 0);
-        overfull |= (set128)(plan_room(n, PLAN_ROOM_PERCENT) < 0) << i;
+        all_room += MAX(plan_live_room(n), 0);
+        overfull |= (set128)(plan_live_room(n) < 0) << i;
     }
     set128_for_each (i, overfull) {
         givers |= (set128)((targets[i] & ~overfull) != 0) << i;
@@ -68,7 +69,7 @@ static bool step_room(struct plan *plan, set128 targets[PLAN_NODES_MAX])
     }
     uint32_t from = plan_highest(givers, used_ppm);
     uint32_t to = plan_lowest(targets[from] & ~overfull, used_ppm);
-    int64_t excess = -plan_room(&plan->nodes[from], PLAN_ROOM_PERCENT);
+    int64_t excess = -plan_live_room(&plan->nodes[from]);
     if (!relieve(plan, from, to, MIN(2 * excess, all_room / set128_count(overfull)))) {
         targets[from] &= ~set128_of(to);
     }
@@ -80,7 +81,7 @@ void plan_make_room(struct plan *plan)
     set128 targets[PLAN_NODES_MAX] = {0};
 
     set128_for_each (i, plan->work->usable) {
-        if (plan_room(&plan->nodes[i], PLAN_ROOM_PERCENT) < 0) {
+        if (plan_live_room(&plan->nodes[i]) < -plan_noise_bytes(plan, &plan->nodes[i])) {
             targets[i] = plan_all_targets(plan, i, plan->work->all);
         }
     }

@@ -5,7 +5,6 @@
 #include <stddef.h>
 
 #include "proto/api/planner.h"
-#include "proto/base/node_rank.h"
 
 #define PLAN_NO_NODE PLAN_NODES_MAX
 
@@ -79,6 +78,9 @@ struct plan_scan plan_sample(const struct plan *plan, struct plan_range range, u
 struct plan_partition *plan_next(const struct plan *plan, const struct plan_index *index, struct plan_scan *scan);
 #define for_each_indexed(p, plan, index, scan)                                                                         \
     for (struct plan_partition *p = plan_next(plan, index, scan); (p) != NULL; (p) = plan_next(plan, index, scan))
+/* What the goals may add to a node. Negative: they should relieve it. */
+int64_t plan_live_room(const struct plan_node *n);
+int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n); /* by which a strict pass doubts that */
 /* Of @node for @p, without what it has of @p. @others: the partition's other nodes. */
 struct rank_facts plan_facts(const struct plan *plan, const struct plan_partition *p, set128 others, uint32_t node);
 /* Where the replica of @p on @from may go, if there is room. */

@@ -49,7 +49,7 @@ static uint32_t node_to_add(const struct plan *plan, const struct plan_partition
 
     set128_for_each (i, candidates) {
         const struct plan_node *n = &plan->nodes[i];
-        if (!n->down && (!n->usable || plan_log_bytes(p) <= plan_room(n, PLAN_FIT_PERCENT))) {
+        if (!n->down && (!n->usable || plan_log_bytes(p) <= plan_room(n, ROOM_FIT_PERCENT))) {
             fitting |= set128_of(i);
         }
     }

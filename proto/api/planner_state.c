@@ -260,15 +260,28 @@ int64_t plan_room(const struct plan_node *n, int percent)
     return n->log_bytes_max / 100 * percent - n->log_bytes;
 }
 
+/* Replicas share files, so the first ones that leave only turn into fragmented bytes, and a later one frees them all.
+ * Goals that counted these bytes would relieve a node in plan after plan, and then fill it again. */
+int64_t plan_live_room(const struct plan_node *n)
+{
+    return plan_room(n, ROOM_TIGHT_PERCENT) + n->fragmented_bytes;
+}
+
+int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n)
+{
+    if (!plan->work->strict || plan->work->only_required) {
+        return 0;
+    }
+    return n->log_bytes_max / 100 * PLAN_NOISE_PERCENT;
+}
+
 static enum rank_room room_for(const struct plan_node *n, int64_t bytes)
 {
     if (!n->usable) {
         return RANK_ROOM_TIGHT; /* it is not known */
     }
-    if (bytes > plan_room(n, PLAN_FIT_PERCENT)) {
-        return RANK_ROOM_NONE;
-    }
-    return bytes > plan_room(n, PLAN_ROOM_PERCENT) - n->deleted_bytes ? RANK_ROOM_TIGHT : RANK_ROOM_ENOUGH;
+    int64_t live_bytes = n->log_bytes - n->fragmented_bytes + n->deleted_bytes;
+    return node_rank_room(bytes <= plan_room(n, ROOM_FIT_PERCENT), live_bytes + bytes, n->log_bytes_max);
 }
 
 struct rank_facts plan_facts(const struct plan *plan, const struct plan_partition *p, set128 others, uint32_t node)
@@ -358,12 +371,12 @@ static bool target_takes(const struct plan *plan, const struct plan_step *step)
     const struct plan_node *n = &plan->nodes[step->to];
     int64_t log_bytes = plan_log_bytes(step->p) - plan_log_bytes(back);
     int64_t bytes = step->p->bytes - back->bytes;
-    int64_t room = plan_room(n, PLAN_ROOM_PERCENT) - n->deleted_bytes;
+    int64_t room = plan_live_room(n) - n->deleted_bytes - plan_noise_bytes(plan, n);
 
     /* Unless the replica moves on, the required change shares a rack or does not fit. */
     if (plan->work->only_required &&
-        (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], PLAN_FIT_PERCENT) < 0)) {
-        room = plan_room(n, PLAN_FIT_PERCENT);
+        (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], ROOM_FIT_PERCENT) < 0)) {
+        room = plan_room(n, ROOM_FIT_PERCENT);
     }
     if (log_bytes >= 0 && log_bytes > room) {
         return false;
@@ -384,7 +397,7 @@ static bool fits_at_peak(const struct plan *plan, const struct plan_step *step)
     if (step->back != NULL && !set128_has(step->back->had, step->to)) {
         bytes -= plan_log_bytes(step->back);
     }
-    return set128_has(step->p->had, step->to) || bytes <= plan_room(n, PLAN_FIT_PERCENT);
+    return set128_has(step->p->had, step->to) || bytes <= plan_room(n, ROOM_FIT_PERCENT);
 }
 
 bool plan_allows(const struct plan *plan, const struct plan_step *step)

@@ -1,5 +1,6 @@
 /* The order in which nodes get a replica, or the leadership, of a partition. Everything that places partitions uses it:
- * node/control/placement.c, which knows only the metadata, and the planner of proto/api, which also knows the sizes.
+ * node/control/placement.c, which knows the metadata and which nodes have room, and the planner of proto/api, which
+ * also knows the sizes.
  *
  * Racks come first, then room, then the spread of the partition's own topic, and last the nodes' totals. The topic goes
  * before the totals because topics differ in size and traffic: an empty node must not get all of the next one. */
@@ -9,11 +10,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define ROOM_TIGHT_PERCENT 75 /* a log with more live data gets only the replicas that have no better place */
+#define ROOM_FIT_PERCENT 90   /* nodes begin no copy that would fill a log beyond this */
+
 enum rank_state { RANK_UP, RANK_DOWN, RANK_LEAVING };
 
+/* Nodes send these numbers to each other. */
 enum rank_room {
     RANK_ROOM_ENOUGH,
-    RANK_ROOM_TIGHT, /* the replica fits, but the next rebalance would relieve the node */
+    RANK_ROOM_TIGHT, /* the replica fits, but a rebalance would not put it there */
     RANK_ROOM_NONE,
 };
 
@@ -39,6 +44,16 @@ static inline enum rank_state node_rank_state(bool alive, bool leaving)
         return RANK_LEAVING;
     }
     return alive ? RANK_UP : RANK_DOWN;
+}
+
+/* @live_bytes include the replica. Whether it @fits depends on how it arrives: a restore has other limits than a copy.
+ */
+static inline enum rank_room node_rank_room(bool fits, int64_t live_bytes, int64_t limit_bytes)
+{
+    if (!fits) {
+        return RANK_ROOM_NONE;
+    }
+    return live_bytes > limit_bytes / 100 * ROOM_TIGHT_PERCENT ? RANK_ROOM_TIGHT : RANK_ROOM_ENOUGH;
 }
 
 /* Appends a criterion that decides among equal ranks. */
@@ -67,6 +82,12 @@ static inline node_rank node_rank_leader(const struct rank_facts *f)
     rank = node_rank_then(rank, f->topic_leaders, 32);
     rank = node_rank_then(rank, f->leaders, 32);
     return node_rank_then(rank, f->replicas, 32);
+}
+
+/* For the first replica of a new partition, which should also lead it. */
+static inline node_rank node_rank_first(const struct rank_facts *f)
+{
+    return node_rank_then(f->state, f->room, 2) << 120 | node_rank_leader(f);
 }
 
 #endif

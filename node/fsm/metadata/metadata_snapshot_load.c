@@ -37,7 +37,8 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     m->producer_id_low_end = head->producer_id_low_end;
     m->cluster_version = head->cluster_version;
     m->founding = head->founding;
-    if (!metadata_backup_restore(&m->backup, head->backup) || metadata_erasure_restore(&m->erasure, head->erasure) != 0) {
+    if (!metadata_backup_restore(&m->backup, head->backup) ||
+        metadata_erasure_restore(&m->erasure, head->erasure) != 0) {
         return ERR_MALFORMED;
     }
     for (size_t i = 0; i < head->n_tombstones; i++) {
@@ -52,7 +53,8 @@ static int take_head(struct metadata_fsm *m, const Cairn__State__MetadataHead *h
     for (size_t i = 0; i < head->n_additions; i++) {
         const Cairn__State__PartitionAddition *from = head->additions[i];
         struct partition_addition added = {.index = from->index, .begin = from->begin, .end = from->end};
-        if (!get_uuid(&from->topic_id, &added.topic) || added.begin >= added.end || added.end > METADATA_PARTITIONS_MAX) {
+        if (!get_uuid(&from->topic_id, &added.topic) || added.begin >= added.end ||
+            added.end > METADATA_PARTITIONS_MAX) {
             return ERR_MALFORMED;
         }
         if (partition_additions_append(m, &added) != 0) {

@@ -144,7 +144,9 @@ static void take_report(struct space_node *space, const Cairn__Native__NodeSpace
                 live_bytes += MIN(report->logs[other]->live_bytes, LIMIT_MAX_BYTES);
             }
         }
-        space->logs[i].room_bytes = (int64_t)(limit_bytes / 100 * fill_percent) - (as_empty ? 0 : (int64_t)live_bytes);
+        space->logs[i].limit_bytes = (int64_t)limit_bytes;
+        space->logs[i].live_bytes = as_empty ? 0 : (int64_t)live_bytes;
+        space->logs[i].room_bytes = (int64_t)(limit_bytes / 100 * fill_percent) - space->logs[i].live_bytes;
         space->logs[i].by_disk = log->shares_with != 0 && !log->by_max_bytes;
         space->logs[i].shares_with = log->shares_with;
     }
@@ -178,13 +180,15 @@ static int64_t needed_bytes(const struct space_node *space, uint32_t shard)
 }
 
 /* A node with several disks may choose another shard than the default (node/shard/shard_map.h), but an emptier one. */
-static bool has_room(const struct space_node *space, uint64_t group, uint64_t bytes)
+static enum rank_room room_for(const struct space_node *space, uint64_t group, uint64_t bytes)
 {
     if (space == NULL || space->n_logs == 0) {
-        return true;
+        return RANK_ROOM_ENOUGH;
     }
     uint32_t shard = (uint32_t)(group % space->n_logs);
-    return needed_bytes(space, shard) + (int64_t)bytes <= space->logs[shard].room_bytes;
+    const struct space_log *log = &space->logs[shard];
+    int64_t needed = needed_bytes(space, shard) + (int64_t)bytes;
+    return node_rank_room(needed <= log->room_bytes, log->live_bytes + needed, log->limit_bytes);
 }
 
 void space_plan_add(struct space_plan *plan, uint32_t node, uint64_t group, int64_t bytes)
@@ -203,10 +207,10 @@ void space_plan_place(struct space_plan *plan, uint64_t group, uint64_t bytes, u
     bool fits = nodes[0] != 0;
 
     for (uint32_t r = 0; r < replication && fits; r++) {
-        fits = has_room(space_of_node(plan, nodes[r]), group, bytes);
+        fits = room_for(space_of_node(plan, nodes[r]), group, bytes) == RANK_ROOM_ENOUGH;
     }
     for (uint32_t i = 0; i < plan->n && !fits; i++) {
-        plan->nodes[i].full = !has_room(&plan->space[i], group, bytes);
+        plan->nodes[i].room = room_for(&plan->space[i], group, bytes);
     }
     if (!fits && placement_choose(plan->nodes, plan->n, replication, group, chosen)) {
         memcpy(nodes, chosen, replication * sizeof *nodes);

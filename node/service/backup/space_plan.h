@@ -25,7 +25,9 @@ struct space_plan {
     struct space_node {
         uint32_t n_logs; /* 0: the node has not reported, and everything is assumed to fit */
         struct space_log {
-            int64_t room_bytes;
+            int64_t limit_bytes;
+            int64_t live_bytes;
+            int64_t room_bytes; /* until the restore stops */
             int64_t planned_bytes;
             uint32_t shares_with; /* as in LogSpace */
             bool by_disk;         /* free disk space is the limit, not log.max.bytes */
@@ -39,7 +41,7 @@ void space_plan_init(struct space_plan *plan, const struct service *s, Cairn__Na
                      size_t n_reports, unsigned fill_percent, bool as_empty);
 /* Counts a replica of @group on @node. Negative @bytes take that back. */
 void space_plan_add(struct space_plan *plan, uint32_t node, uint64_t group, int64_t bytes);
-/* Counts the replicas of @group. If @nodes are zeroed, or one of them has no room, it chooses them first. */
+/* Counts the replicas of @group. If @nodes are zeroed, or one of them is short of room, it chooses them first. */
 void space_plan_place(struct space_plan *plan, uint64_t group, uint64_t bytes, uint32_t *nodes, uint32_t replication);
 /* Whether all that was counted fits. If not, @text (ERRMSG_SIZE) names the log that lacks the most. */
 bool space_plan_fits(const struct space_plan *plan, char *text);

@@ -1,16 +1,15 @@
 /* While nodes are decommissioned or healed, this job plans where their replicas go, exactly as `cairn node
- * decommission` has shown it. node/control/evacuate.c makes the moves, and knows neither sizes nor free space by
- * itself. */
+ * decommission` has shown it. node/control/evacuate.c makes the moves, and does not know the sizes by itself. */
 #include <stdlib.h>
 
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
-#include "proto/api/planner.h"
+#include "proto/base/node_rank.h"
 #include "raft/wal/wal_shares.h"
 
 #define REPLAN_MS 30000
 
-_Static_assert(PLAN_FIT_PERCENT == WAL_LEVEL_MOVE, "a plan must not contain moves that the nodes refuse");
+_Static_assert(ROOM_FIT_PERCENT == WAL_LEVEL_MOVE, "a plan must not contain moves that the nodes refuse");
 
 static uint64_t generation(struct service *s, uint64_t key)
 {

@@ -19,7 +19,8 @@ int64_t partition_aborts_from(const struct partition *p)
 static bool has_outlived_aborts(const struct partition *p, const struct partition_fetch *fetch)
 {
     if (fetch->position <= partition_fsm_high_watermark(p->fsm) &&
-        (partition_aborts_from(p) == fetch->aborts_from || partition_aborts_from(p) <= MAX(fetch->offset, fetch->named_end))) {
+        (partition_aborts_from(p) == fetch->aborts_from ||
+         partition_aborts_from(p) <= MAX(fetch->offset, fetch->named_end))) {
         return false;
     }
     for (uint32_t i = 0; i < fetch->n; i++) {

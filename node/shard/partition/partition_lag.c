@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "raft/env/env_progress.h"
@@ -213,26 +212,15 @@ static void read_bucket(struct segment_waiter *waiter, int status)
 }
 
 /* @features: what they have told of @p. */
-/* Of the local batches, those that are also in the bucket. */
-static int64_t uploaded_bytes(const struct partition *p)
-{
-    int64_t end = partition_fsm_stored_end(p->fsm);
-
-    if (!p->settings.tier.enabled || end <= partition_fsm_local_start(p->fsm)) {
-        return 0;
-    }
-    const struct batch_part *part = batch_index_part(&p->index, p->fsm, end);
-    return part == NULL ? batch_index_bytes(&p->index) : part->bytes_before - p->index.parts[0].bytes_before;
-}
-
 static struct replica_size size_of(const struct partition *p, const struct partition_size *features)
 {
     int64_t bytes = batch_index_bytes(&p->index);
     int64_t overhead_bytes = (int64_t)group_overhead_bytes(p->replica.group) + features->once.disk_bytes;
+    int64_t uploaded_bytes = p->settings.tier.enabled ? MAX(bytes - features->tier.lag_bytes, 0) : 0;
     struct replica_size size = {p->replica.id, bytes, bytes + overhead_bytes, compactor_spare_bytes(p), 0};
 
     if (!p->settings.topic_deleted) {
-        size.required_bytes = size.disk_bytes - uploaded_bytes(p);
+        size.required_bytes = size.disk_bytes - uploaded_bytes;
     }
     return size;
 }

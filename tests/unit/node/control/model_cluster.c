@@ -156,7 +156,8 @@ bool model_holds(const ModelPartition *p, uint32_t id)
 void model_measure(void)
 {
     for (size_t i = 0; i < model.n_nodes; i++) {
-        model.nodes[i]->log_bytes = model.nodes[i]->log_dead_bytes + model.nodes[i]->log_deleted_bytes;
+        ModelNode *n = model.nodes[i];
+        n->log_bytes = n->log_dead_bytes + n->log_deleted_bytes + n->log_fragmented_bytes;
     }
     for (size_t i = 0; i < model.n_partitions; i++) {
         ModelPartition *p = model.partitions[i];
@@ -222,7 +223,7 @@ void model_follow(const json_t *plan)
         const json_t *shown = json_object_get(json_array_get(json_object_get(plan, "nodes"), i), "fill_percent");
         int64_t peak = n->log_bytes - n->log_dead_bytes + incoming[n->node];
         if (incoming[n->node] > 0) {
-            assert_true(100 * peak <= PLAN_FIT_PERCENT * n->log_bytes_max);
+            assert_true(100 * peak <= ROOM_FIT_PERCENT * n->log_bytes_max);
             assert_in_range(model_number(shown, "peak") - 100 * peak / n->log_bytes_max, 0, 1);
         }
     }

@@ -135,13 +135,13 @@ static void a_node_with_a_full_disk_is_chosen_only_if_it_must_be(void **state)
     uint32_t out[METADATA_REPLICAS_MAX];
     (void)state;
     make(nodes, 4, NULL);
-    nodes[1].full = true;
+    nodes[1].room = RANK_ROOM_NONE;
     for (uint32_t p = 0; p < 12; p++) {
         assert_true(placement_choose(nodes, 4, 3, p, out));
     }
     assert_int_equal(nodes[1].replicas, 0);
     make(nodes, 4, racks);
-    nodes[1].full = nodes[2].full = true;
+    nodes[1].room = nodes[2].room = RANK_ROOM_NONE;
     for (uint32_t p = 0; p < 12; p++) {
         assert_true(placement_choose(nodes, 4, 3, p, out));
     }

@@ -221,7 +221,7 @@ static void check_balanced(const json_t *plan)
         for (size_t k = 0; k < model.n_nodes && racks_of(p) < p->n_replicas; k++) {
             const ModelNode *n = model.nodes[k];
             if (in_rack_of(p, p->n_replicas, n) == 0) {
-                assert_true(n->drained || !has_room(n, p->bytes, PLAN_ROOM_PERCENT));
+                assert_true(n->drained || !has_room(n, p->bytes, ROOM_TIGHT_PERCENT - PLAN_NOISE_PERCENT));
                 assert_true(admits(plan, "racks"));
             }
         }
@@ -285,6 +285,54 @@ static void every_history_keeps_racks_room_and_spread(void **state)
     assert_true(seen.unfinished <= seen.rebalances / 10 + 1);
 }
 
+/* A node's figures after a plan are never quite those that it predicted: replicas that leave fragment their files, and
+ * a copy has another overhead than its source. */
+static size_t moves_with_other_figures(void)
+{
+    model_measure();
+    for (size_t i = 0; i < model.n_nodes; i++) {
+        ModelNode *n = model.nodes[i];
+        n->log_fragmented_bytes = n->log_bytes / 100 * model_draw(0, 15);
+        n->log_bytes += n->log_fragmented_bytes + (n->log_bytes / 1000 * ((int64_t)model_draw(0, 60) - 30));
+    }
+    json_t *plan = document_plan(&model, &(struct plan_params){.goals = PLAN_ALL});
+    size_t moves = model_count(plan, "moves");
+    json_decref(plan);
+    for (size_t i = 0; i < model.n_nodes; i++) {
+        model.nodes[i]->log_fragmented_bytes = 0;
+    }
+    return moves;
+}
+
+static void nearly_full_clusters_need_no_second_plan(void **state)
+{
+    unsigned checked = 0;
+
+    is_tight = has_load = false;
+    for (seed = first_seed; seed < first_seed + n_seeds; seed++) {
+        model_begin(seed);
+        n_racks = model_draw(0, 3);
+        for (uint32_t n = model_draw(4, 7); n > 0; n--) {
+            add_node();
+            model.nodes[model.n_nodes - 1]->log_dead_bytes = 0;
+        }
+        while (model.n_partitions < 100) {
+            add_partitions(model.n_partitions, model_draw(1, 3));
+        }
+        model_measure();
+        for (size_t i = 0; i < model.n_nodes; i++) {
+            model.nodes[i]->log_bytes_max = model.nodes[i]->log_bytes / model_draw(60, 88) * 100;
+        }
+        const json_t *plan = model_plan((struct plan_params){.goals = PLAN_ALL});
+        if (model_number(plan, "copies") > 0 && json_is_false(json_object_get(plan, "unfinished"))) {
+            model_follow(plan);
+            assert_int_equal(moves_with_other_figures(), 0);
+            checked++;
+        }
+    }
+    assert_true(checked >= n_seeds / 2);
+}
+
 static int print_progress(void **state)
 {
     print_message("at seed %u: %u changes made, %u refused; %u rebalances, %u further plans for lack of room\n", seed,
@@ -296,6 +344,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(every_history_keeps_racks_room_and_spread, print_progress),
+        cmocka_unit_test_teardown(nearly_full_clusters_need_no_second_plan, print_progress),
     };
 
     if (argc == 3) {

@@ -4,6 +4,7 @@
  * has room to wait in is not restarted. */
 #include <stdlib.h>
 
+#include "node/fsm/metadata/metadata_changes.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/record/record_builder.h"
 #include "raft/group/internal.h"
@@ -194,6 +195,68 @@ static void of_two_copies_from_different_leaders_only_one_fits(void **state)
     assert_false(has_finding("move_stalled", "", ""));
 }
 
+static void replica_replaced(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+{
+    assert_int_equal(error, 0);
+    assert_int_equal(reply->error, 0);
+}
+
+/* As a node does when it finds its replica damaged. */
+static void replace_last_replica(const char *name)
+{
+    static struct cluster_proposal proposal;
+    const struct metadata_partition *p = metadata_fsm_topic_named(metadata(), name)->partitions;
+    struct metadata_replica old = p->replicas[p->n_replicas - 1];
+    Cairn__Command__MetadataCommand command = CAIRN__COMMAND__METADATA_COMMAND__INIT;
+    Cairn__Command__ReplaceReplica replace = CAIRN__COMMAND__REPLACE_REPLICA__INIT;
+
+    replace.group = p->group;
+    replace.old_replica = old.replica;
+    replace.node = old.node;
+    replace.disk_id = (ProtobufCBinaryData){sizeof old.disk_id.bytes, old.disk_id.bytes};
+    command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_REPLACE_REPLICA;
+    command.replace_replica = &replace;
+    proposal = (struct cluster_proposal){.done = replica_replaced, .timeout_ms = 10000};
+    cluster_propose(node_cluster(d.nodes[0].node), &command, &proposal);
+}
+
+static void a_repair_in_place_waits_for_room(void **state)
+{
+    set_config("copy.max.bytes.per.second", "10000000");
+    fill_node("t", "124", 50);
+    fill_node("old", "4", 85);
+    topic = metadata_fsm_topic_named(metadata(), "t")->id;
+    door_kill(&d, TARGET);
+    replace_last_replica("t");
+    d.nodes[TARGET - 1].log_max_bytes = 22 * MIB; /* for either topic, but not for both */
+    door_start(&d, TARGET);
+    door_run(&d, 10000);
+    uint64_t successor = metadata_fsm_topic_named(metadata(), "t")->partitions[0].replicas[2].replica;
+    pass_seconds(15);
+    assert_true(health().newest_voter < successor);
+    assert_true(has_finding("move_stalled", "Repairs are stalled", "free space"));
+    assert_true(has_finding("move_stalled", "beyond 100 %", "node 4"));
+
+    assert_int_equal(door_purge_topic(&d, "old"), 0);
+    STEP_UNTIL(health().newest_voter == successor)
+    assert_false(has_finding("move_stalled", "", ""));
+}
+
+static void new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share(void **state)
+{
+    fill_node("old", "4", 85);
+    struct metadata_node_load before = metadata_node_load(metadata(), TARGET);
+    assert_int_equal(door_create_topic(&d, "single", 4, 1, &topic), 0);
+    assert_int_equal(door_create_topic(&d, "triple", 4, 3, &topic), 0);
+    assert_int_equal(door_create_topic(&d, "everywhere", 8, 4, &topic), 0);
+    pass_seconds(1);
+    assert_int_equal(metadata_node_load(metadata(), TARGET).replicas, before.replicas + 8);
+    assert_int_equal(metadata_node_load(metadata(), TARGET).leaders, before.leaders + 2);
+
+    assert_int_equal(door_purge_topic(&d, "old"), 0);
+    STEP_UNTIL(cluster_node_room(node_cluster(d.nodes[0].node), TARGET) == RANK_ROOM_ENOUGH)
+}
+
 /* ---- the source's compaction ---- */
 
 static void a_move_ends_at_85_percent(void **state)
@@ -262,6 +325,8 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         SMALL(of_two_copies_from_different_leaders_only_one_fits),
+        SMALL(a_repair_in_place_waits_for_room),
+        SMALL(new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share),
         SMALL(a_move_ends_at_85_percent),
         SMALL(a_repair_ends_at_85_percent),
         SMALL(a_copy_that_is_restarted_is_reported_and_loses_the_default_throttle),
