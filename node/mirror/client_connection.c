@@ -161,8 +161,10 @@ int client_conn_exchange(struct mirror_connection *k, int16_t api, int16_t versi
     k->api = a;
     k->version = version;
     k->correlation_id = header.correlation_id;
-    /* A caller's request has its own timer. This one also limits the wait if that request is cancelled. */
-    env_timer_start(k->env, &k->timer, k->state == CONNECTION_READY ? IDLE_MS : LOGIN_STEP_TIMEOUT_MS);
+    /* A caller's request has its own timer. This one limits the wait if that request is cancelled, because later ones
+     * queue behind it, and a broker that has lost power never closes the connection. */
+    env_timer_start(k->env, &k->timer,
+                    k->state == CONNECTION_READY ? MIRROR_REQUEST_TIMEOUT_MS : LOGIN_STEP_TIMEOUT_MS);
     stream_write(&k->stream, &w->write, &(struct iovec){w->bytes, w->size}, 1);
     return 0;
 }

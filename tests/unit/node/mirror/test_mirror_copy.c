@@ -10,6 +10,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
+#include "node/mirror/mirror_client.h"
 #include "proto/kafka/kafka_error.h"
 #include "proto/kafka/messages/list_offsets.h"
 #include "proto/record/record_batch.h"
@@ -714,6 +715,22 @@ static void a_broker_that_falls_silent_is_left(void **state)
     mirror_await_copied(&w, p);
 }
 
+/* The fetch that was under way is cancelled, and nothing tells its connection that the broker has restarted. */
+static void a_broker_that_has_lost_power_is_used_again(void **state)
+{
+    copy_three_batches();
+    door_run(&w.door, 100);
+    sim_node_kill(w.source.brokers[0].machine, SIM_END_POWER);
+    uint64_t lost_ns = sim_world_now(w.door.world);
+    mirror_world_pause(&w, true);
+    door_run(&w.door, 2000);
+    source_start(&w.source, 1);
+    mirror_world_pause(&w, false);
+    refill();
+    mirror_await_copied(&w, p);
+    assert_in_range((sim_world_now(w.door.world) - lost_ns) / SIM_MS, 0, MIRROR_REQUEST_TIMEOUT_MS + 10000);
+}
+
 static void it_logs_in_again_before_the_session_ends(void **state)
 {
     uint64_t connections;
@@ -947,6 +964,7 @@ int main(int argc, char **argv)
         ON(one_node, missing_rights_and_a_lost_source_are_reported_and_pass),
         ON(three_nodes, a_new_leader_does_not_report_a_small_lag_that_it_cannot_know),
         ON(one_node, a_broker_that_falls_silent_is_left),
+        ON(one_node, a_broker_that_has_lost_power_is_used_again),
         ON(one_node, it_logs_in_again_before_the_session_ends),
         ON(NULL, it_pauses_while_the_log_is_nearly_full),
         ON(three_nodes, the_rate_limit_holds_for_the_whole_cluster),
