@@ -31,6 +31,9 @@ int64_t account_records_of(const struct service_lag_part *p)
 
 bool account_is_measured(const struct service_lag_part *p)
 {
+    if (p->role == LAG_ROLE_FAILED && !p->queue.exists && account_lag_of(p) > 0) {
+        return false; /* only the queue knows which reports are finished */
+    }
     return p->queue.lost >= 0 && (p->error == 0 || (p->queue.deleted && p->queue.exists));
 }
 
@@ -89,6 +92,9 @@ static void add_reports(struct group_account *a, const struct service_lag_part *
 {
     bool is_unadmitted = p->queue.unfinished == 0 || account_waits_for_transaction(p);
 
+    if (!p->queue.exists) {
+        return;
+    }
     a->retrying += records;
     add_wait(&a->unmoved, p, records, MAX(p->queue.overdue_ms, is_unadmitted ? p->due_ms : 0));
 }

@@ -173,6 +173,9 @@ void lag_ask_queues(struct service_groups *fetch)
     struct service_lag *l = fetch->data;
     struct service *s = l->service;
 
+    if (!s->ending) {
+        service_queues_publish(s); /* a node that has just started has no rules before its next tick */
+    }
     for (; l->looked < fetch->n; l->looked++) {
         struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
         struct service_lag_group *group = &l->groups[l->looked];
@@ -293,6 +296,18 @@ static int add_letters(struct service_lag *l, struct service_lag_group *group)
     return rv;
 }
 
+/* After a restart, no replica may report the queue of a partition of GROUP.failed, although it has records. */
+static int add_unreported_failures(struct service_lag *l, struct service_lag_group *group, uint32_t first)
+{
+    const struct queue_rules *rules = service_queue_rules(l->service, group->group);
+    const struct metadata_topic *t = topic_of(l->service, group->group, QUEUE_FAILED_SUFFIX);
+
+    if (t == NULL || !rules->retries || rules->failed.n == 0 || group->queues_hidden || topic_follows(&t->mirroring)) {
+        return 0;
+    }
+    return add_topic(l, group, first, t, LAG_ROLE_FAILED, true);
+}
+
 /* A record that waits for its next attempt holds the start offset of a queue, but the queue is not behind. */
 static int add_due_offsets(struct service_lag *l, uint32_t first)
 {
@@ -387,8 +402,9 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
         add_reported(l, first, &l->queues[group->first_queue + group->n_queues + i]);
     }
     group->n_parts = l->ends.n - first;
+    uint32_t first_failed = l->ends.n;
     rv = add_queues(l, group, QUEUE_FAILED, false);
-    for (uint32_t i = first + group->n_parts; i < l->ends.n; i++) {
+    for (uint32_t i = first_failed; i < l->ends.n; i++) {
         l->parts[i].subscribed = f->activity.n_members == 0;
     }
     if (!f->share && service_queue_rules(l->service, group->group)->retries) { /* otherwise only while it has records */
@@ -399,6 +415,9 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
     }
     if (rv == 0) {
         rv = add_letters(l, group);
+    }
+    if (rv == 0 && !f->share) {
+        rv = add_unreported_failures(l, group, first_failed);
     }
     for (enum queue_kind kind = QUEUE_FAILED; rv == 0 && kind <= QUEUE_RETIRED; kind++) {
         rv = add_queues(l, group, kind, true);

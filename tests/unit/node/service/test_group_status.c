@@ -732,6 +732,40 @@ static void deleted_topics_count_without_any_node_remembering_them(void **state)
     expect_account(0, 0, true);
 }
 
+static bool has_coordinator(void *data)
+{
+    for (unsigned i = 0; i < d.n; i++) {
+        if (d.nodes[i].node == NULL || !service_is_current(node_service(d.nodes[i].node))) {
+            return false;
+        }
+    }
+    return service_coordinator_of(node_service(d.nodes[0].node), "g") != 0;
+}
+
+/* The first requests come before the nodes have read the rules of queues, and before g.failed has its queue. */
+static void account_has_its_retries_right_after_a_restart(void **state)
+{
+    struct uuid failed = enable_retries("24");
+
+    commit("g", 0);
+    write_records(&failed, 0, 7);
+    for (unsigned restart = 0; restart < 4; restart++) {
+        for (unsigned id = 1; id <= d.n; id++) {
+            door_kill(&d, id);
+            door_start(&d, id);
+        }
+        assert_true(sim_world_run_until_true(d.world, has_coordinator, NULL, 30 * SIM_S));
+        admin = door_connect_admin(&d, 1);
+        const Cairn__Native__GroupAccount *a = NULL;
+        for (unsigned i = 0; a == NULL || !a->complete; i++) {
+            assert_in_range(i, 0, 1000);
+            door_run(&d, 10);
+            a = ask_lag("g", false)->account;
+        }
+        assert_int_equal(a->retrying_records, 7);
+    }
+}
+
 static void open_before_finalizing(void)
 {
     door_defaults(&d);
@@ -938,6 +972,7 @@ int main(void)
                                         open_monitored, close_all),
         cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
+        cmocka_unit_test_setup_teardown(account_has_its_retries_right_after_a_restart, setup, close_all),
         cmocka_unit_test_teardown(retries_that_a_deleted_group_may_have_read_are_only_a_note, close_all),
         cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
                                         close_all),
