@@ -139,9 +139,10 @@ static const char *check_once(const struct partition_fsm *p)
     if (p->once == NULL) {
         return NULL;
     }
-    /* Only a marker releases these values. Without a transaction none comes, and they could never be written. */
+    /* Only a marker releases these values. Without a transaction none comes, and they could never be written.
+     * A mirror begins no transaction for a batch that the source has emptied, so a set without values needs none. */
     for (const struct once_pending *t = p->once->pending; t != NULL; t = t->next) {
-        if (transactions_offset(p->transactions, t->producer_id) < 0) {
+        if (t->values.end > 0 && transactions_offset(p->transactions, t->producer_id) < 0) {
             return "once.by holds values for a transaction that is not open";
         }
     }
