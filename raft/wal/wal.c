@@ -444,7 +444,7 @@ static bool params_allowed(const struct wal_params *p)
            p->file_size_bytes % WAL_BLOCK_SIZE == 0 && strlen(p->dir) < ENV_PATH_MAX - 64;
 }
 
-static int open_once(const struct wal_params *params, bool use_index, struct wal **out, struct wal_recovery *recovery,
+static int open_once(const struct wal_params *params, enum wal_start start, struct wal **out, struct wal_recovery *recovery,
                      char *errmsg)
 {
     struct wal *wal;
@@ -486,7 +486,7 @@ static int open_once(const struct wal_params *params, bool use_index, struct wal
     }
     wal->params.dir = wal->dir;
     wal_purge_load(wal);
-    rv = wal_recover(wal, use_index, recovery, errmsg);
+    rv = wal_recover(wal, start, recovery, errmsg);
     if (rv != 0) {
         wal_free(wal);
         return rv;
@@ -515,12 +515,15 @@ err_memory:
 
 int wal_open(const struct wal_params *params, struct wal **out, struct wal_recovery *recovery, char *errmsg)
 {
-    int rv = open_once(params, !params->read_only, out, recovery, errmsg);
+    int rv = open_once(params, params->read_only ? WAL_START_IN_MEMORY : WAL_START_BY_INDEX, out, recovery, errmsg);
 
-    if (rv == ERR_BUSY) {
+    if (rv == ERR_BUSY && recovery->by_index) {
         log_event(params->env->logger, LOG_WARN, "wal_index_unused",
                   "shard=%u text=\"the saved index does not fit the log: this start takes longer\"", params->shard);
-        rv = open_once(params, false, out, recovery, errmsg);
+        rv = open_once(params, WAL_START_PAGED, out, recovery, errmsg);
+    }
+    if (rv == ERR_BUSY) {
+        rv = open_once(params, WAL_START_IN_MEMORY, out, recovery, errmsg);
     }
     return rv;
 }

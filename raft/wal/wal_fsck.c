@@ -68,27 +68,30 @@ static bool is_unfinished(const struct fsck *f, struct wal_image *image, uint64_
     return has_gap && image->unreadable == UINT64_MAX;
 }
 
-/* The index names a file of pages only once that is complete, and the next start deletes all others. */
-static bool index_names(struct fsck *f, const char *name)
+static bool pages_are_intact(struct fsck *f, const char *path)
 {
-    char path[2 * ENV_PATH_MAX];
     struct wal_image image = {0};
-    struct wal_disk_index index;
-    struct wal_disk_page_file file;
-    uint64_t sequence = 0;
-    bool found = false;
+    int rv = wal_image_open(&image, f->wal->env, path, &f->bytes_read);
+    bool is_intact = rv == ERR_NOT_FOUND || (rv == 0 && !halves_differ(&image)); /* a start does without the index */
 
-    (void)snprintf(path, sizeof(path), "%s/" WAL_INDEX_NAME, f->wal->dir);
-    if (wal_parse_name(name, "pages", &sequence) && wal_image_open(&image, f->wal->env, path, &f->bytes_read) == 0 &&
-        wal_saved_check(&image, &index) == 0) {
-        const uint8_t *end = wal_image_at(&image, 0, image.size) + index.size;
-        for (uint32_t i = 1; i <= index.n_page_files && !found; i++) {
-            memcpy(&file, end - i * sizeof(file), sizeof(file));
-            found = file.sequence == sequence;
+    wal_image_close(&image);
+    return is_intact;
+}
+
+/* The index names a file of pages only once that is complete, and the next start deletes all others. */
+static void check_page_files(struct fsck *f, struct wal_image *image, const struct wal_disk_index *index)
+{
+    const uint8_t *end = wal_image_at(image, 0, image->size) + index->size;
+    struct wal_disk_page_file file;
+    char path[ENV_PATH_MAX];
+
+    for (uint32_t i = 1; i <= index->n_page_files; i++) {
+        memcpy(&file, end - i * sizeof(file), sizeof(file));
+        wal_path(f->wal, "pages", file.sequence, path);
+        if (!pages_are_intact(f, path)) {
+            f->found(f->data, &(struct wal_damage){.path = path, .what = "the index", .derived = true});
         }
     }
-    wal_image_close(&image);
-    return found;
 }
 
 static void check_side_file(void *data, const char *name)
@@ -103,15 +106,17 @@ static void check_side_file(void *data, const char *name)
     struct wal_toc_view toc;
     uint64_t size;
 
-    if (!is_toc && !is_index && !index_names(f, name)) {
+    if (!is_toc && !is_index) {
         return;
     }
     snprintf(path, sizeof(path), "%s/%s", f->wal->dir, name);
     if (wal_image_open(&image, f->wal->env, path, &f->bytes_read) != 0 ||
         env_file_size(f->wal->env, image.file, &size) != 0 ||
-        (!is_toc && (is_index ? wal_saved_check(&image, &index) != 0 : halves_differ(&image)))) {
+        (is_index && wal_saved_check(&image, &index) != 0)) {
         f->found(f->data, &damage);
-    } else if (is_toc && wal_toc_check(&image, &toc) != 0) {
+    } else if (is_index) {
+        check_page_files(f, &image, &index);
+    } else if (wal_toc_check(&image, &toc) != 0) {
         damage.unfinished = is_unfinished(f, &image, size);
         f->found(f->data, &damage);
     }

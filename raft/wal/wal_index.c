@@ -21,6 +21,17 @@ bool wal_grow(void **items, size_t n, size_t *capacity, size_t size)
     return p != NULL;
 }
 
+void wal_bytes_put(struct wal_bytes *to, const void *data, size_t size)
+{
+    while (!to->has_failed && to->size + size > to->capacity) {
+        to->has_failed = !wal_grow((void **)&to->data, to->capacity, &to->capacity, 1);
+    }
+    if (!to->has_failed && size > 0) {
+        memcpy(to->data + to->size, data, size);
+        to->size += size;
+    }
+}
+
 /* ---- the index --------------------------------------------------------------------------------------------------- */
 
 uint64_t wal_page_last(const struct wal *wal, uint64_t i)
@@ -83,7 +94,7 @@ const struct wal_item *wal_index_at(const struct wal_index *index, uint64_t i)
     if (page == NULL) {
         *estimate = (struct wal_item){.file = WAL_AT_NONE};
     } else if (page->chunks == NULL) {
-        *estimate = (struct wal_item){.term = term_run(page, i)->term, .length = page->length, .file = WAL_AT_PAGE};
+        *estimate = (struct wal_item){.term = term_run(page, i)->term, .length = page->place.row.length, .file = WAL_AT_PAGE};
     } else {
         return wal_chunks_at(index->wal, page->chunks, i);
     }
@@ -95,9 +106,9 @@ void wal_group_run(const struct wal_group *g, uint64_t index, struct wal_run *ru
     const struct wal_page *page = *wal_index_page(&g->index, index);
     const struct wal_item *item;
 
-    if (page->chunks == NULL && !page->has_change) {
+    if (page->chunks == NULL && !page->place.row.has_change) {
         const struct wal_term_run *terms = term_run(page, index);
-        *run = (struct wal_run){terms->last, terms->term, page->length, false};
+        *run = (struct wal_run){terms->last, terms->term, page->place.row.length, false};
         return;
     }
     run->is_change = wal_group_kind(g, index) == ENTRY_CHANGE;
@@ -113,12 +124,13 @@ static int page_open(struct wal_index *index, uint64_t i, struct wal_page **out)
 
     if (*page == NULL) {
         struct wal_chunk *chunks = calloc(WAL_PAGE_CHUNKS, sizeof(*chunks));
-        *page = chunks == NULL ? NULL : malloc(sizeof(**page));
+        *page = chunks == NULL ? NULL : wal_page_new();
         if (*page == NULL) {
             free(chunks);
             return ERR_NOMEM;
         }
-        **page = (struct wal_page){.chunks = chunks, .file_min = UINT64_MAX};
+        (*page)->chunks = chunks;
+        wal_page_add(index, i, *page);
     }
     rv = wal_page_need(index->wal, *page);
     if (rv == 0) {

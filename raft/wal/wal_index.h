@@ -43,9 +43,7 @@ struct wal_page_file {
 
 struct wal_page_place {
     struct wal_page_file *file; /* NULL: the page is only in memory */
-    uint32_t position;
-    uint32_t size;
-    uint32_t crc;
+    struct wal_disk_page row;   /* as in the saved index */
 };
 
 /* The entries up to @last have this term. */
@@ -54,17 +52,17 @@ struct wal_term_run {
     uint64_t last;
 };
 
+/* While the index is being saved, a worker reads @place.row and @terms. So they outlast the place, and a page that is
+ * freed meanwhile waits in wal_paging.freed. */
 struct wal_page {
+    struct wal_index *index;  /* NULL: it belongs to none */
+    uint64_t last;            /* the last entry that it has room for */
     struct wal_chunk *chunks; /* WAL_PAGE_CHUNKS; NULL: the page is only on disk */
     uint64_t file_min;        /* the files with its entries have sequences from here ... */
     uint64_t file_max;        /* ... to here */
     struct wal_page_place place;
-    /* The rest counts while the page has a place. */
-    struct list link; /* in wal_paging.loaded, if it is in memory too */
+    struct list link; /* while it is in memory: in wal_paging.loaded if it has a place, else in wal_paging.unplaced */
     struct wal_term_run *terms;
-    uint32_t length; /* of an average entry */
-    uint16_t n_terms;
-    bool has_change; /* an ENTRY_CHANGE */
     bool loading;
 };
 
@@ -89,6 +87,14 @@ struct wal_paging {
     struct list files;
     struct list loaded; /* pages that may leave the memory, the least recently loaded first */
     uint32_t n_loaded;
+    struct list unplaced;
+    uint32_t n_unplaced;
+    uint32_t n_left;             /* of these, so many could not be placed the last time */
+    struct wal_placing *placing; /* the file of pages that is being filled; NULL: none */
+    uint64_t placed_sequence;    /* of the newest file of pages */
+    bool writes_pages;           /* a worker does */
+    bool is_placed_for_save;     /* the full pages were placed after the index became due */
+    struct list freed;
     struct list dying; /* entries of pages on disk that were dropped. Their files still count them as live */
     uint32_t n_dying;  /* including those whose pages are being read */
     uint32_t n_burying;
@@ -129,6 +135,9 @@ void wal_index_pack(struct wal_index *index, uint64_t first, uint64_t last);
 void wal_paging_init(struct wal *wal);
 void wal_paging_close(struct wal *wal);
 void wal_paging_turn(struct wal *wal);
+struct wal_page *wal_page_new(void); /* without chunks, place or index. NULL: out of memory */
+void wal_page_add(struct wal_index *index, uint64_t i, struct wal_page *page); /* as the page of entry @i */
+void wal_pages_evict(struct wal *wal, uint32_t n_kept);
 void wal_page_free(struct wal *wal, struct wal_page *page);
 void wal_page_placed(struct wal *wal, struct wal_page *page);  /* it has got a place */
 void wal_page_unplace(struct wal *wal, struct wal_page *page); /* it stays in memory, because it is about to change */
@@ -142,9 +151,16 @@ int wal_page_need(struct wal *wal, struct wal_page *page) MUST_USE;
 void wal_page_dies(struct wal *wal, const struct wal_page *page, uint64_t first, uint64_t last);
 void wal_pages_bury(struct wal *wal); /* ... or now: in recovery */
 
+/* wal_place.c */
+uint32_t wal_page_pack(const struct wal_page *page, uint8_t out[WAL_PACKED_PAGE_MAX]); /* returns the size */
+bool wal_place_is_due(const struct wal *wal, uint64_t sequence); /* in a file of pages with this sequence */
+void wal_place_step(struct wal *wal);                            /* only while no entry is being copied */
+void wal_place_now(struct wal *wal, uint64_t sequence);          /* in recovery: all full pages leave the memory */
+void wal_place_close(struct wal *wal);
+
 /* wal_save.c */
 #define WAL_INDEX_NAME "index"
-bool wal_save_is_due(const struct wal *wal);
+bool wal_save_is_due(const struct wal *wal); /* the index, or a step for its full pages */
 void wal_save_start(struct wal *wal);
 void wal_save_delete(const struct wal *wal); /* the next start reads all tables of contents */
 

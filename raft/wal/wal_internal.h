@@ -88,6 +88,14 @@ struct wal_group {
 /* Make room for one more item in an array with @n items. False: out of memory. */
 bool wal_grow(void **items, size_t n, size_t *capacity, size_t size);
 
+struct wal_bytes {
+    uint8_t *data;
+    size_t size;
+    size_t capacity;
+    bool has_failed; /* for lack of memory */
+};
+void wal_bytes_put(struct wal_bytes *to, const void *data, size_t size);
+
 int wal_recent_push(struct wal_recent *recent, uint64_t last, struct entry *entry) MUST_USE; /* takes a reference */
 struct entry *wal_recent_at(const struct wal_recent *recent, uint64_t last, uint64_t i);
 
@@ -587,7 +595,12 @@ void wal_prefetch_free_all(struct wal *wal);                          /* when no
 
 /* wal_recover.c */
 bool wal_parse_name(const char *name, const char *kind, uint64_t *sequence); /* the reverse of wal_path() */
-/* Errors: those of wal_open(); ERR_BUSY nothing was written, try again without @use_index. */
-int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, char *errmsg) MUST_USE;
+enum wal_start {
+    WAL_START_BY_INDEX, /* with the saved index, if there is one */
+    WAL_START_PAGED,    /* without it; the new index's pages go to disk on the way */
+    WAL_START_IN_MEMORY
+};
+/* Errors: those of wal_open(); ERR_BUSY the log is unchanged, try again with the next kind of @start. */
+int wal_recover(struct wal *wal, enum wal_start start, struct wal_recovery *recovery, char *errmsg) MUST_USE;
 
 #endif

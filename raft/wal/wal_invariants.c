@@ -62,6 +62,9 @@ static void check_entry(const struct wal *wal, const struct wal_group *g, uint64
     const struct wal_page *page = *wal_index_page(&g->index, index);
     const struct entry *cached = wal_cached(g, index);
 
+    assert(page->index == &g->index);
+    assert(page->last == wal_page_last(wal, index));
+    assert(list_empty(&page->link) == (page->chunks == NULL)); /* or the saved index would have an old row of it */
     if (cached != NULL) {
         assert(cached->group == g->group && cached->index == index && cached->term == item->term);
         sum->cache_bytes += cached->length + WAL_CACHE_ENTRY_OVERHEAD;

@@ -94,6 +94,9 @@
 #define WAL_PAGE_MOVES_MAX 256u               /* pages that leave stale files, each time the index is saved */
 #define WAL_PAGE_TRIES 6u                     /* to read a page: its two copies by turns */
 #define WAL_PAGE_FILE_MAX (1u << 30)          /* bytes of pages in one file */
+#define WAL_PLACE_PAGES 512u                  /* full pages go to disk when there are so many new ones, ... */
+#define WAL_PLACE_STEP_PAGES 128u             /* ... so many in a turn */
+#define WAL_SMALL_PLACE_PAGES 4u              /* both, with wal_tuning.small_pages */
 #define WAL_SAVE_FILES 16u                    /* the index is saved when so many files were closed, ... */
 #define WAL_SAVE_SHARE 200u                   /* ... and so many times its own size */
 #define WAL_WINDOW_BYTES (32u << 20)          /* room for the part of a file that recovery looks at: a whole flush */

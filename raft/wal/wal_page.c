@@ -1,5 +1,5 @@
 /* Pages of the index that are on disk: reads them when they are needed, and lets them leave the memory again.
- * wal_save.c writes them. */
+ * wal_place.c writes them. */
 #include <stdlib.h>
 
 #include "proto/base/crc32c.h"
@@ -34,9 +34,46 @@ static void loaded_remove(struct wal *wal, struct wal_page *page)
     wal->paging.n_loaded--;
 }
 
+static void unplaced_add(struct wal *wal, struct wal_page *page)
+{
+    list_push_back(&wal->paging.unplaced, &page->link);
+    wal->paging.n_unplaced++;
+}
+
+static void unplaced_remove(struct wal *wal, struct wal_page *page)
+{
+    if (!list_empty(&page->link)) {
+        list_remove(&page->link);
+        wal->paging.n_unplaced--;
+    }
+}
+
+struct wal_page *wal_page_new(void)
+{
+    struct wal_page *page = calloc(1, sizeof(*page));
+
+    if (page != NULL) {
+        page->file_min = UINT64_MAX;
+        list_init(&page->link);
+    }
+    return page;
+}
+
+void wal_page_add(struct wal_index *index, uint64_t i, struct wal_page *page)
+{
+    *wal_index_page(index, i) = page;
+    page->index = index;
+    page->last = wal_page_last(index->wal, i);
+    if (page->place.file == NULL) {
+        unplaced_add(index->wal, page);
+    }
+}
+
 void wal_page_placed(struct wal *wal, struct wal_page *page)
 {
+    assert(!wal->paging.saving);
     page->place.file->refs++;
+    unplaced_remove(wal, page);
     if (page->chunks != NULL) {
         loaded_add(wal, page);
     }
@@ -49,20 +86,27 @@ void wal_page_unplace(struct wal *wal, struct wal_page *page)
     }
     if (page->chunks != NULL) {
         loaded_remove(wal, page);
+        unplaced_add(wal, page);
     }
     assert(page->place.file->refs > 0);
     page->place.file->refs--;
     page->place.file = NULL;
     page->loading = false;
-    free(page->terms);
-    page->terms = NULL;
 }
 
 void wal_page_free(struct wal *wal, struct wal_page *page)
 {
-    if (page != NULL) {
-        wal_page_unplace(wal, page);
-        wal_chunks_free(wal, page->chunks);
+    if (page == NULL) {
+        return;
+    }
+    wal_page_unplace(wal, page);
+    unplaced_remove(wal, page);
+    wal_chunks_free(wal, page->chunks);
+    page->index = NULL;
+    if (wal->paging.saving) {
+        list_push_back(&wal->paging.freed, &page->link);
+    } else {
+        free(page->terms);
         free(page);
     }
 }
@@ -85,11 +129,9 @@ int wal_page_unpack(struct wal *wal, const uint8_t *bytes, size_t size, struct w
     return 0;
 }
 
-static void evict(struct wal *wal)
+void wal_pages_evict(struct wal *wal, uint32_t n_kept)
 {
-    uint32_t most = wal->params.tuning.small_pages ? WAL_SMALL_PAGES_LOADED : WAL_PAGES_LOADED_MAX;
-
-    while (wal->paging.n_loaded > most) {
+    while (wal->paging.n_loaded > n_kept) {
         struct wal_page *page = list_entry(wal->paging.loaded.next, struct wal_page, link);
         if (page->place.file->stale) {
             wal_page_unplace(wal, page);
@@ -109,9 +151,9 @@ static void evict(struct wal *wal)
 static int read_copy(struct env *env, struct env_file *file, const struct page_read *read, uint64_t at)
 {
     size_t n;
-    int rv = env_file_read(env, file, read->bytes, read->place.size, at + read->place.position, &n);
+    int rv = env_file_read(env, file, read->bytes, read->place.row.size, at + read->place.row.position, &n);
 
-    return rv == 0 && (n != read->place.size || crc32c(0, read->bytes, n) != read->place.crc) ? ERR_CORRUPT : rv;
+    return rv == 0 && (n != read->place.row.size || crc32c(0, read->bytes, n) != read->place.row.crc) ? ERR_CORRUPT : rv;
 }
 
 static void read_run(struct env_work *work)
@@ -122,7 +164,7 @@ static void read_run(struct env_work *work)
     struct env_file *file;
 
     wal_path(read->job.wal, "pages", read->place.file->sequence, path);
-    read->bytes = malloc(read->place.size);
+    read->bytes = malloc(read->place.row.size);
     read->status = read->bytes == NULL ? ERR_NOMEM : env_file_open(env, path, ENV_OPEN_READ, &file);
     if (read->status != 0) {
         read->status = read->status == ERR_NOT_FOUND ? ERR_CORRUPT : ERR_NOMEM; /* also: no file descriptor */
@@ -154,7 +196,7 @@ static int unreadable(struct wal *wal, int status)
 static int take_chunks(struct page_read *read, struct wal_chunk **out)
 {
     struct wal *wal = read->job.wal;
-    int rv = read->status != 0 ? read->status : wal_page_unpack(wal, read->bytes, read->place.size, out);
+    int rv = read->status != 0 ? read->status : wal_page_unpack(wal, read->bytes, read->place.row.size, out);
 
     free(read->bytes);
     read->bytes = NULL;
@@ -223,7 +265,7 @@ static void load_complete(struct wal_job *job)
     struct wal_page *page = wal_index_at(index, read->last) == NULL ? NULL : *wal_index_page(index, read->last);
     int rv = 0;
 
-    if (page != NULL && page->place.file == read->place.file && page->place.position == read->place.position) {
+    if (page != NULL && page->place.file == read->place.file && page->place.row.position == read->place.row.position) {
         page->loading = false;
         rv = page->chunks == NULL ? take_page(read, page) : 0;
     }
@@ -323,7 +365,7 @@ void wal_paging_turn(struct wal *wal)
         wal->paging.n_burying++;
         wal_job_start(wal, &read->job, read_run, bury_complete, read_destroy);
     }
-    evict(wal);
+    wal_pages_evict(wal, wal->params.tuning.small_pages ? WAL_SMALL_PAGES_LOADED : WAL_PAGES_LOADED_MAX);
 }
 
 void wal_paging_init(struct wal *wal)
@@ -334,6 +376,8 @@ void wal_paging_init(struct wal *wal)
     paging->page_shift = paging->chunk_shift + (unsigned)__builtin_ctz(WAL_PAGE_CHUNKS);
     list_init(&paging->files);
     list_init(&paging->loaded);
+    list_init(&paging->unplaced);
+    list_init(&paging->freed);
     list_init(&paging->dying);
 }
 
@@ -342,6 +386,7 @@ void wal_paging_close(struct wal *wal)
     struct page_read *read;
     struct list *node;
 
+    wal_place_close(wal);
     while ((read = next_dying(wal)) != NULL) {
         read_destroy(&read->job);
     }

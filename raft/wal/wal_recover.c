@@ -299,6 +299,24 @@ static bool replay_toc(struct recover *r, struct found *f, const struct wal_disk
     return true;
 }
 
+/* The index of a large log does not fit into memory. But the room for the fresh files of all logs comes first. */
+static void place_pages(struct recover *r, uint64_t sequence)
+{
+    struct wal *wal = r->wal;
+    uint64_t free_bytes;
+
+    if (r->start == WAL_START_IN_MEMORY || r->replay.status != 0 || !wal_place_is_due(wal, sequence) ||
+        env_disk_free(wal->env, wal->dir, &free_bytes) != 0 ||
+        free_bytes / wal->params.budget->n_logs <
+            2 * (wal->params.file_size_bytes + (uint64_t)wal->paging.n_unplaced * WAL_PACKED_PAGE_MAX)) {
+        return;
+    }
+    if (!r->recovery->by_index) {
+        wal_save_delete(wal); /* it may name a file of pages with this sequence */
+    }
+    wal_place_now(wal, sequence);
+}
+
 /* Replay the older files that the checkpoint lists, oldest first. Only the positions of entries matter in them. */
 static int replay_old(struct recover *r)
 {
@@ -308,7 +326,11 @@ static int replay_old(struct recover *r)
         const struct wal_disk_live *live = f->live;
         struct wal_scan scan;
         int rv;
-        if (live == NULL || f->sequence < r->indexed_end || replay_toc(r, f, live)) {
+        if (live == NULL || f->sequence < r->indexed_end) {
+            continue;
+        }
+        place_pages(r, f->sequence);
+        if (replay_toc(r, f, live)) {
             continue;
         }
         rv = wal_recover_examine(r, f);
@@ -440,7 +462,12 @@ static void check_files(struct recover *r)
 
 /* ---- all together ------------------------------------------------------------------------------------------------ */
 
-static int read_log(struct recover *r, bool use_index, bool *is_new)
+static bool has_pages_on_disk(const struct recover *r)
+{
+    return r->recovery->by_index || !list_empty(&r->wal->paging.files);
+}
+
+static int read_log(struct recover *r, bool *is_new)
 {
     int rv;
 
@@ -463,7 +490,7 @@ static int read_log(struct recover *r, bool use_index, bool *is_new)
             f->live = &r->replay.live[k];
         }
     }
-    rv = use_index ? wal_restore(r) : 0;
+    rv = r->start == WAL_START_BY_INDEX ? wal_restore(r) : 0;
     if (rv == 0) {
         rv = replay_old(r);
     }
@@ -479,11 +506,12 @@ static int read_log(struct recover *r, bool use_index, bool *is_new)
     assert(r->base <= r->tail && r->tail < r->n_found && r->found[r->tail].file != NULL);
     r->recovery->last_flush = newest_file(r)->last.sequence;
     check_files(r);
-    if (r->recovery->by_index && wal_restore_finish(r) != 0) {
+    if (has_pages_on_disk(r) && wal_restore_finish(r) != 0) {
         return ERR_CORRUPT;
     }
     wal_replay_finish(&r->replay);
-    return 0;
+    wal_pages_bury(r->wal); /* those after a hole */
+    return r->wal->paging.unreadable ? ERR_CORRUPT : 0;
 }
 
 #define LINEAGE_BYTES 8 /* of the uuid: they stay for as long as the log lives */
@@ -505,9 +533,9 @@ static void choose_uuid(struct recover *r)
     }
 }
 
-int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, char *errmsg)
+int wal_recover(struct wal *wal, enum wal_start start, struct wal_recovery *recovery, char *errmsg)
 {
-    struct recover r = {.wal = wal, .recovery = recovery, .errmsg = errmsg};
+    struct recover r = {.wal = wal, .recovery = recovery, .errmsg = errmsg, .start = start};
     bool is_new = false;
     bool writes = !wal->params.read_only;
     int rv;
@@ -517,10 +545,10 @@ int wal_recover(struct wal *wal, bool use_index, struct wal_recovery *recovery, 
     r.replay.recovery = recovery;
     rv = list_files(&r);
     if (rv == 0) {
-        rv = read_log(&r, use_index, &is_new);
+        rv = read_log(&r, &is_new);
     }
     /* The saved index may know of changes that never became durable. So it never decides that something is lost. */
-    if (recovery->by_index && (rv != 0 || r.replay.holes || r.replay.all_damaged)) {
+    if ((rv != 0 && has_pages_on_disk(&r)) || (recovery->by_index && (r.replay.holes || r.replay.all_damaged))) {
         rv = ERR_BUSY;
     }
     if (rv == 0 && !recovery->by_index && !is_new && writes) {

@@ -27,6 +27,7 @@ struct recover {
     struct wal *wal;
     struct wal_recovery *recovery;
     char *errmsg;
+    enum wal_start start;
     struct found *found;
     size_t n_found;
     size_t found_capacity;
@@ -56,7 +57,7 @@ int wal_recover_size(const struct recover *r, const char *kind, uint64_t sequenc
 void wal_recover_count(struct recover *r, struct found *f, struct wal_file *file, uint64_t salt); /* @f counts */
 void wal_recover_unread(struct found *f); /* its entries are known without reading it */
 
-/* wal_restore.c. After an error of these two, recovery must begin again without the saved index. */
+/* wal_restore.c. After an error of these two, recovery must begin again: see enum wal_start. */
 int wal_restore(struct recover *r) MUST_USE;        /* does nothing if there is no index that fits */
 int wal_restore_finish(struct recover *r) MUST_USE; /* everything is replayed */
 int wal_saved_check(struct wal_image *image, struct wal_disk_index *out) MUST_USE; /* Errors: ERR_CORRUPT */

@@ -105,13 +105,10 @@ static int read_page(struct restore *s, struct wal_page *page, uint64_t last)
     if (file == NULL || disk.n_terms == 0 || disk.n_terms > UINT16_MAX) {
         return ERR_CORRUPT;
     }
-    *page = (struct wal_page){.file_min = disk.file_min,
-                              .file_max = disk.file_max,
-                              .place = {*file, disk.position, disk.size, disk.crc},
-                              .terms = malloc(disk.n_terms * sizeof(*page->terms)),
-                              .length = disk.length,
-                              .n_terms = (uint16_t)disk.n_terms,
-                              .has_change = disk.has_change != 0};
+    page->file_min = disk.file_min;
+    page->file_max = disk.file_max;
+    page->place = (struct wal_page_place){*file, disk};
+    page->terms = malloc(disk.n_terms * sizeof(*page->terms));
     wal_page_placed(s->wal, page);
     if (page->terms == NULL) {
         return ERR_NOMEM;
@@ -155,11 +152,11 @@ static bool keeps_exactly(const struct wal_index *index, uint64_t first, uint64_
 
 static int take_page(struct restore *s, struct wal_index *index, uint64_t first, uint64_t last)
 {
-    struct wal_page *page = calloc(1, sizeof(*page));
+    struct wal_page *page = wal_page_new();
     int rv = page == NULL ? ERR_NOMEM : read_page(s, page, last);
 
     if (rv == 0 && page->chunks == NULL && keeps_exactly(index, first, last)) {
-        *wal_index_page(index, first) = page;
+        wal_page_add(index, first, page);
         return 0;
     }
     rv = rv != 0 ? rv : take_items(s->wal, index, page, first, last);
@@ -235,6 +232,7 @@ int wal_restore(struct recover *r)
     assert(wal->n_slots == 0 && list_empty(&wal->paging.files));
     r->recovery->by_index = true;
     r->indexed_end = header.file_end;
+    wal->paging.placed_sequence = header.file_end;
     wal->paging.saved_bytes = header.size;
     return take_all(r, &header, wal_image_at(&r->toc, 0, header.size));
 }

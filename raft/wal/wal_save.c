@@ -1,5 +1,9 @@
-/* Saves the index of all closed files (wal_format.h), so that its full pages can leave the memory, and so that a start
- * need not read every table of contents. The loop encodes it, and a worker writes it. wal_restore.c reads it back. */
+/* Saves the index of all closed files (wal_format.h), so that a start need not read every table of contents.
+ * wal_restore.c reads it back.
+ *
+ * The files' counts of live entries must fit the pages, so both are taken in one turn. But there may be millions of
+ * pages. So the full ones are placed before (wal_place.c), the turn copies only their addresses, and a worker encodes
+ * their rows. No page gets a place meanwhile, which keeps the rows as they are. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,153 +11,43 @@
 #include "proto/base/crc32c.h"
 #include "raft/wal/wal_internal.h"
 
-struct bytes {
-    uint8_t *data;
-    size_t size;
-    size_t capacity;
+struct saved_group {
+    struct wal_disk_indexed disk;
+    size_t n_pages;
 };
 
 struct save {
     struct wal_job job;
-    struct bytes index;
-    struct bytes pages;
-    struct wal_page_file *file; /* for @pages */
-    struct list unused;         /* page files to delete */
+    struct wal_disk_index header;
+    struct wal_bytes index;
+    struct saved_group *groups;
+    struct wal_page **pages;     /* of all groups, in order */
+    struct wal_bytes unplaced;   /* the packed pages that stand in the index itself */
+    struct wal_bytes page_files; /* struct wal_disk_page_file */
+    struct wal_bytes stale;      /* the sequences of the stale ones, ascending */
+    struct list unused;          /* page files to delete */
+    struct wal_page *moves[WAL_PAGE_MOVES_MAX]; /* pages that the worker has found in stale files */
+    uint32_t n_moves;
     int status;
 };
 
-/* ---- encoding ---------------------------------------------------------------------------------------------------- */
+/* ---- on the loop ------------------------------------------------------------------------------------------------- */
 
-static void put(struct save *save, struct bytes *to, const void *data, size_t size)
+static void take_files(struct save *save, const struct wal *wal)
 {
-    while (save->status == 0 && to->size + size > to->capacity) {
-        save->status = wal_grow((void **)&to->data, to->capacity, &to->capacity, 1) ? 0 : ERR_NOMEM;
-    }
-    if (save->status == 0 && size > 0) {
-        memcpy(to->data + to->size, data, size);
-        to->size += size;
-    }
-}
-
-/* Find what is known of a page without reading it. False: it is not full, or its entries are not all in closed files. */
-static bool describe(const struct wal_index *index, struct wal_page *page, uint64_t first, uint64_t last)
-{
-    struct wal_term_run terms[WAL_PAGE_CHUNKS * WAL_CHUNK_ITEMS];
-    uint64_t bytes = 0;
-    uint16_t n = 0;
-
-    if (last > index->last) {
-        return false;
-    }
-    page->has_change = false;
-    page->file_min = UINT64_MAX;
-    for (uint64_t i = first; i <= last; i++) {
-        const struct wal_item *item = wal_index_at(index, i);
-        uint64_t file = wal_item_is_closed(index->wal, item) ? index->wal->slots[item->file]->sequence : 0;
-        page->file_min = file < page->file_min ? file : page->file_min;
-        if (file == 0) {
-            return false;
-        }
-        n += n == 0 || terms[n - 1].term != item->term;
-        terms[n - 1] = (struct wal_term_run){item->term, i};
-        page->has_change = page->has_change || item->kind == ENTRY_CHANGE;
-        bytes += item->length;
-    }
-    page->terms = malloc(n * sizeof(*terms));
-    if (page->terms == NULL) {
-        return false;
-    }
-    memcpy(page->terms, terms, n * sizeof(*terms));
-    page->n_terms = n;
-    page->length = (uint32_t)(bytes / (last - first + 1));
-    return true;
-}
-
-static void put_place(struct save *save, const struct wal_page *page)
-{
-    const struct wal_page_file *file = page->place.file;
-    struct wal_disk_page disk = {.file = file->sequence,
-                                 .file_min = page->file_min,
-                                 .file_max = page->file_max,
-                                 .position = page->place.position,
-                                 .size = page->place.size,
-                                 .crc = page->place.crc,
-                                 .length = page->length,
-                                 .n_terms = page->n_terms,
-                                 .has_change = page->has_change};
-
-    put(save, &save->index, &disk, sizeof(disk));
-    put(save, &save->index, page->terms, page->n_terms * sizeof(*page->terms));
-}
-
-/* A page that is only in memory: give it a place if it is full, else write it into the index itself. */
-static void put_new_page(struct save *save, const struct wal_index *index, struct wal_page *page, uint64_t first)
-{
-    const struct wal_paging *paging = &index->wal->paging;
-    uint64_t begin = first >> paging->page_shift << paging->page_shift;
-    uint8_t packed[WAL_PACKED_PAGE_MAX];
-    struct writer w;
-    uint32_t size;
-
-    writer_init(&w, packed, sizeof(packed));
-    for (uint32_t i = 0; i < WAL_PAGE_CHUNKS; i++) {
-        wal_chunk_write(&w, index, &page->chunks[i], begin + (i << paging->chunk_shift));
-    }
-    size = (uint32_t)w.position;
-    if (save->pages.size > WAL_PAGE_FILE_MAX || !describe(index, page, first, wal_page_last(index->wal, first))) {
-        put(save, &save->index, &(struct wal_disk_page){.size = size}, sizeof(struct wal_disk_page));
-        put(save, &save->index, packed, size);
-        return;
-    }
-    page->place = (struct wal_page_place){save->file, (uint32_t)save->pages.size, size, crc32c(0, packed, size)};
-    save->file->pages++;
-    wal_page_placed(index->wal, page);
-    put(save, &save->pages, packed, size);
-    put_place(save, page);
-}
-
-static void put_group(struct save *save, struct wal_group *g)
-{
-    const struct wal_index *index = &g->index;
-    struct wal_disk_indexed disk = {g->group, g->replica, g->now.incarnation, index->first, index->last};
-
-    put(save, &save->index, &disk, sizeof(disk));
-    for (uint64_t i = index->first; i <= index->last; i = wal_page_last(index->wal, i) + 1) {
-        struct wal_page *page = *wal_index_page(index, i);
-        bool moves = page->place.file != NULL && page->place.file->stale;
-        if (moves && page->chunks != NULL) {
-            wal_page_unplace(index->wal, page);
-        } else if (moves && index->wal->jobs < WAL_PAGE_MOVES_MAX && wal_page_load(g, i, NULL, NULL) != 0) {
-            save->status = ERR_NOMEM;
-        }
-        if (page->place.file == NULL) {
-            put_new_page(save, index, page, i);
-        } else {
-            put_place(save, page);
-        }
-    }
-}
-
-static uint32_t put_files(struct save *save, const struct wal *wal)
-{
-    uint32_t n = 0;
-
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         const struct wal_file *f = wal->slots[s];
         if (f != NULL && f->state == WAL_FILE_SEALED) {
             struct wal_disk_closed disk = {f->sequence,   f->salt,         f->size, f->last.sequence,
                                            f->live_bytes, f->live_entries, s,       f->scattered};
-            put(save, &save->index, &disk, sizeof(disk));
-            n++;
+            wal_bytes_put(&save->index, &disk, sizeof(disk));
+            save->header.n_files++;
         }
     }
-    return n;
 }
 
-static uint32_t put_page_files(struct save *save, struct wal *wal)
+static void take_page_files(struct save *save, struct wal *wal)
 {
-    uint32_t n = 0;
-
     list_for_each_safe (node, &wal->paging.files) {
         struct wal_page_file *file = list_entry(node, struct wal_page_file, link);
         struct wal_disk_page_file disk = {file->sequence, file->copy_at, file->pages};
@@ -162,37 +56,106 @@ static uint32_t put_page_files(struct save *save, struct wal *wal)
             list_push_back(&save->unused, node);
             continue;
         }
+        assert(file->durable);
         file->stale = file->stale || file->refs * 4 < file->pages;
-        put(save, &save->index, &disk, sizeof(disk));
-        n++;
+        if (file->stale) {
+            wal_bytes_put(&save->stale, &file->sequence, sizeof(file->sequence));
+        }
+        wal_bytes_put(&save->page_files, &disk, sizeof(disk));
+        save->header.n_page_files++;
     }
-    return n;
 }
 
-static void encode(struct save *save, struct wal *wal)
+static void take_unplaced(struct save *save, struct wal *wal)
 {
-    struct wal_disk_index header = {.magic = WAL_INDEX_MAGIC,
-                                    .uuid = wal->uuid,
-                                    .file_end = wal->current->sequence,
-                                    .page_shift = wal->paging.page_shift};
+    uint8_t packed[WAL_PACKED_PAGE_MAX];
 
-    put(save, &save->index, &header, sizeof(header));
-    header.n_files = put_files(save, wal);
-    for (struct wal_group *g = wal->groups; g != NULL; g = g->hh.next) {
-        put_group(save, g);
-        header.n_groups++;
-    }
-    save->file->copy_at = (uint32_t)wal_round_up(save->pages.size, WAL_BLOCK_SIZE);
-    header.n_page_files = put_page_files(save, wal);
-    if (save->status == 0) {
-        header.size = save->index.size;
-        header.body_crc = crc32c(0, save->index.data + sizeof(header), save->index.size - sizeof(header));
-        header.crc = crc32c(0, &header, offsetof(struct wal_disk_index, crc));
-        memcpy(save->index.data, &header, sizeof(header));
+    list_for_each (node, &wal->paging.unplaced) {
+        struct wal_page *page = list_entry(node, struct wal_page, link);
+        uint32_t size = wal_page_pack(page, packed);
+        page->place.row = (struct wal_disk_page){.position = (uint32_t)save->unplaced.size, .size = size};
+        wal_bytes_put(&save->unplaced, packed, size);
     }
 }
 
-/* ---- writing ----------------------------------------------------------------------------------------------------- */
+static int take_groups(struct save *save, const struct wal *wal)
+{
+    size_t n = 0;
+
+    for (const struct wal_group *g = wal->groups; g != NULL; g = g->hh.next) {
+        n += g->index.count;
+    }
+    save->groups = calloc(HASH_COUNT(wal->groups) + 1, sizeof(*save->groups));
+    save->pages = malloc((n + 1) * sizeof(*save->pages));
+    if (save->groups == NULL || save->pages == NULL) {
+        return ERR_NOMEM;
+    }
+    n = 0;
+    for (const struct wal_group *g = wal->groups; g != NULL; g = g->hh.next) {
+        const struct wal_index *index = &g->index;
+        struct saved_group *saved = &save->groups[save->header.n_groups++];
+        saved->disk = (struct wal_disk_indexed){g->group, g->replica, g->now.incarnation, index->first, index->last};
+        if (index->first <= index->last) {
+            saved->n_pages = (size_t)(wal_index_page(index, index->last) - index->pages) + 1;
+            memcpy(save->pages + n, index->pages, saved->n_pages * sizeof(*save->pages));
+            n += saved->n_pages;
+        }
+    }
+    return 0;
+}
+
+/* ---- on a worker ------------------------------------------------------------------------------------------------- */
+
+static int compare_sequences(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+static void put_page(struct save *save, struct wal_page *page)
+{
+    const struct wal_disk_page *row = &page->place.row;
+    size_t n_stale = save->stale.size / sizeof(row->file);
+
+    if (row->file == 0) {
+        wal_bytes_put(&save->index, &(struct wal_disk_page){.size = row->size}, sizeof(*row));
+        wal_bytes_put(&save->index, save->unplaced.data + row->position, row->size);
+        return;
+    }
+    wal_bytes_put(&save->index, row, sizeof(*row));
+    wal_bytes_put(&save->index, page->terms, row->n_terms * sizeof(*page->terms));
+    if (n_stale > 0 && save->n_moves < WAL_PAGE_MOVES_MAX &&
+        bsearch(&row->file, save->stale.data, n_stale, sizeof(row->file), compare_sequences) != NULL) {
+        save->moves[save->n_moves++] = page;
+    }
+}
+
+static int encode(struct save *save)
+{
+    struct wal_disk_index *header = &save->header;
+    struct wal_page **page = save->pages;
+
+    if (save->unplaced.has_failed || save->unplaced.size > UINT32_MAX || save->page_files.has_failed) {
+        return ERR_NOMEM;
+    }
+    for (const struct saved_group *g = save->groups; g < save->groups + header->n_groups; g++) {
+        wal_bytes_put(&save->index, &g->disk, sizeof(g->disk));
+        for (size_t i = 0; i < g->n_pages; i++) {
+            put_page(save, *page++);
+        }
+    }
+    wal_bytes_put(&save->index, save->page_files.data, save->page_files.size);
+    if (save->index.has_failed) {
+        return ERR_NOMEM;
+    }
+    header->size = save->index.size;
+    header->body_crc = crc32c(0, save->index.data + sizeof(*header), save->index.size - sizeof(*header));
+    header->crc = crc32c(0, header, offsetof(struct wal_disk_index, crc));
+    memcpy(save->index.data, header, sizeof(*header));
+    return 0;
+}
 
 static void save_run(struct env_work *work)
 {
@@ -200,12 +163,8 @@ static void save_run(struct env_work *work)
     const struct wal *wal = save->job.wal;
     char from[ENV_PATH_MAX];
     char to[ENV_PATH_MAX];
-    int rv = save->status;
+    int rv = save->status != 0 ? save->status : encode(save);
 
-    wal_path(wal, "pages", save->file->sequence, to);
-    if (rv == 0 && save->pages.size > 0) {
-        rv = wal_write_whole(wal, to, save->pages.data, save->pages.size, save->file->copy_at);
-    }
     snprintf(from, sizeof(from), "%s/" WAL_INDEX_NAME ".tmp", wal->dir);
     snprintf(to, sizeof(to), "%s/" WAL_INDEX_NAME, wal->dir);
     rv = rv != 0 ? rv : wal_write_whole(wal, from, save->index.data, save->index.size, 0);
@@ -215,19 +174,29 @@ static void save_run(struct env_work *work)
         wal_path(wal, "pages", list_entry(node, struct wal_page_file, link)->sequence, to);
         (void)env_path_unlink(wal->env, to); /* the next start deletes it if this fails */
     }
+    free(save->index.data); /* even that would delay the loop */
+    save->index.data = NULL;
 }
 
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+/* A page leaves its stale file once it is in memory. */
 static void save_complete(struct wal_job *job)
 {
     struct save *save = container_of(job, struct save, job);
     struct wal *wal = job->wal;
 
-    wal->paging.saving = false;
-    save->file->durable = save->status == 0;
-    save->file->stale = save->status != 0;
+    wal->paging.saved_bytes = save->index.size;
     if (save->status != 0) {
         log_event(wal->env->logger, LOG_WARN, "wal_index_failed", "shard=%u error=%s", wal->params.shard,
                   err_name(save->status));
+    }
+    for (uint32_t i = 0; i < save->n_moves && !wal->closing; i++) {
+        const struct wal_page *page = save->moves[i];
+        if (page->index != NULL && page->chunks == NULL &&
+            wal_page_load(container_of(page->index, struct wal_group, index), page->last, NULL, NULL) != 0) {
+            return; /* the next save finds it again */
+        }
     }
 }
 
@@ -236,47 +205,79 @@ static void save_destroy(struct wal_job *job)
     struct save *save = container_of(job, struct save, job);
     struct list *node;
 
+    job->wal->paging.saving = false;
+    while ((node = list_pop_front(&job->wal->paging.freed)) != NULL) {
+        struct wal_page *page = list_entry(node, struct wal_page, link);
+        free(page->terms);
+        free(page);
+    }
     while ((node = list_pop_front(&save->unused)) != NULL) {
         free(list_entry(node, struct wal_page_file, link));
     }
     free(save->index.data);
-    free(save->pages.data);
+    free(save->groups);
+    free(save->pages);
+    free(save->unplaced.data);
+    free(save->page_files.data);
+    free(save->stale.data);
     free(save);
+}
+
+static void save_index(struct wal *wal)
+{
+    struct save *save = calloc(1, sizeof(*save));
+
+    wal->paging.files_unsaved = 0;
+    wal->paging.is_placed_for_save = false;
+    if (save == NULL) {
+        return;
+    }
+    save->header = (struct wal_disk_index){.magic = WAL_INDEX_MAGIC,
+                                           .uuid = wal->uuid,
+                                           .file_end = wal->current->sequence,
+                                           .page_shift = wal->paging.page_shift};
+    list_init(&save->unused);
+    wal_bytes_put(&save->index, &save->header, sizeof(save->header));
+    take_files(save, wal);
+    take_page_files(save, wal);
+    take_unplaced(save, wal);
+    save->status = take_groups(save, wal);
+    wal->paging.saving = true;
+    wal_job_start(wal, &save->job, save_run, save_complete, save_destroy);
+}
+
+static bool index_is_due(const struct wal *wal)
+{
+    const struct wal_paging *paging = &wal->paging;
+
+    if (wal->params.tuning.small_pages) {
+        return paging->files_unsaved >= 2;
+    }
+    return paging->files_unsaved >= WAL_SAVE_FILES &&
+           paging->files_unsaved * wal->params.file_size_bytes >= paging->saved_bytes * WAL_SAVE_SHARE;
 }
 
 bool wal_save_is_due(const struct wal *wal)
 {
-    const struct wal_paging *paging = &wal->paging;
-    bool enough = wal->params.tuning.small_pages
-                      ? paging->files_unsaved >= 2
-                      : paging->files_unsaved >= WAL_SAVE_FILES &&
-                            paging->files_unsaved * wal->params.file_size_bytes >= paging->saved_bytes * WAL_SAVE_SHARE;
-
-    return enough && !paging->saving && !wal->closing && wal_accepts(wal) == 0;
+    return (index_is_due(wal) || wal_place_is_due(wal, wal->current->sequence)) && !wal->paging.saving &&
+           !wal->paging.writes_pages && !wal->closing && wal_accepts(wal) == 0;
 }
 
 void wal_save_start(struct wal *wal)
 {
-    struct save *save;
+    struct wal_paging *paging = &wal->paging;
 
-    /* The files' counts of live entries must be exact. */
-    if (wal->n_copies > 0 || wal->paging.n_dying > 0 || wal->toc_running) {
-        return;
+    assert(!paging->saving);
+    assert(wal->carry.steps == 0);
+    if (wal->n_copies > 0) {
+        return; /* their pages must stay in memory, and their entries count twice */
     }
-    assert(!wal->paging.saving && wal->carry.steps == 0);
-    wal->paging.files_unsaved = 0;
-    save = calloc(1, sizeof(*save));
-    if (save == NULL || (save->file = calloc(1, sizeof(*save->file))) == NULL) {
-        free(save);
-        return;
+    if (paging->placing != NULL || (!paging->is_placed_for_save && wal->current->sequence > paging->placed_sequence)) {
+        paging->is_placed_for_save = index_is_due(wal);
+        wal_place_step(wal);
+    } else if (paging->n_dying == 0 && !wal->toc_running) { /* the files' counts of live entries must be exact */
+        save_index(wal);
     }
-    list_init(&save->unused);
-    save->file->sequence = wal->current->sequence;
-    list_push_back(&wal->paging.files, &save->file->link);
-    encode(save, wal);
-    wal->paging.saved_bytes = save->index.size;
-    wal->paging.saving = true;
-    wal_job_start(wal, &save->job, save_run, save_complete, save_destroy);
 }
 
 void wal_save_delete(const struct wal *wal)

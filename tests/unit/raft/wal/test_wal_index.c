@@ -110,9 +110,9 @@ static void a_rotten_page_is_read_from_its_copy_or_made_again(void **state)
         fill(&fx, 4);
         place = page_of(&fx, 2, 100)->place;
         wal_path(fx.wal, "pages", place.file->sequence, path);
-        fx_flip(&fx, path, place.position + 5);
+        fx_flip(&fx, path, place.row.position + 5);
         if (both) {
-            fx_flip(&fx, path, place.file->copy_at + place.position + 5);
+            fx_flip(&fx, path, place.file->copy_at + place.row.position + 5);
             (void)fx_call(&fx, load_page, NULL);
             sim_world_run_for(fx.world, SIM_S);
             assert_int_equal(fx.ended, SIM_END_FATAL);
