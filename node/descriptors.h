@@ -6,6 +6,7 @@
 
 /* Kept for listeners, new log files, buckets and mirrors, and for connections that are being refused or closed. */
 #define DESCRIPTORS_SPARE 128
+#define DESCRIPTORS_LOG_SHARE 4 /* the files of all logs keep at most this part of the limit open */
 #define DESCRIPTORS_PER_LOOP 4
 #define DESCRIPTORS_PER_PEER 4
 #define DESCRIPTORS_PER_HTTP 3     /* its socket, and the pair that leads to libmicrohttpd */

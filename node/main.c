@@ -21,6 +21,7 @@
 #include "node/config/config.h"
 #include "node/config/config_kafka.h"
 #include "node/cpu_throttling.h"
+#include "node/descriptors.h"
 #include "node/disk_check.h"
 #include "node/fsck.h"
 #include "node/http/files.h"
@@ -279,6 +280,7 @@ static void fill_params(struct program *p)
         .cluster.log_max_is_auto = c->origin[CONFIG_PLACE_log_max_bytes].automatic,
         .cluster.log_reserve_bytes = c->log_reserve_bytes,
         .cluster.log_tuning.scrub_ms = c->log_scrub_interval_ms,
+        .cluster.log_tuning.open_files_max = n->descriptors_max / DESCRIPTORS_LOG_SHARE / c->shards,
         .cluster.log_tuning.direct = c->log_direct,
         .cluster.log_tuning.first_read_bytes = c->machine.memory_bytes / 4 / c->shards,
         .cluster.log_tuning.sort_after_ms = c->log_sort_after_ms,

@@ -137,6 +137,36 @@ void wal_file_pack(struct wal *wal, struct wal_file *file)
     file->n_ranges = file->ranges_capacity = 0;
 }
 
+bool wal_file_stays_open(const struct wal *wal, const struct wal_file *file)
+{
+    uint32_t n_max = wal->params.tuning.open_files_max;
+
+    return n_max == 0 || file->sequence + n_max > wal->current->sequence;
+}
+
+int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct env_file **out)
+{
+    char path[ENV_PATH_MAX];
+
+    if (file->file != NULL) {
+        *out = file->file;
+        return 0;
+    }
+    wal_path(wal, "wal", file->sequence, path);
+    int rv = env_file_open(wal->env, path, ENV_OPEN_READ, out);
+    if (rv == ERR_BUSY || rv == ERR_NOMEM) {
+        return ERR_NOMEM;
+    }
+    return rv == 0 ? 0 : ERR_IO;
+}
+
+void wal_file_return(const struct wal *wal, const struct wal_file *file, struct env_file *handle)
+{
+    if (handle != file->file) {
+        env_file_close(wal->env, handle);
+    }
+}
+
 void wal_file_unpin(struct wal *wal, struct wal_file *file)
 {
     assert(file->pins > 0);
@@ -190,6 +220,10 @@ void wal_reclaim(struct wal *wal)
         struct wal_file *file = wal->slots[s];
         if (file == NULL) {
             continue;
+        }
+        if (file->file != NULL && file->pins == 0 && !wal_file_stays_open(wal, file)) {
+            env_file_close(wal->env, file->file);
+            file->file = NULL;
         }
         if (file->state == WAL_FILE_SEALED && file->live_entries == 0 && !file->carrying && !wal->closing) {
             drop_start(wal, file);

@@ -421,7 +421,7 @@ int wal_fresh_open_files(struct recover *r)
         struct found *f = &r->found[i];
         char path[ENV_PATH_MAX];
         int rv;
-        if (f->file == NULL) {
+        if (f->file == NULL || !wal_file_stays_open(r->wal, f->file)) {
             continue;
         }
         assert(f->file->state == WAL_FILE_SEALED && f->file->file == NULL);

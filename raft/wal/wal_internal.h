@@ -145,7 +145,7 @@ struct wal_toc {
 };
 
 struct wal_file {
-    struct env_file *file;
+    struct env_file *file; /* NULL: see wal_file_stays_open(). It does not change while the file is pinned */
     enum wal_file_state state;
     uint32_t slot;
     uint32_t pins; /* running reads */
@@ -475,6 +475,10 @@ void wal_file_free(struct wal *wal, struct wal_file *file);        /* closes it 
 /* Record that entries of @g in [index_min, index_max] may be in @file. Errors: ERR_NOMEM */
 int wal_file_note(struct wal_file *file, struct wal_group *g, uint64_t index_min, uint64_t index_max) MUST_USE;
 void wal_file_pack(struct wal *wal, struct wal_file *file); /* the index items of its entries */
+bool wal_file_stays_open(const struct wal *wal, const struct wal_file *file);
+/* A handle of @file for a worker. Errors: ERR_NOMEM also for lack of descriptors, which must not count as damage; ERR_IO. */
+int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct env_file **out) MUST_USE;
+void wal_file_return(const struct wal *wal, const struct wal_file *file, struct env_file *handle);
 void wal_file_unpin(struct wal *wal, struct wal_file *file);
 void wal_reclaim(struct wal *wal);
 void wal_dropped(struct wal *wal, struct wal_file *file);

@@ -102,6 +102,18 @@ static int delete_file(const struct wal *wal, const char *path, uint64_t size)
     return rv;
 }
 
+static bool is_reusable(const struct wal *wal, const struct wal_file *file)
+{
+    struct env_file *handle;
+
+    if (wal_file_borrow(wal, file, &handle) != 0) {
+        return false;
+    }
+    bool result = env_file_is_reusable(wal->env, handle);
+    wal_file_return(wal, file, handle);
+    return result;
+}
+
 static void retire_run(struct env_work *work)
 {
     struct pool_job *job = pool_job_of(container_of(work, struct wal_job, work));
@@ -112,7 +124,7 @@ static void retire_run(struct env_work *work)
         wal_path(job->job.wal, "toc", job->sequence, toc);
         (void)env_path_unlink(env, toc); /* the next start deletes it if this fails */
     }
-    if (job->keeps && !env_file_is_reusable(env, job->file->file)) {
+    if (job->keeps && !is_reusable(job->job.wal, job->file)) {
         job->to[0] = 0;
     }
     wal_file_free(job->job.wal, job->file);

@@ -127,8 +127,13 @@ static int read_short_run(struct wal_read_job *job, const struct run *run, struc
     uint8_t *to = scratch != NULL ? scratch->data : *at;
     size_t size = (size_t)(run->to - run->from);
     size_t n = 0;
-    int rv = env_file_read(job->job.wal->env, job->files[run->begin]->file, to, size, run->from, &n);
+    struct env_file *handle;
+    int rv = wal_file_borrow(job->job.wal, job->files[run->begin], &handle);
 
+    if (rv == 0) {
+        rv = env_file_read(job->job.wal->env, handle, to, size, run->from, &n);
+        wal_file_return(job->job.wal, job->files[run->begin], handle);
+    }
     if (rv == 0 && n < size) {
         rv = ERR_CORRUPT;
     }
@@ -172,15 +177,18 @@ static int read_short_runs(struct wal_read_job *job, const struct layout *layout
 static int read_pieces(struct wal_read_job *job, const struct wal_file *file, struct env_piece *pieces, size_t n)
 {
     struct wal *wal = job->job.wal;
-    struct env_file *direct;
+    struct env_file *handle;
     char path[ENV_PATH_MAX];
+    int rv = 0;
 
     wal_path(wal, "wal", file->sequence, path);
-    if (!job->direct || env_file_open(wal->env, path, ENV_OPEN_READ | ENV_OPEN_DIRECT, &direct) != 0) {
-        return env_file_read_pieces(wal->env, file->file, pieces, n);
+    if (!job->direct || env_file_open(wal->env, path, ENV_OPEN_READ | ENV_OPEN_DIRECT, &handle) != 0) {
+        rv = wal_file_borrow(wal, file, &handle);
     }
-    int rv = env_file_read_pieces(wal->env, direct, pieces, n);
-    env_file_close(wal->env, direct);
+    if (rv == 0) {
+        rv = env_file_read_pieces(wal->env, handle, pieces, n);
+        wal_file_return(wal, file, handle);
+    }
     return rv;
 }
 

@@ -60,6 +60,7 @@ static void configure(struct fleet_node *n, struct node_params *p)
                                               .sort_after_ms = sort_after_ms[seed % 5],
                                               .scrub_ms = fleet_scrubs(c) ? 10000 : 0,
                                               .first_read_bytes = (seed % 4) << 16,
+                                              .open_files_max = (uint32_t)(seed % 11),
                                               .small_pages = seed % 3 != 0};
     cluster->cache_max_bytes = c->config.cache_bytes;
     cluster->snapshots = c->config.snapshots;
