@@ -477,6 +477,7 @@
     X(ERASE_RESET_DROPS_MOVE, "a queue is reset or removed although its batch can still arrive")                       \
     X(ERASE_MISSES_SECOND_MOVE, "a request is accepted although a copy of its record has moved on")                    \
     X(ERASE_BEFORE_COUNT, "a pass erases records before they are counted")                                             \
+    X(ERASE_PUTS_OFF_HASHES, "old hashes stay in a partition for as long as new keys match nothing")                   \
     X(ERASE_UNREADABLE_EARLY, "records count as unreadable before a pass has erased them")                             \
     X(ERASURE_KEYS_REPLACE_ROUND, "each request after new keys replaces the round that is under way")                  \
     X(ERASE_KEEPS_NO_ROOM, "producers may take the room that a plain pass needs")                                      \
@@ -490,6 +491,8 @@
     X(MERGE_KEEPS_OLD_VALUES, "a follower combines its old values with a copy that lacks their tombstones")            \
     X(MERGE_NEVER_FREES, "a full follower keeps its own records until it has copied the whole extract")                \
     X(PURGE_REUSES_FILES, "files with deleted records are used again during a round")                                  \
+    X(PURGE_MISSES_REUSED_FILES, "a new file is spared although it was made of an old one")                            \
+    X(PURGE_MISSES_LATE_ENTRIES, "a new file is spared although deleted records were written to it")                   \
     X(PURGE_SKIPS_UNREADABLE, "a round ends although an old file has entries that cannot be read")                     \
     X(PURGE_KEEPS_MARK, "a start on a full disk reuses an old file, and the round does not begin again")               \
     X(RESIGNS_UNCOVERED, "a degraded leader resigns although too few other voters can lead")                           \

@@ -494,6 +494,7 @@ static int open_once(const struct wal_params *params, enum wal_start start, stru
     if (!params->read_only) {
         wal_budget_publish(wal, true);
     }
+    wal_purge_taint(wal, wal->file_sequence_last);
     wal_pace_init(wal);
     wal->hook.run = wal_hook_run;
     env_hook_add_at(wal->env, &wal->hook, ENV_PHASE_FLUSH);

@@ -52,6 +52,16 @@ static void recent_release(struct wal *wal, struct wal_group *g, uint64_t i)
     }
 }
 
+/* Earlier copies of the entry are in older files. Changes of members and the labels of extracts have no user's data. */
+static void taint_file(struct wal *wal, const struct wal_group *g, uint64_t i, const struct wal_item *item)
+{
+    if (item->file == WAL_AT_PAGE) {
+        wal_purge_taint(wal, (*wal_index_page(&g->index, i))->file_max);
+    } else if (item->file < WAL_AT_PAGE && item->kind != ENTRY_CHANGE) {
+        wal_purge_taint(wal, wal->slots[item->file]->sequence);
+    }
+}
+
 /* The kept ones of the entries [first, last] are about to leave the index. */
 static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, uint64_t last)
 {
@@ -59,6 +69,9 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
     last = last < g->index.last ? last : g->index.last;
     for (uint64_t i = first; i <= last; i++) {
         const struct wal_item *item = wal_index_at(&g->index, i);
+        if (g->clean_watch != wal->purge.watch && !MUTANT(PURGE_MISSES_LATE_ENTRIES)) {
+            taint_file(wal, g, i, item);
+        }
         if (item->file == WAL_AT_PAGE) {
             uint64_t end = wal_page_last(wal, i) < last ? wal_page_last(wal, i) : last;
             wal_page_dies(wal, *wal_index_page(&g->index, i), i, end);

@@ -167,13 +167,13 @@ static void choose(struct wal *wal)
     if (!wal->carry.active && !has_purged) {
         choose_purged(wal);
     }
-    if (!wal->carry.active) {
+    if (!wal->carry.active && (!wal->purge.defers_cleaning || wal->carry.nearly_full)) {
         choose_emptiest(wal, &space, now_ms);
     }
     if (!wal->carry.active) {
         choose_purged(wal);
     }
-    if (!wal->carry.active && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
+    if (!wal->carry.active && !wal->purge.defers_cleaning && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
         choose_scattered(wal, &space, now_ms);
     }
 }

@@ -32,6 +32,7 @@ void wal_copy_settle(struct wal_copy *copy, uint32_t i)
     /* The copy is durable. Only recovery syncs later, but before anybody reads. */
     assert(!copy->wal->started || move->to.position < copy->wal->slots[move->to.file]->synced_end);
     if (!wal_copy_counts(copy, i)) {
+        wal_purge_taint(copy->wal, copy->wal->slots[move->to.file]->sequence);
         wal_item_dead(copy->wal, &move->to);
     } else if (wal_index_put(&copy->write.group->index, copy->write.entries[i]->index, &move->to) == 0) {
         wal_item_dead(copy->wal, &move->from);

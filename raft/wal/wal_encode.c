@@ -283,6 +283,8 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
         if (wal_index_put(&g->index, entry->index, &item) != 0) {
             wal_fatal_nomem(e->wal);
         }
+    } else {
+        wal_purge_taint(e->wal, e->file->sequence);
     }
 }
 

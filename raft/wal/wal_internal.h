@@ -78,6 +78,7 @@ struct wal_group {
     uint32_t range_slot;     /* ... and where */
     uint64_t toc_file;       /* the same for the owner in the file's table of contents */
     uint32_t toc_owner;
+    uint64_t clean_watch;    /* if it equals wal_purging.watch, its live entries have nothing that must be erased */
     bool follows;            /* wal_cache_applied() */
     uint64_t applied;
     uint64_t read_until_ms;  /* until then it counts as having readers */
@@ -293,6 +294,10 @@ struct wal_purging {
     uint64_t round;   /* of @mark */
     uint64_t mark;    /* files up to this sequence must go, and are never used again; 0: none */
     uint64_t done;    /* the newest round whose files are gone */
+    uint64_t tainted; /* no file with a higher sequence has dead bytes that must be erased: the next @mark */
+    uint64_t watch;   /* counts the calls of wal_purge_watch() */
+    bool defers_cleaning; /* these two: wal_purge_expect() */
+    bool avoids_reuse;
     uint64_t end_ms;  /* when they should be gone; 0: the owner has not said it since the start */
     uint64_t file_ms; /* when the cleaner last took one */
     uint64_t step_ms; /* when its last step began; 0: the pause after it has begun too */
@@ -499,6 +504,12 @@ void wal_carry_step(struct wal *wal);
 static inline bool wal_is_purged(const struct wal *wal, uint64_t sequence)
 {
     return sequence <= wal->purge.mark;
+}
+static inline void wal_purge_taint(struct wal *wal, uint64_t sequence)
+{
+    if (sequence > wal->purge.tainted) {
+        wal->purge.tainted = sequence;
+    }
 }
 void wal_purge_load(struct wal *wal);   /* before recovery */
 int wal_purge_forget(struct wal *wal) MUST_USE; /* recovery needs a file up to the mark. Errors: those of the directory */

@@ -218,7 +218,7 @@ static bool may_take_ready(const struct wal *wal)
     if (wal->disk_free < size) {
         return wal->n_ready > 0 && wal->params.file_size_bytes > size / 2;
     }
-    return wal->n_ready > WAL_SPARE_FILES && wal->params.file_size_bytes == size;
+    return wal->n_ready > WAL_SPARE_FILES && wal->params.file_size_bytes == size && !wal->purge.avoids_reuse;
 }
 
 static void prepare_complete(struct wal_job *base)
@@ -287,6 +287,9 @@ void wal_prepare_next(struct wal *wal)
     job->file->generation = env_random(wal->env);
     wal_file_set_salt(job->file, wal_salt(&wal->uuid, job->sequence, job->file->generation));
     wal_path(wal, "wal", job->sequence, job->to);
+    if (!job->make && !MUTANT(PURGE_MISSES_REUSED_FILES)) {
+        wal_purge_taint(wal, job->sequence); /* it keeps its old bytes until they are overwritten */
+    }
     if (!job->make) {
         wal_path(wal, "ready", wal->ready[--wal->n_ready], job->from);
         wal->stats.bytes_total -= job->size; /* until it is renamed */

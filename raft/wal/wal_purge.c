@@ -233,6 +233,30 @@ void wal_purge_tick(struct wal *wal)
 
 /* ---- for the owner ----------------------------------------------------------------------------------------------- */
 
+void wal_purge_watch(struct wal *wal)
+{
+    wal->purge.watch++;
+    wal_purge_taint(wal, wal->current->sequence); /* the next file gets entries only when it is the current one */
+}
+
+void wal_purge_note_clean(struct wal *wal, uint64_t group, bool is_clean)
+{
+    struct wal_group *g = wal_group_find(wal, group);
+
+    if (g != NULL && is_clean) {
+        g->clean_watch = wal->purge.watch;
+    } else if (g != NULL && g->clean_watch == wal->purge.watch) {
+        g->clean_watch = 0;
+        wal_purge_taint(wal, wal->current->sequence);
+    }
+}
+
+void wal_purge_expect(struct wal *wal, bool defers_cleaning, bool avoids_reuse)
+{
+    wal->purge.defers_cleaning = defers_cleaning;
+    wal->purge.avoids_reuse = avoids_reuse;
+}
+
 void wal_purge(struct wal *wal, uint64_t round, uint64_t within_ms, struct wal_purge_status *status)
 {
     struct wal_purging *purge = &wal->purge;
@@ -241,7 +265,7 @@ void wal_purge(struct wal *wal, uint64_t round, uint64_t within_ms, struct wal_p
     /* On a full disk, the spare file must stay. */
     if (round > purge->done && purge->round <= purge->done && !purge->working && !is_full && !wal->closing) {
         purge->round = round;
-        purge->mark = wal->file_sequence_last;
+        purge->mark = purge->watch == 0 ? wal->file_sequence_last : purge->tainted;
         purge->file_ms = env_now_ms(wal->env);
         job_start(wal, store_run, store_complete);
     }

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
@@ -199,15 +200,21 @@ static void print_status(const struct cli *cli, const Status *s, const char *war
 }
 
 /* @begun is the status just after the request. A round does not cover a topic that can still be undeleted, so its time
- * counts too. */
-static bool is_complete(const Status *begun, const Status *s)
+ * counts too. The round for the hashes of keys ends with theirs on the disks, so the bucket gets time for it as well:
+ * *@last_round, 0 at first, is the newest one that had begun by then. */
+static bool is_complete(const Status *begun, const Status *s, uint64_t *last_round)
 {
     bool awaits_bucket = s->has_bucket && s->bucket_wait_ms <= BUCKET_AWAITED_MAX_MS;
     uint64_t round = begun->round + awaits_round(begun);
     int64_t time_ms = awaits_round(begun) ? begun->next_round_ms : begun->round_began_ms;
 
-    return s->disks_round >= round && s->disks_ms >= time_ms &&
-           (!awaits_bucket || (s->bucket_round >= round && s->bucket_ms >= time_ms));
+    if (s->disks_round < round || s->disks_ms < time_ms) {
+        return false;
+    }
+    if (*last_round == 0) {
+        *last_round = s->round;
+    }
+    return !awaits_bucket || (s->bucket_round >= MIN(*last_round, s->disks_round) && s->bucket_ms >= time_ms);
 }
 
 /* Prints @s, and returns the exit status. */
@@ -244,6 +251,7 @@ static int conclude(struct cli *cli, const struct status_args *args, const Statu
 static int await_progress(struct cli *cli, const struct status_args *args, const Status *begun)
 {
     uint64_t keys_index = begun->keys_index;
+    uint64_t last_round = 0;
     char wait[HUMAN_SIZE];
     int rv = -1;
 
@@ -262,7 +270,7 @@ static int await_progress(struct cli *cli, const struct status_args *args, const
         bool is_disks = args->until != NULL && strcmp(args->until, "disks") == 0;
         /* It is UINT64_MAX while the metadata leader does not respond. */
         keys_index = args->request != 0 || keys_index == UINT64_MAX ? s->keys_index : keys_index;
-        if ((!args->wait || is_complete(begun, s)) &&
+        if ((!args->wait || is_complete(begun, s, &last_round)) &&
             (args->until == NULL || (is_disks ? s->disks_index : s->unreadable_index) >= keys_index)) {
             rv = conclude(cli, args, s);
             if (args->wait && s->has_bucket && s->bucket_round < begun->round + awaits_round(begun)) {

@@ -148,7 +148,7 @@ static void begin_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasu
     bool has_results = metadata_fsm_version(m) >= ERASURE_RESULTS_VERSION;
     bool has_new_keys =
         c->step == STEP(NOW) && e->keys_index > e->newest.id && (!has_results || MUTANT(ERASURE_KEYS_REPLACE_ROUND));
-    bool waits = e->newest.hurried && e->disks.id < e->newest.id && !has_new_keys;
+    bool waits = e->newest.hurried && e->disks.id < e->newest.id && !has_new_keys && c->step != STEP(CLEAN);
 
     if (e->deadline_since_ms == 0 && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) != 0) {
         e->deadline_since_ms = c->time_ms;
@@ -221,6 +221,19 @@ static bool erases_keys(const struct metadata_erasure *e, const ErasureRound *ro
     return e->keys_index < round->id && e->keys_index > (catches_up ? e->whole_disks.id : e->disks.id);
 }
 
+/* The round that removes the hashes of keys begins as soon as their own round is clean, so that the files are replaced
+ * once for both. No third round can do so before the disks have caught up. */
+static bool begins_round_for_hashes(const struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c)
+{
+    const struct metadata_erasure *e = &m->erasure;
+    bool becomes_clean = c->step == STEP(CLEAN) && c->round == e->newest.id && c->round > e->clean_round;
+
+    return becomes_clean && c->n_excepted_topics == 0 && e->newest.hurried && e->clean_round == e->disks.id &&
+           e->n_rounds < ERASURE_ROUNDS_MAX &&
+           erases_keys(e, &e->newest) && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0 &&
+           metadata_fsm_version(m) >= ERASURE_ONE_COPY_VERSION;
+}
+
 static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, ErasureRound *round)
 {
     struct metadata_erasure *e = &m->erasure;
@@ -236,7 +249,9 @@ static void advance_round(struct metadata_fsm *m, const Cairn__Native__ChangeEra
         round->renewed_point = c->point;
         round->renewed_ms = c->time_ms;
     } else if (c->step == STEP(DISKS) && round->id > e->disks.id) {
-        if (erases_keys(e, round) && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
+        bool is_followed =
+            round->hurried && e->newest.id > round->id && metadata_fsm_version(m) >= ERASURE_ONE_COPY_VERSION;
+        if (erases_keys(e, round) && !is_followed && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0) {
             e->wanted_ms = MAX(e->wanted_ms, c->time_ms); /* only another round removes the hashes of the keys */
         }
         e->disks = *round;
@@ -298,6 +313,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
     } else if (c->step == STEP(RESULTS)) {
         erasure_results_advance(e, c);
     } else {
+        bool begins = begins_round_for_hashes(m, c);
         for (uint32_t i = 0; i < e->n_rounds; i++) {
             if (e->rounds[i].id <= c->round) {
                 advance_round(m, c, &e->rounds[i]);
@@ -309,6 +325,9 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
         e->n_rounds = n;
         erasure_results_advance(e, c);
         release_topics(e);
+        if (begins) {
+            begin_round(m, c, index);
+        }
     }
     return reply->error == 0 ? topic_erasures_update(m, c, index) : 0;
 }

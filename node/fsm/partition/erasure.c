@@ -12,6 +12,7 @@
 
 #define COMMAND_VERSION 7
 #define COUNTS_COMMAND_VERSION 8
+#define SPARING_COMMAND_VERSION 9
 /* The metadata limits numbered requests. A partition has room for their parts and repetitions too. */
 #define PARTS_MAX (8 * ERASE_PENDING_REQUESTS_MAX)
 #define HASHES_MAX (4 * ERASE_PENDING_SPELLINGS_MAX)
@@ -241,6 +242,12 @@ int erasure_apply_counts(struct partition_erasure *e, const Cairn__Command__Part
     return 0;
 }
 
+/* Unless compaction has left them with different records, no replica has what the leader has not found. */
+bool erasure_matches_nothing(const struct partition_fsm *p, const struct erase_request *r)
+{
+    return r->state == ERASE_COUNTED && r->records == 0 && p->marks.end == 0;
+}
+
 /* Requests are counted oldest first, so the newest counted one stands for all before it. */
 uint64_t erasure_mark(const struct partition_erasure *e)
 {
@@ -280,25 +287,28 @@ struct entry *erasure_round_entry(const struct erase_order *order)
     m.index = order->index;
     m.once_ms = order->once_ms;
     m.compacts = order->compacts;
-    c.version = COMMAND_VERSION;
+    m.spares_unmatched = order->spares_unmatched;
+    c.version = order->spares_unmatched ? SPARING_COMMAND_VERSION : COMMAND_VERSION;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE;
     c.erase = &m;
     return partition_command_entry(&c);
 }
 
-/* Returns whether there are new ones. */
-static bool activate_requests(struct partition_erasure *e, const Cairn__Command__PartitionErase *c)
+/* Returns whether there are new ones for which the log must be cut. It may also have the hashes of earlier ones. */
+static bool activate_requests(struct partition_fsm *p, const Cairn__Command__PartitionErase *c)
 {
-    bool any = false;
+    struct partition_erasure *e = &p->erasure;
+    bool may_spare = c->spares_unmatched && (e->id == 0 || MUTANT(ERASE_PUTS_OFF_HASHES));
+    bool must_cut = false;
 
     for (uint32_t i = 0; i < e->n_requests; i++) {
         if (e->requests[i].round == 0) {
             e->requests[i].round = c->round;
-            any = true;
+            e->id = c->id;
+            must_cut = must_cut || !may_spare || !erasure_matches_nothing(p, &e->requests[i]);
         }
     }
-    e->id = any ? c->id : e->id;
-    return any;
+    return must_cut;
 }
 
 /* Returns whether snapshots may have hashes of deleted records that once.by no longer needs. */
@@ -322,7 +332,7 @@ static bool follow_once(struct partition_fsm *p, const Cairn__Command__Partition
 static void begin_round(struct partition_fsm *p, const Cairn__Command__PartitionErase *c, uint64_t index)
 {
     struct partition_erasure *e = &p->erasure;
-    bool has_new_keys = c->round > e->round && activate_requests(e, c);
+    bool has_new_keys = c->round > e->round && activate_requests(p, c);
     bool has_old_hashes = e->id != 0 && !erasure_has_active_keys(e);
     int64_t compacted = c->compacts ? p->high_watermark : p->marks.end;
     bool is_compacted = compacted > MAX(e->compacted, c->start);

@@ -17,6 +17,7 @@ struct erase_order {
     uint64_t index;       /* ... no entry after this one has records before it */
     int64_t once_ms;      /* the time of the oldest value that once.by remembers */
     bool compacts;
+    bool spares_unmatched; /* keys that match no record set no goal: the round that removes their hashes does */
 };
 
 enum erase_state {
@@ -70,6 +71,7 @@ const struct erase_request *erasure_find(const struct partition_erasure *e, cons
 bool erasure_has_room(const struct partition_erasure *e, const struct erase_keys *keys); /* else the command is void */
 /* Whether the record with this offset and key is to be erased. With the offset -1: whether a request has the key. */
 bool erasure_covers(const struct partition_erasure *e, int64_t offset, const void *key, int32_t size);
+bool erasure_matches_nothing(const struct partition_fsm *p, const struct erase_request *r); /* on any replica */
 /* Whether a pass removes it. */
 bool erasure_removes(const struct partition_erasure *e, const struct record *record);
 /* Adds it to the records of the uncounted requests, in a copy of the state. */

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/erase/erase_internal.h"
 #include "node/shard/erase/erase.h"
 
@@ -114,6 +115,7 @@ void erase_handle_round(struct task *t, void *data)
         (struct erase_rounds){.newest = e->newest.id,
                               .group_end = e->newest.group_end,
                               .copy_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, RETENTION_PART)),
+                              .spares_unmatched = metadata_fsm_version(m) >= ERASURE_ONE_COPY_VERSION && erase_deadline_ms(t->service) == 0,
                               .clean = e->clean_round,
                               .replace_in_ms = (uint64_t)MAX(0, time_left_ms(t->service, REPLACE_PART))};
     cairn__native__erasure_peer_response__init(&poll->response);

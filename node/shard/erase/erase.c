@@ -24,6 +24,8 @@ struct goal {
 /* It exists from the first poll on. */
 struct erase_shard {
     uint64_t epoch_base;
+    uint64_t watched_round; /* these two: at the last wal_purge_watch() */
+    uint64_t watched_epoch;
     uint64_t clean_round; /* the shard was clean for this round ... */
     uint64_t clean_epoch; /* ... in this epoch, and its own work cannot change that */
     int64_t once_ms;
@@ -35,6 +37,7 @@ struct polling {
     struct shard *shard;
     struct erase_shard *state;
     struct erase_poll *poll;
+    bool is_copying; /* a replica is moving its records to new files, or is about to */
     bool has_excepted;
     uint32_t n_excepted; /* of poll->n_held */
 };
@@ -221,6 +224,13 @@ static void step_log(void *data, struct wal_group *log)
     }
     enum erase_reason reason = step(polling, info.group, wanted);
     hold(poll, info.group, reason);
+    const uint64_t logs[] = {info.group, info.group | GROUP_STATE_LOG, info.group | GROUP_EXTRACT_LOG};
+    for (size_t i = 0; i < sizeof logs / sizeof *logs; i++) {
+        wal_purge_note_clean(polling->shard->wal, logs[i], reason == ERASE_NOT_HELD);
+    }
+    if (wanted == NULL || !wanted->is_excepted) {
+        polling->is_copying |= reason == ERASE_BEHIND || reason == ERASE_COPYING || reason == ERASE_CUTTING;
+    }
     if (wanted != NULL && !metadata_is_coordinator(info.group)) {
         wanted->reason = reason;
         polling->has_excepted = polling->has_excepted || wanted->is_excepted;
@@ -228,13 +238,19 @@ static void step_log(void *data, struct wal_group *log)
     }
 }
 
-static void cut_logs(struct shard *shard, struct erase_shard *state, struct erase_poll *poll)
+/* Returns polling.is_copying for a round that is not clean yet. */
+static bool cut_logs(struct shard *shard, struct erase_shard *state, struct erase_poll *poll)
 {
     struct polling polling = {.shard = shard, .state = state, .poll = poll};
 
+    if (state->watched_round != poll->rounds.newest || state->watched_epoch != poll->epoch) {
+        state->watched_round = poll->rounds.newest;
+        state->watched_epoch = poll->epoch;
+        wal_purge_watch(shard->wal);
+    }
     wal_group_each(shard->wal, step_log, &polling);
     if (poll->rounds.newest == poll->rounds.clean) {
-        return;
+        return false;
     }
     if (poll->n_held == polling.n_excepted && !wal_is_settled(shard->wal)) {
         hold(poll, 0, ERASE_CUTTING);
@@ -252,11 +268,13 @@ static void cut_logs(struct shard *shard, struct erase_shard *state, struct eras
         poll->once_ms = state->once_ms;
         poll->n_held = 0;
     }
+    return polling.is_copying;
 }
 
 /* ---- step 2: replacing the files --------------------------------------------------------------------------------- */
 
-static void replace_files(struct shard *shard, struct erase_poll *poll)
+/* What the newest round copies anyway is not carried before, neither by the cleaner nor for an earlier round. */
+static void replace_files(struct shard *shard, struct erase_poll *poll, bool is_copying)
 {
     static const enum erase_reason reasons[] = {
         [WAL_PURGE_IDLE] = ERASE_NOT_HELD,      [WAL_PURGE_BUSY] = ERASE_REPLACING,
@@ -265,7 +283,8 @@ static void replace_files(struct shard *shard, struct erase_poll *poll)
     };
     struct wal_purge_status status;
 
-    wal_purge(shard->wal, poll->rounds.clean, poll->rounds.replace_in_ms, &status);
+    wal_purge_expect(shard->wal, is_copying, poll->rounds.newest > poll->rounds.clean);
+    wal_purge(shard->wal, is_copying ? 0 : poll->rounds.clean, poll->rounds.replace_in_ms, &status);
     poll->done = status.done;
     poll->left_bytes = status.left_bytes;
     hold(poll, 0, reasons[status.state]);
@@ -304,8 +323,8 @@ void erase_poll_run(struct shard *shard, struct shard_op *op)
     }
     poll->epoch = state->epoch_base + shard->replica_changes + group_host_copied(shard->host);
     propose_commands(shard, state, poll);
-    cut_logs(shard, state, poll);
-    replace_files(shard, poll);
+    bool is_copying = cut_logs(shard, state, poll);
+    replace_files(shard, poll, is_copying);
     shard_op_complete(op);
 }
 

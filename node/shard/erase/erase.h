@@ -50,6 +50,7 @@ struct erase_rounds {
      * deleted records from another one any more, so the shards replace their files. */
     uint64_t clean;
     uint64_t replace_in_ms; /* the time that is left for that; 0 in a hurry */
+    bool spares_unmatched;  /* see struct erase_order */
 };
 
 struct erase_group {

@@ -37,6 +37,15 @@ static uint64_t last_deleted_index(const struct partition *p)
     return i < b->n ? b->parts[i].index - 1 : UINT64_MAX;
 }
 
+/* The round's command follows the counts, which tell whether the log must be cut. */
+static bool awaits_counts(const struct partition *p, const struct erase_rounds *rounds)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+
+    return rounds->spares_unmatched && e->round < rounds->newest && e->id == 0 &&
+           erasure_to_count(e, rounds->newest) != NULL;
+}
+
 struct entry *erase_partition_command(struct partition *p, const struct erase_rounds *rounds)
 {
     const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
@@ -47,7 +56,7 @@ struct entry *erase_partition_command(struct partition *p, const struct erase_ro
         erasure_has_active_keys(e) && (e->requests[0].round <= rounds->clean || MUTANT(ERASE_FORGETS_KEYS_EARLY));
 
     if ((!begins && !forgets) || partition_check_leading(p) != 0 || p->settings.message_max_bytes == 0 ||
-        is_frozen(p)) {
+        is_frozen(p) || awaits_counts(p, rounds)) {
         return NULL;
     }
     struct erase_order order = {.round = begins ? rounds->newest : e->round,
@@ -56,6 +65,7 @@ struct entry *erase_partition_command(struct partition *p, const struct erase_ro
                                 .start = partition_fsm_log_start(p->fsm),
                                 .index = last_deleted_index(p),
                                 .once_ms = once_oldest_ms(p, UINT64_MAX),
+                                .spares_unmatched = rounds->spares_unmatched,
                                 .compacts = begins ? compacts : e->compacts};
     return erasure_round_entry(&order);
 }
@@ -151,9 +161,15 @@ static enum erase_reason cut_log(struct partition *p, const struct erase_rounds 
     return uploads(p) && end <= e->border ? ERASE_UPLOADS : copy(p, end);
 }
 
-static bool has_deleted_records(const struct batch_extract *x, const struct partition_erasure *e)
+static bool has_deleted_records(const struct partition *p)
 {
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    const struct batch_extract *x = &p->index.extract;
     uint32_t n = erasure_n_removed(e, x->erasure);
+
+    while (n < e->n_requests && erasure_matches_nothing(p->fsm, &e->requests[n])) {
+        n++;
+    }
     bool has_keys = n < e->n_requests && e->requests[n].round != 0 && !MUTANT(ERASE_TRUSTS_COPIED_EXTRACT);
 
     return has_keys || (x->start < e->start && !MUTANT(ERASE_KEEPS_EXTRACT));
@@ -178,6 +194,9 @@ enum erase_reason erase_partition_step(struct partition *p, const struct erase_r
     const struct batch_extract *x = &p->index.extract;
     bool is_passing = shard_partitions(p->replica.shard)->compactor.partition == p;
 
+    if (awaits_counts(p, rounds) && !is_frozen(p)) {
+        return counting_reason(p);
+    }
     if (e->round < rounds->newest || p->settings.message_max_bytes == 0) {
         return is_frozen(p) ? ERASE_FROZEN : ERASE_BEHIND;
     }
@@ -198,7 +217,7 @@ enum erase_reason erase_partition_step(struct partition *p, const struct erase_r
     if (!group_is_cut_after(p->replica.group, e->index, clean_ticket(p))) {
         return cut_log(p, rounds);
     }
-    if (x->bytes > 0 && (has_deleted_records(x, e) || MAX(x->compacted, x->start) < e->compacted)) {
+    if (x->bytes > 0 && (has_deleted_records(p) || MAX(x->compacted, x->start) < e->compacted)) {
         return copy(p, x->end);
     }
     if (e->index == e->border_index) {
@@ -393,13 +412,12 @@ void erase_uncounted_run(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
-/* Unless compaction has left them with different records, no replica has what the leader has not found. */
 static bool may_return_records(const struct partition *p, const struct erase_request *r, bool is_removed)
 {
     if (r->state == ERASE_UNNUMBERED || r->state == ERASE_UNCOUNTED) {
         return r->state == ERASE_UNCOUNTED;
     }
-    bool has_none = r->records == 0 && r->state == ERASE_COUNTED && partition_fsm_marks(p->fsm)->end == 0;
+    bool has_none = erasure_matches_nothing(p->fsm, r);
     bool is_erased = p->index.extract.end >= r->end &&
                      (is_removed || p->index.extract.bytes == 0 || MUTANT(ERASE_TRUSTS_COPIED_EXTRACT));
     return !has_none && !is_erased && r->end > partition_fsm_log_start(p->fsm) && !MUTANT(ERASE_UNREADABLE_EARLY);

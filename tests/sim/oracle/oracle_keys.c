@@ -41,12 +41,12 @@ static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_ro
         return NULL; /* the node itself must find out whether that page can be read */
     }
     struct wal_item item = *wal_index_at(index, i);
-    const struct env_file *file = index->wal->slots[item.file]->file;
+    char path[ENV_PATH_MAX];
+    wal_path(index->wal, "wal", index->wal->slots[item.file]->sequence, path);
     size_t size = ENTRY_HEADER_SIZE + item.length;
     uint8_t *bytes = malloc(size);
     assert(bytes != NULL);
-    if (sim_disk_read(file->inode, bytes, size, item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE,
-                      file->flags & ENV_OPEN_DIRECT) == size &&
+    if (sim_node_file_peek(index->wal->current->file->loop->node, path, item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE, bytes, size) == size &&
         entry_decode_header(bytes, header) == 0 && header->index == i && header->length == item.length) {
         header->data = bytes + ENTRY_HEADER_SIZE;
         if (entry_intact(header)) {
