@@ -451,8 +451,12 @@ void replica_force_run(struct shard *shard, struct shard_op *op)
     }
     if (r != NULL) {
         f->force.last = r->failed ? f->force.last : UINT64_MAX; /* it may have gone on since it was examined */
+        bool skips = group_lacks_extracted(r->group, f->force.last);
+        if (skips && !r->kind->prepare_skip(r, f)) {
+            return;
+        }
         resign(r, ERR_NOT_LEADER);
-        if (group_lacks_extracted(r->group, f->force.last) && skip_to_extract(r, &f->force) != 0) {
+        if (skips && skip_to_extract(r, &f->force) != 0) {
             env_fatal(shard->env, "out of memory while recovering a group");
         }
         group_close(r->group);

@@ -10,6 +10,8 @@
 #include "node/shard/state_copy.h"
 #include "raft/group/election/force.h"
 
+struct replica_force;
+
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
@@ -78,6 +80,8 @@ struct replica_kind {
     /* For the same kinds: the replica is being recovered, and its log ends before its extract. Make @r->fsm a state in
      * which the extract's records are committed. Nothing else will be applied to it. */
     void (*skip_to_extract)(struct replica *r);
+    /* Before that. False: it has to read first, and then runs or completes the op of @f itself. */
+    bool (*prepare_skip)(struct replica *r, struct replica_force *f);
     /* The leadership changed from @before to what is in @r now. Also called when the replica fails, is closed or is
      * deleted. */
     void (*leadership)(struct replica *r, const struct replica_leadership *before);
@@ -155,6 +159,7 @@ struct replica_force {
     struct group_force force;
     bool salvages; /* also give up compacted records that have rotted */
     int error;
+    struct wal_read read; /* the shard's */
 };
 void replica_force_run(struct shard *shard, struct shard_op *op);
 

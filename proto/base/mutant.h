@@ -456,6 +456,7 @@
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \
     X(FULL_LACKS_SNAPSHOTS, "a follower that catches up takes no snapshots at which its log could be cut")             \
     X(RECOVERY_IGNORES_EXTRACT, "a recovered replica goes on with a log that ends before its extract")                 \
+    X(RECOVERY_IGNORES_MARKERS, "a recovered replica knows only the aborts that its extract lists")                    \
     X(ERASE_KEEPS_LOG, "a replica counts as clean before its log is cut")                                              \
     X(ERASE_KEEPS_EXTRACT, "a replica counts as clean although its extract has deleted records")                       \
     X(ERASE_TRUSTS_COPIED_EXTRACT, "an extract counts as free of erased keys, whichever pass has made it")             \

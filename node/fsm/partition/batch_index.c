@@ -296,10 +296,12 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
 #define NOTE_ABORTED_SIZE 32
 /* Since version 12, that of a half rewritten extract has this number and its struct batch_front before all that. */
 #define NOTE_FRONT (-2)
+/* Since version 13, this number replaces NOTE_EXTENDED for batch_extract.omits_aborted. */
+#define NOTE_OMITS_ABORTED (-3)
 
 static void write_extension(struct writer *w, const struct batch_index *b)
 {
-    writer_i64(w, NOTE_EXTENDED);
+    writer_i64(w, b->extract.omits_aborted ? NOTE_OMITS_ABORTED : NOTE_EXTENDED);
     writer_i64(w, b->extract.compacted);
     writer_i64(w, b->extract.start);
     writer_u64(w, b->extract.erasure);
@@ -322,6 +324,10 @@ static uint64_t read_extension(struct cursor *c, struct batch_extract *x)
         x->front.start = cursor_i64(c);
         x->front.erasure = cursor_u64(c);
         x->end = cursor_i64(c);
+    }
+    if (x->end == NOTE_OMITS_ABORTED) {
+        x->omits_aborted = true;
+        x->end = NOTE_EXTENDED;
     }
     if (x->end != NOTE_EXTENDED) {
         x->compacted = x->end;

@@ -52,6 +52,7 @@ struct batch_extract {
         int64_t start;
         uint64_t erasure;
     } front;
+    bool omits_aborted; /* its note lists only the aborted transactions whose markers lie beyond @end */
     uint64_t base; /* the index from which its note counts entries */
 };
 

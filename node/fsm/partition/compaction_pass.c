@@ -1,6 +1,7 @@
 #include "node/fsm/partition/compaction_pass.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <xxhash.h>
 
@@ -30,7 +31,8 @@ struct compaction_pass {
     uint32_t keys_max;
     uint64_t seed;
     struct record_filter filter;
-    struct extract_draft draft; /* its aborted transactions are sorted by producer, then offset */
+    struct extract_draft draft;
+    bool is_sorted; /* its aborted transactions are sorted by producer, then offset */
 };
 
 /* ---- the newest offset of each key ------------------------------------------------------------------------------- */
@@ -93,10 +95,33 @@ static int compare_aborted(const void *left, const void *right)
     return (a->first_offset > b->marker_offset) - (a->marker_offset < b->first_offset);
 }
 
-static bool is_aborted(const struct compaction_pass *pass, const struct record_batch_header *h)
+static int copy_aborted(struct extract_draft *d, const struct transactions *t, int64_t marker_min)
+{
+    size_t first = transactions_first_ending_from(t, marker_min);
+    size_t end;
+    const struct aborted_transaction *all = transactions_aborted(t, &end);
+
+    if (first == end) {
+        return 0;
+    }
+    d->aborted = malloc((end - first) * sizeof *all);
+    if (d->aborted == NULL) {
+        return ERR_NOMEM;
+    }
+    memcpy(d->aborted, all + first, (end - first) * sizeof *all);
+    d->n_aborted = (uint32_t)(end - first);
+    return 0;
+}
+
+/* There can be millions, so it is the worker that sorts them. */
+static bool is_aborted(struct compaction_pass *pass, const struct record_batch_header *h)
 {
     struct aborted_transaction key = {h->producer_id, h->base_offset, h->base_offset, 0};
 
+    if (!pass->is_sorted && pass->draft.n_aborted > 0) {
+        qsort(pass->draft.aborted, pass->draft.n_aborted, sizeof key, compare_aborted);
+        pass->is_sorted = true;
+    }
     return record_batch_is_transactional(h) && pass->draft.n_aborted > 0 &&
            bsearch(&key, pass->draft.aborted, pass->draft.n_aborted, sizeof key, compare_aborted) != NULL;
 }
@@ -132,15 +157,11 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         pass->log_next = b->parts[batch_index_log_begin(b)].base_offset;
         pass->log_bytes = b->parts[batch_index_log_begin(b)].bytes_before;
     }
-    int64_t end = MAX(MAX(pass->learn_end, pass->end), x->end);
     struct extract_draft *d = &pass->draft;
     if (extract_draft_open(d, b, &marks, true) != 0 || erasure_copy(&pass->erasure, erasure) != 0 || grow(pass) != 0 ||
-        partition_fsm_aborted(p, x->compacted, end, &d->aborted, &d->n_aborted) != 0) {
+        copy_aborted(d, partition_fsm_transactions(p), x->compacted) != 0) {
         compaction_pass_free(pass);
         return NULL;
-    }
-    if (d->n_aborted > 0) {
-        qsort(d->aborted, d->n_aborted, sizeof *d->aborted, compare_aborted);
     }
     return pass;
 }
@@ -282,7 +303,7 @@ static int add_result(struct compaction_pass *pass, const struct entry *from, st
 
 typedef bool keep_fn(void *data, const struct record *record);
 
-static keep_fn *rule_for(const struct compaction_pass *pass, const struct record_batch_header *h)
+static keep_fn *rule_for(struct compaction_pass *pass, const struct record_batch_header *h)
 {
     if (h->base_offset < pass->draft.front.extract.compacted) {
         if (record_batch_is_control(h)) {

@@ -132,16 +132,32 @@ static int compare_markers(const void *left, const void *right)
     return (a->marker_offset > b->marker_offset) - (a->marker_offset < b->marker_offset);
 }
 
-/* A replica may be recovered with only the extract, so its note names the aborted transactions whose records it has. */
-static uint32_t select_aborted(const struct extract_draft *d, const struct batch_extract *x,
-                               struct aborted_transaction *out)
+static uint32_t find_aborted(const struct extract_draft *d, const struct batch_extract *x,
+                             struct aborted_transaction *out)
 {
+    int64_t marker_min = x->omits_aborted ? x->end : x->compacted;
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < d->n_aborted && x->compacted < x->end; i++) {
-        if (d->aborted[i].marker_offset >= x->compacted && d->aborted[i].first_offset < x->end) {
+        if (d->aborted[i].marker_offset >= marker_min && d->aborted[i].first_offset < x->end) {
             out[n++] = d->aborted[i];
         }
+        if (n > d->aborted_max && d->aborted_max != 0 && !x->omits_aborted) {
+            break;
+        }
+    }
+    return n;
+}
+
+/* A replica may be recovered with only the extract, so its note names the aborted transactions whose records it has.
+ * If they are too many for each head, the recovery reads their markers instead. */
+static uint32_t select_aborted(const struct extract_draft *d, struct batch_extract *x, struct aborted_transaction *out)
+{
+    uint32_t n = find_aborted(d, x, out);
+
+    if (n > d->aborted_max && d->aborted_max != 0) {
+        x->omits_aborted = true;
+        n = find_aborted(d, x, out);
     }
     qsort(out, n, sizeof *out, compare_markers);
     return n;

@@ -24,6 +24,7 @@ struct extract_draft {
     uint64_t term;
     struct aborted_transaction *aborted; /* at least those that the extract has records of, in any order. Owned */
     uint32_t n_aborted;
+    uint32_t aborted_max; /* with more of them, a note omits those whose markers the extract has; 0: never */
 };
 
 /* New entries will have the marks in @marks. With @continues, the front of an interrupted draft stays.

@@ -62,13 +62,15 @@ int extract_merge_open(struct extract_merger *m, const struct batch_index *b, co
     bool frees = m->source.compacted >= MAX(b->extract.compacted, own->expired) || MUTANT(MERGE_KEEPS_OLD_VALUES);
     rv = extract_draft_open(d, b, &m->source, continues);
     d->expired = source->expired;
+    d->front.extract.omits_aborted = m->source.omits_aborted || b->extract.omits_aborted;
     *position = UINT64_MAX;
     for (size_t i = 0; i < theirs.n && (i == 0 || theirs.parts[i].base_offset <= d->end); i++) {
         *position = theirs.parts[i].index - ENTRY_EXTRACT_INDEX;
     }
     batch_index_close(&theirs);
     if (rv == 0 && own->note_size > 0) { /* the source names the later ones only if it has plainly copied records */
-        rv = add_aborted(d, own, m->source.compacted < m->source.end ? m->source.compacted : INT64_MAX);
+        bool names_later = m->source.compacted < m->source.end && !m->source.omits_aborted;
+        rv = add_aborted(d, own, names_later ? m->source.compacted : INT64_MAX);
     }
     if (rv == 0) {
         rv = add_aborted(d, source, INT64_MAX);

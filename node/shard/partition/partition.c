@@ -8,6 +8,7 @@
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/partition_recover.h"
 #include "node/shard/partition/partition_tiered.h"
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
@@ -142,21 +143,6 @@ static void on_forget(struct replica *r, int64_t start)
     size_t first = batch_index_log_begin(&p->index);
     group_trim(r->group, first < p->index.n ? p->index.parts[first].index : info.applied + 1);
     compactor_consider(p);
-}
-
-static void on_skip_to_extract(struct replica *r)
-{
-    struct partition *p = partition_of(r);
-    const struct group_extract *x = group_extract(r->group);
-    bool skips = p->index.extract.end > partition_fsm_high_watermark(p->fsm);
-    struct aborted_transaction aborted;
-
-    partition_fsm_skip(p->fsm, p->index.extract.end, p->index.extract.bytes_end);
-    for (uint64_t i = 0; skips && batch_index_note_aborted(x->note, x->note_size, i, &aborted); i++) {
-        if (partition_fsm_skip_aborted(p->fsm, &aborted) != 0) {
-            env_fatal(r->shard->env, "out of memory while recovering a group");
-        }
-    }
 }
 
 /* A batch counts at the time of its append. So a replica that replays or catches up measures what its leader did. */
@@ -369,6 +355,7 @@ static void partition_free(struct replica *r)
     list_remove(&p->follower.link);
     compactor_forget(p);
     partition_merge_free(p);
+    partition_recover_free(p);
     FEATURES_TELL(free, p);
     batch_index_close(&p->index);
     partition_fsm_free(p->fsm);
@@ -467,7 +454,8 @@ const struct replica_kind partition_kind = {
     .forget = on_forget,
     .merge_begin = partition_merge_begin,
     .merge = partition_merge,
-    .skip_to_extract = on_skip_to_extract,
+    .prepare_skip = partition_prepare_skip,
+    .skip_to_extract = partition_skip_to_extract,
     .leadership = on_leadership,
     .wake = on_wake,
     .end_waiting = on_end_waiting,

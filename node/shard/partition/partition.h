@@ -279,6 +279,7 @@ struct partition_settings {
     uint64_t reversal; /* see struct topic_mirroring */
     struct producer_id_ranges own_ids; /* issued when the settings were made, or later */
     bool keeps_aborted;                /* the cluster had MIRROR_ABORTED_VERSION at that time */
+    bool may_omit_aborted;             /* the cluster has MANY_ABORTS_VERSION */
     int64_t producer_expiry_ms;        /* 0: the cluster version is below ID_EXPIRY_VERSION */
 };
 struct partition_configure {

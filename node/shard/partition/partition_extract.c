@@ -8,6 +8,7 @@
 #include "proto/base/mutant.h"
 
 #define SEGMENT_SHARE 1024 /* each head has the whole index, so the segments of a very large extract grow with it */
+#define SEGMENT_BYTES_PER_ABORT 2048 /* so the list of aborted transactions in a head is a 64th of its segment */
 
 struct partition_merge {
     struct extract_merger merger;
@@ -39,6 +40,9 @@ int partition_write_head(struct partition *p, uint64_t ticket, struct extract_dr
     if (!is_last && extract_draft_has_rest(d)) {
         next.rest_first = d->rest_index;
         next.rest_end = group_extract_run_end(now, d->rest_index);
+    }
+    if (p->settings.may_omit_aborted) {
+        d->aborted_max = (uint32_t)(partition_segment_bytes(p, 0) / SEGMENT_BYTES_PER_ABORT);
     }
     uint8_t *note = extract_draft_note(d, is_last, &marks, &next.note_size);
     next.note = note;
