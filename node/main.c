@@ -199,6 +199,12 @@ static uint32_t inspect_workers(const struct config *c)
     return fitting < c->threads_pool - 1 ? (uint32_t)fitting : c->threads_pool - 1;
 }
 
+/* Half of the memory that records leave, and at least a quarter of all. */
+static uint64_t producer_max_bytes(const struct config *c)
+{
+    return (c->machine.memory_bytes - MIN(c->memory_max_bytes, c->machine.memory_bytes / 2)) / 2;
+}
+
 static struct keyring_params keyring_params_of(const struct config *c)
 {
     return (struct keyring_params){c->bucket_keys_file, c->bucket_keys_vault_url, c->bucket_keys_vault_token_file,
@@ -287,6 +293,8 @@ static void fill_params(struct program *p)
         .cluster.cache_max_bytes = c->cache_bytes,
         .cluster.bucket_cache_bytes = c->bucket_cache_bytes,
         .cluster.schedule_max_bytes = c->memory_max_bytes / 2,
+        .cluster.producer_max_bytes = producer_max_bytes(c),
+        .cluster.compaction_max_bytes = c->memory_max_bytes / 3,
         .cluster.peer_receive_max_bytes = c->memory_max_bytes,
         .cluster.election_timeout_ms = c->raft_election_timeout_ms,
         .cluster.failure_detection_ms = c->raft_failure_detection_ms,

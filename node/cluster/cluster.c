@@ -339,6 +339,8 @@ static int open_shards(struct cluster *c, const struct cluster_params *params, c
         .log_tuning = params->log_tuning,
         .cache_max_bytes = params->cache_max_bytes / params->shards,
         .bucket_cache_bytes = params->bucket_cache_bytes / params->shards,
+        .producer_max_bytes = params->producer_max_bytes,
+        .compaction_max_bytes = params->compaction_max_bytes,
         .schedule_max_bytes = params->schedule_max_bytes,
         /* lower than the limit where clients wait, and much lower than the limit where peers wait */
         .memory_pressure_bytes = params->peer_receive_max_bytes / 8 * 5,

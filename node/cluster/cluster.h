@@ -75,7 +75,9 @@ struct cluster_params {
     struct wal_tuning log_tuning;
     uint64_t cache_max_bytes;
     uint64_t bucket_cache_bytes; /* of all shards; 0: a default */
-    uint64_t schedule_max_bytes; /* see struct shards_params */
+    uint64_t schedule_max_bytes; /* these three: see struct shards_params */
+    uint64_t producer_max_bytes;
+    uint64_t compaction_max_bytes;
     uint64_t peer_receive_max_bytes;
     struct io_threads *io; /* for the peer links; NULL: none */
     uint32_t election_timeout_ms; /* 0: the default */

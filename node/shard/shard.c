@@ -313,6 +313,8 @@ int shards_open(const struct shards_params *params, struct shards **out, char *e
     set->pool = params->pool;
     set->memory_pressure_bytes = params->memory_pressure_bytes;
     set->bucket_cache_bytes = params->bucket_cache_bytes;
+    set->producer_max_bytes = params->producer_max_bytes;
+    set->compaction_max_bytes = params->compaction_max_bytes;
     set->schedule_max_bytes = params->schedule_max_bytes;
     coordinator_config_default(&set->groups);
     if (params->groups != NULL) {

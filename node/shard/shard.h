@@ -76,6 +76,8 @@ struct shards_params {
     uint64_t cache_max_bytes;       /* for each shard */
     uint64_t bucket_cache_bytes;    /* for each shard; 0: SEGMENT_CACHE_BYTES_DEFAULT */
     uint64_t schedule_max_bytes;    /* for the indexes of schedule topics, on all shards together; 0: no limit */
+    uint64_t producer_max_bytes;    /* the same for the state of idempotent producers */
+    uint64_t compaction_max_bytes;  /* for the keys of the passes of all shards: see compaction_keys_max() */
     uint64_t memory_pressure_bytes; /* if the pool has given out more than this, caches shrink; 0: never */
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;

@@ -75,6 +75,9 @@ struct shards {
     uint64_t schedule_max_bytes;
     _Atomic uint64_t schedule_bytes;   /* that the indexes of schedule topics use */
     _Atomic uint32_t schedule_indexes; /* how many there are */
+    uint64_t producer_max_bytes;
+    _Atomic uint64_t producer_bytes; /* see producer_memory.h */
+    uint64_t compaction_max_bytes;
     struct coordinator_config groups;
     const struct group_clock *clock; /* NULL: the wall clock */
     uint32_t retention_check_ms;

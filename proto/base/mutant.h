@@ -158,6 +158,7 @@
     X(QUIET_KEEPS_PRODUCERS, "a partition without traffic never forgets its producers")                                \
     X(QUIET_TIME_AGES_NEW_BATCH, "the quiet time before a batch counts towards the expiry of its producer")            \
     X(SHORT_EXPIRY_BY_A_JUMP, "one jump of the clock outlasts a short producer.id.expiration.ms")                      \
+    X(MEMORY_STOPS_KNOWN_PRODUCERS, "without memory for new producers, the known ones are refused too")                \
     X(QUIET_KEEPS_TXN_IDS, "a coordinator without traffic never forgets transactional ids")                            \
     X(TXN_ID_FORGOTTEN_EARLY, "a transactional id is forgotten although it was used recently")                         \
     X(EVICTION_UNFENCES, "a fenced producer gets a new producer id after its transactional id was evicted")            \

@@ -66,6 +66,18 @@ static int grow(struct compaction_pass *pass)
     return 0;
 }
 
+uint32_t compaction_keys_max(uint64_t memory_bytes)
+{
+    /* A table is at most three quarters full, and grow() also holds the one of half its size. */
+    uint64_t fitting = memory_bytes / (2 * sizeof(struct key_slot));
+    uint32_t n = COMPACTION_KEYS_MAX;
+
+    while (n > fitting && n > COMPACTION_KEYS_MIN) {
+        n /= 2;
+    }
+    return n;
+}
+
 static XXH128_hash_t hash_of(const struct compaction_pass *pass, const struct record *record)
 {
     return XXH3_128bits_withSeed(record->key, (size_t)record->key_length, pass->seed);

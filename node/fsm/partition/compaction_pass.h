@@ -7,11 +7,15 @@
 
 #include "node/fsm/partition/extract_draft.h"
 
-/* With so many keys a pass ends early, and the next one goes on. They take 48 MiB. */
-#define COMPACTION_KEYS_MAX (3u << 19)
+#define COMPACTION_KEYS_MIN (3u << 19) /* they take 48 MiB */
+#define COMPACTION_KEYS_MAX (3u << 24) /* freeing a larger table would hold up the loop */
 
 struct compaction_pass;
 struct partition_erasure;
+
+/* How many keys fit into @memory_bytes, within these limits. With so many a pass ends early, and the next one rewrites the
+ * extract again. Replicas with different limits arrive at equal extracts, so they can repair each other's entries. */
+uint32_t compaction_keys_max(uint64_t memory_bytes);
 
 /* The next extract reaches at least @plain_end, the end of a batch that is not after the last stable offset. With a
  * @keys_max of 0 it learns nothing. @seed: random, for the hash of keys. NULL: out of memory. */

@@ -5,6 +5,9 @@
 #include "node/service/admin/service_topic.h"
 #include "node/service/service_internal.h"
 
+#define PRODUCER_SOURCES 16
+#define PRODUCER_SOURCE_WEIGHT_MAX 1024 /* then all weights are halved, so that old requests fade */
+
 struct admin_feature {
     char default_partitions[16]; /* these three: service_set_topic_defaults() */
     char default_replication[16];
@@ -12,6 +15,7 @@ struct admin_feature {
     struct service *service;
     int64_t producer_next; /* [next, end): ids that are left of the current block */
     int64_t producer_end;
+    struct producer_source sources[PRODUCER_SOURCES];
     bool allocating;
     struct cluster_proposal allocation;
     struct list initializing; /* struct service_init_producer */

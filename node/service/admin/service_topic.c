@@ -533,6 +533,44 @@ static void serve_initializing(struct service *s)
     cluster_propose(service_cluster(s), &command, &s->admin->allocation);
 }
 
+/* A new host replaces the lightest one, and inherits its weight (the Space-Saving algorithm). */
+static void count_source(struct producer_source *sources, const struct service_context *ctx)
+{
+    const char *port = strrchr(ctx->address, ':');
+    struct producer_source *found = sources;
+    char host[SERVICE_PEER_SIZE];
+
+    if (port == NULL) {
+        return;
+    }
+    (void)snprintf(host, sizeof host, "%.*s", (int)(port - ctx->address), ctx->address);
+    for (size_t i = 0; i < PRODUCER_SOURCES && strcmp(found->host, host) != 0; i++) {
+        if (sources[i].weight < found->weight || strcmp(sources[i].host, host) == 0) {
+            found = &sources[i];
+        }
+    }
+    memcpy(found->host, host, sizeof host);
+    (void)log_quote(found->client, sizeof found->client, ctx->client);
+    found->weight++;
+    if (found->weight == PRODUCER_SOURCE_WEIGHT_MAX) {
+        for (size_t i = 0; i < PRODUCER_SOURCES; i++) {
+            sources[i].weight /= 2;
+        }
+    }
+}
+
+const struct producer_source *service_top_producer_source(const struct service *s)
+{
+    const struct producer_source *top = s->admin->sources;
+
+    for (size_t i = 0; i < PRODUCER_SOURCES; i++) {
+        if (s->admin->sources[i].weight > top->weight) {
+            top = &s->admin->sources[i];
+        }
+    }
+    return top;
+}
+
 void service_init_producer(struct service *s, const struct service_context *ctx, struct service_init_producer *i)
 {
     service_enter(ctx);
@@ -549,6 +587,7 @@ void service_init_producer(struct service *s, const struct service_context *ctx,
         i->done(i);
         return;
     }
+    count_source(s->admin->sources, ctx);
     list_push_back(&s->admin->initializing, &i->link);
     serve_initializing(s);
 }

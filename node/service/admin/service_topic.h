@@ -23,6 +23,14 @@ struct service_init_producer {
 };
 void service_init_producer(struct service *s, const struct service_context *ctx, struct service_init_producer *i);
 
+/* A host that has asked this node for new producer ids. */
+struct producer_source {
+    char host[SERVICE_PEER_SIZE];
+    char client[96]; /* the last one, quoted. Clients often number their names, so these are not counted */
+    uint32_t weight; /* 0: none is known */
+};
+const struct producer_source *service_top_producer_source(const struct service *s);
+
 /* ---- topics
  * ----------------------------------------------------------------------------------------------------------- */
 

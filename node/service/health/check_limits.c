@@ -11,6 +11,7 @@
 #include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/metadata_mirrors.h"
 #include "node/fsm/schema/registry.h"
+#include "node/service/admin/service_topic.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/health/health_internal.h"
 #include "node/service/queue/service_queue.h"
@@ -79,6 +80,8 @@ static const struct limit_row {
                                 "reuse connections, spread them over more nodes, or raise the open-files limit"},
     [LIMIT_SHARE_SESSIONS] = {"share_sessions", OF_NODE, CHECK_ERROR, "share sessions",
                               "run fewer share consumers, or raise the cluster config group.share.max.share.sessions"},
+    [LIMIT_PRODUCER_MEMORY] = {"producer_memory_bytes", OF_NODE, CHECK_ERROR, "bytes of memory in use for producer ids",
+                               "reuse producers, lower the cluster config producer.id.expiration.ms, or add memory"},
     [LIMIT_PRODUCERS] = {"producers", OF_PARTITION, CHECK_WARNING, "idempotent producers",
                          "reuse producers, or lower the cluster config producer.id.expiration.ms"},
     [LIMIT_SHARE_GROUPS] = {"share_groups", OF_PARTITION, CHECK_ERROR, "share groups",
@@ -234,8 +237,13 @@ static void describe(const struct service *s, const struct limit_row *row, const
     } else if (row->owner != OF_CLUSTER) {
         (void)snprintf(owner, sizeof owner, "%s %s", named[row->owner], log_quote(name, sizeof name, use->name));
     }
-    (void)snprintf(text, (size_t)2 * ERRMSG_SIZE, "%s has %" PRIu64 " %s, and the limit is %" PRIu64, owner, use->used,
-                   row->items, use->max);
+    int n = snprintf(text, (size_t)2 * ERRMSG_SIZE, "%s has %" PRIu64 " %s, and the limit is %" PRIu64, owner, use->used,
+                     row->items, use->max);
+    const struct producer_source *source = service_top_producer_source(s);
+    if (row == &rows[LIMIT_PRODUCER_MEMORY] && source->weight > 0) {
+        (void)snprintf(text + n, (size_t)(2 * ERRMSG_SIZE - n),
+                       ". Of its recent ids, the most went to host %s, last to client %s", source->host, source->client);
+    }
 }
 
 void check_limits(struct check *c)

@@ -60,6 +60,7 @@ static void note_coordinator(const struct replica *r, struct limit_report *repor
 
 void limit_report_shard(struct shard *shard, struct limit_report *report)
 {
+    limit_note(report, LIMIT_PRODUCER_MEMORY, shard->set->producer_bytes, shard->set->producer_max_bytes, 0, NULL);
     for (const struct replica *r = shard->replicas; r != NULL; r = r->hh.next) {
         if (r->ready && r->kind == &partition_kind) {
             note_partition(r, report);

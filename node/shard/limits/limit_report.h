@@ -27,6 +27,7 @@ enum limit_kind {
     LIMIT_CONNECTIONS,
     LIMIT_HTTP_CONNECTIONS,
     LIMIT_SHARE_SESSIONS,
+    LIMIT_PRODUCER_MEMORY,
     /* of the fullest partition, coordinator or group that this node leads */
     LIMIT_PRODUCERS,
     LIMIT_SHARE_GROUPS,

@@ -276,7 +276,10 @@ static void begin(struct compactor *c, struct partition *p)
         return;
     }
     bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
-    uint32_t keys_max = has_plain && p->salvages ? 0 : COMPACTION_KEYS_MAX; /* it could not learn from rotten entries */
+    uint32_t keys_max = compaction_keys_max(shard_of(c)->set->compaction_max_bytes / shard_of(c)->set->count);
+    if (has_plain && p->salvages) {
+        keys_max = 0; /* it could not learn from rotten entries */
+    }
     c->pass = compaction_pass_new(&p->index, p->fsm, p->plain_end, keys_max, env_random(shard_of(c)->env));
     if (c->pass == NULL) {
         extract_room_release(shard_of(c), NULL);

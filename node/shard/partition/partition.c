@@ -10,6 +10,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "node/shard/partition/partition_recover.h"
 #include "node/shard/partition/partition_tiered.h"
+#include "node/shard/partition/producer_memory.h"
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
 #include "raft/group/snapshot/cut.h"
@@ -199,6 +200,7 @@ static int on_apply(struct replica *r, const struct entry *entry, struct group_p
             group_snapshot_here(r->group);
         }
         compactor_measure(p);
+        producer_memory_count(p, partition_fsm_producers(p->fsm));
         partition_retention_applied(p);
         FEATURES_ASK(rv, applied, p, entry);
     }
@@ -226,6 +228,7 @@ static void on_restored(struct replica *r)
     FEATURES_TELL(replacing, p);
     partition_fsm_free(p->fsm);
     p->fsm = r->fsm;
+    producer_memory_count(p, partition_fsm_producers(p->fsm));
     memset(p->readers_next, 0, sizeof p->readers_next);
     /* At a start, what is known of the log comes next. Otherwise the log begins after this state. */
     batch_index_close(&p->index);
@@ -356,6 +359,7 @@ static void partition_free(struct replica *r)
     compactor_forget(p);
     partition_merge_free(p);
     partition_recover_free(p);
+    producer_memory_count(p, 0);
     FEATURES_TELL(free, p);
     batch_index_close(&p->index);
     partition_fsm_free(p->fsm);

@@ -61,6 +61,7 @@ struct partition {
     struct list held_link;         /* in compactor.held or held_for_cleaner */
     struct partition_merge *merge; /* of another replica's extract; NULL: none */
     struct marker_scan *marker_scan; /* partition_recover.c; NULL: none */
+    uint32_t counted_producers;    /* producer_memory.h */
     int64_t step_bytes;            /* that a pass may write before it frees any; 0: a whole copy */
     int64_t overdue_bytes;         /* that producers have added since its pass is due */
     bool recovered;                /* since this start, an operator has let it go on without the other replicas */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/partition/producer_memory.h"
 #include "proto/base/mutant.h"
 #include "raft/group/election/resign.h"
 #include "raft/wal/wal.h"
@@ -198,6 +199,9 @@ static int propose(struct partition *p, struct partition_produce *produce, const
                  "old ones are deleted; see cairn cluster check",
                  full);
         rv = ERR_NO_SPACE;
+    }
+    if (rv == 0 && produce->announce == NULL) {
+        rv = producer_memory_admits(p, batch->producer_id, produce->text);
     }
     FEATURES_ASK(rv, has_space, p, produce->text);
     FEATURES_ASK(rv, accept, p, produce);
