@@ -10,11 +10,10 @@
 #include "node/shard/state_copy.h"
 #include "raft/group/election/force.h"
 
-struct replica_force;
-
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
+struct replica_force;
 struct shard_stats;
 
 /* At the end of a turn, waiting requests continue in this order of kinds. */

@@ -70,6 +70,7 @@ cairn_test(test_job_cancel SOURCES service/test_job_cancel.c LIBS promotion_call
 cairn_test(test_failed_disk SOURCES service/test_failed_disk.c LIBS queue_calls)
 cairn_test(test_convergence SOURCES service/test_convergence.c LIBS queue_calls)
 cairn_test(test_recover_compacted SOURCES service/test_recover_compacted.c LIBS queue_calls)
+cairn_test(test_large_logs SOURCES service/test_large_logs.c LIBS queue_calls)
 cairn_test(test_copy_space SOURCES service/test_copy_space.c LIBS queue_calls)
 cairn_test(test_disk_space SOURCES service/test_disk_space.c LIBS queue_calls)
 cairn_test(test_backup SOURCES service/test_backup.c LIBS queue_calls)

@@ -386,6 +386,63 @@ static void a_plain_pass_drops_only_deleted_and_erased_records_and_compaction_ca
     assert_string_equal(after(log, 0), "b2*5c14A15x16");
 }
 
+static void a_long_list_of_aborts_keeps_only_those_whose_markers_the_extract_lacks(void **state)
+{
+    struct aborted_transaction aborted[] = {{1, 0, 1, 2}, {1, 2, 3, 4}, {2, 4, 11, 12}, {1, 12, 13, 14}};
+    struct extract_draft draft = {.front.extract.end = 10, .aborted = aborted, .n_aborted = 4};
+    struct aborted_transaction first;
+    struct batch_extract marks;
+    size_t size;
+
+    for (draft.aborted_max = 0; draft.aborted_max <= 3; draft.aborted_max++) {
+        uint8_t *note = extract_draft_note(&draft, true, &marks, &size);
+        assert_int_equal(marks.omits_aborted, draft.aborted_max == 1 || draft.aborted_max == 2);
+        assert_true(batch_index_note_aborted(note, size, 0, &first));
+        assert_int_equal(first.marker_offset, marks.omits_aborted ? 11 : 1);
+        free(note);
+    }
+}
+
+static void replicas_with_less_memory_need_more_passes_for_the_same_extract(void **state)
+{
+    static const char *const batches[] = {"ab", "cd", "aE", "fb", "gc", "hf"};
+    struct log *logs[2];
+    unsigned passes[2] = {0};
+
+    assert_int_equal(compaction_keys_max(0), COMPACTION_KEYS_MIN);
+    assert_int_equal(compaction_keys_max((1U << 30) / 3), 4 * COMPACTION_KEYS_MIN);
+    assert_int_equal(compaction_keys_max(UINT64_MAX), COMPACTION_KEYS_MAX);
+    for (size_t i = 0; i < 2; i++) {
+        setup((void **)&logs[i]);
+        for (size_t k = 0; k < sizeof batches / sizeof *batches; k++) {
+            append(logs[i], batches[k]);
+        }
+        for (plan(logs[i]); compaction_is_due(&logs[i]->index, logs[i]->fsm); passes[i]++) {
+            one_pass(logs[i], i == 0 ? COMPACTION_KEYS_MAX : 2);
+        }
+    }
+    assert_true(passes[1] > passes[0]);
+    assert_int_equal(logs[0]->head.note_size, logs[1]->head.note_size);
+    assert_memory_equal(logs[0]->head.note, logs[1]->head.note, logs[0]->head.note_size);
+    teardown((void **)&logs[0]);
+    teardown((void **)&logs[1]);
+}
+
+static void keys_without_records_put_off_the_cut_for_only_one_round(void **state)
+{
+    struct log *log = *state;
+    const struct partition_erasure *e = partition_fsm_erasure(log->fsm);
+    struct erase_hash hash = {0};
+
+    append(log, "ab");
+    for (uint64_t round = 1; round <= 2; round++) {
+        apply(log, erasure_keys_entry(&(struct erase_keys){.secret = {round}, .hashes = &hash, .n = 1, .request = round}));
+        apply(log, erasure_counts_entry(e));
+        apply(log, erasure_round_entry(&(struct erase_order){round, round - 1, .id = round, .spares_unmatched = true}));
+        assert_int_equal(e->index, round == 1 ? 0 : log->last);
+    }
+}
+
 static void an_erased_key_keeps_its_tombstone_while_the_topic_is_compacted(void **state)
 {
     struct log *log = *state;
@@ -649,6 +706,9 @@ int main(void)
         cmocka_unit_test(a_merge_never_puts_a_value_before_a_range_that_lacks_its_tombstone),
         cmocka_unit_test(a_merge_frees_an_extract_whose_rest_is_used_up),
         cmocka_unit_test(a_merge_remembers_an_aborted_transaction_that_ends_after_the_source),
+        cmocka_unit_test(a_long_list_of_aborts_keeps_only_those_whose_markers_the_extract_lacks),
+        cmocka_unit_test(replicas_with_less_memory_need_more_passes_for_the_same_extract),
+        TEST(keys_without_records_put_off_the_cut_for_only_one_round),
         cmocka_unit_test(the_index_of_a_very_large_extract_is_thinned),
     };
 

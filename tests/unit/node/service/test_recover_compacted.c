@@ -17,6 +17,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_iter.h"
+#include "proto/record/record_marker.h"
 #include "raft/group/snapshot/extract.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
@@ -162,8 +163,7 @@ static void assert_all_keys_are_served(void)
     assert_memory_equal(seen, newest, sizeof seen);
 }
 
-/* The survivor no longer has the older values of most keys, so it must keep the newer ones. */
-static void lose_the_others_and_recover(void)
+static void lose_the_others(void)
 {
     assert_true(door_until(&d, extract_is_ahead, NULL, LIMIT_MS));
     for (unsigned id = 1; id <= d.n; id++) {
@@ -175,6 +175,12 @@ static void lose_the_others_and_recover(void)
     assert_true(extract_is_ahead(NULL));
     d.sim->oracles_off = FLEET_ORACLE_HISTORY; /* a forced recovery gives up committed entries */
     (void)recover(RECOVER_METADATA_NAME);
+}
+
+/* The survivor no longer has the older values of most keys, so it must keep the newer ones. */
+static void lose_the_others_and_recover(void)
+{
+    lose_the_others();
     int64_t told = recover("t");
     assert_all_keys_are_served();
     assert_int_equal(told, end_offset);
@@ -280,6 +286,96 @@ static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower
     assert_all_keys_are_served();
 }
 
+static void proposed(struct group_proposal *proposal, int status)
+{
+    assert_int_equal(status, 0);
+    proposal->entry = NULL;
+}
+
+static bool is_applied(void *proposal)
+{
+    return ((struct group_proposal *)proposal)->entry == NULL;
+}
+
+static void commit_entry(struct entry *entry)
+{
+    struct group_proposal proposal = {.entry = entry, .done = proposed};
+
+    assert_int_equal(group_propose(leader_partition(&topic)->replica.group, &proposal), 0);
+    assert_true(door_until(&d, is_applied, &proposal, LIMIT_MS));
+}
+
+static void commit_batch(struct buf *buf, size_t size)
+{
+    record_batch_set_leader_epoch(buf->data, (int32_t)leader_partition(&topic)->replica.term);
+    record_batch_set_base_offset(buf->data, end_offset);
+    struct entry *entry = entry_new(ENTRY_BATCH, buf, buf->data, (uint32_t)size);
+    entry->base_offset = end_offset++;
+    buf_release(buf);
+    commit_entry(entry);
+}
+
+/* Transactions without a coordinator, which would not survive. Each has one record. */
+static void begin_transaction(int64_t producer)
+{
+    struct record_batch_stamp stamp = {.producer_id = producer, .attributes = RECORD_ATTRIBUTE_TRANSACTIONAL};
+    static const uint8_t value[1000];
+    struct buf *buf = buf_new(NULL, 2 * sizeof value);
+    struct record_builder b;
+    uint8_t *batch;
+    size_t size;
+
+    commit_entry(partition_fsm_begin_entry(&(struct transaction){.producer_id = producer}));
+    record_builder_init(&b, buf->data, 2 * sizeof value);
+    assert_int_equal(record_builder_append(&b, "k", 1, value, sizeof value, NULL, 0, sim_world_wall_ms(d.world)), 0);
+    assert_int_equal(record_builder_finish(&b, &stamp, NULL, &batch, &size), 0);
+    commit_batch(buf, size);
+}
+
+static void end_transaction(int64_t producer, bool commit)
+{
+    struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
+
+    commit_batch(buf, record_marker_build(&(struct record_marker){.producer_id = producer, .commit = commit}, buf->data));
+}
+
+static uint32_t digest_of_transactions(unsigned id)
+{
+    return transactions_digest(partition_fsm_transactions(replica_on(id)->fsm), 0);
+}
+
+static void aborts_that_are_too_many_for_the_head_are_recovered_from_their_markers(void **state)
+{
+    d.sim->oracles_off = FLEET_ORACLE_HISTORY;
+    set_topic_config("t", "cleanup.policy", "delete");
+    d.snapshots.segment_bytes = 8 << 10;
+    for (unsigned id = 1; id <= d.n; id++) {
+        door_kill(&d, id);
+        door_start(&d, id);
+    }
+    door_run(&d, 5000);
+    write_keys(1);
+    begin_transaction(1); /* the survivor has only its beginning, and it spans all segments */
+    door_run(&d, 1000);
+    door_kill(&d, SURVIVOR);
+    door_run(&d, 3000);
+    for (int i = 0; i < 30; i++) {
+        begin_transaction(2);
+        end_transaction(2, i % 3 == 0);
+    }
+    end_transaction(1, false);
+    erase_key("0");
+    unsigned leader = door_leader(&d, &topic, 0);
+    assert_true(door_until(&d, leader_has_cut_its_log, &leader, LIMIT_MS));
+    uint32_t digest = digest_of_transactions(leader);
+    door_start(&d, SURVIVOR);
+    lose_the_others();
+    assert_true(replica_on(SURVIVOR)->index.extract.omits_aborted);
+    (void)recover("t");
+    assert_int_equal(partition_fsm_last_stable(replica_on(SURVIVOR)->fsm), end_offset);
+    assert_int_equal(digest_of_transactions(SURVIVOR), digest);
+}
+
 /* An abort would hide the committed records that the extract has of it. */
 static void skipping_ends_open_transactions_without_an_abort(void **state)
 {
@@ -305,6 +401,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_follower_that_awaits_a_snapshot_keeps_the_extract, setup_compacted, teardown),
         cmocka_unit_test_setup_teardown(a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower,
+                                        setup_compacted, teardown),
+        cmocka_unit_test_setup_teardown(aborts_that_are_too_many_for_the_head_are_recovered_from_their_markers,
                                         setup_compacted, teardown),
         cmocka_unit_test(skipping_ends_open_transactions_without_an_abort),
     };

@@ -96,6 +96,84 @@ static void a_flipped_bit_anywhere_in_the_index_costs_only_time(void **state)
     fx_free(&fx);
 }
 
+static void a_start_without_the_index_keeps_few_pages_in_memory_unless_the_disk_is_full(void **state)
+{
+    for (int is_full = 0; is_full < 2; is_full++) {
+        struct fx fx;
+        fill(&fx, 8);
+        uint64_t live = fx_stats(&fx).bytes_live;
+        fx_crash(&fx, SIM_END_POWER);
+        fx_flip(&fx, FX_DIR "/" WAL_INDEX_NAME, 0);
+        if (is_full) {
+            sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+        }
+        fx_open(&fx);
+        assert_false(fx.recovery.by_index);
+        assert_int_equal(fx.wal->paging.n_unplaced + fx.wal->paging.n_loaded > 5 * GROUPS, is_full);
+        assert_int_equal(fx_stats(&fx).bytes_live, live);
+        assert_all(&fx, 1);
+        fx_free(&fx);
+    }
+}
+
+static void save_and_trim(struct fx *fx, void *arg)
+{
+    fx->wal->paging.is_placed_for_save = true;
+    wal_save_start(fx->wal);
+    assert_true(fx->wal->paging.saving);
+    for (uint64_t group = 1; group <= GROUPS; group++) {
+        wal_group_trim(fx->wal, wal_group_find(fx->wal, group), LAST - 50);
+    }
+}
+
+static void pages_may_be_freed_while_the_index_is_saved(void **state)
+{
+    struct fx fx;
+
+    fill(&fx, 9);
+    assert_true(fx_call(&fx, save_and_trim, NULL));
+    fx_settle(&fx);
+    fx_reopen(&fx);
+    assert_true(fx.recovery.by_index);
+    assert_int_equal(fx_stats(&fx).bytes_live, GROUPS * 51 * wal_entry_size(1850));
+    assert_all(&fx, LAST - 50);
+    fx_free(&fx);
+}
+
+static unsigned count_open_files(const struct wal *wal)
+{
+    unsigned n = 0;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        n += wal->slots[s] != NULL && wal->slots[s]->file != NULL;
+    }
+    return n;
+}
+
+static void old_files_are_read_and_recycled_without_staying_open(void **state)
+{
+    struct fx fx;
+
+    fill(&fx, 10);
+    fx.params.tuning.open_files_max = 3;
+    fx_reopen(&fx);
+    assert_in_range(count_open_files(fx.wal), 1, 3);
+    assert_all(&fx, 1);
+    fx.consumer = true;
+    assert_all(&fx, 1);
+    for (uint64_t group = 1; group <= GROUPS; group++) {
+        fx_trim(&fx, group, LAST / 2);
+    }
+    fx_settle(&fx);
+    assert_true(fx.wal->n_ready > WAL_READY_FILES_MIN);
+    for (uint64_t i = 0; i < 10; i++) {
+        fx_append(&fx, 1, LAST + 1 + 20 * i, 20, 9, 5000);
+    }
+    fx_settle(&fx);
+    assert_in_range(count_open_files(fx.wal), 1, 3);
+    fx_free(&fx);
+}
+
 static void load_page(struct fx *fx, void *arg)
 {
     assert_int_equal(wal_page_load(wal_group_find(fx->wal, 2), 100, NULL, NULL), 0);
@@ -329,6 +407,9 @@ int main(void)
         cmocka_unit_test(a_start_reads_the_index_and_leaves_old_pages_on_disk),
         cmocka_unit_test(entries_that_die_in_pages_on_disk_free_their_files),
         cmocka_unit_test(a_flipped_bit_anywhere_in_the_index_costs_only_time),
+        cmocka_unit_test(a_start_without_the_index_keeps_few_pages_in_memory_unless_the_disk_is_full),
+        cmocka_unit_test(pages_may_be_freed_while_the_index_is_saved),
+        cmocka_unit_test(old_files_are_read_and_recycled_without_staying_open),
         cmocka_unit_test(a_rotten_page_is_read_from_its_copy_or_made_again),
         cmocka_unit_test(old_scattered_files_are_sorted_once),
         cmocka_unit_test(fsck_tells_a_damaged_side_file_from_an_unfinished_one),

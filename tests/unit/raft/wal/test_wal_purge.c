@@ -9,6 +9,7 @@
 
 #define LIVE 1
 #define DEAD 2
+#define OTHER 3
 #define ENTRIES 100
 #define ENTRY_BYTES 5000
 #define ROUND 7
@@ -204,6 +205,58 @@ static void a_start_on_a_full_disk_that_reuses_an_old_file_begins_again(void **s
     assert_purged(p);
 }
 
+static void fill_files(struct purging *p, uint64_t n)
+{
+    uint64_t end = p->fx.wal->current->sequence + n;
+
+    while (p->fx.wal->current->sequence < end) {
+        fx_append(&p->fx, OTHER, fx_info(&p->fx, OTHER).last_index + 1, 1, 1, ENTRY_BYTES);
+    }
+}
+
+static void watch(struct purging *p, bool avoids_reuse)
+{
+    fx_create(&p->fx, OTHER, 13, true);
+    wal_purge_watch(p->fx.wal);
+    wal_purge_expect(p->fx.wal, false, avoids_reuse);
+    wal_purge_note_clean(p->fx.wal, OTHER, true);
+}
+
+static void new_files_are_spared_after_the_last_one_with_deleted_entries(void **state)
+{
+    struct purging *p = *state;
+    struct entry *late = fx_entry(&p->fx, DEAD, ENTRIES + 1, 1, ENTRY_BYTES);
+
+    entry_encode_header(late, p->dead[0]);
+    entry_release(late);
+    watch(p, true);
+    fill_files(p, 4);
+    fx_append(&p->fx, DEAD, ENTRIES + 1, 1, 1, ENTRY_BYTES);
+    fx_append(&p->fx, LIVE, 200, 1, 1, ENTRY_BYTES);
+    uint64_t last_tainted = p->fx.wal->current->sequence;
+    fill_files(p, 4);
+    fx_trim(&p->fx, DEAD, ENTRIES + 2);
+    fx_trim(&p->fx, OTHER, fx_info(&p->fx, OTHER).last_index);
+    assert_in_range(purge_for(p, 25), 1, 24);
+    assert_purged(p);
+    assert_int_equal(p->fx.wal->purge.mark, last_tainted);
+}
+
+static void a_new_file_is_not_spared_if_it_was_made_of_an_old_one(void **state)
+{
+    struct purging *p = *state;
+    uint64_t recycled = fx_stats(&p->fx).files_recycled;
+
+    watch(p, false);
+    fill_files(p, 1);
+    fx_settle(&p->fx);
+    assert_int_equal(fx_stats(&p->fx).files_recycled, recycled + 1);
+    uint64_t next = p->fx.wal->next->sequence;
+    assert_in_range(purge_for(p, 25), 1, 24);
+    assert_purged(p);
+    assert_int_equal(p->fx.wal->purge.mark, next);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -212,6 +265,8 @@ int main(void)
         TEST(it_takes_its_time_and_goes_on_after_a_start),
         TEST(appends_do_not_make_it_pause_for_the_time_since_the_last_round),
         TEST(it_does_not_wait_for_the_cleaning_of_nearly_empty_files),
+        TEST(new_files_are_spared_after_the_last_one_with_deleted_entries),
+        TEST(a_new_file_is_not_spared_if_it_was_made_of_an_old_one),
         TEST(an_unreadable_entry_holds_it_up),
         TEST(a_start_on_a_full_disk_that_reuses_an_old_file_begins_again),
     };
