@@ -191,6 +191,9 @@ static void write_and_die(struct env_file *file, const struct iovec *iov, size_t
         size += iov[i].iov_len;
     }
     size_t left = half(loop) ? size : sim_rng_below(&loop->world->rng, size + 1);
+    if (left < size && offset % SIM_SECTOR_SIZE + size <= SIM_SECTOR_SIZE && offset + size <= file->inode->size) {
+        left = 0; /* a single sector is overwritten as a whole (disk.h) */
+    }
     for (size_t i = 0; i < n_iov && left > 0; i++) {
         struct iovec part = {iov[i].iov_base, iov[i].iov_len < left ? iov[i].iov_len : left};
         uint64_t written;
