@@ -2,7 +2,7 @@
  *
  *   index_bench fill DIR MILLIONS   appends so many empty batches to a new log
  *   index_bench start DIR 0         deletes the saved index, and prints the peak memory of a start
- *   index_bench save DIR MILLIONS   like fill with 10 million, beside fabricated pages for so many older batches; prints
+ *   index_bench save DIR MILLIONS   appends small batches beside fabricated pages for so many older ones, and prints
  *                                   the longest turn that worked on the index. The log cannot be used afterwards */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,12 +15,15 @@
 #include "raft/env/env_uv.h"
 #include "raft/wal/wal_internal.h"
 
+#define BATCH_BYTES 220
 #define GROUPS 48
 #define WRITE_ENTRIES 100
 
 static struct wal *wal;
 static struct wal_write writes[GROUPS];
 static struct entry *entries[GROUPS][WRITE_ENTRIES];
+static struct buf *payload;
+static uint32_t payload_bytes;
 static int64_t entries_left;
 static double longest_ms;
 
@@ -47,7 +50,7 @@ static void append(struct wal_write *write)
 
     for (size_t i = 0; i < WRITE_ENTRIES; i++) {
         entry_release(own[i]);
-        own[i] = entry_new(ENTRY_BATCH, NULL, NULL, 0);
+        own[i] = entry_new(ENTRY_BATCH, payload, payload->data, payload_bytes);
         must(own[i] != NULL, "out of memory");
         own[i]->group = g->group;
         own[i]->index = g->index.last + 1 + i;
@@ -116,10 +119,14 @@ int main(int argc, char **argv)
         printf("%.1f million batches: %ld MiB\n", (double)recovery.entries / 1e6, usage.ru_maxrss / 1024);
         _Exit(fflush(stdout));
     }
+    payload = buf_new(NULL, BATCH_BYTES);
+    must(payload != NULL, "out of memory");
+    memset(payload->data, 0, BATCH_BYTES);
     entries_left = strtoll(argv[3], NULL, 10) * 1000000;
     if (strcmp(argv[1], "save") == 0) {
         fabricate((uint64_t)entries_left);
-        entries_left = 10000000;
+        payload_bytes = BATCH_BYTES;
+        entries_left = (int64_t)((WAL_SAVE_FILES + 1) * params.file_size_bytes / wal_entry_size(BATCH_BYTES));
     }
     for (size_t i = 0; i < GROUPS; i++) {
         struct wal_group *g;

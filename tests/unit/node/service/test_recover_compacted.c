@@ -19,6 +19,8 @@
 #include "proto/record/record_iter.h"
 #include "proto/record/record_marker.h"
 #include "raft/group/snapshot/extract.h"
+#include "raft/wal/wal_internal.h"
+#include "tests/sim/oracle/oracle.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define KEYS 1000
@@ -286,6 +288,43 @@ static void a_partition_of_70_percent_is_compacted_and_copied_to_a_full_follower
     assert_all_keys_are_served();
 }
 
+static void corrupt_extract(unsigned id, uint64_t position)
+{
+    const struct partition *p = replica_on(id);
+    struct wal *wal = shard_wal(p->replica.shard);
+    const struct wal_index *index = &wal_group_find(wal, raft_group | GROUP_EXTRACT_LOG)->index;
+    struct wal_read read = {
+        .group = raft_group | GROUP_EXTRACT_LOG, .first = p->index.parts[position].index, .n_max = 1};
+    char path[ENV_PATH_MAX];
+
+    assert_int_equal(wal_page_need(wal, *wal_index_page(index, read.first)), 0);
+    const struct wal_item *item = wal_index_at(index, read.first);
+    wal_path(wal, "wal", wal->slots[item->file]->sequence, path);
+    assert_true(sim_node_flip_bit(d.nodes[id - 1].machine, path, item->position + 1000, 0));
+    oracle_counts(d.sim->oracle)->entries_rotted++;
+    group_suspect(p->replica.group, &read);
+}
+
+static void replicas_with_equal_extracts_repair_each_other_although_all_are_corrupt(void **state)
+{
+    struct group_host_stats stats;
+
+    write_large_values(0, 6 * LARGE_BATCH);
+    set_config("log.cleaner.min.compaction.lag.ms", "0");
+    for (unsigned id = 1; id <= d.n; id++) {
+        assert_true(door_until(&d, leader_has_cut_its_log, &id, 10 * LIMIT_MS));
+    }
+    for (unsigned id = 1; id <= d.n; id++) {
+        corrupt_extract(id, id);
+    }
+    door_run(&d, LIMIT_MS);
+    for (unsigned id = 1; id <= d.n; id++) {
+        group_host_stats(shard_host(replica_on(id)->replica.shard), &stats);
+        assert_int_equal(group_rotten(replica_on(id)->replica.group), 0);
+        assert_int_equal(stats.entries_repaired, 1);
+    }
+}
+
 static void proposed(struct group_proposal *proposal, int status)
 {
     assert_int_equal(status, 0);
@@ -397,6 +436,8 @@ static void skipping_ends_open_transactions_without_an_abort(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(replicas_with_equal_extracts_repair_each_other_although_all_are_corrupt,
+                                        setup_compacted, teardown),
         cmocka_unit_test_setup_teardown(a_full_follower_keeps_the_extract_that_it_has_copied, setup_compacted,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_follower_that_awaits_a_snapshot_keeps_the_extract, setup_compacted, teardown),
