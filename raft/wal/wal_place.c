@@ -1,5 +1,6 @@
 /* Gives the full pages of the index a place in a file of pages, so that they can leave the memory. The file counts at a
- * start only once the saved index names it (wal_save.c). A page that changes loses its place, also between two steps. */
+ * start only once the saved index names it (wal_save.c). A page that changes loses its place, also between two steps.
+ */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

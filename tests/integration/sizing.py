@@ -31,7 +31,9 @@ def main():
 
     max_bytes = int(rate * each * RETENTION_S * factor) + (16 << 20)
     config = {"log.max.bytes": max_bytes, "log.reserve.bytes": "16M", "log.file.bytes": "8M"}
-    with Cluster.started(Path(sys.argv[1]).resolve(), nodes=1, config=config | {"http.listen": "127.0.0.1:0"}) as cluster:
+    with Cluster.started(
+        Path(sys.argv[1]).resolve(), nodes=1, config=config | {"http.listen": "127.0.0.1:0"}
+    ) as cluster:
         cairn = Cairn(cluster)
         records = int(rate * RETENTION_S * LATE / STEPS)
         for _ in range(STEPS):

@@ -229,8 +229,8 @@ static bool begins_round_for_hashes(const struct metadata_fsm *m, const Cairn__N
     bool becomes_clean = c->step == STEP(CLEAN) && c->round == e->newest.id && c->round > e->clean_round;
 
     return becomes_clean && c->n_excepted_topics == 0 && e->newest.hurried && e->clean_round == e->disks.id &&
-           e->n_rounds < ERASURE_ROUNDS_MAX &&
-           erases_keys(e, &e->newest) && cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0 &&
+           e->n_rounds < ERASURE_ROUNDS_MAX && erases_keys(e, &e->newest) &&
+           cluster_config_number(m, CLUSTER_CONFIG_ERASE_DEADLINE_MS) == 0 &&
            metadata_fsm_version(m) >= ERASURE_ONE_COPY_VERSION;
 }
 

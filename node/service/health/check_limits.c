@@ -237,12 +237,13 @@ static void describe(const struct service *s, const struct limit_row *row, const
     } else if (row->owner != OF_CLUSTER) {
         (void)snprintf(owner, sizeof owner, "%s %s", named[row->owner], log_quote(name, sizeof name, use->name));
     }
-    int n = snprintf(text, (size_t)2 * ERRMSG_SIZE, "%s has %" PRIu64 " %s, and the limit is %" PRIu64, owner, use->used,
-                     row->items, use->max);
+    int n = snprintf(text, (size_t)2 * ERRMSG_SIZE, "%s has %" PRIu64 " %s, and the limit is %" PRIu64, owner,
+                     use->used, row->items, use->max);
     const struct producer_source *source = service_top_producer_source(s);
     if (row == &rows[LIMIT_PRODUCER_MEMORY] && source->weight > 0) {
         (void)snprintf(text + n, (size_t)(2 * ERRMSG_SIZE - n),
-                       ". Of its recent ids, the most went to host %s, last to client %s", source->host, source->client);
+                       ". Of its recent ids, the most went to host %s, last to client %s", source->host,
+                       source->client);
     }
 }
 

@@ -57,20 +57,20 @@ struct partition {
     struct traffic traffic;
     struct sustained sustained;
     struct group_proposal retention_proposal;
-    struct list compaction_link;   /* in compactor.waiting */
-    struct list held_link;         /* in compactor.held or held_for_cleaner */
-    struct partition_merge *merge; /* of another replica's extract; NULL: none */
+    struct list compaction_link;     /* in compactor.waiting */
+    struct list held_link;           /* in compactor.held or held_for_cleaner */
+    struct partition_merge *merge;   /* of another replica's extract; NULL: none */
     struct marker_scan *marker_scan; /* partition_recover.c; NULL: none */
-    uint32_t counted_producers;    /* producer_memory.h */
-    int64_t step_bytes;            /* that a pass may write before it frees any; 0: a whole copy */
-    int64_t overdue_bytes;         /* that producers have added since its pass is due */
-    bool recovered;                /* since this start, an operator has let it go on without the other replicas */
-    bool salvages;                 /* an operator has accepted that the next pass leaves out what has rotted */
-    int64_t overdue_end;           /* a round of erasure waits for compaction or uploads up to this offset */
-    int64_t moved_keys_end;        /* a leader: no record from here on was moved while a request had its key */
-    int compaction_error;          /* of the last pass */
-    int logged_error;              /* the last failure of a pass, until one succeeds */
-    bool keeps_room;               /* for a copy of its extract: extract_room.h */
+    uint32_t counted_producers;      /* producer_memory.h */
+    int64_t step_bytes;              /* that a pass may write before it frees any; 0: a whole copy */
+    int64_t overdue_bytes;           /* that producers have added since its pass is due */
+    bool recovered;                  /* since this start, an operator has let it go on without the other replicas */
+    bool salvages;                   /* an operator has accepted that the next pass leaves out what has rotted */
+    int64_t overdue_end;             /* a round of erasure waits for compaction or uploads up to this offset */
+    int64_t moved_keys_end;          /* a leader: no record from here on was moved while a request had its key */
+    int compaction_error;            /* of the last pass */
+    int logged_error;                /* the last failure of a pass, until one succeeds */
+    bool keeps_room;                 /* for a copy of its extract: extract_room.h */
     int64_t plain_end;        /* a round of erasure needs a pass, and an extract up to this offset; 0: it needs none */
     uint8_t compaction_pause; /* checks until it gets another pass */
     bool compacted_last;      /* the last check has proposed a command of compaction */

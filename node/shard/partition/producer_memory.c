@@ -10,7 +10,8 @@
 void producer_memory_count(struct partition *p, uint32_t n_producers)
 {
     if (n_producers != p->counted_producers) {
-        uint64_t change = ((uint64_t)n_producers - p->counted_producers) * PRODUCER_STATE_BYTES; /* it may wrap around */
+        uint64_t change =
+            ((uint64_t)n_producers - p->counted_producers) * PRODUCER_STATE_BYTES; /* it may wrap around */
         atomic_fetch_add_explicit(&p->replica.shard->set->producer_bytes, change, memory_order_relaxed);
         p->counted_producers = n_producers;
     }

@@ -375,7 +375,8 @@ static void end_transaction(int64_t producer, bool commit)
 {
     struct buf *buf = buf_new(NULL, RECORD_MARKER_SIZE_MAX);
 
-    commit_batch(buf, record_marker_build(&(struct record_marker){.producer_id = producer, .commit = commit}, buf->data));
+    commit_batch(buf,
+                 record_marker_build(&(struct record_marker){.producer_id = producer, .commit = commit}, buf->data));
 }
 
 static uint32_t digest_of_transactions(unsigned id)
