@@ -536,7 +536,7 @@ static void serve_initializing(struct service *s)
 /* A new host replaces the lightest one, and inherits its weight (the Space-Saving algorithm). */
 static void count_source(struct producer_source *sources, const struct service_context *ctx)
 {
-    const char *port = strrchr(ctx->address, ':');
+    const char *port = ctx->address != NULL ? strrchr(ctx->address, ':') : NULL; /* the node's own requests have none */
     struct producer_source *found = sources;
     char host[SERVICE_PEER_SIZE];
 
