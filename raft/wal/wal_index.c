@@ -94,7 +94,8 @@ const struct wal_item *wal_index_at(const struct wal_index *index, uint64_t i)
     if (page == NULL) {
         *estimate = (struct wal_item){.file = WAL_AT_NONE};
     } else if (page->chunks == NULL) {
-        *estimate = (struct wal_item){.term = term_run(page, i)->term, .length = page->place.row.length, .file = WAL_AT_PAGE};
+        *estimate = (struct wal_item){
+            .term = term_run(page, i)->term, .length = page->place.row.length, .file = WAL_AT_PAGE};
     } else {
         return wal_chunks_at(index->wal, page->chunks, i);
     }

@@ -481,7 +481,8 @@ void wal_file_free(struct wal *wal, struct wal_file *file);        /* closes it 
 int wal_file_note(struct wal_file *file, struct wal_group *g, uint64_t index_min, uint64_t index_max) MUST_USE;
 void wal_file_pack(struct wal *wal, struct wal_file *file); /* the index items of its entries */
 bool wal_file_stays_open(const struct wal *wal, const struct wal_file *file);
-/* A handle of @file for a worker. Errors: ERR_NOMEM also for lack of descriptors, which must not count as damage; ERR_IO. */
+/* A handle of @file for a worker.
+ * Errors: ERR_NOMEM also for lack of descriptors, which must not count as damage; ERR_IO. */
 int wal_file_borrow(const struct wal *wal, const struct wal_file *file, struct env_file **out) MUST_USE;
 void wal_file_return(const struct wal *wal, const struct wal_file *file, struct env_file *handle);
 void wal_file_unpin(struct wal *wal, struct wal_file *file);

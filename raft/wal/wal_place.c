@@ -171,8 +171,7 @@ bool wal_place_is_due(const struct wal *wal, uint64_t sequence)
 {
     uint32_t enough = wal->params.tuning.small_pages ? WAL_SMALL_PLACE_PAGES : WAL_PLACE_PAGES;
 
-    return wal->paging.placing != NULL ||
-           (sequence > wal->paging.placed_sequence && wal->paging.n_unplaced >= wal->paging.n_left + enough);
+    return sequence > wal->paging.placed_sequence && wal->paging.n_unplaced >= wal->paging.n_left + enough;
 }
 
 void wal_place_step(struct wal *wal)

@@ -259,6 +259,9 @@ static bool index_is_due(const struct wal *wal)
 
 bool wal_save_is_due(const struct wal *wal)
 {
+    if (wal->paging.placing != NULL) {
+        return !wal->closing; /* also in a full log: until its file is written, no later page can leave the memory */
+    }
     return (index_is_due(wal) || wal_place_is_due(wal, wal->current->sequence)) && !wal->paging.saving &&
            !wal->paging.writes_pages && !wal->closing && wal_accepts(wal) == 0;
 }

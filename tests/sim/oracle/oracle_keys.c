@@ -46,7 +46,8 @@ static uint8_t *peek_entry(const struct wal_index *index, uint64_t i, bool is_ro
     size_t size = ENTRY_HEADER_SIZE + item.length;
     uint8_t *bytes = malloc(size);
     assert(bytes != NULL);
-    if (sim_node_file_peek(index->wal->current->file->loop->node, path, item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE, bytes, size) == size &&
+    if (sim_node_file_peek(index->wal->current->file->loop->node, path,
+                           item.position + WAL_ENTRY_OVERHEAD - ENTRY_HEADER_SIZE, bytes, size) == size &&
         entry_decode_header(bytes, header) == 0 && header->index == i && header->length == item.length) {
         header->data = bytes + ENTRY_HEADER_SIZE;
         if (entry_intact(header)) {

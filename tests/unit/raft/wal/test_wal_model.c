@@ -505,7 +505,8 @@ static void one_seed(uint64_t seed)
     run->fx.params.cache_max_bytes = seed % 3 == 0 ? 0 : 20000 << (seed % 4);
     run->fx.params.inline_max_bytes = seed % 2;
     run->fx.params.tuning = (struct wal_tuning){
-        .direct = seed % 3 != 0, .sort_after_ms = sort_after_ms[seed % 7], .open_files_max = (uint32_t)(seed % 4), .small_pages = seed % 5 != 0};
+        .direct = seed % 3 != 0, .sort_after_ms = sort_after_ms[seed % 7],
+        .open_files_max = (uint32_t)(seed % 4), .small_pages = seed % 5 != 0};
     run->fx.consumer = run->fx.read_ahead = seed % 2 == 0;
     run->entry_term = 1;
     for (unsigned i = 0; i < GROUPS; i++) {
