@@ -517,12 +517,32 @@ def external_dead_letters(s):
     equal(s.read("@.retry", 1)[0]["original_topic"], s.name)
 
 
+def retries_without_offsets(s):
+    """Only the unread retry connects the group with the topic, whether or not the group exists."""
+    s.cairn("group retries @ on --first-delay 1ms")
+    s.cairn("topic create @.other --partitions 1")
+    s.write("k")
+    fail(s, 0)
+    s.read("@.retry", 1)
+    s.await_count("unfinished", 0)
+    s.node.kill()
+    s.cluster.begin()
+    equal(states(s, "@ k"), [(0, "@", "retrying")])
+    commit(s, 1)
+    commit(s, 0, "@.other")
+    s.cairn("group delete-offsets @ --topic @ --yes")
+    equal(states(s, "@ k"), [(0, "@", "retrying")])
+    commit(s, 1, "@.retry")
+    equal(states(s, "@ k"), [])
+
+
 def trace_records(env):
     with Locked(env.build_dir) as cluster:
         cluster.shards = 2
         cluster.begin()
         for case in (
             groups_of_other_topics,
+            retries_without_offsets,
             external_dead_letters,
             consumer_group,
             share_group,

@@ -403,15 +403,20 @@ static bool begin_group(struct task *t, const GroupLag *lag)
 
 /* ---- all groups ---- */
 
+/* Groups that only have unread retries wait for a second pass, so that they cannot use up the time of the others. */
 static void trace_next_group(struct task *t, void *data)
 {
     struct trace *trace = t->state;
+    size_t n = trace->groups->n_groups;
 
-    while (!trace->out_of_memory && trace->n_traced < trace->groups->n_groups) {
-        const GroupLag *lag = trace->groups->groups[trace->n_traced++];
-        bool is_repeated =
-            trace->n_traced > 1 && strcmp(lag->group, trace->groups->groups[trace->n_traced - 2]->group) == 0;
-        if (is_repeated || lag->error == ERR_NOT_FOUND ||
+    while (!trace->out_of_memory && n > 0 && trace->n_traced < 2 * n) {
+        bool is_second_pass = trace->n_traced >= n;
+        size_t i = trace->n_traced++ % n;
+        const GroupLag *lag = trace->groups->groups[i];
+        bool is_repeated = i > 0 && strcmp(lag->group, trace->groups->groups[i - 1]->group) == 0;
+        bool only_retries = lag->error == ERR_NOT_FOUND || lag->error == TRACE_GROUP_UNLISTED;
+
+        if (is_repeated || only_retries != is_second_pass || (lag->error == ERR_NOT_FOUND && lag->n_partitions == 0) ||
             !service_may(t->service, trace->q->ctx, ACL_DESCRIBE, ACL_GROUP, lag->group)) {
             continue;
         }
@@ -419,7 +424,7 @@ static void trace_next_group(struct task *t, void *data)
             note(t, "not_searched", "the groups from \"%s\" on: the trace is too large or too slow", lag->group);
             break;
         }
-        if (lag->error != 0) {
+        if (lag->error != 0 && !only_retries) {
             note(t, "not_searched", "group \"%s\": %s", lag->group, err_text((int)lag->error));
         } else if (begin_group(t, lag)) {
             return;
@@ -430,16 +435,6 @@ static void trace_next_group(struct task *t, void *data)
     trace->q->done(trace->q, trace->out_of_memory ? ERR_NOMEM : 0);
 }
 
-/* Of equal names, a coordinator's entry comes first. */
-static int by_name(const void *a, const void *b)
-{
-    const GroupLag *x = a;
-    const GroupLag *y = b;
-    int order = strcmp(x->group, y->group);
-
-    return order != 0 ? order : (y->status != NULL || y->error != 0) - (x->status != NULL || x->error != 0);
-}
-
 static void groups_listed(struct task *t)
 {
     struct trace *trace = t->state;
@@ -447,7 +442,7 @@ static void groups_listed(struct task *t)
     if (merge_silent(&trace->coverage) > 0) {
         note(t, "not_searched", "some groups: their coordinator has not answered");
     }
-    message_sort(trace->groups, "groups", by_name, false);
+    message_sort(trace->groups, "groups", trace_compare_groups, false);
     trace_next_group(t, NULL);
 }
 

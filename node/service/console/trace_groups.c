@@ -1,5 +1,5 @@
 /* Finds the groups whose queues may hold records of the traced topic, with one request to each node. The coordinators
- * add the groups that read it. All others cost the trace no request and no read. */
+ * add the groups that read it or have unread retries. All others cost the trace no request and no read. */
 #include <string.h>
 
 #include "node/fsm/metadata/topic_origins.h"
@@ -10,11 +10,15 @@
 #define UNANSWERED_MAX 32 /* partitions; asking more of them again would use up the time of the topic's own groups */
 #define UNANSWERED_TEXT "the groups that do not read the topic now: their leaders have not answered"
 
-static void add_group(struct trace *trace, const char *name)
+static void add_group(struct trace *trace, const char *name, int error)
 {
     GroupLag *lag = message_add(trace->groups, "groups");
 
-    trace->out_of_memory |= lag == NULL || !trace_set_text(&lag->group, name);
+    if (lag == NULL || !trace_set_text(&lag->group, name)) {
+        trace->out_of_memory = true;
+        return;
+    }
+    lag->error = (uint32_t)error;
 }
 
 static bool names_other_topic(const struct service *s, const struct metadata_topic *traced, const char *name)
@@ -56,8 +60,13 @@ static void queues_received(struct task *t, struct peer_response *response)
     assert(trace->n_answered < METADATA_NODES_MAX);
     trace->answered[trace->n_answered++] = response->node;
     for (size_t i = 0; i < m->n_queues; i++) {
-        if (may_hold(t->service, traced, m->queues[i])) {
-            add_group(trace, m->queues[i]->group);
+        const Cairn__Native__QueueStatus *q = m->queues[i];
+        int64_t retried = q->end_offset - q->lag - (q->kind == QUEUE_FAILED ? (int64_t)q->dead : 0); /* at most */
+
+        if (may_hold(t->service, traced, q)) {
+            add_group(trace, q->group, 0);
+        } else if (retried > 0 && (q->kind == QUEUE_FAILED || q->kind == QUEUE_DEAD)) {
+            add_group(trace, q->group, TRACE_GROUP_UNLISTED);
         }
     }
 }
@@ -102,16 +111,24 @@ static void add_unanswered(struct task *t)
         groups[n++] = book->homes[i].group;
     }
     for (size_t i = 0; i < n; i++) {
-        add_group(trace, groups[i]);
+        add_group(trace, groups[i], 0);
     }
     if (trace->n_answered == 0) {
         trace->out_of_memory |= !trace_add_text(trace->out, "not_searched", UNANSWERED_TEXT);
     }
 }
 
-static int by_group(const void *a, const void *b)
+/* Of equal names, a coordinator's entry comes first. */
+static int rank_of(const GroupLag *lag)
 {
-    return strcmp(((const GroupLag *)a)->group, ((const GroupLag *)b)->group);
+    return lag->error == TRACE_GROUP_UNLISTED ? 2 : lag->status == NULL && lag->error == 0;
+}
+
+int trace_compare_groups(const void *a, const void *b)
+{
+    int order = strcmp(((const GroupLag *)a)->group, ((const GroupLag *)b)->group);
+
+    return order != 0 ? order : rank_of(a) - rank_of(b);
 }
 
 bool trace_choose_groups(struct task *t)
@@ -123,12 +140,14 @@ bool trace_choose_groups(struct task *t)
         task_cancel(t);
         return false;
     }
-    message_sort(trace->groups, "groups", by_group, true);
+    message_sort(trace->groups, "groups", trace_compare_groups, true);
     cairn__native__lag_filter__init(&trace->filter);
     trace->filter.traced_topic = trace->request->topic;
     trace->filter.groups = (char **)task_alloc(t, trace->groups->n_groups + 1, sizeof(char *));
     for (size_t i = 0; trace->filter.groups != NULL && i < trace->groups->n_groups; i++) {
-        trace->filter.groups[trace->filter.n_groups++] = trace->groups->groups[i]->group;
+        if (trace->groups->groups[i]->error == 0) {
+            trace->filter.groups[trace->filter.n_groups++] = trace->groups->groups[i]->group;
+        }
     }
     return trace->filter.groups != NULL;
 }

@@ -25,6 +25,9 @@ struct group_trace {
     struct uuid audited_topic; /* the last one whose copies an HTTP request has shown */
 };
 
+/* As the error of a group: unless a coordinator lists it, it has no offsets, so its retries may be unread. */
+#define TRACE_GROUP_UNLISTED ERR_UNKNOWN_OUTCOME
+
 /* The state of a task. */
 struct trace {
     struct service_question *q;
@@ -40,7 +43,7 @@ struct trace {
     uint32_t n_answered;
     Cairn__Native__LagFilter filter; /* it borrows the names in @groups */
     Cairn__Native__GroupLagResponse *groups;
-    size_t n_traced; /* of these */
+    size_t n_traced; /* of these; it runs through them twice */
     struct group_trace group;
     size_t n_results;
 };
@@ -57,5 +60,6 @@ bool trace_add_copy(struct trace *trace, TracedRecord *copy);
 /* trace_groups.c. When the task is idle after the first, the second fills in trace->filter. False: it was cancelled. */
 void trace_ask_for_queues(struct task *t);
 bool trace_choose_groups(struct task *t);
+int trace_compare_groups(const void *a, const void *b);
 
 #endif

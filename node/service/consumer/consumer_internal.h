@@ -58,6 +58,9 @@ void lag_ask_queues(struct service_groups *fetch); /* lag_measure() follows */
 /* After the parts of @group, which begin at @first, have been added from @f. Errors: ERR_NOMEM. */
 int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f,
                         uint32_t first) MUST_USE;
+/* In place of all other parts, for a group that l->filter leaves out. Errors: ERR_NOMEM. */
+int lag_add_filtered_retries(struct service_lag *l, struct service_lag_group *group,
+                             const struct coordinator_fetch *f) MUST_USE;
 void lag_skip_unknown_retries(const struct service *s, struct service_lag_group *group); /* once it is measured */
 /* For @acknowledge, @retire and the monitor. It may add to l->pending. */
 void lag_write_queues(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);

@@ -147,24 +147,38 @@ static int by_text(const void *text, const void *item)
     return strcmp(text, *(char *const *)item);
 }
 
-/* A consumer group whose other offsets have expired may have retries of any topic. */
 static bool passes_filter(const struct service_lag *l, const struct coordinator_fetch *f)
 {
     const struct metadata_topic *t = metadata_fsm_topic_named(service_metadata(l->service), l->filter.topic);
     const struct metadata_topic *retry = topic_of(l->service, f->group, QUEUE_RETRY_SUFFIX);
-    bool only_retries = retry != NULL && f->n_parts > 0;
     bool reads = false;
 
     for (uint32_t i = 0; i < f->n_parts; i++) {
         reads |= t != NULL && uuid_equal(&f->parts[i].topic, &t->id);
-        only_retries = only_retries && uuid_equal(&f->parts[i].topic, &retry->id);
     }
     for (uint32_t i = 0; i < f->n_subscriptions && !reads; i++) {
         reads = consumer_subscribes(f->subscriptions[i], l->filter.topic);
     }
-    return reads || only_retries || t == retry ||
+    return reads || t == retry ||
            (l->filter.n_groups > 0 &&
             bsearch(f->group, (void *)l->filter.groups, l->filter.n_groups, sizeof(char *), by_text) != NULL);
+}
+
+/* Unread retries may be from any topic, and after a change of leader no node knows from which. */
+int lag_add_filtered_retries(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
+{
+    const struct metadata_topic *t = queue_retry_topic(service_metadata(l->service), f->group);
+
+    if (t == NULL || !service_sees_topic(l->service, l->ctx, t->name)) {
+        return 0;
+    }
+    for (int32_t i = 0; i < (int32_t)t->n_partitions; i++) {
+        if (lag_add_part(l, &t->id, i, lag_commit_in(f, &t->id, i)) == NULL) {
+            return ERR_NOMEM;
+        }
+    }
+    group->n_all = group->n_retries = t->n_partitions;
+    return 0;
 }
 
 /* Metrics do not ask: there each leader tells of its own queues, and the account is that of the monitor. */

@@ -90,7 +90,9 @@ void service_lag_release(struct service_lag *l)
 static void list_retries(struct service_lag_group *group)
 {
     for (uint32_t i = group->n_parts; i < group->n_parts + group->n_retries; i++) {
-        if (group->parts[i].lag > 0 || group->parts[i].verdict.lost > 0 || group->acknowledged > 0 || group->missing) {
+        bool may_have_lag = group->parts[i].lag > 0 || (group->error == ERR_NOT_FOUND && group->parts[i].error != 0);
+
+        if (may_have_lag || group->parts[i].verdict.lost > 0 || group->acknowledged > 0 || group->missing) {
             group->n_parts += group->n_retries;
             return;
         }
@@ -113,6 +115,8 @@ static void ends_told(struct cluster_log_ends *ends)
     for (uint32_t g = 0; g < l->n_groups; g++) {
         if (l->service->ending && l->acknowledge) {
             l->groups[g].error = ERR_SHUTDOWN;
+        } else if (l->groups[g].error == ERR_NOT_FOUND) {
+            list_retries(&l->groups[g]);
         } else if (!l->service->ending && l->groups[g].error == 0) {
             lag_skip_unknown_retries(l->service, &l->groups[g]);
             lag_count_losses(l, &l->groups[g], &l->fetch->calls[g].op.u.fetch);
@@ -441,6 +445,8 @@ void lag_measure(struct service_lag *l)
         l->groups[g].topics_hidden = fetch->calls[g].topics_hidden;
         if (l->groups[g].error == 0) {
             l->error = take_group(l, &l->groups[g], f);
+        } else if (l->groups[g].error == ERR_NOT_FOUND && !l->service->ending) {
+            l->error = lag_add_filtered_retries(l, &l->groups[g], f);
         }
     }
     if (l->error != 0) {
