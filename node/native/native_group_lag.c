@@ -30,6 +30,7 @@ struct group_messages {
     Cairn__Native__LagStatus status;
     Cairn__Native__GroupAccount account;
     char *alarms[LAG_ALARM_COUNT];
+    char *notes[LAG_ALARM_COUNT];
 };
 
 static char *text_of(const struct blob *blob)
@@ -74,9 +75,12 @@ static void fill_group_status(const struct service *s, const struct service_lag_
     m->lag.acknowledged_records = from->acknowledged;
     m->lag.topics_hidden = from->topics_hidden;
     m->lag.alarms = m->alarms;
+    m->lag.notes = m->notes;
     for (enum lag_alarm alarm = 0; alarm < LAG_ALARM_COUNT; alarm++) {
         if ((from->verdict.alarms >> alarm & 1) != 0) {
             m->alarms[m->lag.n_alarms++] = (char *)(uintptr_t)lag_alarm_codes[alarm];
+        } else if ((from->verdict.notes >> alarm & 1) != 0 && !m->lag.muted) {
+            m->notes[m->lag.n_notes++] = (char *)(uintptr_t)lag_alarm_codes[alarm];
         }
     }
 }

@@ -124,6 +124,7 @@ static const struct shape shapes[] = {
     {OF(described_member), "tasks", NULL, EXTRA},
     {OF(group_lag), "group", "name", PLAIN},
     {OF(group_lag), "partitions", "offsets", PLAIN},
+    {OF(group_lag), "notes", NULL, HIDDEN},
     {OF(group_lag), "status", NULL, INLINE},
     {OF(group_lag), "objective_ms", "objective_seconds", SECONDS},
     {OF(partition_lag), "status", NULL, INLINE},

@@ -236,6 +236,7 @@
     X(DROP_NOT_COUNTED, "a share group drops a record after its last attempt without counting it")                     \
     X(SNAPSHOT_WITHOUT_DROPS, "a snapshot lacks the count of dropped records")                                         \
     X(FAILURE_COUNTS_AS_REJECTED, "a record that is dropped after its last attempt raises no warning")                 \
+    X(REJECTION_NOT_REPORTED, "a rejected record is dropped with neither a warning nor a note")                        \
     X(UPTIME_NOT_STORED, "a new coordinator does not know that a group without members was a service")                 \
     X(RESET_FORGETS_COUNTS, "the reset of a share group clears its counts of dropped and lost records")                \
     X(LETTER_LOSS_NOT_COUNTED, "open dead letters that retention deletes count as finished")                           \

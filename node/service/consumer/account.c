@@ -296,7 +296,7 @@ void account_evaluate(struct group_account *a, const struct lag_group_history *g
         a->alarms &= ~(1u << LAG_ALARM_RETRIES_UNREAD);
     }
     a->alarms |= a->uncounted;
-    a->notes |= (unsigned)(a->rejected > 0) << LAG_ALARM_DROPPED;
+    a->notes |= (unsigned)(a->rejected > 0 && !MUTANT(REJECTION_NOT_REPORTED)) << LAG_ALARM_DROPPED;
     a->alarms |= (unsigned)(a->dropped > a->rejected) << LAG_ALARM_DROPPED;
     a->alarms |= (unsigned)expiring << LAG_ALARM_LETTERS_EXPIRING;
     a->alarms |= (unsigned)(a->lost_letters > 0) << LAG_ALARM_LETTERS_LOST;

@@ -30,6 +30,28 @@ static void check_warning(struct oracle *o, const Cairn__Native__GroupLag *lag, 
     }
 }
 
+/* Every dropped record is reported. A note is enough only if members have asked for each of them. */
+static void check_drops(struct oracle *o, const struct account_ledger *l, const Cairn__Native__GroupLag *lag,
+                        const Cairn__Native__GroupAccount *a)
+{
+    static const char code[] = "group_dropped_records";
+    bool reported = has_alarm(lag, code);
+
+    for (size_t i = 0; i < lag->n_notes; i++) {
+        reported |= strcmp(lag->notes[i], code) == 0;
+    }
+    if (reported != (a->dropped_records > 0)) {
+        oracle_violation(o, "account: group %s has dropped %" PRId64 " records, and has %s finding %s", l->group,
+                         a->dropped_records, reported ? "the" : "no", code);
+    }
+    if (a->rejected_records > l->rejections || a->rejected_records > a->dropped_records) {
+        oracle_violation(
+            o, "account: group %s counts %" PRId64 " of %" PRId64 " drops as rejected, after %" PRId64 " rejections",
+            l->group, a->rejected_records, a->dropped_records, l->rejections);
+    }
+    check_warning(o, lag, code, a->dropped_records - a->rejected_records);
+}
+
 bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native__GroupLag *lag, bool is_current,
                  char why[ERRMSG_SIZE])
 {
@@ -51,11 +73,7 @@ bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native
     if ((lag->account != NULL && !a->complete) || sum < l->least || sum > l->most) {
         return false;
     }
-    if (is_current && a->rejected_records > l->rejections) {
-        oracle_violation(o, "account: group %s has rejected at most %" PRId64 " records, not %" PRId64, l->group,
-                         l->rejections, a->rejected_records);
-    }
-    check_warning(o, lag, "group_dropped_records", a->dropped_records - a->rejected_records);
+    check_drops(o, l, lag, a);
     check_warning(o, lag, "group_dead_letters_lost", a->lost_dead_letters);
     check_warning(o, lag, "group_lost_records", a->lost_records - a->lost_dead_letters);
     oracle_trace(o, "account: %s", why);

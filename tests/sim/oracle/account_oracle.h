@@ -11,7 +11,7 @@ struct account_ledger {
     const char *group;
     int64_t least;
     int64_t most;
-    int64_t rejections;      /* that were sent; only so many drops may lack a warning */
+    int64_t rejections;      /* that were sent; only so many drops may be a note instead of a warning */
     const char *purge_alarm; /* a topic was purged: if the account cannot count its records, it must raise this */
     int64_t last_counted;    /* ... and may still show so many of them, which have moved on since the last count */
     Cairn__Native__GroupAccount last; /* that fitted */
