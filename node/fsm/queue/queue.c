@@ -279,7 +279,10 @@ int queue_apply(struct queue *q, const Cairn__Command__QueueCommand *c, int64_t 
     q->lost += c->lost;
     q->dropped += c->dropped;
     q->acknowledged_lost = MAX(q->acknowledged_lost, c->acknowledged_lost);
-    q->acknowledged_dropped = MAX(q->acknowledged_dropped, c->acknowledged_dropped);
+    if (c->acknowledged_dropped > q->acknowledged_dropped) { /* a drop that came meanwhile may be a failure */
+        q->rejected -= MIN(q->rejected, c->acknowledged_dropped - q->acknowledged_dropped);
+        q->acknowledged_dropped = c->acknowledged_dropped;
+    }
     q->rejected = MIN(q->rejected + c->rejected, q->dropped - q->acknowledged_dropped);
     if (c->moved != 0 && c->moved == q->move) {
         end_move(q, time_ms);

@@ -186,9 +186,20 @@ static void a_retry_under_its_first_topic_uses_up_its_attempts(void **state)
     assert_int_equal(attempts_after(16 + 3, true), 3);
 }
 
+static void failure_during_an_acknowledgement_is_no_rejection(void **state)
+{
+    Cairn__Command__QueueCommand acknowledge = CAIRN__COMMAND__QUEUE_COMMAND__INIT;
+    struct queue counts = {.dropped = 2, .rejected = 1};
+
+    acknowledge.acknowledged_dropped = 1;
+    assert_int_equal(queue_apply(&counts, &acknowledge, 0), 0);
+    assert_int_equal(counts.rejected, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failure_during_an_acknowledgement_is_no_rejection),
         cmocka_unit_test(a_waiting_record_takes_at_most_32_bytes),
         cmocka_unit_test(a_restored_queue_frees_the_records_of_a_key_in_order),
         cmocka_unit_test(only_so_many_failures_are_remembered),
