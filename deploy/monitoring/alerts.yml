@@ -80,7 +80,10 @@ groups:
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_lost_records"
       - alert: CairnGroupFailing
-        expr: max by (job, namespace, group) (cairn_group_alarm{code="group_failing"})
+        # Failures that make a group late fire CairnGroupLate.
+        expr: >-
+          max by (job, namespace, group) (cairn_group_alarm{code="group_failing"})
+          unless on (job, namespace, group) cairn_group_alarm{code="group_lag_objective"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -252,6 +255,14 @@ groups:
           summary: "Share group {{ $labels.group }} has dropped failed records"
           description: "To see how many: cairn group lag NAME. To clear the alert, add --acknowledge."
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_dropped_records"
+      - alert: CairnGroupMissing
+        expr: max by (job, namespace, group) (cairn_group_missing_seconds > cairn_group_lag_objective_seconds)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has a lag objective, but neither members nor offsets"
+          description: "Start its consumers, check their group.id, or remove the objective."
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/group_missing"
       - alert: CairnTransactionOpen
         expr: max by (job, namespace, topic) (cairn_topic_open_transaction_seconds) > 300
         for: 1m

@@ -76,7 +76,7 @@ static void write_stall(struct metrics *m, const char *name, const struct group_
 
 static void write_catch_up(struct metrics *m, const char *name, const struct group_status *g)
 {
-    sample_seconds(m, name, g, g->verdict.catch_up_ms);
+    sample_seconds(m, name, g, lag_catch_up_ms(&g->verdict));
 }
 
 static void write_loss_in(struct metrics *m, const char *name, const struct group_status *g)
@@ -138,6 +138,13 @@ static void write_inactive(struct metrics *m, const char *name, const struct gro
     }
 }
 
+static void write_missing(struct metrics *m, const char *name, const struct group_status *g)
+{
+    if (g->awaited && !service_group_is_muted(m->service, g->name)) {
+        sample_seconds(m, name, g, g->evaluated_ms - g->awaited_since_ms);
+    }
+}
+
 static const struct family {
     const char *name;
     void (*write)(struct metrics *m, const char *name, const struct group_status *g);
@@ -160,6 +167,8 @@ static const struct family {
     {"cairn_group_lag_objective_seconds", write_objective, "The group's lag.objective.seconds, if it is set."},
     {"cairn_group_muted", write_muted, "1 for a group with lag.muted=true."},
     {"cairn_group_inactive", write_inactive, "1 for a group that is not running, and has no lag objective."},
+    {"cairn_group_missing_seconds", write_missing,
+     "For how long a group with a lag objective of its own has had neither members nor offsets."},
     {"cairn_group_partition_status", write_partitions, "Always 1. The label has the group's status in the partition."},
 };
 

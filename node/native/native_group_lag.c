@@ -42,7 +42,7 @@ static Cairn__Native__LagStatus *fill_status(const struct lag_verdict *v, Cairn_
 {
     cairn__native__lag_status__init(to);
     to->status = (char *)(uintptr_t)lag_status_words[v->status];
-    to->catch_up_ms = v->catch_up_ms;
+    to->catch_up_ms = lag_catch_up_ms(v);
     to->stalled_ms = v->stalled_ms;
     to->loss_in_ms = v->loss_in_ms;
     to->lost_records = v->lost;

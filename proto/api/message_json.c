@@ -133,6 +133,7 @@ static const struct shape shapes[] = {
     {OF(lag_status), "loss_in_ms", "loss_in_seconds", SECONDS},
     {OF(group_account), "dead_letter_age_ms", "dead_letter_age_seconds", SECONDS},
     {OF(group_account), "dead_letter_loss_in_ms", "dead_letter_loss_in_seconds", SECONDS},
+    {OF(queue_status), "behind_offset", NULL, HIDDEN},
     {OF(queue_status), "due_offset", NULL, HIDDEN},
     {OF(queue_status), "overdue_ms", NULL, HIDDEN},
     {OF(queue_status), "rejected", NULL, HIDDEN},

@@ -116,6 +116,7 @@ def deleted_after_its_retries(g):
     g.cairn("group reset-offsets @ --topic @.retry --to-latest --execute -y")
     g.cairn("group delete @")
     g.await_account()
+    wait_until("it is missed", lambda: f'cairn_group_missing_seconds{{group="{g.name}"}}' in scrape(g.node), LIMIT_S)
 
 
 def ordinary_topic_called_failed(g):
@@ -297,6 +298,18 @@ def share_members_hang(g):
     g.await_account("group_stalled", "group_lag_objective", unread=3)
 
 
+def records_behind_a_failing_key(g):
+    g.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    g.set("share.order=key")
+    g.write(["k"] * 3)
+    g.join("@", "@.retry", share=1)
+    member = Member(g)
+    member.gets({0: 1})
+    member.says(0, RELEASE)
+    g.await_account("group_lag_objective", "group_failing", retrying=3)
+    check(f"behind a failed one in {g.name}/0" in g.cairn("cluster check", None), "the check names the cause")
+
+
 def schedule_paused(g):
     g.cairn("schedule create @.later --target @")
     g.cairn("schedule pause @.later")
@@ -340,15 +353,16 @@ STOPPED = [
     (main_topic_forbidden, "CairnGroupLate"),
     (share_group_drops, "CairnGroupDroppedRecords"),
     (share_members_hang, "CairnGroupLate"),
+    (records_behind_a_failing_key, "CairnGroupLate"),
     (deduplication_removed, "CairnDeduplicationOff"),
     (deduplication_refuses, "CairnDeduplicationRefusesRecords"),
 ]
 
 
 def samples(node):
-    """Without the findings about a cluster of one node, and the age of transactions, which depends on timing."""
+    """Without the findings about a cluster of one node, and the ages of transactions and missing groups."""
     wanted = r'cairn_(?:group|queue|topic)_\w+{.*}|cairn_check_finding{.*code="(?:group|retry|share|once|schedule)_.*}'
-    return dict(re.findall(rf"(?m)^(?!cairn_topic_open_)({wanted}) (\S+)$", scrape(node)))
+    return dict(re.findall(rf"(?m)^(?!cairn_topic_open_|cairn_group_missing_)({wanted}) (\S+)$", scrape(node)))
 
 
 def labels_of(g, alert):

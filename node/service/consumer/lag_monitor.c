@@ -1,5 +1,5 @@
-/* Evaluates all groups that this node coordinates, every LAG_MONITOR_MS, and then those that do not exist but may have
- * left retries or dead letters. It takes a few at a time, with pauses in which the loop serves clients. */
+/* Evaluates all groups that this node coordinates, every LAG_MONITOR_MS, and then those that do not exist but are
+ * watched, or may have left retries or dead letters. It takes a few at a time, and the loop serves clients between. */
 #include "node/fsm/cluster_features.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/queue/service_queue.h"
@@ -27,6 +27,10 @@ struct monitor_round {
     uint32_t next_group;
     struct queue_book *book; /* names the groups that may not exist; NULL: there are none */
     size_t next_name;
+    struct watched_name { /* a copy, because configs may change during the round */
+        struct watched_name *next;
+        char text[];
+    } *watched;
     struct service_lag lag;
     struct service_lag_group batch[BATCH_GROUPS];
 };
@@ -45,6 +49,26 @@ static struct monitor monitor_now(const struct service *s)
 static void list_groups_done(struct service_list_groups *list)
 {
     task_op_complete(list->data, NULL, NULL);
+}
+
+static void list_watched(struct task *t)
+{
+    struct monitor_round *r = t->state;
+    char name[CLUSTER_CONFIG_KEY_SIZE];
+
+    cluster_config_for_each (setting, service_metadata(t->service)) {
+        if (strstr(setting->key, ".lag.objective.") == NULL || strchr(setting->key, '*') != NULL ||
+            cluster_config_find(setting->key, name) != CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE) {
+            continue;
+        }
+        struct watched_name *added = task_alloc(t, 1, sizeof *added + strlen(name) + 1);
+        if (added == NULL) {
+            return;
+        }
+        memcpy(added->text, name, strlen(name) + 1);
+        added->next = r->watched;
+        r->watched = added;
+    }
 }
 
 static void list_groups(struct task *t)
@@ -79,7 +103,16 @@ static void evaluate_batch_done(struct service_lag *lag)
     }
 }
 
-/* NULL: there are no more. Groups that exist have been evaluated in this round by now. */
+/* Groups that exist have been evaluated in this round by now. */
+static bool may_be_missing(const struct service *s, const char *name)
+{
+    const struct group_status *g;
+
+    HASH_FIND_STR(s->consumer->statuses, name, g);
+    return lag_status_is_kept_here(s, name) && (g == NULL || g->missing || g->round != s->consumer->round);
+}
+
+/* NULL: there are no more. */
 static const char *next_missing(struct service *s, struct monitor_round *r)
 {
     while (r->book != NULL && r->next_name < r->book->n + r->book->n_strays) {
@@ -87,13 +120,16 @@ static const char *next_missing(struct service *s, struct monitor_round *r)
         const char *name = i < r->book->n ? r->book->rules[i]->group : r->book->strays[i - r->book->n].group;
         const struct queue_rules *rules = queue_book_find(r->book, name);
         bool has_topics = rules->retries || rules->retry.n > 0 || rules->dead.n > 0 || rules->n_external > 0;
-        const struct group_status *g;
 
-        if ((i < r->book->n) != has_topics || !lag_status_is_kept_here(s, name)) {
-            continue; /* it has nothing, or is also named by its rules */
+        if ((i < r->book->n) == has_topics && may_be_missing(s, name)) { /* its rules name a stray that has topics */
+            return name;
         }
-        HASH_FIND_STR(s->consumer->statuses, name, g);
-        if (g == NULL || g->missing || g->round != s->consumer->round) {
+    }
+    while (r->watched != NULL) {
+        const char *name = r->watched->text;
+
+        r->watched = r->watched->next;
+        if (may_be_missing(s, name)) {
             return name;
         }
     }
@@ -166,8 +202,11 @@ static uint64_t is_observed(struct service *s, uint64_t key)
     return s->consumer->observer != NULL && service_is_current(s);
 }
 
-static const struct job_step steps[] = {
-    {"list_groups", list_groups}, {"evaluate_batch", evaluate_batch}, {"report", report}, {0}};
+static const struct job_step steps[] = {{"list_groups", list_groups},
+                                        {"list_watched", list_watched},
+                                        {"evaluate_batch", evaluate_batch},
+                                        {"report", report},
+                                        {0}};
 
 const struct job_kind lag_monitor_job = {
     .name = "lag_monitor",

@@ -104,6 +104,12 @@ static void take_queue(struct service_lag *l, struct service_lag_group *group, s
                                       .partition = (int32_t)p->partition,
                                       .offset = q->start_offset,
                                       .queue = queue_of(q, f->activity.n_members > 0)};
+    /* Only a failed record waits on purpose. Those behind it have been due since they were written. */
+    if (group->objective_ms > 0 && q->behind_offset > 0 && q->behind_offset < q->due_offset) {
+        part->queue.held_by_key = true;
+        part->queue.due_offset = q->behind_offset;
+        part->queue.delayed = q->delayed;
+    }
     part->queue.deleted = p->topic->deleted_ms != 0;
     part->queue.retry_unusable = rules->retry.n == 0;
     group->n_queues++;
@@ -194,14 +200,19 @@ void lag_ask_queues(struct service_groups *fetch)
         struct coordinator_fetch *f = &fetch->calls[l->looked].op.u.fetch;
         struct service_lag_group *group = &l->groups[l->looked];
 
-        if (!s->ending && l->filter.topic != NULL && f->request.error == 0 && !passes_filter(l, f)) {
-            f->request.error = ERR_NOT_FOUND;
-        }
-        if (s->ending || !(f->share || lag_may_have_queues(s, f->group))) {
+        if (s->ending) {
             continue;
+        }
+        group->objective_ms = 1000 * lag_config(s, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, f->group);
+        group->missing = l->ctx == &lag_monitor_context && !f->known;
+        if (l->filter.topic != NULL && f->request.error == 0 && !passes_filter(l, f)) {
+            f->request.error = ERR_NOT_FOUND;
         }
         if (l->ctx == &lag_monitor_context && service_internal_group(s, f->group) == 0) {
             f->request.error = 0; /* no group exists yet */
+        }
+        if (!f->share && !lag_may_have_queues(s, f->group)) {
+            continue;
         }
         if (l->filter.topic != NULL && f->request.error == 0 && env_now_ms(s->env) > l->began_ms + FILTER_TIMEOUT_MS) {
             f->request.error = ERR_TIMEOUT;
@@ -254,7 +265,7 @@ static int add_topic(struct service_lag *l, struct service_lag_group *group, uin
         struct service_lag_part *p = &l->parts[i];
         if (uuid_equal(&p->topic, &t->id) && (uint32_t)p->partition < t->n_partitions) {
             p->role = role;
-            p->watched = false; /* the account has the warnings about these topics */
+            p->watched = p->from_start = false; /* the account has the warnings about these topics */
             has_part[p->partition] = true;
         }
     }
@@ -411,6 +422,9 @@ int lag_add_queue_parts(struct service_lag *l, struct service_lag_group *group, 
             assert(part < l->parts + l->ends.n && uuid_equal(&part->topic, &l->queues[group->first_queue + i].topic));
             (part++)->queue = l->queues[group->first_queue + i].queue;
         }
+    }
+    for (; f->share && part < l->parts + l->ends.n; part++) { /* no member has fetched from these yet */
+        part->from_start = service_queue_rules(l->service, group->group)->start == QUEUE_START_EARLIEST;
     }
     for (uint32_t i = 0; i < group->n_reported; i++) {
         add_reported(l, first, &l->queues[group->first_queue + group->n_queues + i]);

@@ -30,6 +30,17 @@ void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v)
         sum->loss_in_ms = v->loss_in_ms;
     }
     sum->lost += v->lost;
+    sum->backlog += v->backlog;
+    sum->shrink_per_ms += v->shrink_per_ms;
+}
+
+/* Consumers often read one partition after the other, so those that they have not begun need time too. */
+int64_t lag_catch_up_ms(const struct lag_verdict *v)
+{
+    if (v->catch_up_ms < 0) {
+        return -1;
+    }
+    return MAX(v->catch_up_ms, (int64_t)MIN((double)v->backlog / v->shrink_per_ms, (double)INT32_MAX * 1000));
 }
 
 /* ---- the group --------------------------------------------------------------------------------------------------- */
@@ -237,8 +248,8 @@ static int64_t position_of(const struct lag_group_sample *gs, const struct lag_h
     if (s->committed) {
         return MIN(s->offset, s->end_offset);
     }
-    if (s->watched && !gs->has_members && s->age_ms < gs->inactive_ms) {
-        return 0; /* all have arrived since the group stopped, which a new coordinator knows too */
+    if (s->from_start || (s->watched && !gs->has_members && s->age_ms < gs->inactive_ms)) {
+        return 0; /* in the second case, all have arrived since the group stopped */
     }
     return h->begun ? h->offset : s->end_offset;
 }
@@ -273,6 +284,9 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
         h->waiting_since_ms = gs->now_ms;
         /* A new coordinator knows the time of the last commit. Share groups do not commit there. */
         h->inherited_ms = g->first_sample && s->committed && !gs->share ? MAX(MIN(now.age_ms, gs->inactive_ms), 0) : 0;
+    }
+    if (moved && s->committed && !s->backs_off && now.age_ms > g->allowed_ms / 2) {
+        h->busy_until_ms = gs->now_ms + g->allowed_ms;
     }
     h->waiting = waits;
     h->reached_end |= s->offset > 0 && !s->readable && !s->one_short;
@@ -342,18 +356,16 @@ static unsigned alarms_of(const struct lag_group_history *g, const struct lag_gr
                           const struct lag_history *h, const struct lag_sample *s, const struct lag_verdict *v)
 {
     /* Members that get no work, or keep leaving without a commit, are not waiting for a long commit interval. */
-    bool cautious = !gs->share && !gs->not_ready && MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN &&
-                    h->failed_runs.count < LOOP_RUNS && !h->stall_inherited;
+    bool cautious = gs->objective_ms == 0 && !gs->share && !gs->not_ready &&
+                    MAX(g->commits, g->noted) < LAG_COMMITS_TO_LEARN && h->failed_runs.count < LOOP_RUNS &&
+                    !h->stall_inherited;
     int64_t alarm_ms = lag_alarm_ms(g, gs);
     int64_t stall_ms = cautious ? MAX(alarm_ms, LAG_CAUTIOUS_FACTOR * gs->tolerance_ms) : alarm_ms;
     unsigned alarms = 0;
 
-    if (gs->objective_ms > 0) {
-        stall_ms = alarm_ms;
-    }
     /* The time after the last attempt does not count, or a few runs of a debugging consumer would be a crash loop. */
     int64_t tried_ms = g->running ? v->stalled_ms : v->stalled_ms - gs->inactive_ms;
-    if (v->status == LAG_STALLED && tried_ms >= stall_ms && !s->blocked) {
+    if (v->status == LAG_STALLED && tried_ms >= stall_ms && !s->blocked && !s->held_by_key) {
         alarms |= 1u << LAG_ALARM_STALLED;
     }
     if (v->status == LAG_FALLING_BEHIND && h->trend == LAG_FALLING_BEHIND && h->trend_settled &&
@@ -402,17 +414,20 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
     if (!s->subscribed && !s->watched && !is_loop(&h->failed_runs, LOOP_RUNS, gs)) {
         return v; /* unless the members that read this topic keep crashing, the group has given it up */
     }
+    v.backlog = s->readable ? s->lag : 0;
     if (age_ms < 0) {
         v.status = s->committed || !s->readable ? LAG_KEEPING_UP : LAG_UNKNOWN;
         v.notes = (unsigned)(s->one_short && s->age_ms >= lag_alarm_ms(g, gs)) << LAG_ALARM_STALLED;
         return v;
     }
     v.status = status_of(g, gs, h, s, age_ms);
+    v.backlog = v.status == LAG_KEEPING_UP && s->committed ? 0 : v.backlog;
     v.behind_ms = age_ms;
     v.loss_in_ms = s->committed || (s->watched && h->offset == 0) ? s->expires_in_ms : -1;
     if (v.status == LAG_STALLED) {
         v.stalled_ms = no_progress_ms(g, gs, h);
     } else if (v.status == LAG_CATCHING_UP && h->trend == LAG_CATCHING_UP) {
+        v.shrink_per_ms = h->shrink_per_ms;
         v.catch_up_ms = (int64_t)MIN((double)s->lag / h->shrink_per_ms, (double)INT32_MAX * 1000);
     }
     v.alarms = alarms_of(g, gs, h, s, &v);
@@ -421,6 +436,20 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
         v.alarms = 0;
     }
     return v;
+}
+
+void lag_wait_for_turn(const struct lag_group_sample *gs, const struct lag_history *h, struct lag_verdict *v)
+{
+    if (v->status != LAG_STALLED || !h->waiting || is_loop(&h->failed_runs, LOOP_RUNS, gs) ||
+        is_loop(&h->rewinds, LOOP_REWINDS, gs)) {
+        return;
+    }
+    if ((v->alarms >> LAG_ALARM_STALLED & 1) != 0 && gs->objective_ms == 0) {
+        v->alarms |= 1u << LAG_ALARM_FALLING_BEHIND;
+    }
+    v->alarms &= ~(1u << LAG_ALARM_STALLED);
+    v->status = LAG_FALLING_BEHIND;
+    v->stalled_ms = -1;
 }
 
 void lag_add_loss(const struct lag_group_history *g, const struct lag_history *h, const struct lag_sample *s,

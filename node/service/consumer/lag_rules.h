@@ -39,6 +39,7 @@
     X(STOPPED, "group_stopped")                                                                                        \
     X(FALLING_BEHIND, "group_falling_behind")                                                                          \
     X(OBJECTIVE, "group_lag_objective")                                                                                \
+    X(MISSING, "group_missing") /* only a note */                                                                      \
     /* The account raises the rest. */                                                                                 \
     X(FAILING, "group_failing")                                                                                        \
     X(RETRIES_UNREAD, "group_retries_unread")                                                                          \
@@ -60,17 +61,20 @@ extern const char *const lag_alarm_codes[LAG_ALARM_COUNT];
 /* Of one partition, or of several together. */
 struct lag_verdict {
     enum lag_status status;
-    unsigned alarms;     /* bits 1 << enum lag_alarm */
-    unsigned notes;      /* the same for findings on which nobody must act */
-    int64_t behind_ms;   /* the age of the oldest readable record that is unread */
-    int64_t stalled_ms;  /* for how long; -1: it is not stalled */
-    int64_t catch_up_ms; /* the expected time; -1: it is not catching up, or its speed is not known yet */
-    int64_t loss_in_ms;  /* until retention may delete an unread record; -1: it will not */
-    int64_t lost;        /* records that were deleted unread, and are not acknowledged */
-    bool incomplete;     /* a partition has no leader or is hidden, so nobody can say that the group keeps up */
+    unsigned alarms;      /* bits 1 << enum lag_alarm */
+    unsigned notes;       /* the same for findings on which nobody must act */
+    int64_t behind_ms;    /* the age of the oldest readable record that is unread */
+    int64_t stalled_ms;   /* for how long; -1: it is not stalled */
+    int64_t catch_up_ms;  /* of its slowest partition; see lag_catch_up_ms() */
+    int64_t backlog;      /* the lag where it is behind, or has not committed yet */
+    double shrink_per_ms; /* of @backlog */
+    int64_t loss_in_ms;   /* until retention may delete an unread record; -1: it will not */
+    int64_t lost;         /* records that were deleted unread, and are not acknowledged */
+    bool incomplete;      /* a partition has no leader or is hidden, so nobody can say that the group keeps up */
 };
 #define LAG_VERDICT_NONE ((struct lag_verdict){.stalled_ms = -1, .catch_up_ms = -1, .loss_in_ms = -1})
 void lag_verdict_add(struct lag_verdict *sum, const struct lag_verdict *v);
+int64_t lag_catch_up_ms(const struct lag_verdict *v); /* -1: it is not catching up, or its speed is not known yet */
 
 struct lag_group_sample {
     int64_t now_ms; /* monotonic */
@@ -118,13 +122,15 @@ struct lag_group_history {
 
 struct lag_sample {
     bool committed;
-    bool subscribed; /* false: the members no longer read this topic */
-    bool watched;    /* the partition counts whatever the members do */
-    bool of_retries; /* it is in GROUP.retry or GROUP.failed */
-    bool blocked;    /* watched, and @readable only after an open transaction has ended */
-    bool one_short;  /* the committed offset is that of the partition's last record */
-    bool readable;   /* some unread record can be read now */
-    bool backs_off;  /* a share group's record waits for its next attempt, which holds the offset */
+    bool subscribed;  /* false: the members no longer read this topic */
+    bool watched;     /* the partition counts whatever the members do */
+    bool of_retries;  /* it is in GROUP.retry or GROUP.failed */
+    bool blocked;     /* watched, and @readable only after an open transaction has ended */
+    bool held_by_key; /* watched, and the record at @offset waits for a failed one of its key */
+    bool from_start;  /* not @committed, but the group is known to begin at the log start */
+    bool one_short;   /* the committed offset is that of the partition's last record */
+    bool readable;    /* some unread record can be read now */
+    bool backs_off;   /* a share group's record waits for its next attempt, which holds the offset */
     int64_t offset;
     int64_t end_offset;
     int64_t lag;
@@ -149,7 +155,8 @@ struct lag_history {
     bool reached_end; /* the group has committed past the last record */
     int64_t offset;   /* without a commit: the end of the partition at the first sample */
     int64_t waiting_since_ms;
-    int64_t caught_up_ms; /* when nothing was unread last */
+    int64_t busy_until_ms; /* until then, its last commit shows that a member is working off a backlog here */
+    int64_t caught_up_ms;  /* when nothing was unread last */
     /* The trend compares samples at which the offset had moved, so that it does not see the sawtooth of commits. */
     struct lag_mark {
         int64_t at_ms;
@@ -183,6 +190,8 @@ void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms
 /* Leaves the verdict's losses to lag_add_loss(), which needs no answer of the partition's leader. */
 struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag_group_sample *gs,
                              struct lag_history *h, const struct lag_sample *s);
+/* Corrects @v for a partition whose member is busy with the backlog of another one. */
+void lag_wait_for_turn(const struct lag_group_sample *gs, const struct lag_history *h, struct lag_verdict *v);
 void lag_add_loss(const struct lag_group_history *g, const struct lag_history *h, const struct lag_sample *s,
                   struct lag_verdict *v);
 

@@ -366,6 +366,8 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         .watched = part->watched,
         .of_retries = part->role != LAG_ROLE_INPUT,
         .blocked = part->blocked,
+        .held_by_key = part->queue.held_by_key,
+        .from_start = part->from_start,
         .one_short = !part->queue.exists && part->offset >= 0 && part->offset == part->unread.readable_end - 1,
         .lost = part->verdict.lost,
         .readable = part->readable,
@@ -395,11 +397,23 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
     return v;
 }
 
+/* A member that keeps up in its other partitions is stuck in @p. One that has a backlog there is only slow. */
+static bool has_busy_member(const struct group_status *g, const struct partition_status *p, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < g->n_partitions; i++) {
+        if (g->partitions[i].history.busy_until_ms > now_ms && g->partitions[i].owner == p->owner) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void summarize(struct group_status *g)
 {
     const struct coordinator_owner *owner = NULL;
 
     g->verdict = LAG_VERDICT_NONE;
+    g->verdict.notes = (unsigned)g->awaited << LAG_ALARM_MISSING;
     g->stalled = 0;
     for (uint32_t i = 0; i < g->n_partitions; i++) {
         if (g->partitions[i].verdict.stalled_ms > g->verdict.stalled_ms) {
@@ -471,6 +485,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
     struct group_status *g = lag_status_of(s, group->group);
     const struct lag_group_sample gs = sample_group(s, f, group->objective_ms);
     int64_t waited_ms = 0;
+    bool is_busy = false;
 
     if (g == NULL || !add_partitions(g, group)) {
         return; /* its status stays unknown */
@@ -492,8 +507,17 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
 
         p->seen = true;
         p->retired_offset = group->missing && part->role == LAG_ROLE_RETRY ? part->offset : 0;
-        p->verdict = part->verdict = judge(g, &gs, p, part);
+        p->verdict = judge(g, &gs, p, part);
         part->owner = p->owner;
+        is_busy |= p->history.busy_until_ms > gs.now_ms;
+    }
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        struct partition_status *p = find(g, &group->parts[i].topic, group->parts[i].partition);
+
+        if (is_busy && p->verdict.status == LAG_STALLED && has_busy_member(g, p, gs.now_ms)) {
+            lag_wait_for_turn(&gs, &p->history, &p->verdict);
+        }
+        group->parts[i].verdict = p->verdict;
         lag_verdict_add(&group->verdict, &p->verdict);
     }
     evaluate_account(g, group, &gs);
@@ -501,6 +525,10 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
     if (l->ctx == &lag_monitor_context) { /* other callers may not see all partitions */
         judge_unseen(s, g, &gs);
     }
+    g->evaluated_ms = gs.now_ms;
+    g->awaited_since_ms = g->awaited ? g->awaited_since_ms : gs.now_ms;
+    g->awaited = gs.objective_ms > 0 && !gs.has_members && f->n_parts == 0 && (g->awaited || group->account.complete) &&
+                 cluster_config_named(service_metadata(s), CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, g->name) != NULL;
     g->objective_ms = gs.objective_ms;
     g->failed_max = gs.failed_max;
     g->round = s->consumer->round;
@@ -510,7 +538,7 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         group->error = ERR_GROUP_NOT_FOUND;
         group->has_account = !account_is_empty(&group->account);
     }
-    if (group->missing && account_is_empty(&g->account) && g->unknown_retries == 0) {
+    if (group->missing && !g->awaited && account_is_empty(&g->account) && g->unknown_retries == 0) {
         forget(s, g);
     }
 }

@@ -35,6 +35,9 @@ struct group_status {
     bool waits_for_transaction; /* an open one holds back GROUP.failed */
     int64_t unknown_retries;    /* the records before the partitions' unknown_end; they are not in the account */
     struct account_trends trends;
+    bool awaited; /* a lag objective names the group, but it has neither members nor offsets */
+    int64_t awaited_since_ms;
+    int64_t evaluated_ms;
     bool share;
     struct uuid own_failures;     /* its members subscribe to this topic with its failed records; zero: to none */
     struct member_rights *member; /* of the member that was last heard; NULL: ACLs do not apply to it */

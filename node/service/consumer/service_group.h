@@ -156,6 +156,7 @@ struct service_lag_part {
     bool subscribed;
     bool watched; /* this and the next: see struct lag_sample */
     bool blocked;
+    bool from_start; /* likewise */
     bool cut_off;  /* the group has members, but they have lost the permission to read the topic */
     bool standby;  /* the topic follows a mirror */
     bool imported; /* no client has committed @offset here */
@@ -170,6 +171,7 @@ struct service_lag_part {
     struct lag_queue {  /* see QueueStatus in queue.proto */
         bool exists;    /* the partition keeps the group's progress, and the coordinator does not */
         bool deleted;   /* its topic, which may still be undeleted. Also without @exists */
+        bool held_by_key; /* see struct lag_sample */
         bool retry_unusable; /* so redriven letters cannot leave */
         uint32_t kind;
         uint64_t raft_group;

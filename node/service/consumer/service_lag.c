@@ -259,7 +259,7 @@ static void gather_topics(const struct service *s, const struct coordinator_fetc
             consumer_subscription_each(f->subscriptions[i], add_named, topics);
         }
     }
-    for (uint32_t i = 0; i < f->n_parts && (watched || (f->n_subscriptions == 0 && f->by_members)); i++) {
+    for (uint32_t i = 0; i < f->n_parts && (watched || (f->n_subscriptions == 0 && (f->by_members || f->share))); i++) {
         add_topic(topics, metadata_fsm_topic(service_metadata(s), &f->parts[i].topic), !topics->named);
     }
     for (uint32_t i = 0; i < f->n_parts; i++) {
@@ -390,7 +390,6 @@ static int take_group(struct service_lag *l, struct service_lag_group *group, co
 
     HASH_FIND_STR(l->service->consumer->statuses, group->group, status);
     n += status != NULL ? status->n_partitions : 0;
-    group->objective_ms = 1000 * lag_config(l->service, CLUSTER_CONFIG_GROUP_LAG_OBJECTIVE, group->group);
     gather_topics(l->service, f, group->objective_ms > 0, &topics);
     for (r = topics.table; r != NULL; r = r->hh.next) {
         n += r->topic->n_partitions;

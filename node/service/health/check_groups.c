@@ -180,6 +180,10 @@ static struct cause cause_of(const struct group_status *g)
     if (!g->history.running) {
         return (struct cause){p, "no consumer is running to read", "cairn group lag GROUP; start its consumers"};
     }
+    if (p->sample.held_by_key) {
+        return (struct cause){p, "records wait behind a failed one in",
+                              "cairn group describe GROUP; find the cause in the logs of its consumers"};
+    }
     if (!p->sample.committed) {
         return (struct cause){p, "it has never committed in", "cairn group lag GROUP"};
     }
@@ -223,6 +227,9 @@ static void describe(const struct service *s, const struct group_status *g, enum
     case LAG_ALARM_FALLING_BEHIND:
         (void)snprintf(out, size, "reads more slowly than records arrive, and is %s behind", behind);
         break;
+    case LAG_ALARM_MISSING:
+        (void)snprintf(out, size, "has a lag objective, but neither members nor offsets");
+        break;
     case LAG_ALARM_OBJECTIVE:
         cause = cause_of(g);
         (void)snprintf(out, size, "is %s behind, but its lag objective is %s: %s %.80s/%d", behind,
@@ -248,6 +255,8 @@ static const char *fix_of(const struct group_status *g, enum lag_alarm alarm)
         return g->verdict.status == LAG_STOPPED ? "cairn group lag GROUP; start its consumers, or if nobody needs the "
                                                   "group: cairn group delete GROUP"
                                                 : "cairn group lag GROUP";
+    case LAG_ALARM_MISSING:
+        return "start its consumers, or if nobody needs it: cairn config alter group.GROUP.lag.objective.seconds=";
     case LAG_ALARM_OBJECTIVE:
         return cause_of(g).fix;
     case LAG_ALARM_FAILING:

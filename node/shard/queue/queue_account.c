@@ -227,6 +227,9 @@ void queue_describe_account(const struct partition *p, const struct queue *q, Ca
         const struct queue_item *item = &q->items[i];
         int64_t due_ms = wall_ms - item->last_ms - item->delay_ms;
 
+        if (q->states[i] == QUEUE_BEHIND && s->behind_offset == 0) {
+            s->behind_offset = item->offset;
+        }
         if (q->states[i] == QUEUE_DONE || q->states[i] == QUEUE_REMEMBERED || q->states[i] == QUEUE_BEHIND) {
             continue;
         }

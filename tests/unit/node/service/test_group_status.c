@@ -89,13 +89,14 @@ static const Cairn__Native__GroupLag *lag_of(const char *group)
     return lag;
 }
 
-static void commit_as(const char *group, const char *member, int32_t generation, int64_t offset)
+static void commit_in(const char *group, const char *member, int32_t generation, uint32_t partition, int64_t offset)
 {
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     Cairn__Native__CommitOffset part = CAIRN__NATIVE__COMMIT_OFFSET__INIT;
     Cairn__Native__CommitOffset *parts = &part;
 
     part.topic_id = (ProtobufCBinaryData){sizeof topic.bytes, topic.bytes};
+    part.partition = partition;
     part.offset = offset;
     m.group = TEXT(group);
     m.member = TEXT(member);
@@ -103,6 +104,11 @@ static void commit_as(const char *group, const char *member, int32_t generation,
     m.offsets = &parts;
     m.n_offsets = 1;
     release(ASK(coordinator_of(group), COMMIT_OFFSETS, &m, commit_offsets));
+}
+
+static void commit_as(const char *group, const char *member, int32_t generation, int64_t offset)
+{
+    commit_in(group, member, generation, 0, offset);
 }
 
 static void commit(const char *group, int64_t offset)
@@ -915,6 +921,79 @@ static void stall_outlasts_its_coordinator(void **state)
     assert_true(warns("group_stalled", "stalled for 5 min at offset 4 of t/0"));
 }
 
+static void group_that_is_watched_by_name_is_missed(void **state)
+{
+    set_config("group.g*.lag.objective.seconds", "5");
+    set_config("group.g.lag.objective.seconds", "0");
+    assert_false(warns_after(1000, "group_missing", ""));
+    set_config("group.g.lag.objective.seconds", "5");
+    assert_true(warns_after(1000, "group_missing", "\"g\" has a lag objective")); /* no coordinator exists yet */
+    commit("other", 0);
+    assert_true(warns_after(1000, "group_missing", "\"g\" has a lag objective"));
+    assert_int_equal(ask_lag("g", false)->error, ERR_GROUP_NOT_FOUND);
+    commit("g", 0);
+    assert_false(warns_after(1000, "group_missing", ""));
+}
+
+static void fill_two_partitions(void)
+{
+    assert_int_equal(door_create_topic(&d, "two", 2, 3, &topic), 0);
+    write_records(&topic, 0, 100);
+    write_records(&topic, 1, 100);
+}
+
+/* It takes a second for each record of partition 0. */
+static void work_through(int32_t epoch, int64_t begin, int64_t end)
+{
+    for (int64_t offset = begin; offset < end; offset++) {
+        door_run(&d, 1000);
+        commit_as("g", "m", epoch, offset + 1);
+    }
+}
+
+static void member_that_reads_one_partition_at_a_time_is_only_slow(void **state)
+{
+    set_config("group.lag.tolerance.seconds", "4");
+    fill_two_partitions();
+    int32_t epoch = join("g", "two", false);
+
+    work_through(epoch, 0, 30);
+    assert_in_range(ask_lag("g", false)->status->catch_up_ms, 150000, 190000);
+    commit_in("g", "m", epoch, 1, 1);
+    work_through(epoch, 30, 75);
+    assert_string_equal(ask_lag("g", false)->status->status, "falling_behind");
+    assert_true(has_finding("group_falling_behind", "", ""));
+    assert_false(has_finding("group_stalled", "", ""));
+    for (int64_t end = 100; end < 120; end++) { /* now it keeps up there, and still leaves the other one alone */
+        write_records(&topic, 0, 1);
+        work_through(epoch, end, end + 1);
+    }
+    assert_true(has_finding("group_stalled", "at offset 1 of two/1", ""));
+}
+
+static void share_group_counts_partitions_that_it_has_never_fetched(void **state)
+{
+    Cairn__Native__ConsumerHeartbeatRequest leave = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+    static struct member m;
+
+    set_config("group.g.share.adaptive.delivery.enable", "false");
+    set_config("group.g.share.auto.offset.reset", "earliest");
+    fill_two_partitions();
+    (void)join("g", "two", true);
+    member_open(&m, "g", 0);
+    assert_int_equal(member_poll(&m), 100);
+    assert_int_equal(member_poll(&m), 0);
+    member_close(&m);
+    leave.group = TEXT("g");
+    leave.member = TEXT("m");
+    leave.epoch = -1;
+    leave.share = true;
+    release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &leave, consumer_heartbeat));
+    assert_int_equal(ask_lag("g", false)->account->unread_records, 100);
+    set_config("group.g.lag.objective.seconds", "5");
+    assert_true(warns("group_lag_objective", "no consumer is running to read two/1"));
+}
+
 static void new_topic_is_not_leaderless(void **state)
 {
     Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
@@ -981,6 +1060,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(topic_that_the_members_may_no_longer_read_is_a_warning, open_monitored,
                                         close_all),
         cmocka_unit_test_setup_teardown(share_group_whose_members_may_not_join_is_a_warning, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(group_that_is_watched_by_name_is_missed, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(member_that_reads_one_partition_at_a_time_is_only_slow, open_monitored,
+                                        close_all),
+        cmocka_unit_test_setup_teardown(share_group_counts_partitions_that_it_has_never_fetched, open_monitored,
+                                        close_all),
         cmocka_unit_test_setup_teardown(description_omits_hidden_topics, setup, close_all),
         cmocka_unit_test_setup_teardown(node_that_has_just_hung_counts_as_down, setup, close_all),
         cmocka_unit_test_setup_teardown(new_topic_is_not_leaderless, setup, close_all),
