@@ -88,19 +88,21 @@ static void advance(struct partition *p, uint32_t n)
 
 static bool is_awaited(const struct partition *p, const struct wal_read *read)
 {
-    return p != NULL && p->marker_scan != NULL && p->marker_scan->next == read->first;
+    return p->marker_scan != NULL && p->marker_scan->next == read->first;
 }
 
 static void take_entries(struct partition *p, struct wal_read *read)
 {
+    bool counts = p != NULL && is_awaited(p, read);
+
     for (uint32_t i = 0; i < read->n; i++) {
-        if (is_awaited(p, read)) {
+        if (counts) {
             require_memory(p, scan_entry(p->marker_scan, read->entries[i]) == 0);
         }
         entry_release(read->entries[i]);
     }
     free((void *)read->entries);
-    if (is_awaited(p, read)) {
+    if (counts) {
         advance(p, read->n);
     }
 }
@@ -109,7 +111,8 @@ static void read_done(struct wal_read *read, int status)
 {
     struct replica_force *f = container_of(read, struct replica_force, read);
     struct partition *p = partition_find(f->op.shard, f->force.group);
-    bool is_damaged = (status == ERR_CORRUPT || status == ERR_IO) && is_awaited(p, read);
+    bool counts = p != NULL && is_awaited(p, read);
+    bool is_damaged = counts && (status == ERR_CORRUPT || status == ERR_IO);
 
     f->error = p == NULL ? ERR_SHUTDOWN : 0;
     if (status == 0) {
@@ -118,7 +121,7 @@ static void read_done(struct wal_read *read, int status)
         p->marker_scan->singly_end = read->first + read->n_max;
     } else if (is_damaged && f->salvages) {
         advance(p, 1);
-    } else if (is_awaited(p, read)) {
+    } else if (counts) {
         group_suspect(p->replica.group, read); /* then the operator is told of the damage, and can accept it */
         partition_recover_free(p);
         f->error = status;
