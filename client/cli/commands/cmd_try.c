@@ -34,6 +34,7 @@ struct try_args {
     uint32_t restart_ms;
     uint32_t nodes;
     bool free_ports;
+    bool one_address;
     bool no_sample_data;
 };
 
@@ -47,6 +48,8 @@ static const struct arg try_table[] = {
     {"nodes", 0, ARG_U32, offsetof(struct try_args, nodes), "1|3", "how many nodes to run (3)"},
     {"free-ports", 0, ARG_FLAG, offsetof(struct try_args, free_ports), NULL,
      "run all nodes on one address, with ports that the system chooses"},
+    {"one-address", 0, ARG_FLAG, offsetof(struct try_args, one_address), NULL,
+     "run all nodes on one address; nodes 2 and 3 take the next two ports"},
     {"no-sample-data", 0, ARG_FLAG, offsetof(struct try_args, no_sample_data), NULL,
      "create no topic and no consumer group"},
     {0},
@@ -407,12 +410,15 @@ static int choose_addresses(struct trial *t)
     for (struct trial_node *n = t->nodes; n < t->end; n++) {
         *n = (struct trial_node){.id = (unsigned)(n - t->nodes) + 1, .ports = {7400, 9092, 9404, 7500}};
         inet_ntop(AF_INET, ip, n->host, sizeof n->host);
+        for (int i = 0; a->one_address && i < PORTS; i++) {
+            n->ports[i] += n->id - 1;
+        }
         for (int i = 0; a->free_ports && i < PORTS; i++) {
             if (reserve_port(ip, &n->ports[i]) != EXIT_OK) {
                 return EXIT_FAILED;
             }
         }
-        ip[3] += !a->free_ports;
+        ip[3] += !a->free_ports && !a->one_address;
     }
     if (a->nodes == 1) { /* on a known peer port, a lone node first listens for an earlier cluster */
         t->nodes[0].ports[PORT_PEER] = 0;
@@ -504,7 +510,7 @@ const struct command command_try = {
     .examples = "  cairn try\n  cairn try --address 127.0.7.1 --restart-after 5s\n"
                 "  cairn try --nodes 1 --free-ports --no-sample-data --json\n",
     .notes =
-        "Without --free-ports, each node has its own loopback address, with the ports 7400, 7500, 9092 and 9404. "
+        "By default, each node has its own loopback address, with the ports 7400, 7500, 9092 and 9404. "
         "Every user of this machine can reach them. The command ignores cairnd.conf, the profile and --bootstrap, and waits a minute "
         "for the start. With --json it prints one line when the cluster is ready. At the end it removes all data.",
     .args = try_table,
