@@ -25,6 +25,11 @@ x-environment: &environment
 services:
   node1:
     <<: *node
+    build: # for all services, if the image is missing or with "up --build"
+      context: ..
+      dockerfile: deploy/Dockerfile
+      args:
+        BASE: ${CAIRN_BASE_IMAGE:-debian:13}
     environment:
       <<: *environment
       CAIRND_NODE_ID: "1"
@@ -50,6 +55,7 @@ services:
   console: # Without TLS, the console answers only on loopback. To a container, the host's browser is not there.
     <<: *node
     network_mode: service:node1
+    tmpfs: [/var/lib/cairn] # or each "down" would leave an anonymous volume behind
     command: [socat, "TCP-LISTEN:19404,fork,reuseaddr", "TCP:127.0.0.1:9404"]
     healthcheck:
       test: [CMD, socat, /dev/null, "TCP:127.0.0.1:19404"]

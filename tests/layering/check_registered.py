@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 TABLES = ("TESTS", "SCENARIOS", "PARTS", "STEPS")  # in upper or lower case
 LISTING = ("tests/integration/run.py", "tests/interop/run.py")  # they collect scenarios, and print them with --list
 NOT_REGISTERED = {
-    "tests/run tests/results.py tests/stages.py": "they run ctest",
+    "tests/run tests/run-in-container tests/results.py tests/stages.py": "they run ctest",
     "tests/sim/agree tests/sim/mutants/run tests/fuzz/run": "registered in the builds with ASan, mutants or libFuzzer",
     "tests/sim/campaign tests/repeat jepsen/campaign jepsen/mutants": "long campaigns, run by hand",
     "tests/bench/* tests/console/figures.py": "measurements, run by hand",
@@ -32,6 +32,7 @@ NOT_REGISTERED = {
     "tests/integration/upgrade.py": "started by tests/compat/run",
     "tests/differential/cases_*.py": "tests/differential/run.py loads every file with such a name",
     "tests/kubernetes/chart.py tests/kubernetes/scenarios.py tests/kubernetes/machine": "started by their run script",
+    "tests/packages/laptop tests/packages/engines": "started by their run script",
     "tests/packages/containers.py tests/packages/tarball.py tests/packages/elsewhere tests/packages/installed*.py": (
         "started by their run script"
     ),

@@ -1,10 +1,11 @@
-foreach(name bookworm trixie containers x86_64 aarch64 systemd elsewhere)
+foreach(name bookworm trixie containers x86_64 aarch64 systemd elsewhere docker podman)
     add_test(NAME packages_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${name})
     set_tests_properties(packages_${name} PROPERTIES LABELS "full;slow;packages" TIMEOUT 3600 RUN_SERIAL ON SKIP_RETURN_CODE 77)
 endforeach()
 
 add_test(NAME packages_try_script COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/try-script ${CMAKE_BINARY_DIR})
-set_tests_properties(packages_try_script PROPERTIES LABELS integration TIMEOUT 300)
+add_test(NAME packages_hand_over COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hand-over)
+set_tests_properties(packages_try_script packages_hand_over PROPERTIES LABELS integration TIMEOUT 300)
 
 if(NOT CAIRN_SANITIZE AND NOT CAIRN_FUZZ)
     add_test(NAME packages_find_package COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cmake-user installed ${CMAKE_BINARY_DIR})
