@@ -2,7 +2,8 @@
 syncs and a limit on requests and bytes. It needs root, and version 1 of the blkio cgroup controller.
 
 The limit is a rule for the loop device in the root cgroup. So it also holds for what the kernel writes on a node's
-behalf: the page cache and the journal. Reads and writes are limited separately.
+behalf: the page cache and the journal. Reads and writes are limited separately, whereas a real volume has one
+budget for both; split_budget() keeps their sum within it.
 """
 
 import contextlib
@@ -36,6 +37,16 @@ def set_limits(device, iops, bytes_per_second):
         for unit, limit in (("iops", iops), ("bps", bytes_per_second)):
             rule = f"{os.major(device)}:{os.minor(device)} {limit}"
             (BLKIO / f"blkio.throttle.{direction}_{unit}_device").write_text(rule)
+
+
+@contextlib.contextmanager
+def split_budget(paths):
+    """Meanwhile, reads and writes each get half of the limits of the volumes that hold @paths."""
+    with contextlib.ExitStack() as stack:
+        for device in (os.stat(path).st_dev for path in paths):
+            stack.callback(set_limits, device, IOPS, BYTES_PER_SECOND)
+            set_limits(device, IOPS // 2, BYTES_PER_SECOND // 2)
+        yield
 
 
 def mount(stack, path, file_system):

@@ -57,19 +57,24 @@ SYNCED_SECONDS = 10  # Kafka with fsync leaves nothing in the page cache, so it 
 SUSTAINED_MIN = 0.5  # the part of the three replicas that must reach the disk within a sustained run
 BALLAST_MB = 1000  # more than the caches of Cairn's three nodes hold
 HISTORY_REST_S = 11  # a broker may treat records that were read just now as those of several consumers
-HISTORIES = ("history", "singles", "mixed", "busy")  # topics that are filled once; all but the first have one record in each batch
+Topic = collections.namedtuple("Topic", "batch_bytes megabytes partitions")
+COMPANY = {"slow": Topic(500, 12, 300), "b2k": Topic(2000, 100, 12), "b8k": Topic(8000, 250, 12),
+           "b16k": Topic(16000, 250, 12), "b64k": Topic(64000, 400, 12)}  # these are written together, ...
+COMPANY_MB_PER_SECOND = cloud_volume.BYTES_PER_SECOND / 3e6  # ... at most so fast
+HISTORIES = ("history", "singles", "mixed", "busy", *COMPANY)  # topics that are filled once; all but the first have one record in each batch
 KAFKA_FILLERS = 16  # one producer of such batches takes Kafka minutes; its files are the same with more
 FREED_LIMIT_S = 15
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
 # one. Topics other than HISTORIES are created for each measurement. @disk is what the disk must do.
-Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions",
-                              defaults=(5, "fresh", False, None, 6))
+Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions splits_budget",
+                              defaults=(5, "fresh", False, None, 6, False))
 RATE = {"mb_per_second": "MB/s", "cpu": "CPU, s/GB"}
 WRITES = {**RATE, "written": "bytes written to disk per byte"}
 READS = {**RATE, "read": "bytes read from disk per byte"}
 SMALL = {"requests/s": "requests/s", small_load.ALL_THREADS: "CPU, µs per request"}
 REPLAYS = {**RATE, "read": "bytes read from disk per byte stored"}
+DRAIN = {"mb_per_second": "MB/s", "p99": "produce p99, µs"}
 IOPS = {"iops": "disk writes/s per node"}
 CODECS = ("lz4", "snappy", "zstd", "gzip")
 WORKS = {
@@ -90,15 +95,21 @@ WORKS = {
     "singles-again": Work("Replay one-record batches again", ("consume",), READS, 30, "singles"),
     "mixed": Work("Replay one-record batches written beside a busy topic", ("consume",), READS, 30, "mixed", disk="reads"),
     "busy": Work("Replay that busy topic, with 10 KiB batches", ("consume",), READS, 30, "busy", disk="reads"),
+    **{name: Work("Replay %d-byte batches of %d partitions, written among four other topics" % (t.batch_bytes, t.partitions),
+                  ("consume",), READS, 12, name, disk="reads") for name, t in COMPANY.items()},
+    "drain-16k": Work("Replay 16 KB batches beside 2,000 records/s", ("drain", 2000), DRAIN, 8, "b16k", disk="reads"),
+    "drain-16k-split": Work("The same, with half of the volume's limits each for reads and writes", ("drain", 2000), DRAIN, 8,
+                            "b16k", disk="reads", splits_budget=True),
     "produce-singles": Work("Produce one-record batches", ("produce", 1024, 1200), WRITES),
     **{"events-" + codec: Work("Produce JSON events, " + codec, ("events", codec), RATE) for codec in CODECS},
     "keyed": Work("50 producers, keyed records", ("keyed", 50), WRITES),
+    "keyed-100": Work("16 producers, keyed records, 100 partitions", ("keyed", 16), WRITES, partitions=100),
     "produce-tls": Work("Produce with TLS, 128 KiB batches", ("produce", 1024, 131072), WRITES, tls=True),
     "retention": Work("Produce with retention at its limit", ("produce", 1024, 131072), WRITES, topic="limited"),
     "groups": Work("One producer, three consumer groups", ("groups", 3), RATE),
     "consume-tls": Work("Consume the same with TLS", ("consume",), READS, 30, "history", tls=True),
     "drain": Work("Drain a backlog from disk beside 5,000 records/s", ("drain", 5000),
-                  {"mb_per_second": "MB/s", "p99": "produce p99, µs"}, topic="history", disk="reads"),
+                  DRAIN, topic="history", disk="reads"),
 }
 PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
 PUBLISHED_CLOUD = ("produce-1m", "produce-16k", "one", "paced", "transactions", "replay")
@@ -290,7 +301,8 @@ class Match:
         def counters():
             return time.monotonic(), cpu_seconds(side.pids), disk_read_bytes(side.pids), *disk_writes(side.data_dirs)
         before = counters()
-        found = self.ask(side._replace(servers=side.tls_servers) if work.tls else side, verb, seconds, *words)
+        with cloud_volume.split_budget(side.data_dirs if work.splits_budget else ()):
+            found = self.ask(side._replace(servers=side.tls_servers) if work.tls else side, verb, seconds, *words)
         elapsed, cpu, read, writes, written = (now - then for now, then in zip(counters(), before))
         found.update(seconds=elapsed, cpu_percent=100 * cpu / elapsed, read_bytes=read, written_bytes=written,
                      iops=writes / elapsed / len(side.pids))
@@ -362,6 +374,13 @@ class Match:
         """Returns the topics that it has filled."""
         note("%s gets the old records of '%s'" % (side.name, topic))
         producers = KAFKA_FILLERS if side.name == "Kafka" else 1
+        if topic in COMPANY:
+            for name, t in COMPANY.items():
+                self.ask(side._replace(topic=name), "create", t.partitions)
+            found = self.ask(side._replace(topic="-"), "company", COMPANY_MB_PER_SECOND, 40 * producers,
+                             *("%s:%d:%d" % (name, t.batch_bytes, t.megabytes) for name, t in COMPANY.items()))
+            self.results.remark("%s got the five topics at %.0f MB/s." % (side.name, found["mb_per_second"]))
+            return list(COMPANY)
         if topic == "history":
             self.ask(side._replace(topic=topic), "fill", self.args.history, self.args.history_batch)
             return [topic]
@@ -476,6 +495,8 @@ def parse_arguments(words):
     args = parser.parse_args(words)
     if args.system and "kafka-fsync" in args.system and "kafka" not in args.system:
         parser.error("--system kafka-fsync needs --system kafka, whose brokers and topics it uses")
+    if not args.cloud and any(WORKS[name].splits_budget for name in args.work or ()):
+        parser.error("only the volumes of --cloud have limits that can be split")
     return args
 
 

@@ -29,6 +29,7 @@ import org.apache.kafka.common.serialization.*;
  * consume SERVERS TOPIC SECONDS                      from the beginning
  * fill    SERVERS TOPIC MEGABYTES BATCH_BYTES        records of 1 KiB
  * singles SERVERS TOPIC MEGABYTES PRODUCERS [BUSY]   one record of 1 KiB in each batch; beside each, 10 KiB to topic BUSY
+ * company SERVERS - MB_PER_SECOND IN_FLIGHT TOPIC:BATCH_BYTES:MEGABYTES ...   all topics at once, in random order
  * events  SERVERS TOPIC SECONDS CODEC                payment events in JSON; the rate counts uncompressed bytes
  * keyed   SERVERS TOPIC SECONDS PRODUCERS            records of 1 KiB with random keys
  * groups  SERVERS TOPIC SECONDS GROUPS               one producer; ends when each group has read everything
@@ -304,6 +305,38 @@ public class Load
             result.get();
         }
         return "{}";
+    }
+
+    /** Each batch is one record. With few of them in flight, those of a partition stay apart. */
+    static String company(Properties settings, double mbPerSecond, int inFlight, List<String> topics) throws Exception
+    {
+        settings.put("batch.size", "0");
+        settings.put("linger.ms", "0");
+        List<Writer> writers = new ArrayList<>(), turns = new ArrayList<>();
+        for (String topic : topics) {
+            String[] part = topic.split(":");
+            Writer writer = new Writer(settings, part[0], Integer.parseInt(part[1]));
+            writers.add(writer);
+            turns.addAll(Collections.nCopies((int)(Long.parseLong(part[2]) * 1_000_000 / writer.value.length), writer));
+        }
+        Collections.shuffle(turns, new Random(1));
+        Semaphore room = new Semaphore(inFlight);
+        double begin = now();
+        long bytes = 0;
+        for (Writer writer : turns) {
+            LockSupport.parkNanos((long)((begin + bytes / 1e6 / mbPerSecond - now()) * 1e9));
+            room.acquire();
+            writer.send((where, error) -> {
+                writer.failure.compareAndSet(null, error);
+                room.release();
+            });
+            bytes += writer.value.length;
+        }
+        for (Writer writer : writers) {
+            writer.flush();
+            writer.close();
+        }
+        return rate(bytes, begin);
     }
 
     /** Each event has a key and about 280 bytes. */
@@ -592,6 +625,8 @@ public class Load
                 case "fill" -> fill(settings, w[2], Integer.parseInt(w[3]), w[4]);
                 case "singles" ->
                     singles(settings, w[2], Integer.parseInt(w[3]), Integer.parseInt(w[4]), w.length > 5 ? w[5] : null);
+                case "company" ->
+                    company(settings, Double.parseDouble(w[3]), Integer.parseInt(w[4]), List.of(w).subList(5, w.length));
                 case "events" -> events(settings, w[2], Double.parseDouble(w[3]), w[4]);
                 case "keyed" -> keyed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "groups" -> groups(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
