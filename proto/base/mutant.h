@@ -37,6 +37,8 @@
     X(REPLAY_KEEPS_REPLACED, "at recovery an entry that replaced another one leaves the entries after it in the log")  \
     X(CARRIED_BEFORE_SYNC, "the cleaner's copy of an entry counts before it is synced")                                \
     X(COALESCE_BESIDE_CLEANER, "small batches are coalesced while the cleaner copies them too")                        \
+    X(COALESCE_AT_SATURATION, "short runs are rewritten although the producers need the disk")                         \
+    X(COALESCE_FORGETS_SKIPPED, "short runs that were skipped under load wait for log.sort.after.ms")                  \
     X(COALESCE_FILLS_LOG, "small batches are coalesced although the log is nearly full")                               \
     X(RECYCLE_UNDER_READER, "a file is overwritten although a read of it is under way")                                \
     X(PREFETCH_KEEPS_REPLACED, "entries that were read ahead are served after the log has replaced them")              \

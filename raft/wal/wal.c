@@ -496,6 +496,7 @@ static int open_once(const struct wal_params *params, enum wal_start start, stru
     }
     wal_purge_taint(wal, wal->file_sequence_last);
     wal_pace_init(wal);
+    wal_spare_init(wal);
     wal->hook.run = wal_hook_run;
     env_hook_add_at(wal->env, &wal->hook, ENV_PHASE_FLUSH);
     wal->switched_ns = env_now_ns(wal->env);
@@ -614,7 +615,7 @@ void wal_abandon(struct wal *wal)
     env_timer_stop(wal->env, &wal->tick);
     env_timer_stop(wal->env, &wal->pace.timer);
     env_timer_stop(wal->env, &wal->check.timer);
-    env_timer_stop(wal->env, &wal->purge.pause);
+    env_timer_stop(wal->env, &wal->carry.pause);
     wal_jobs_abandon(wal);
     wal_free(wal);
 }
@@ -649,7 +650,7 @@ void wal_maybe_closed(struct wal *wal)
     env_timer_stop(wal->env, &wal->tick);
     env_timer_stop(wal->env, &wal->pace.timer);
     env_timer_stop(wal->env, &wal->check.timer);
-    env_timer_stop(wal->env, &wal->purge.pause);
+    env_timer_stop(wal->env, &wal->carry.pause);
     wal_free(wal);
     closed(data);
 }

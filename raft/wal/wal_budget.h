@@ -20,6 +20,8 @@ struct wal_budget {
     _Atomic uint64_t queued_bytes;
     _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
     _Atomic uint64_t flushed_bytes;     /* by all logs, since the start */
+    _Atomic uint64_t rewritten_bytes;   /* of these, only to make runs longer */
+    _Atomic uint64_t replayed_bytes;    /* that consumers have read from the disk */
     _Atomic uint64_t round_begin_ns;    /* each log flushes once in a round (wal_pace.c) */
     _Atomic uint64_t round_end_ns;
 };

@@ -1,5 +1,5 @@
 /* The cleaner: it carries the live entries out of some files, so that these can be dropped. It takes the files of which
- * least is live; and when the log is quiet, old files in which the groups' entries lie scattered. It goes group by
+ * least is live; and with spare bandwidth, files in which the groups' entries lie scattered. It goes group by
  * group through all of them, so what it writes is sorted. A step is one read, and a part of one flush. */
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -92,33 +92,71 @@ static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint
     }
 }
 
-static struct wal_file *oldest_scattered(const struct wal *wal, uint64_t now_ms)
+/* The age at which @file is sorted. UINT64_MAX: not under the present load. */
+static uint64_t sort_age_ms(const struct wal *wal, const struct wal_file *file)
 {
+    uint64_t age_ms = wal->params.tuning.sort_after_ms;
+
+    if (file->skipped_runs * wal_long_run_bytes(wal) >= file->size / WAL_SORT_SKIPPED_SHARE) {
+        return MIN(age_ms, WAL_SORT_SKIPPED_MS);
+    }
+    return wal->quiet ? age_ms : UINT64_MAX;
+}
+
+/* The more files are sorted together, the longer each group's runs become. So when one is due, all go with it that
+ * have reached half of their age. */
+static struct wal_file *next_to_sort(const struct wal *wal, uint64_t now_ms)
+{
+    unsigned divisor = wal->carry.sorting ? 2 : 1;
     struct wal_file *best = NULL;
 
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         struct wal_file *file = wal->slots[s];
-        if (may_carry(file, now_ms) && file->scattered && (best == NULL || file->sequence < best->sequence)) {
+        if (may_carry(file, now_ms) && file->scattered && (best == NULL || file->sequence < best->sequence) &&
+            now_ms - file->closed_ms >= sort_age_ms(wal, file) / divisor) {
             best = file;
         }
     }
     return best;
 }
 
-/* The more files are sorted together, the longer each group's runs become. So when the oldest one is due, all of at
- * least half its age go with it. */
+/* I8: the copies take space until their files are dropped. That must neither cause the warning nor, in a log that has
+ * it already, make producers wait. */
+static uint64_t sort_room_bytes(const struct wal_space *space)
+{
+    uint64_t end = space->limit_bytes / 100 * WAL_LEVEL_WARN;
+
+    if (space->used_bytes > end) {
+        end = space->limit_bytes / 100 * WAL_LEVEL_BEHIND;
+    }
+    return (end - MIN(end, space->used_bytes)) / 4 * 3;
+}
+
+/* This log's part of the spare bandwidth, after coalescing, which needs no reads. */
+static uint64_t sort_bytes_per_s(const struct wal *wal)
+{
+    uint64_t part = wal->spare.bytes_per_s / wal->params.budget->n_logs;
+
+    return part - MIN(part * 3 / 4, wal->coalescing.bytes_per_s);
+}
+
+/* A purge has a deadline, so it must not wait for the pace of sorting. */
+static bool may_sort(const struct wal *wal)
+{
+    return wal->params.tuning.sort_after_ms != 0 && !wal_is_saturated(wal) && wal->purge.done >= wal->purge.round;
+}
+
 static void choose_scattered(struct wal *wal, const struct wal_space *space, uint64_t now_ms)
 {
-    uint64_t age_ms = wal->params.tuning.sort_after_ms;
-    uint64_t used = space->used_bytes;
+    uint64_t room = sort_room_bytes(space) / (wal->params.budget->n_logs + 1); /* one part is for new entries */
 
+    wal->carry.sort_end_bytes = space->used_bytes + sort_room_bytes(space);
     for (uint32_t n = 0; n < WAL_CARRY_FILES_MAX; n++) {
-        struct wal_file *file = oldest_scattered(wal, now_ms);
-        if (file == NULL || now_ms - file->closed_ms < (n == 0 ? age_ms : age_ms / 2) ||
-            used + file->live_bytes > space->limit_bytes / 100 * WAL_LEVEL_SORT) {
+        struct wal_file *file = next_to_sort(wal, now_ms);
+        if (file == NULL || file->live_bytes > room) {
             return;
         }
-        used += file->live_bytes;
+        room -= file->live_bytes;
         take(wal, file);
         wal->carry.sorting = true;
     }
@@ -173,7 +211,7 @@ static void choose(struct wal *wal)
     if (!wal->carry.active) {
         choose_purged(wal);
     }
-    if (!wal->carry.active && !wal->purge.defers_cleaning && wal->quiet && wal->params.tuning.sort_after_ms != 0) {
+    if (!wal->carry.active && !wal->purge.defers_cleaning && may_sort(wal)) {
         choose_scattered(wal, &space, now_ms);
     }
 }
@@ -231,7 +269,7 @@ static uint64_t round_bytes(const struct wal *wal)
     struct wal_space space;
 
     if (wal->carry.sorting) {
-        return wal->quiet ? WAL_CARRY_ROUND_BYTES : 1;
+        return wal->appended_bytes == 0 && wal->quiet ? WAL_CARRY_ROUND_BYTES : 1;
     }
     wal_space(wal, &space);
     return space.used_bytes > space.limit_bytes / 100 * WAL_LEVEL_WARN ? WAL_CARRY_HURRY_BYTES : WAL_CARRY_ROUND_BYTES;
@@ -250,35 +288,51 @@ static bool yields(const struct wal *wal)
     return !nearly_full(&space);
 }
 
+/* The next steps begin when the spare bandwidth has paid for reading and writing these. */
+static void pace_sorting(struct wal *wal, uint64_t bytes, uint64_t runs)
+{
+    uint64_t cost_bytes = MAX(2 * bytes, runs * wal_long_run_bytes(wal));
+    uint64_t bytes_per_s = sort_bytes_per_s(wal);
+
+    assert(bytes_per_s > 0);
+    wal_spare_note_rewrite(wal, bytes);
+    env_timer_start(wal->env, &wal->carry.pause, cost_bytes * 1000 / bytes_per_s);
+}
+
 /* Start the next few steps. They share flushes, which is what lets the cleaner keep up with producers. */
 static void start_steps(struct wal *wal)
 {
     bool is_slow = yields(wal);
     uint64_t bytes_max = is_slow ? WAL_PURGE_STEP_BYTES / 2 : round_bytes(wal);
     uint64_t bytes = 0;
+    uint64_t runs = 0;
     struct wal_read_job *job;
     struct wal_group *g;
     uint64_t first;
     uint32_t n;
 
     if (is_slow && wal->purge.step_ms != 0) {
-        env_timer_start(wal->env, &wal->purge.pause, env_now_ms(wal->env) - wal->purge.step_ms + 1);
+        env_timer_start(wal->env, &wal->carry.pause, env_now_ms(wal->env) - wal->purge.step_ms + 1);
     }
     wal->purge.step_ms = 0;
-    if (is_slow && timer_active(&wal->purge.pause)) {
+    if ((is_slow || wal->carry.sorting) && timer_active(&wal->carry.pause)) {
         return;
     }
     wal->carry.walk.step_bytes = is_slow ? WAL_PURGE_STEP_BYTES : 0;
     while (bytes < bytes_max && wal->carry.steps < WAL_CARRY_STEPS_MAX &&
            wal_walk_next(wal, &wal->carry.walk, &g, &first, &n) && wal_read_job_new(wal, g, first, n, &job) == 0) {
         for (uint32_t i = 0; i < n; i++) {
-            bytes += job->items[i].length;
+            bytes += wal_entry_size(job->items[i].length);
         }
+        runs += wal_read_job_runs(job);
         wal_page_unplace(wal, *wal_index_page(&g->index, first));
         job->done = carry_read;
         wal->carry.steps++;
         wal->purge.step_ms = is_slow ? env_now_ms(wal->env) : 0;
         wal_read_job_start(job);
+    }
+    if (wal->carry.sorting && bytes > 0) {
+        pace_sorting(wal, bytes, runs);
     }
 }
 
@@ -299,12 +353,14 @@ static void carry_end(struct wal *wal)
     env_wake(wal->env);
 }
 
+/* What is left of its files is sorted later. */
 static bool sorting_must_end(const struct wal *wal)
 {
     struct wal_space space;
 
     wal_space(wal, &space);
-    return space.used_bytes > space.limit_bytes / 100 * WAL_LEVEL_BEHIND;
+    return space.used_bytes > MIN(wal->carry.sort_end_bytes, space.limit_bytes / 100 * WAL_LEVEL_BEHIND) ||
+           !may_sort(wal);
 }
 
 bool wal_cleaner_is_behind(const struct wal *wal)

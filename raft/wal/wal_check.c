@@ -24,6 +24,7 @@ void wal_file_rotten(struct wal *wal, struct wal_file *file, const char *what, u
         return;
     }
     file->rotten = true;
+    wal->carry.sort_end_bytes = 0; /* the cleaner takes this file first */
     wal->stats.files_damaged++;
     wal_path(wal, "wal", file->sequence, path);
     log_event(wal->env->logger, LOG_WARN, "file_damaged",

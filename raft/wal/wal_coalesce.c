@@ -16,8 +16,8 @@ struct stretch {
     struct entry *entries[WAL_PAGE_CHUNKS * WAL_CHUNK_ITEMS];
     struct wal_item items[WAL_PAGE_CHUNKS * WAL_CHUNK_ITEMS];
     uint32_t n;
-    uint32_t pieces; /* that have something else between them on disk */
-    uint64_t bytes;  /* of their records */
+    uint32_t runs;  /* in which they lie on disk */
+    uint64_t bytes; /* of their records */
 };
 
 static uint64_t run_bytes(const struct wal *wal)
@@ -34,7 +34,7 @@ void wal_coalesce_init(struct wal *wal)
 {
     list_init(&wal->coalescing.filling);
     list_init(&wal->coalescing.due);
-    wal->coalescing.allowed_bytes = UINT64_MAX;
+    wal->coalescing.allowed_bytes = WAL_COALESCE_STEP_BYTES;
 }
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
@@ -58,7 +58,7 @@ void wal_coalesce_add(struct wal *wal, struct wal_group *g, const struct entry *
 {
     if (g->waiting.first == 0) {
         /* Only batches are read again by consumers. */
-        if (entry->length >= WAL_COALESCE_ENTRY_BYTES || entry->kind != ENTRY_BATCH ||
+        if (entry->length >= wal_long_run_bytes(wal) || entry->kind != ENTRY_BATCH ||
             wal->params.tuning.sort_after_ms == 0) {
             return;
         }
@@ -105,6 +105,17 @@ void wal_coalesce_limit(struct wal *wal, uint64_t cache_bytes)
     }
 }
 
+/* The rate rises in steps. Producers that send as fast as they can must first reach the load that shows it, and
+ * would not if each of their bytes were written twice from the start. A saturated log keeps a small share for tiny
+ * runs, so that a slow topic stays readable beside a busy one. */
+static uint64_t next_allowed_bytes(const struct wal *wal)
+{
+    if (wal_is_saturated(wal)) {
+        return wal->appended_bytes / WAL_COALESCE_BUSY_SHARE;
+    }
+    return 2 * wal->coalescing.written_bytes + WAL_COALESCE_STEP_BYTES;
+}
+
 /* A group with only a few entries waits on: they are served from the cache, and later ones make their run longer. */
 void wal_coalesce_tick(struct wal *wal)
 {
@@ -112,7 +123,9 @@ void wal_coalesce_tick(struct wal *wal)
     uint64_t age_ms = MIN(WAL_COALESCE_AGE_MS, wal->params.tuning.sort_after_ms);
     struct wal_group *g;
 
-    c->allowed_bytes = wal->pace.is_busy ? wal->appended_bytes / WAL_COALESCE_BUSY_SHARE : UINT64_MAX;
+    c->allowed_bytes = next_allowed_bytes(wal);
+    c->bytes_per_s = c->written_bytes * 1000 / WAL_TICK_MS;
+    c->written_bytes = 0;
     while ((g = first_of(&c->filling)) != NULL && env_now_ms(wal->env) >= g->waiting.since_ms + age_ms) {
         if (g->index.last + 1 - g->waiting.first >= WAL_COALESCE_AGED_ENTRIES) {
             make_due(wal, g);
@@ -139,47 +152,74 @@ static bool is_copied_by_others(const struct wal_file *file)
 
 static bool may_copy(const struct wal *wal, const struct wal_item *item)
 {
-    return item->file != WAL_AT_PAGE && item->length < WAL_COALESCE_PIECE_BYTES &&
+    return item->file != WAL_AT_PAGE && item->length < wal_long_run_bytes(wal) &&
            !is_copied_by_others(wal->slots[item->file]);
+}
+
+/* A gap that is small beside the entry, such as the padding of a flush, costs a reader little. */
+static bool begins_run(const struct stretch *s, uint32_t i)
+{
+    if (i == 0 || s->items[i].file != s->items[i - 1].file) {
+        return true;
+    }
+    uint64_t end = s->items[i - 1].position + wal_entry_size(s->items[i - 1].length);
+
+    return s->items[i].position < end || s->items[i].position > end + s->items[i].length / 2;
 }
 
 /* From the first entry that waits, as far as they can be copied. */
 static void find_stretch(const struct wal *wal, const struct wal_group *g, struct stretch *s)
 {
     uint64_t last = MIN(g->index.last, wal_page_last(wal, g->waiting.first));
-    struct wal_item next = {.file = WAL_AT_NONE}; /* the place right after the entry before */
 
     s->n = 0;
-    s->pieces = 0;
+    s->runs = 0;
     s->bytes = 0;
     for (uint64_t i = g->waiting.first; i <= last && s->bytes < WAL_READ_RUN_MAX; i++) {
         const struct wal_item *item = wal_index_at(&g->index, i);
         if (!is_durable(wal, item) || !may_copy(wal, item)) {
             break;
         }
-        s->pieces += item->file != next.file || item->position != next.position;
         s->bytes += wal_entry_size(item->length);
         s->entries[s->n] = wal_cached(g, i);
-        s->items[s->n++] = *item;
-        next.file = item->file;
-        next.position = item->position + (uint32_t)wal_entry_size(item->length);
+        s->items[s->n] = *item;
+        s->runs += begins_run(s, s->n);
+        s->n++;
     }
 }
 
-static bool is_worth_copying(const struct stretch *s)
+static bool is_worth_copying(const struct wal *wal, const struct stretch *s)
 {
-    return s->pieces >= WAL_COALESCE_PIECES_MIN && s->bytes / s->pieces < WAL_COALESCE_PIECE_BYTES &&
-           s->bytes / s->n < WAL_COALESCE_ENTRY_BYTES;
+    return s->runs >= WAL_COALESCE_RUNS_MIN && s->bytes / s->runs < wal_long_run_bytes(wal);
 }
 
 /* I8: each copy leaves as many dead bytes behind. They must never be the reason for a warning, or for a full log. */
-static bool has_room(const struct wal *wal, uint64_t bytes)
+static bool has_room(const struct wal *wal, uint64_t bytes, enum wal_level level)
 {
     struct wal_space space;
 
     wal_space(wal, &space);
-    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * WAL_LEVEL_COALESCE ||
+    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * level ||
            MUTANT(COALESCE_FILLS_LOG);
+}
+
+/* Tiny runs save the most requests for each byte that is written, so they are the last to be skipped. */
+static bool can_afford(const struct wal *wal, const struct stretch *s)
+{
+    if (wal->coalescing.written_bytes + s->bytes > wal->coalescing.allowed_bytes) {
+        return false;
+    }
+    if (s->bytes / s->runs < wal_long_run_bytes(wal) / WAL_COALESCE_TINY_SHARE) {
+        return has_room(wal, s->bytes, WAL_LEVEL_COALESCE);
+    }
+    return !wal_is_saturated(wal) && has_room(wal, s->bytes, WAL_LEVEL_TINY_RUNS);
+}
+
+static void leave_to_cleaner(struct wal *wal, const struct stretch *s)
+{
+    for (uint32_t i = 0; i < s->n && !MUTANT(COALESCE_FORGETS_SKIPPED); i++) {
+        wal->slots[s->items[i].file]->skipped_runs += begins_run(s, i);
+    }
 }
 
 static void copy_done(void *data)
@@ -197,11 +237,15 @@ static uint64_t copy_stretch(struct wal *wal, struct wal_group *g, const struct 
 {
     struct wal_coalescing *c = &wal->coalescing;
 
-    if (!is_worth_copying(s) || s->bytes > c->allowed_bytes || !has_room(wal, s->bytes) ||
-        wal_copy_start(g, s->entries, s->items, s->n, WAL_COPY_COALESCES, copy_done, g) != 0) {
+    if (!is_worth_copying(wal, s)) {
         return 0;
     }
-    c->allowed_bytes -= s->bytes;
+    if (!can_afford(wal, s) || wal_copy_start(g, s->entries, s->items, s->n, WAL_COPY_COALESCES, copy_done, g) != 0) {
+        leave_to_cleaner(wal, s);
+        return 0;
+    }
+    wal_spare_note_rewrite(wal, s->bytes);
+    c->written_bytes += s->bytes;
     c->is_paused = true;
     c->copies++;
     g->waiting.copies++;
@@ -245,8 +289,9 @@ static struct wal_group *next_due(struct wal *wal)
     return is_durable(wal, wal_index_at(&g->index, index)) ? g : NULL;
 }
 
-/* One run or so at a time, so that no append waits for a much larger flush. Copies get a flush of their own only when
- * the log is idle, because a producer that waits for each acknowledgement would run into it. */
+/* One run or so at a time, so that no append waits for a much larger flush; more only if that does not keep up. Copies
+ * get a flush of their own only when the log is idle, because a producer that waits for each acknowledgement would run
+ * into it. */
 void wal_coalesce_start(struct wal *wal)
 {
     uint64_t bytes = 0;
@@ -256,7 +301,12 @@ void wal_coalesce_start(struct wal *wal)
         wal->closing) {
         return;
     }
-    while (bytes < run_bytes(wal) / 2 && (g = next_due(wal)) != NULL) {
+    uint64_t bytes_max = run_bytes(wal) / 2;
+
+    if (wal->coalescing.bytes > wal->params.cache_max_bytes / WAL_COALESCE_CACHE_SHARE) {
+        bytes_max = MAX(bytes_max, 4 * wal->queue_bytes);
+    }
+    while (bytes < bytes_max && (g = next_due(wal)) != NULL) {
         bytes += coalesce_group(wal, g);
     }
 }

@@ -26,7 +26,9 @@ struct wal_coalescing {
     struct list filling; /* groups that wait for more entries, the longest-waiting first */
     struct list due;
     uint64_t bytes;         /* of all groups */
-    uint64_t allowed_bytes; /* may still be written until the next tick */
+    uint64_t allowed_bytes; /* may be written from the last tick to the next, ... */
+    uint64_t written_bytes; /* ... and so many were */
+    uint64_t bytes_per_s;   /* @written_bytes of the tick before */
     uint32_t copies;        /* that are under way */
     bool is_paused;         /* from the start of copies until the end of the turn in which the last is durable */
 };

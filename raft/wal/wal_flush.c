@@ -54,6 +54,7 @@ static void flush_account(struct wal *wal)
     wal->flush_ns_average = (wal->flush_ns_average * 7 + took) / 8;
     wal->flushed_last_ns = now;
     wal_reread_note_flush(wal, took);
+    wal_spare_note_flush(wal, took);
     wal->stats.flushes++;
     wal->stats.flush_bytes += flush->size;
     wal->stats.flush_ns += took;

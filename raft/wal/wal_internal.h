@@ -14,6 +14,7 @@
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_pace.h"
+#include "raft/wal/wal_spare.h"
 #include "raft/wal/wal_stats.h"
 
 /* ---- groups ------------------------------------------------------------------------------------------------------ */
@@ -164,6 +165,7 @@ struct wal_file {
     bool new_damage;     /* recovery found new ones */
     bool carrying;       /* the cleaner empties it */
     bool scattered;      /* each group's entries lie in short runs, as they were appended */
+    uint32_t skipped_runs; /* that were not coalesced for lack of bandwidth or space; 0 after a start */
     uint64_t carry_after_ms;
     uint64_t closed_ms;  /* or when the log was opened */
     uint64_t live_bytes;
@@ -302,7 +304,6 @@ struct wal_purging {
     uint64_t file_ms; /* when the cleaner last took one */
     uint64_t step_ms; /* when its last step began; 0: the pause after it has begun too */
     uint64_t append_ms; /* the last tick that followed an append */
-    struct timer pause;
     bool working; /* a worker stores the mark, or searches the directory */
     bool failed;  /* the search has failed the last time */
 };
@@ -328,6 +329,7 @@ struct wal {
     struct wal_flush flush;
     struct wal_direct direct;
     struct wal_pace pace;
+    struct wal_spare spare;
     struct list completing; /* writes of the last flush whose @done has not run yet */
     struct wal_group *completing_group;
     struct wal_name chain; /* the last flush encoded */
@@ -377,7 +379,9 @@ struct wal {
         uint32_t steps;    /* that wait for their reads or writes */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
+        uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
         struct wal_walk walk;
+        struct timer pause; /* between two steps of sorting or purging */
     } carry;
     struct wal_coalescing coalescing;
     struct wal_purging purge;
@@ -584,6 +588,7 @@ struct wal_read_job {
 int wal_read_job_new(struct wal *wal, const struct wal_group *g, uint64_t first, uint32_t n,
                      struct wal_read_job **out) MUST_USE;
 void wal_read_job_start(struct wal_read_job *job);
+uint32_t wal_read_job_runs(const struct wal_read_job *job); /* each is a request to the disk */
 /* The same on behalf of @read, which missed the cache. It decides whether to use the page cache. */
 void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const struct wal_read *read);
 /* How many entries from @first on one job can read within these limits, and their payload. It stops at cached entries,

@@ -57,23 +57,23 @@
 #define WAL_CARRY_RETRY_MS 10000u             /* for a file with entries that could not be read */
 #define WAL_PURGE_STEP_BYTES (64u << 10)      /* of a step that replaces old files while the log has appends */
 #define WAL_SCATTERED_BYTES (64u << 10)       /* a file is scattered if its average run is shorter */
-#define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, no sorting begins */
+#define WAL_QUIET_BYTES (4u << 20)            /* appended from tick to tick: with more, old files are not sorted */
 #define WAL_CARRY_SCAN_MAX 16384u             /* index items examined per turn */
-#define WAL_COALESCE_ENTRY_BYTES (6u << 10)   /* batches are coalesced if they are smaller on average, ... */
-#define WAL_COALESCE_PIECES_MIN 4u            /* ... and lie in at least so many pieces ... */
-#define WAL_COALESCE_PIECE_BYTES (32u << 10)  /* ... that are shorter than this */
+#define WAL_SORT_SKIPPED_MS 10000u            /* a file with runs that coalescing has skipped is sorted at this age, ... */
+#define WAL_SORT_SKIPPED_SHARE 4u             /* ... if reading them takes as long as reading this part of it */
+#define WAL_COALESCE_RUNS_MIN 4u              /* batches are coalesced if they lie in at least so many short runs; */
 #define WAL_COALESCE_RUN_BYTES (128u << 10)   /* they wait for so many bytes of their group, ... */
 #define WAL_COALESCE_SMALL_RUN_BYTES 2048u    /* ... or so many with wal_tuning.small_pages, ... */
 #define WAL_COALESCE_AGE_MS 60000u            /* ... or for so long, ... */
 #define WAL_COALESCE_AGED_ENTRIES 32u         /* ... if they are so many by then, ... */
 #define WAL_COALESCE_CACHE_SHARE 4u           /* ... or until all groups hold this part of the cache */
-#define WAL_COALESCE_BUSY_SHARE 8u            /* of the appended bytes, at most this part is coalesced on a slow disk ... */
-#define WAL_BUSY_TICK_BYTES (48u << 20)       /* ... whose logs flush more than this from tick to tick */
+#define WAL_COALESCE_STEP_BYTES (4u << 20)    /* a tick may coalesce twice as much as the last one, and so much more */
+#define WAL_COALESCE_BUSY_SHARE 8u            /* a saturated log coalesces at most this part of the appended bytes, ... */
+#define WAL_COALESCE_TINY_SHARE 8u            /* ... and only runs below this part of a long one */
 #define WAL_CHECK_DELAY_MS 20u                /* at least, between two reads of the scrub: so up to 200 MB/s */
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */
 #define WAL_READ_RUN_MAX (1u << 20)           /* bytes of such a pread, unless a single entry is larger */
-#define WAL_READ_LONG_RUN_BYTES (12u << 10)   /* runs of this average size are worth a request to the disk each */
 #define WAL_SHARED_READ_FACTOR 4u             /* for each byte that is read again, so many first reads use the page cache, ... */
 #define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes */
 #define WAL_SHARED_READ_FORGET_MS 10000u      /* after such a pause, earlier reads say nothing about other consumers */

@@ -120,8 +120,6 @@ void wal_pace_tick(struct wal *wal)
     uint64_t bytes = LOAD(wal->params.budget->flushed_bytes);
 
     wal->pace.has_bandwidth = bytes - wal->pace.disk_bytes <= WAL_AHEAD_TICK_BYTES;
-    wal->pace.is_busy =
-        bytes - wal->pace.disk_bytes > WAL_BUSY_TICK_BYTES && wal->rereads.flush_min_ns >= WAL_SLOW_SYNC_NS;
     wal->pace.disk_bytes = bytes;
 }
 

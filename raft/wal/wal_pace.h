@@ -15,7 +15,6 @@ struct wal_pace {
     bool is_delayed;        /* it has had to wait for that since the last flush */
     bool shares_round;      /* another log began the round of the last flush */
     bool has_bandwidth;     /* the logs of the disk wrote little between the last two ticks */
-    bool is_busy;           /* they wrote much, and the disk is slow, so its bandwidth may be limited */
     uint32_t contention;    /* rises when writes arrive during a flush, and falls when none do */
     uint32_t inline_in_row; /* flushes that the loop has done itself */
     uint32_t small_flushes; /* rises with each small flush, and falls quickly with large ones */

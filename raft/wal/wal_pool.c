@@ -453,6 +453,7 @@ void wal_tick_fire(struct timer *timer)
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;
     wal->purge.append_ms = wal->appended_bytes > 0 ? env_now_ms(wal->env) : wal->purge.append_ms;
     wal_pace_tick(wal);
+    wal_spare_tick(wal);
     wal_coalesce_tick(wal);
     wal->appended_bytes = 0;
     wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);

@@ -88,7 +88,7 @@ static void store_complete(struct wal_job *job)
 
 static void pause_ends(struct timer *timer)
 {
-    env_wake(container_of(timer, struct wal, purge.pause)->env);
+    env_wake(container_of(timer, struct wal, carry.pause)->env);
 }
 
 void wal_purge_load(struct wal *wal)
@@ -98,7 +98,7 @@ void wal_purge_load(struct wal *wal)
     struct env_file *file;
     size_t n;
 
-    timer_init(&wal->purge.pause, pause_ends);
+    timer_init(&wal->carry.pause, pause_ends);
     if (env_file_open(wal->env, mark_path(wal, path), ENV_OPEN_READ, &file) != 0) {
         return;
     }

@@ -9,6 +9,7 @@
 #include "raft/wal/wal_internal.h"
 
 #define PREFETCH_ENTRIES 16 /* how far a read of cached entries looks ahead */
+#define SMALL_ENTRY_BYTES (6U << 10) /* see buffer_new() */
 
 static_assert(BUF_DIRECT_ALIGN % ENV_DIRECT_ALIGN == 0, "buffers fit direct I/O");
 
@@ -106,12 +107,17 @@ static struct layout layout_of(const struct wal_read_job *job)
     return layout;
 }
 
+uint32_t wal_read_job_runs(const struct wal_read_job *job)
+{
+    return layout_of(job).runs;
+}
+
 /* A buffer for @bytes of the files. Allocating and freeing many small entries one by one would cost as much as checking
  * them, so their structs follow these bytes. Those of large ones do not, since they could double the buffer's size. */
 static struct buf *buffer_new(struct wal_read_job *job, const struct layout *layout, size_t bytes, bool is_direct)
 {
     struct buf_pool *pool = job->job.wal->params.pool;
-    bool has_structs = layout->entry_bytes / job->n < WAL_COALESCE_ENTRY_BYTES;
+    bool has_structs = layout->entry_bytes / job->n < SMALL_ENTRY_BYTES;
     size_t size = bytes + (has_structs ? job->n * sizeof(struct entry) : 0);
     struct buf *buf = is_direct ? buf_new_direct(pool, size) : buf_new(pool, size);
 
@@ -154,7 +160,7 @@ static int read_short_run(struct wal_read_job *job, const struct run *run, struc
 
 /* One run after the other through the page cache, where the readers of other groups find what lies in between. If that
  * is most of the bytes, the entries must not keep it in memory. */
-static int read_short_runs(struct wal_read_job *job, const struct layout *layout)
+static int read_one_by_one(struct wal_read_job *job, const struct layout *layout)
 {
     struct buf_pool *pool = job->job.wal->params.pool;
     bool sparse = layout->run_bytes / 2 > layout->entry_bytes;
@@ -223,7 +229,7 @@ static int read_file_runs(struct wal_read_job *job, uint32_t *next, struct buf *
 }
 
 /* The disk gets many requests at once, and reads nothing but these. */
-static int read_long_runs(struct wal_read_job *job, const struct layout *layout)
+static int read_together(struct wal_read_job *job, const struct layout *layout)
 {
     struct buf *buf = buffer_new(job, layout, layout->block_bytes, true);
     int rv = 0;
@@ -243,15 +249,14 @@ static void read_run_all(struct env_work *work)
 {
     struct wal_read_job *job = container_of(container_of(work, struct wal_job, work), struct wal_read_job, job);
     struct layout layout = layout_of(job);
-    bool long_runs = layout.entry_bytes >= (size_t)layout.runs * WAL_READ_LONG_RUN_BYTES &&
-                     layout.block_bytes / 2 <= layout.entry_bytes;
+    bool fills_blocks = layout.block_bytes / 2 <= layout.entry_bytes;
 
     atomic_store_explicit(&job->begun_ms, env_now_ms(job->job.wal->env), memory_order_relaxed);
-    if (job->consumer && (long_runs || job->job.wal->params.tuning.small_pages)) {
-        job->status = read_long_runs(job, &layout);
+    if (job->consumer && (fills_blocks || job->job.wal->params.tuning.small_pages)) {
+        job->status = read_together(job, &layout);
     } else {
         job->direct = false;
-        job->status = read_short_runs(job, &layout);
+        job->status = read_one_by_one(job, &layout);
     }
 }
 

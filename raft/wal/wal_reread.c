@@ -110,6 +110,10 @@ void wal_reread_note_read(const struct wal_read_job *job)
 {
     struct wal_rereads *r = &job->job.wal->rereads;
 
+    if (job->from_disk) {
+        atomic_fetch_add_explicit(&job->job.wal->params.budget->replayed_bytes, payload_bytes(job),
+                                  memory_order_relaxed);
+    }
     if (job->from_disk && job->long_ns > 0) {
         r->timed_bytes += payload_bytes(job);
         r->timed_ns += job->long_ns;

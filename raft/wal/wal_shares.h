@@ -18,8 +18,8 @@ enum wal_share {
 /* What happens from which percentage of the limit on. Whole files are freed, so states end below where they begin. */
 enum wal_level {
     WAL_LEVEL_SHORT = 65,      /* live: tiered partitions give up what is in the bucket */
+    WAL_LEVEL_TINY_RUNS = 70,  /* only tiny runs are coalesced; the others are sorted, which leaves no dead bytes */
     WAL_LEVEL_PURGE_LIVE = 75, /* live: deleted topics are purged early */
-    WAL_LEVEL_SORT = 75,       /* the cleaner begins to sort only files whose copies fit below it */
     WAL_LEVEL_CLEAN = 77,      /* the cleaner also takes files that are mostly live */
     WAL_LEVEL_COALESCE = 78,   /* small batches are no longer coalesced */
     WAL_LEVEL_CALM = 78,       /* below it, the warning ends */

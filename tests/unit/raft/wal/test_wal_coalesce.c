@@ -54,9 +54,12 @@ static uint64_t replay(struct fx *fx, uint32_t n)
     uint32_t found;
 
     fx_reopen(fx);
+    fx_settle(fx); /* the cleaner may read the file that the restart has ended */
+    uint64_t before = fx_stats(fx).disk_reads;
+
     assert_int_equal(fx_read(fx, PAYMENTS, 1, n, UINT32_MAX, &found), 0);
     assert_int_equal(found, n);
-    return fx_stats(fx).disk_reads;
+    return fx_stats(fx).disk_reads - before;
 }
 
 static void events_beside_a_busy_group_get_long_runs(void **state)
@@ -167,34 +170,174 @@ static void a_nearly_full_log_is_not_coalesced(void **state)
     assert_int_equal(fx_stats(fx).bytes_coalesced, 0);
 }
 
-static void a_slow_disk_under_load_coalesces_only_a_share(void **state)
-{
-    struct fx *fx = *state;
-    struct sim_disk_knobs *disk = sim_node_disk_knobs(fx->node);
-    uint64_t bytes = 0;
-    uint64_t before = 0;
+/* ---- bandwidth --------------------------------------------------------------------------------------------------- */
 
-    disk->sync_min_ns = disk->sync_max_ns = SIM_MS;
-    disk->bytes_per_s = 500 * KIB * KIB;
-    fx->params.file_size_bytes = 16 * KIB * KIB;
+#define WRITERS 8 /* the groups from PAYMENTS on */
+#define DEFAULT_BATCH 16000
+#define VOLUME_BYTES_PER_S 125000000
+#define VOLUME_RUN_BYTES (VOLUME_BYTES_PER_S / 3000)
+
+static void use_disk(struct fx *fx, uint64_t sync_ns, uint64_t bytes_per_s)
+{
+    struct sim_disk_knobs *disk = sim_node_disk_knobs(fx->node);
+
+    disk->sync_min_ns = disk->sync_max_ns = sync_ns;
+    disk->bytes_per_s = bytes_per_s;
+    fx->params.file_size_bytes = 4 * KIB * KIB;
+    fx->params.cache_max_bytes = 8 * KIB * KIB;
     fx->params.size_max_bytes = 0;
     fx_reopen(fx);
-    while (bytes < 8 * KIB * KIB) { /* counted from the tick that notices the load */
-        struct fx_write *w[8];
-        for (unsigned i = 0; i < 8; i++) {
-            uint64_t group = i % 2 == 0 ? PAYMENTS : BUSY;
-            w[i] = fx_append_start(fx, group, fx_info(fx, group).last_index + 1, 3, 1, 5 * KIB);
+    for (uint64_t group = BUSY + 1; group <= WRITERS; group++) {
+        fx_create(fx, group, group, true);
+    }
+}
+
+struct load {
+    uint32_t payment_bytes; /* of a batch; the other groups write DEFAULT_BATCH */
+    uint32_t period_us;     /* each group writes one batch in this time; 0: as fast as it can */
+    uint32_t ms;
+};
+
+/* Returns how many batches each group has written. */
+static uint32_t produce(struct fx *fx, struct load load)
+{
+    uint64_t begin_ns = sim_world_now(fx->world);
+    uint32_t n = 0;
+
+    while (sim_world_now(fx->world) < begin_ns + load.ms * SIM_MS) {
+        struct fx_write *w[WRITERS];
+        for (uint64_t group = PAYMENTS; group <= WRITERS; group++) {
+            uint32_t size = group == PAYMENTS ? load.payment_bytes : DEFAULT_BATCH;
+            w[group - PAYMENTS] = fx_append_start(fx, group, fx_info(fx, group).last_index + 1, 1, 1, size);
         }
-        for (unsigned i = 0; i < 8; i++) {
+        for (unsigned i = 0; i < WRITERS; i++) {
             assert_true(fx_wait(fx, w[i]));
             fx_write_free(w[i]);
         }
-        bytes += fx->wal->pace.is_busy ? 5 * KIB * 8 * 3 : 0;
-        before = fx->wal->pace.is_busy ? before : fx_stats(fx).bytes_coalesced;
-        assert_true(fx_stats(fx).flush_bytes < 200 * KIB * KIB);
+        n++;
+        uint64_t next_ns = begin_ns + SIM_US * n * load.period_us;
+        if (next_ns > sim_world_now(fx->world)) {
+            sim_world_run_for(fx->world, next_ns - sim_world_now(fx->world));
+        }
     }
-    assert_in_range(fx_stats(fx).bytes_coalesced - before, KIB * KIB, 7 * KIB * KIB);
+    return n;
 }
+
+static void a_volume_gets_long_runs_at_every_batch_size(void **state)
+{
+    static const uint32_t sizes[] = {2000, 8000, DEFAULT_BATCH, 36000};
+
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        teardown(state);
+        setup(state);
+        use_disk(*state, SIM_MS, VOLUME_BYTES_PER_S);
+        produce(*state, (struct load){.payment_bytes = sizes[i], .period_us = 50000, .ms = 3500});
+        assert_in_range(replay(*state, 60), 1, 60 * sizes[i] / VOLUME_RUN_BYTES);
+    }
+}
+
+static void a_local_disk_writes_default_batches_once(void **state)
+{
+    use_disk(*state, 100 * SIM_US, 0);
+    produce(*state, (struct load){.payment_bytes = DEFAULT_BATCH, .period_us = 50000, .ms = 2000});
+    assert_int_equal(fx_stats(*state).bytes_coalesced, 0);
+}
+
+static void batches_of_consecutive_flushes_are_a_run_already(void **state)
+{
+    use_disk(*state, SIM_MS, VOLUME_BYTES_PER_S);
+    for (unsigned i = 0; i < 40; i++) {
+        append(*state, PAYMENTS, 1, DEFAULT_BATCH);
+    }
+    assert_int_equal(fx_stats(*state).bytes_coalesced, 0);
+}
+
+static void coalescing_keeps_up_with_a_quarter_of_the_bandwidth(void **state)
+{
+    struct fx *fx = *state;
+
+    use_disk(fx, SIM_MS / 2, VOLUME_BYTES_PER_S);
+    produce(fx, (struct load){.payment_bytes = DEFAULT_BATCH, .period_us = 4000, .ms = 3100});
+    uint64_t before = fx_stats(fx).bytes_coalesced;
+    uint64_t n = produce(fx, (struct load){.payment_bytes = DEFAULT_BATCH, .period_us = 4000, .ms = 500});
+
+    assert_true(n >= 120);
+    assert_true(fx_stats(fx).bytes_coalesced - before > n * WRITERS * DEFAULT_BATCH * 9 / 10);
+}
+
+static void assert_only_tiny_runs_are_coalesced(struct fx *fx)
+{
+    produce(fx, (struct load){.payment_bytes = 3000, .ms = 1100});
+    uint64_t before = fx_stats(fx).bytes_coalesced;
+    uint64_t n = produce(fx, (struct load){.payment_bytes = 3000, .ms = 700});
+
+    assert_in_range(fx_stats(fx).bytes_coalesced - before, 1, n * wal_entry_size(3000) + WAL_COALESCE_RUN_BYTES);
+}
+
+static void a_saturated_volume_coalesces_only_tiny_runs(void **state)
+{
+    use_disk(*state, SIM_MS / 2, VOLUME_BYTES_PER_S);
+    assert_only_tiny_runs_are_coalesced(*state);
+}
+
+static void late_flushes_show_that_a_slower_disk_is_saturated(void **state)
+{
+    use_disk(*state, SIM_MS / 2, VOLUME_BYTES_PER_S / 10);
+    assert_only_tiny_runs_are_coalesced(*state);
+}
+
+static void skipped_runs_are_sorted_once_with_spare_bandwidth(void **state)
+{
+    struct fx *fx = *state;
+    struct load light = {.payment_bytes = DEFAULT_BATCH, .period_us = 25000, .ms = 500}; /* but never quiet */
+
+    use_disk(fx, SIM_MS / 2, VOLUME_BYTES_PER_S);
+    uint32_t n = produce(fx, (struct load){.payment_bytes = DEFAULT_BATCH, .ms = 800});
+    sim_world_run_for(fx->world, 8 * SIM_S);
+    for (unsigned i = 0; i < 14; i++) {
+        uint64_t before = fx_stats(fx).disk_reads;
+        produce(fx, light);
+        assert_in_range(fx_stats(fx).disk_reads - before, 0, 1300); /* of the volume's 1,500 in that time */
+    }
+    uint64_t carried = fx_stats(fx).bytes_carried;
+    sim_world_run_for(fx->world, 30 * SIM_S);
+    assert_int_equal(fx_stats(fx).bytes_carried, carried);
+    assert_in_range(replay(fx, n), 1, n * DEFAULT_BATCH / VOLUME_RUN_BYTES);
+}
+
+/* I8 */
+static void a_nearly_full_log_is_sorted_below_the_next_level(void **state)
+{
+    static const struct {
+        unsigned percent, percent_max;
+    } rows[] = {{73, WAL_LEVEL_WARN}, {80, WAL_LEVEL_BEHIND}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct wal_space space;
+        teardown(state);
+        setup(state);
+        struct fx *fx = *state;
+        fx->params.size_max_bytes = 80 * KIB * KIB;
+        fx_reopen(fx);
+        do {
+            append(fx, BUSY, 1, 63 * KIB); /* so the files are too full for the cleaner to free any space */
+            wal_space(fx->wal, &space);
+        } while (space.used_bytes < space.limit_bytes / 100 * rows[i].percent);
+        for (unsigned k = 0; k < 120; k++) {
+            append(fx, PAYMENTS, 1, 7800);
+            append(fx, BUSY, 1, 7800);
+        }
+        for (unsigned ms = 0; ms < 15000; ms++) {
+            sim_world_run_for(fx->world, SIM_MS);
+            wal_space(fx->wal, &space);
+            assert_true(space.used_bytes < space.limit_bytes / 100 * rows[i].percent_max);
+        }
+        assert_int_equal(fx_stats(fx).bytes_coalesced, 0);
+        assert_true(fx_stats(fx).files_sorted > 0);
+    }
+}
+
+/* ---- other copies ------------------------------------------------------------------------------------------------ */
 
 /* The fixture's checks fail if both copy an entry. */
 static void entries_that_the_cleaner_carries_are_left_to_it(void **state)
@@ -249,7 +392,14 @@ int main(void)
         TEST(many_groups_get_shorter_runs),
         TEST(a_waiting_entry_does_not_keep_its_receive_buffer),
         TEST(a_nearly_full_log_is_not_coalesced),
-        TEST(a_slow_disk_under_load_coalesces_only_a_share),
+        TEST(a_volume_gets_long_runs_at_every_batch_size),
+        TEST(a_local_disk_writes_default_batches_once),
+        TEST(batches_of_consecutive_flushes_are_a_run_already),
+        TEST(coalescing_keeps_up_with_a_quarter_of_the_bandwidth),
+        TEST(a_saturated_volume_coalesces_only_tiny_runs),
+        TEST(late_flushes_show_that_a_slower_disk_is_saturated),
+        TEST(skipped_runs_are_sorted_once_with_spare_bandwidth),
+        TEST(a_nearly_full_log_is_sorted_below_the_next_level),
         TEST(entries_that_the_cleaner_carries_are_left_to_it),
         TEST(a_repair_waits_for_the_copy_of_its_entry),
     };
