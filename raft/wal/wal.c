@@ -150,14 +150,14 @@ static void apply_now(struct wal *wal, struct wal_write *write)
     }
     assert(write->entries[0]->index >= g->index.first && write->entries[0]->index <= g->index.last + 1);
     wal_group_drop_above(wal, g, write->entries[0]->index - 1);
+    if (wal_index_append(&g->index, write->entries, write->n_entries) != 0) {
+        wal_fatal_nomem(wal);
+    }
     g->n_unsynced += write->n_entries;
     for (uint32_t i = 0; i < write->n_entries; i++) {
         struct entry *entry = write->entries[i];
-        struct wal_item item = {
-            .term = entry->term, .length = entry->length, .file = WAL_AT_QUEUE, .kind = entry->kind};
-        assert(entry->index == g->index.last + 1 && entry->group == g->group);
-        if (wal_index_extend(&g->index, entry->index) != 0 || wal_index_put(&g->index, entry->index, &item) != 0 ||
-            wal_recent_push(&g->recent, g->index.last, entry) != 0) {
+        assert(entry->group == g->group);
+        if (wal_recent_push(&g->recent, entry->index, entry) != 0) {
             wal_fatal_nomem(wal);
         }
         wal->appended_bytes += entry->length;

@@ -18,6 +18,7 @@ struct stretch {
     uint32_t n;
     uint32_t runs;  /* in which they lie on disk */
     uint64_t bytes; /* of their records */
+    uint64_t cache_bytes;
 };
 
 static uint64_t run_bytes(const struct wal *wal)
@@ -72,19 +73,25 @@ void wal_coalesce_add(struct wal *wal, struct wal_group *g, const struct entry *
     }
 }
 
+/* Entries of @cache_bytes stop waiting. @n of them were the first that waited. */
+static void subtract(struct wal *wal, struct wal_group *g, uint32_t n, uint64_t cache_bytes)
+{
+    assert(g->waiting.bytes >= cache_bytes);
+    g->waiting.bytes -= cache_bytes;
+    wal->coalescing.bytes -= cache_bytes;
+    g->waiting.first += n;
+    if (g->waiting.bytes == 0) {
+        g->waiting.first = 0;
+        list_remove(&g->waiting.link);
+    }
+}
+
 void wal_coalesce_remove(struct wal *wal, struct wal_group *g, const struct entry *entry)
 {
     if (g->waiting.first == 0 || entry->index < g->waiting.first) {
         return;
     }
-    assert(g->waiting.bytes >= wal_cache_cost(entry));
-    g->waiting.bytes -= wal_cache_cost(entry);
-    wal->coalescing.bytes -= wal_cache_cost(entry);
-    g->waiting.first += entry->index == g->waiting.first;
-    if (g->waiting.bytes == 0) {
-        g->waiting.first = 0;
-        list_remove(&g->waiting.link);
-    }
+    subtract(wal, g, entry->index == g->waiting.first, wal_cache_cost(entry));
 }
 
 /* For the entries before @end. */
@@ -175,12 +182,14 @@ static void find_stretch(const struct wal *wal, const struct wal_group *g, struc
     s->n = 0;
     s->runs = 0;
     s->bytes = 0;
+    s->cache_bytes = 0;
     for (uint64_t i = g->waiting.first; i <= last && s->bytes < WAL_READ_RUN_MAX; i++) {
         const struct wal_item *item = wal_index_at(&g->index, i);
         if (!is_durable(wal, item) || !may_copy(wal, item)) {
             break;
         }
         s->bytes += wal_entry_size(item->length);
+        s->cache_bytes += item->length + WAL_CACHE_ENTRY_OVERHEAD;
         s->entries[s->n] = wal_cached(g, i);
         s->items[s->n] = *item;
         s->runs += begins_run(s, s->n);
@@ -261,8 +270,13 @@ static uint64_t coalesce_group(struct wal *wal, struct wal_group *g)
     while (g->waiting.first != 0 && bytes < WAL_READ_RUN_MAX &&
            is_durable(wal, wal_index_at(&g->index, g->waiting.first))) {
         find_stretch(wal, g, &s);
+        if (s.n == 0) {
+            stop_waiting(wal, g, g->waiting.first + 1);
+            continue;
+        }
         bytes += copy_stretch(wal, g, &s);
-        stop_waiting(wal, g, g->waiting.first + MAX(s.n, 1));
+        subtract(wal, g, s.n, s.cache_bytes); /* as a whole, because the entries have left the CPU's cache */
+        wal_cache_release_evicted(wal, g);
     }
     if (g->waiting.bytes >= run_bytes(wal)) {
         make_due(wal, g);

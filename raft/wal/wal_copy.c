@@ -2,6 +2,7 @@
  * copy is durable, reads use the old place. */
 #include <stdlib.h>
 
+#include "proto/base/prefetch.h"
 #include "raft/wal/wal_internal.h"
 
 void wal_copy_free(struct wal_copy *copy)
@@ -79,6 +80,9 @@ int wal_copy_start(struct wal_group *g, struct entry *const *entries, const stru
         free(own);
         free(copy);
         return ERR_NOMEM;
+    }
+    for (uint32_t i = 0; i < n; i++) { /* an atomic operation would wait for each entry alone */
+        prefetch_object(entries[i], sizeof(struct entry));
     }
     for (uint32_t i = 0; i < n; i++) {
         own[i] = entry_acquire(entries[i]);

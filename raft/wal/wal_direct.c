@@ -5,7 +5,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "proto/base/prefetch.h"
 #include "raft/wal/wal_internal.h"
+
+#define PREFETCH_BYTES 512U /* of the payload after the next header */
 
 static void close_file(struct wal *wal)
 {
@@ -107,6 +110,9 @@ int wal_direct_write(struct wal *wal, enum env_sync sync)
     int rv;
 
     for (const struct iovec *in = flush->iov; in < flush->iov + flush->n_iov; in++) {
+        if (flush->iov + flush->n_iov - in > 2) {
+            prefetch(in[2].iov_base, MIN(in[2].iov_len, PREFETCH_BYTES));
+        }
         for (size_t at = 0; at < in->iov_len; at += n) {
             if (out.iov_len == capacity) {
                 rv = env_file_write(wal->env, d->file, &out, 1, offset, ENV_SYNC_NONE);

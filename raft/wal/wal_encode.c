@@ -9,8 +9,9 @@
 #include "proto/base/mutant.h"
 #include "proto/base/prefetch.h"
 
-#define PREFETCH_ENTRIES 8U        /* how far planning looks ahead in a write */
-#define PREFETCH_PAYLOAD_BYTES 512U /* of the entry that is encoded next */
+#define PREFETCH_ENTRIES 8U      /* how far planning looks ahead in a write */
+#define SMALL_PAYLOAD_BYTES 512U /* copying fewer bytes costs less than an iovec */
+#define OPTIONAL_DIRECTS_MAX (WAL_FLUSH_DIRECTS_MAX * 3 / 4)
 
 static const uint8_t zeros[WAL_BLOCK_SIZE];
 
@@ -78,6 +79,13 @@ size_t wal_put_entry_header(uint8_t *to, uint32_t seed, uint8_t kind, const stru
 
 /* ---- planning ---------------------------------------------------------------------------------------------------- */
 
+/* Whether a payload gets an iovec instead of a copy in the staging buffer, after @directs others. Those of medium size
+ * do while iovecs are plentiful, because the writer copies them again anyway. */
+static bool is_direct(uint32_t length, uint32_t directs)
+{
+    return length >= WAL_FLUSH_DIRECT_MIN || (length >= SMALL_PAYLOAD_BYTES && directs < OPTIONAL_DIRECTS_MAX);
+}
+
 static int plan_group(struct wal *wal, struct wal_plan *plan, struct wal_group *g)
 {
     struct wal_flush *flush = &wal->flush;
@@ -143,7 +151,7 @@ static int plan_write(struct wal *wal, struct wal_plan *plan, struct wal_write *
     for (plan->cursor = impl->cursor; plan->cursor < write->n_entries; plan->cursor++) {
         uint32_t length = write->entries[plan->cursor]->length;
         uint64_t size = wal_entry_size(length);
-        bool direct = length >= WAL_FLUSH_DIRECT_MIN;
+        bool direct = is_direct(length, plan->directs);
 
         if (plan->cursor + PREFETCH_ENTRIES < write->n_entries) {
             prefetch_object(write->entries[plan->cursor + PREFETCH_ENTRIES], sizeof(struct entry));
@@ -191,6 +199,7 @@ struct encoder {
     uint8_t *at;      /* in the staging buffer */
     uint8_t *segment; /* start of the bytes that are not in an iovec yet */
     uint64_t position; /* in the file, of @at */
+    uint32_t directs;  /* never more than were planned up to this entry, so it copies no other payloads */
 };
 
 static void segment_end(struct encoder *e)
@@ -241,7 +250,8 @@ static void encode_entry(struct encoder *e, uint8_t kind, struct wal_group *g, c
     size_t padding = (size_t)(wal_round_up(entry->length, WAL_RECORD_ALIGN) - entry->length);
 
     advance(e, wal_put_entry_header(e->at, e->file->seed, kind, g, entry));
-    if (entry->length >= WAL_FLUSH_DIRECT_MIN) {
+    if (is_direct(entry->length, e->directs)) {
+        e->directs++;
         segment_end(e);
         e->flush->iov[e->flush->n_iov++] = (struct iovec){(void *)(uintptr_t)entry->data, entry->length};
         e->position += entry->length;
@@ -395,7 +405,9 @@ static void encode_entries(struct encoder *e, struct wal_write *write, uint32_t 
     for (; impl->cursor < end; impl->cursor++) {
         if (impl->cursor + 1 < end) {
             const struct entry *next = write->entries[impl->cursor + 1];
-            prefetch_object(next->data, MIN(next->length, PREFETCH_PAYLOAD_BYTES));
+            if (!is_direct(next->length, e->directs)) {
+                prefetch_object(next->data, MIN(next->length, SMALL_PAYLOAD_BYTES));
+            }
         }
         if (impl->op == WAL_OP_COPY) {
             encode_copy(e, container_of(write, struct wal_copy, write), impl->cursor);

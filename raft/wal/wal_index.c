@@ -160,6 +160,43 @@ int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *it
     return 0;
 }
 
+static int add_pages(struct wal_index *index, uint64_t last)
+{
+    while (index->count <= page_at(index, last)) {
+        if (!wal_grow((void **)&index->pages, index->count, &index->capacity, sizeof(*index->pages))) {
+            return ERR_NOMEM;
+        }
+        index->pages[index->count++] = NULL;
+    }
+    index->last = last;
+    return 0;
+}
+
+int wal_index_append(struct wal_index *index, struct entry *const *entries, uint32_t n)
+{
+    uint64_t mask = (UINT64_C(1) << index->wal->paging.chunk_shift) - 1;
+    uint64_t first = index->last + 1;
+    struct wal_item *place = NULL;
+    int rv = add_pages(index, index->last + n);
+
+    for (uint64_t i = first; i < first + n && rv == 0; i++) {
+        const struct entry *entry = entries[i - first];
+        struct wal_item item = {
+            .term = entry->term, .length = entry->length, .file = WAL_AT_QUEUE, .kind = entry->kind};
+
+        assert(entry->index == i);
+        if (place != NULL && (i & mask) != 0) {
+            *++place = item;
+            continue;
+        }
+        rv = wal_index_put(index, i, &item); /* opens the chunk */
+        if (rv == 0) {
+            place = &(*wal_index_page(index, i))->chunks[chunk_at(index, i)].items[i & mask];
+        }
+    }
+    return rv;
+}
+
 int wal_index_extend(struct wal_index *index, uint64_t last)
 {
     uint64_t i = index->last + 1;
@@ -172,14 +209,7 @@ int wal_index_extend(struct wal_index *index, uint64_t last)
             return rv;
         }
     }
-    while (index->count <= page_at(index, last)) {
-        if (!wal_grow((void **)&index->pages, index->count, &index->capacity, sizeof(*index->pages))) {
-            return ERR_NOMEM;
-        }
-        index->pages[index->count++] = NULL;
-    }
-    index->last = last;
-    return 0;
+    return add_pages(index, last);
 }
 
 void wal_index_truncate(struct wal_index *index, uint64_t last)

@@ -127,6 +127,8 @@ uint64_t wal_page_last(const struct wal *wal, uint64_t i); /* the last entry tha
 /* Replace the item of a kept entry. Errors: ERR_NOMEM, which cannot happen unless it is in a closed file. */
 int wal_index_put(struct wal_index *index, uint64_t i, const struct wal_item *item) MUST_USE;
 int wal_index_extend(struct wal_index *index, uint64_t last) MUST_USE; /* adds holes. Errors: ERR_NOMEM */
+/* Add @n entries that are only in memory, after the last one. Errors: ERR_NOMEM */
+int wal_index_append(struct wal_index *index, struct entry *const *entries, uint32_t n) MUST_USE;
 void wal_index_truncate(struct wal_index *index, uint64_t last);
 void wal_index_trim(struct wal_index *index, uint64_t first); /* above the last: it becomes empty */
 void wal_index_pack(struct wal_index *index, uint64_t first, uint64_t last);
