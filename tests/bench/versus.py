@@ -378,7 +378,8 @@ class Match:
             for name, t in COMPANY.items():
                 self.ask(side._replace(topic=name), "create", t.partitions)
             found = self.ask(side._replace(topic="-"), "company", COMPANY_MB_PER_SECOND, 40 * producers,
-                             *("%s:%d:%d" % (name, t.batch_bytes, t.megabytes) for name, t in COMPANY.items()))
+                             *("%s:%d:%d" % (name, t.batch_bytes, t.megabytes * self.args.company / 100)
+                               for name, t in COMPANY.items()))
             self.results.remark("%s got the five topics at %.0f MB/s." % (side.name, found["mb_per_second"]))
             return list(COMPANY)
         if topic == "history":
@@ -487,7 +488,8 @@ def parse_arguments(words):
     parser.add_argument("--history-batch", type=int, default=131072, metavar="BYTES", help="the size of its batches")
     parser.add_argument("--singles", type=int, default=300, metavar="MB", help="of the one-record batches that are replayed")
     parser.add_argument("--mixed", type=int, default=100, metavar="MB", help="of those that are written beside a busy topic")
-    parser.add_argument("--age", type=int, default=120, metavar="SECONDS", help="of both kinds, before they are read")
+    parser.add_argument("--company", type=int, default=100, metavar="PERCENT", help="of the 1 GB of the five topics")
+    parser.add_argument("--age", type=int, default=120, metavar="SECONDS", help="of all these, before they are read")
     parser.add_argument("--partitions", type=int, default=0, help="at the end, also a topic with this many")
     parser.add_argument("--results", default=os.path.join(build, "versus.json"), metavar="FILE")
     parser.add_argument("--update", action="store_true", help="keep the results in that file that this run does not replace")
