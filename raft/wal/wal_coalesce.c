@@ -208,8 +208,7 @@ static bool has_room(const struct wal *wal, uint64_t bytes, enum wal_level level
     struct wal_space space;
 
     wal_space(wal, &space);
-    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * level ||
-           MUTANT(COALESCE_FILLS_LOG);
+    return space.used_bytes + wal->queue_bytes + bytes <= space.limit_bytes / 100 * level || MUTANT(COALESCE_FILLS_LOG);
 }
 
 /* Tiny runs save the most requests for each byte that is written, so they are the last to be skipped. */
