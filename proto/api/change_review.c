@@ -199,10 +199,31 @@ const char *warning_of_replicas(int64_t replicas)
                : NULL;
 }
 
+#define NO_EFFECT(key) "\"" key "\" is stored for Kafka's tools, but has no effect in Cairn"
+
+/* For each row of loss_keys. NULL: the config has an effect. */
+static const char *const unused_warnings[] = {
+#define NUMBER(field) BY_NAME
+#define FLAG(field) BY_NAME
+#define BY_NAME(key) NULL
+#define UNUSED(key) (NO_EFFECT(key))
+#define X(key, type, value, min, max, words, since, broker_key, target, loss, help) target(key),
+#include "proto/base/topic_config.def"
+#undef X
+    NULL,
+};
+
 const char *warning_of_config(const char *key, const char *value)
 {
     bool limits_batches = strcmp(key, "max.message.bytes") == 0 || strcmp(key, "message.max.bytes") == 0;
+    const char *unused = unused_warnings[find(key) - loss_keys];
 
+    if (unused != NULL && value[0] != '\0') {
+        if (strcmp(key, "min.insync.replicas") == 0) { /* by itself, the warning would suggest that writes are unsafe */
+            return NO_EFFECT("min.insync.replicas") ": every write waits for a majority of the replicas";
+        }
+        return unused;
+    }
     if (limits_batches && strtoll(value, NULL, 10) > RECORD_BATCH_SIZE_MAX) {
         return "Cairn refuses batches above 16 MiB, even if max.message.bytes is higher";
     }

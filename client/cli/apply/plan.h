@@ -151,4 +151,7 @@ void loss_new_defaults(const struct plan *p, const Topic *before, const Topic *a
  * config_loss.h. */
 void loss_count(struct plan *p, json_t *change, const ConfigLoss *loss);
 
+/* True the first time that it gets @text. */
+bool plan_is_new_warning(struct plan *p, const char *text);
+
 #endif

@@ -78,7 +78,7 @@ static void begin(struct plan *p, const struct plan_request *request, struct adm
     admin_call_begin(call);
 }
 
-static bool is_new_warning(struct plan *p, const char *text)
+bool plan_is_new_warning(struct plan *p, const char *text)
 {
     p->warned = p->warned != NULL ? p->warned : apply_keep_json(json_object());
     bool is_new = json_object_get(p->warned, text) == NULL;
@@ -92,7 +92,7 @@ static void warn_of_review(struct plan *p, const struct step *step, const Protob
     const ChangeReview *review = live_review_of(answer);
 
     for (size_t i = 0; review != NULL && i < review->n_warnings; i++) {
-        if (is_new_warning(p, review->warnings[i])) {
+        if (plan_is_new_warning(p, review->warnings[i])) {
             warning(place_of(step, review->warnings[i]), "%s", review->warnings[i]);
         }
     }
@@ -111,7 +111,7 @@ static void warn_of_unconfirmed(struct plan *p, const struct step *step, const C
                                         "old ones stay in force there until the node is reconnected or stopped",
                                         in->unconfirmed_nodes[i], step->what);
 
-        if (is_new_warning(p, text)) {
+        if (plan_is_new_warning(p, text)) {
             (void)fprintf(stderr, "cairn: warning: %s. See: cairn cluster check\n", text);
         }
     }

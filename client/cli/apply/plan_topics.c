@@ -583,14 +583,15 @@ static void check_unreferenced(const struct plan *p, struct item *pruned)
 }
 
 /* Once for each key, and only if the plan changes something, so that a check stays quiet and fast. */
-static void warn_of_unused(const struct plan *p)
+static void warn_of_unused(struct plan *p)
 {
     for (size_t i = 0; json_array_size(p->changes) > 0 && i < p->live.definitions->n_unused; i++) {
         const char *key = p->live.definitions->unused[i];
+        const char *text = warning_of_config(key, "any");
         item_for_each (item, p->declared->topics) {
             const struct node *value = node_get(((struct declared_topic *)item->value)->configs, key);
-            if (value != NULL) {
-                plan_warn(p, value, "\"%s\" is stored for Kafka's tools, but has no effect in Cairn", key);
+            if (value != NULL && text != NULL && plan_is_new_warning(p, text)) {
+                plan_warn(p, value, "%s", text);
                 break;
             }
         }
