@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "node/fsm/metadata/cluster_config.h"
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_upgrade.h"
 #include "node/service/service_status.h"
@@ -51,6 +52,7 @@ static void collected(struct service_status *st)
     }
     fill_shards(s, st, shards, pointers);
     response.cluster_id = native_uuid_bytes(&cluster_id);
+    response.cluster_name = (char *)(uintptr_t)cluster_config_text(m, CLUSTER_CONFIG_NAME);
     response.node = service_self(s);
     response.metadata_leader_node = service_controller(s, &response.metadata_term);
     response.nodes = nodes;

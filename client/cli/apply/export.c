@@ -182,7 +182,7 @@ static void export_configs(struct export *e)
         size_t size = group_size(patterns, item->key);
         const char *name = size > 0 ? apply_copy(item->key + strlen("group."), size) : "";
         bool is_derived = text_begins(item->key, MANAGED_BY ".") || text_is(item->key, "bucket.key.fingerprint");
-        if (value[0] == '\0' || is_derived) {
+        if (value[0] == '\0' || is_derived || text_is(item->key, "cluster.name")) { /* a copy needs its own name */
             continue;
         }
         if (size == 0) {
