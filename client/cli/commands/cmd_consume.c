@@ -1,6 +1,7 @@
 /* cairn consume: print the records of a topic. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/cli.h"
 #include "client/cli/commands/commands.h"
@@ -11,12 +12,14 @@
 #include "client/cli/records/search.h"
 #include "client/cli/records/topic_choice.h"
 #include "client/cli/schedules/key_forms.h"
+#include "proto/schema/schema_id.h"
 
 #define FOLLOW_POLL_MS 200
 #define READ_POLL_MS 50          /* with an end: how often to check whether it is reached */
 #define READ_WAIT_MS "50"        /* and how long a node waits for new records before it answers */
 #define STOP_GRACE_MS 500        /* after a signal */
 #define GROUP_STOP_GRACE_MS 3000 /* the same with --group: time to commit and to leave */
+#define SCHEMA_HINT "Some keys or values seem to have a schema id. To show them as JSON, add --schema.\n"
 
 /* In source.end. */
 #define END_NOT_READ (-2)
@@ -79,7 +82,7 @@ static const struct arg consume_table[] = {
     {"uncommitted", 0, ARG_FLAG, offsetof(struct consume_args, uncommitted), NULL,
      "also print the records of transactions that are open or were aborted"},
     {"format", 'F', ARG_TEXT, offsetof(struct consume_args, format), "TEXT",
-     "how to print a record: %k key, %v value, %o offset, %p partition, %t time in ms, %T topic, %s size of the value, "
+     "how to print a record: json, or a text with %k key, %v value, %o offset, %p partition, %t time in ms, %T topic, %s size of the value, "
      "%h headers, %% percent sign, \\n newline, \\t tab (%v\\n)"},
     {"schema", 's', ARG_FLAG, offsetof(struct consume_args, schema), NULL,
      "show keys and values that were written with a schema (Avro, Protobuf, JSON) as JSON"},
@@ -118,6 +121,8 @@ struct consume {
     char damage[CAIRN_ERROR_TEXT_SIZE]; /* the last text about a damaged batch */
     uint64_t records;                   /* printed */
     struct record_out out;
+    bool terminal;            /* standard output is one */
+    bool has_schema_ids;      /* a person has been shown a record that --schema would decode */
     struct coded *coded;      /* NULL: records are shown as they are */
     enum key_format key_format;
     struct key_forms keys; /* the forms of all --key, with --key-format */
@@ -268,6 +273,20 @@ static bool consume_done(struct consume *c)
     return c->done == c->partition_count;
 }
 
+/* The hint comes after the records, where it is seen, unless they never end. */
+static void look_for_schema_id(struct consume *c, const struct cairn_record *record)
+{
+    struct schema_payload p;
+
+    if (c->has_schema_ids || c->args->schema || !(c->terminal || c->cli->terminal_err)) {
+        return;
+    }
+    c->has_schema_ids = coded_payload(*record, false, &p) || (coded_payload(*record, true, &p) && !p.may_be_plain);
+    if (c->has_schema_ids && c->args->follow) {
+        fputs(SCHEMA_HINT, stderr);
+    }
+}
+
 /* False: standard output cannot be written any more, or a signal came. */
 static bool print_one(void *data, int32_t partition, struct cairn_record *record)
 {
@@ -281,10 +300,13 @@ static bool print_one(void *data, int32_t partition, struct cairn_record *record
     } else {
         c->n_unfit += c->key_format > KEY_JSON;
     }
-    if (c->cli->json) {
+    look_for_schema_id(c, record);
+    if (c->cli->json && c->terminal) {
+        record_print_json_escaped(c->out.stream, c->topic, partition, record);
+    } else if (c->cli->json) {
         record_print_json(c->out.stream, c->topic, partition, record);
     } else {
-        record_print(c->out.stream, format, c->topic, partition, record);
+        record_print(c->out.stream, c->terminal, format, c->topic, partition, record);
     }
     free(key);
     c->records++;
@@ -632,7 +654,10 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (rv >= 0) {
         return rv;
     }
-    c = (struct consume){.cli = cli, .args = &a, .missing_told = ATOMIC_FLAG_INIT};
+    c = (struct consume){.cli = cli, .args = &a, .terminal = isatty(STDOUT_FILENO), .missing_told = ATOMIC_FLAG_INIT};
+    if (a.format != NULL && strcmp(a.format, "json") == 0) {
+        cli->json = true;
+    }
     if (a.topics.count == 0 && a.include == NULL) {
         return cli_usage(command, "--topic is missing: which topic?");
     }
@@ -672,6 +697,9 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (c.coded != NULL) {
         coded_report(c.coded, true);
     }
+    if (c.has_schema_ids && !a.follow) {
+        fputs(SCHEMA_HINT, stderr);
+    }
     if (c.n_unfit > 0) {
         fprintf(stderr, "cairn: warning: records that have no key, or not in the format %s: %llu\n", a.key.format,
                 (unsigned long long)c.n_unfit);
@@ -701,7 +729,8 @@ const struct command command_consume = {
                 "  cairn consume --topic orders --partition 2 --from 1000 --count 10 --json\n",
     .notes = "A batch of records that is damaged is skipped: an error names it, and the command exits with 1. With -X "
              "on_damaged=retry, the command stops at this batch. Filters run on the nodes, which send only the records "
-             "that match all of them. Patterns are matched once, when the command starts.",
+             "that match all of them. Patterns are matched once, when the command starts. On a terminal, control "
+             "characters other than newlines and tabs are shown as escapes; a pipe or a file gets the exact bytes.",
     .args = consume_table,
     .run = run_consume,
 };

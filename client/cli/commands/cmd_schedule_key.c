@@ -96,7 +96,7 @@ static json_t *report_similar(struct cli *cli, const char *name, const struct ke
         }
         if (m->schedules[0]->record != NULL) {
             (void)fprintf(stderr, "cairn: warning: another spelling stays pending, with --key-format %s: %s\n", format,
-                          shown);
+                          escaped(shown));
             json_array_append_new(pending, json_pack("{s:s, s:s}", "key", shown, "key_format", format));
         }
         message_free(m);

@@ -189,8 +189,8 @@ static void print_record(struct partition_export *x, const struct cairn_record *
     } else if (x->status == EXIT_OK) {
         const char *marks = erasure_fields(x, line, size);
 
-        (void)fwrite(line, 1, size - strlen("}\n"), x->exporter->out);
-        (void)fprintf(x->exporter->out, "%s}\n", marks);
+        line[size - strlen("}\n")] = '\0';
+        (void)fprintf(x->exporter->out, "%s%s}\n", x->exporter->out == stdout ? escaped_json(line) : line, marks);
         x->exporter->n_erased += marks[0] != '\0';
     }
     free(line);

@@ -21,20 +21,25 @@ static bool is_harmless(uint32_t code)
     return !utf8_is_control(code) && !(utf8_is_invisible(code) && isatty(STDOUT_FILENO));
 }
 
-static void escape(const uint8_t *text, const char *allowed, char *out)
+static bool is_among(const char *set, uint8_t byte)
+{
+    return byte != '\0' && strchr(set, byte) != NULL;
+}
+
+static void escape(const uint8_t *text, size_t size, const char *allowed, char *out)
 {
     static const char named[] = "\n\r\t";
 
-    while (*text != '\0') {
+    for (const uint8_t *end = text + size; text < end;) {
         uint32_t code = 0;
-        size_t length = utf8_decode(text, strnlen((const char *)text, 4), &code);
+        size_t length = utf8_decode(text, (size_t)(end - text), &code);
 
-        if (length > 0 && (is_harmless(code) || strchr(allowed, *text) != NULL)) {
+        if (length > 0 && (is_harmless(code) || is_among(allowed, *text))) {
             out = mempcpy(out, text, length);
         } else if (length > 1) {
             char piece[UTF8_ESCAPE_SIZE];
             out = mempcpy(out, piece, utf8_escape(code, piece));
-        } else if (strchr(named, *text) != NULL) {
+        } else if (is_among(named, *text)) {
             out += sprintf(out, "\\%c", "nrt"[strchr(named, *text) - named]);
         } else {
             out += sprintf(out, "\\x%02x", *text);
@@ -52,7 +57,7 @@ static const char *escaped_except(const char *text, const char *allowed)
     if (copy == NULL) {
         return "?";
     }
-    escape((const uint8_t *)text, allowed, copy->text);
+    escape((const uint8_t *)text, strlen(text), allowed, copy->text);
     if (strcmp(copy->text, text) == 0) {
         free(copy);
         return text;
@@ -69,10 +74,21 @@ const char *escaped(const char *text)
 
 const char *escaped_document(const char *text)
 {
-    return isatty(STDOUT_FILENO) ? escaped_except(text, "\n\t") : text;
+    return isatty(STDOUT_FILENO) ? escaped_except(text, ESCAPE_DOCUMENT) : text;
 }
 
 const char *escaped_json(const char *text)
 {
-    return isatty(STDOUT_FILENO) ? escaped_except(text, "\n\x7f") : text; /* JSON has no \x7f */
+    return isatty(STDOUT_FILENO) ? escaped_except(text, ESCAPE_JSON) : text;
+}
+
+void escape_write(FILE *out, const void *bytes, size_t size, const char *allowed)
+{
+    char *text = malloc(ESCAPE_BYTES_MAX * size + 1);
+
+    if (text != NULL) {
+        escape(bytes, size, allowed, text);
+    }
+    (void)fputs(text != NULL ? text : "?", out);
+    free(text);
 }

@@ -16,3 +16,13 @@ void json_print(json_t *document)
     free(text);
     json_decref(document);
 }
+
+void json_write(const json_t *document, FILE *out, size_t flags)
+{
+    char *text = json_dumps(document, flags);
+
+    if (text != NULL) {
+        (void)fputs(out == stdout ? escaped_json(text) : text, out);
+    }
+    free(text);
+}

@@ -7,5 +7,7 @@
 
 /* Prints a document to standard output, indented, and frees it. */
 void json_print(json_t *document);
+/* Like json_dumpf(), but safe for a terminal. */
+void json_write(const json_t *document, FILE *out, size_t flags);
 
 #endif

@@ -164,7 +164,7 @@ static struct schema *parse(struct cli *cli, const json_t *version)
     if (gather(cli, version, "", &sources) &&
         schema_parse((enum schema_format)schema_format_named(type == NULL ? "AVRO" : type), sources.items, sources.n,
                      false, &schema, errmsg) != 0) {
-        fprintf(stderr, "cairn: a schema cannot be read: %s\n", errmsg);
+        fprintf(stderr, "cairn: a schema cannot be read: %s\n", escaped(errmsg));
         schema = NULL;
     }
     while (sources.n > 0) {
@@ -332,7 +332,7 @@ void coded_report(struct coded *c, bool final)
     }
     if (c->undecoded > c->undecoded_told && (final || c->undecoded_told == 0)) {
         fprintf(stderr, "cairn: warning: %" PRIu64 " record%s could not be decoded, such as %s\n", c->undecoded,
-                c->undecoded == 1 ? "" : "s", c->first_undecoded);
+                c->undecoded == 1 ? "" : "s", escaped(c->first_undecoded));
         c->undecoded_told = c->undecoded;
     }
 }

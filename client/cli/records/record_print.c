@@ -1,7 +1,9 @@
 #include "client/cli/records/record_print.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/output/escape.h"
 #include "proto/api/record_json.h"
 
 char unescape(char letter)
@@ -9,34 +11,45 @@ char unescape(char letter)
     return letter == 'n' ? '\n' : letter == 't' ? '\t' : letter == 'r' ? '\r' : letter == '0' ? '\0' : letter;
 }
 
-static void headers_print(FILE *out, const struct cairn_record *record)
+static void bytes_print(FILE *out, bool terminal, const void *bytes, size_t size)
 {
-    struct cairn_record copy = *record;
-    struct cairn_record_header h;
-    const char *comma = "";
-
-    while (cairn_record_header(&copy, &h)) {
-        fprintf(out, "%s%.*s=%.*s", comma, (int)h.key_size, h.key, (int)h.value_size,
-                h.value != NULL ? (const char *)h.value : "");
-        comma = ",";
+    if (size == 0) { /* without a key, there is no pointer either */
+        return;
     }
-}
-
-static void bytes_print(FILE *out, const void *bytes, size_t size)
-{
-    if (size > 0) { /* without a key, there is no pointer either */
+    if (terminal) {
+        escape_write(out, bytes, size, ESCAPE_DOCUMENT);
+    } else {
         fwrite(bytes, 1, size, out);
     }
 }
 
-static void field_print(FILE *out, char field, const char *topic, int32_t partition, const struct cairn_record *record)
+static void headers_print(FILE *out, bool terminal, const struct cairn_record *record)
+{
+    struct cairn_record copy = *record;
+    struct cairn_record_header h;
+
+    for (const char *comma = ""; cairn_record_header(&copy, &h); comma = ",") {
+        if (terminal) {
+            fputs(comma, out);
+            bytes_print(out, true, h.key, h.key_size);
+            fputc('=', out);
+            bytes_print(out, true, h.value, h.value_size);
+        } else { /* a header ends at a NUL, which would make the output binary for tools such as grep */
+            fprintf(out, "%s%.*s=%.*s", comma, (int)h.key_size, h.key, (int)h.value_size,
+                    h.value != NULL ? (const char *)h.value : "");
+        }
+    }
+}
+
+static void field_print(FILE *out, bool terminal, char field, const char *topic, int32_t partition,
+                        const struct cairn_record *record)
 {
     switch (field) {
     case 'k':
-        bytes_print(out, record->key, record->key_size);
+        bytes_print(out, terminal, record->key, record->key_size);
         return;
     case 'v':
-        bytes_print(out, record->value, record->value_size);
+        bytes_print(out, terminal, record->value, record->value_size);
         return;
     case 'o':
         fprintf(out, "%lld", (long long)record->offset);
@@ -54,7 +67,7 @@ static void field_print(FILE *out, char field, const char *topic, int32_t partit
         fprintf(out, "%zu", record->value_size);
         return;
     case 'h':
-        headers_print(out, record);
+        headers_print(out, terminal, record);
         return;
     case '%':
         fputc('%', out);
@@ -77,12 +90,12 @@ char record_format_unknown(const char *format)
     return '\0';
 }
 
-void record_print(FILE *out, const char *format, const char *topic, int32_t partition,
+void record_print(FILE *out, bool terminal, const char *format, const char *topic, int32_t partition,
                   const struct cairn_record *record)
 {
     for (const char *p = format; *p != '\0'; p++) {
         if (*p == '%' && p[1] != '\0') {
-            field_print(out, *++p, topic, partition, record);
+            field_print(out, terminal, *++p, topic, partition, record);
         } else if (*p == '\\' && p[1] != '\0') {
             fputc(unescape(*++p), out);
         } else {
@@ -105,4 +118,21 @@ void record_print_json(FILE *out, const char *topic, int32_t partition, const st
     const Cairn__Native__FoundRecord found = record_found((uint32_t)partition, &plain);
 
     record_json(out, topic, &found);
+}
+
+void record_print_json_escaped(FILE *out, const char *topic, int32_t partition, const struct cairn_record *record)
+{
+    char *line = NULL;
+    size_t size = 0;
+    FILE *memory = open_memstream(&line, &size);
+
+    if (memory != NULL) {
+        record_print_json(memory, topic, partition, record);
+    }
+    if (memory != NULL && fclose(memory) == 0) {
+        escape_write(out, line, size, ESCAPE_JSON);
+    } else {
+        fputs("?\n", out);
+    }
+    free(line);
 }

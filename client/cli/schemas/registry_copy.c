@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/output/json.h"
 #include "client/cli/schemas/registry.h"
 #include "proto/base/text.h"
 #include "proto/schema/json_printer.h"
@@ -11,7 +12,7 @@ void registry_write_record(FILE *out, json_t *key, json_t *value)
 {
     char *texts[2] = {json_dumps(key, JSON_COMPACT), json_printer_dump(value, false)};
     json_t *record = json_pack("{s:s, s:s}", "key", texts[0], "value", texts[1]);
-    json_dumpf(record, out, JSON_COMPACT);
+    json_write(record, out, JSON_COMPACT);
     fputc('\n', out);
     json_decref(record);
     json_decref(key);
