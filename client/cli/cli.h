@@ -6,6 +6,7 @@
 #include "client/cli/base/stop.h"
 #include "client/cli/output/errors.h"
 #include "client/cli/output/escape.h"
+#include "client/cli/output/output.h"
 #include "client/cli/output/ui.h"
 #include "client/cli/parser/args.h"
 

@@ -19,7 +19,12 @@ static void set_client(struct group_request *r)
 {
     const char *peer = r->request.session->peer;
     const char *colon = strrchr(peer, ':');
-    snprintf(r->client, sizeof r->client, "%s", r->request.session->client);
+    const struct service_identity *who = &r->request.session->who;
+    if (who->software[0] != '\0') { /* the session's short name lacks the end of the id, which tells pods apart */
+        snprintf(r->client, sizeof r->client, "%s/%s/%.255s", who->software, who->software_version, who->client_id);
+    } else {
+        snprintf(r->client, sizeof r->client, "%s", r->request.session->client);
+    }
     snprintf(r->host, sizeof r->host, "/%.*s", colon == NULL ? 0 : (int)(colon - peer), peer);
 }
 

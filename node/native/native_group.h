@@ -12,7 +12,7 @@ struct group_request {
     void *memory;                  /* arrays that the calls point into */
     struct txn_call verify;        /* offsets of a transaction: is it open? */
     /* Copies, because other threads read them and the request may outlive the connection. */
-    char client[64];
+    char client[320];
     char host[ENV_ADDRESS_MAX]; /* "/10.0.0.1", the form in which Kafka reports hosts */
 };
 

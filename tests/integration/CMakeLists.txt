@@ -133,7 +133,7 @@ scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_di
           new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)
 
 scripts("" issuers login)
-scripts("" size_check growth command_habits command_pattern command_limits undelete_offsets)
+scripts("" size_check growth command_habits command_pattern command_limits command_terminal undelete_offsets)
 scripts(sanitized oidc tiered_restore encryption restore_damaged backup_tools)
 scripts(slow btrfs full_disks shared_disk cpu_limit streams_groups)
 scripts(full encryption_vault)

@@ -436,7 +436,7 @@ def views(u):
     u.run("topic describe later", "cleanup.policy=compact  (schedule)")
     u.run("topic delete later")
     u.run("profile create long -X client_id=" + "x" * 40)
-    u.run("client list --profile long -b " + u.address, "/" + "x" * 30 + '..."')
+    u.run("client list --profile long -b " + u.address, "/" + "x" * 40 + '"')
     u.run("profile delete long")
 
 

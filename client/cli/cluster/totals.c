@@ -1,5 +1,6 @@
 #include "client/cli/cluster/totals.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "client/cli/cluster/own_rights.h"
@@ -10,9 +11,9 @@
 #define PAGE_TOPICS 1000 /* the most that a node sends */
 
 /* Returns the number of nodes; 0: none has answered. */
-static size_t ask_nodes(struct cli *cli, const ProtobufCMessage *request, struct admin_part **parts)
+static size_t ask_nodes(struct cli *cli, const ProtobufCMessage *request, uint32_t limit_ms, struct admin_part **parts)
 {
-    uint32_t timeout_ms = MIN(ANSWER_MS, cli_left_ms(cli) / 2 + 1);
+    uint32_t timeout_ms = MIN(limit_ms, cli_left_ms(cli) / 2 + 1);
     size_t count;
 
     cli_limit(0); /* the list itself has arrived */
@@ -56,7 +57,7 @@ json_t *totals_of_topics(struct cli *cli)
     request.limit = PAGE_TOPICS;
     for (; request.skip < topics && cli_left_ms(cli) > 1; request.skip += PAGE_TOPICS) {
         struct admin_part *parts;
-        size_t count = ask_nodes(cli, &request.base, &parts);
+        size_t count = ask_nodes(cli, &request.base, ANSWER_MS, &parts);
         json_t *sums = json_object();
 
         for (size_t i = 0; i < count; i++) {
@@ -81,16 +82,22 @@ static void set_group(json_t *totals, const char *name, json_int_t lag, const ch
                                           status[0] != '\0' ? status : "unknown"));
 }
 
-static void add_group(json_t *totals, const Cairn__Native__GroupLag *group)
+static void add_group(json_t *totals, const Cairn__Native__GroupLag *group, const char *topic)
 {
-    json_int_t lag = group->n_partitions > 0 ? 0 : -1;
+    json_int_t lag = 0;
+    bool reads = false;
 
     for (size_t i = 0; i < group->n_partitions && lag >= 0; i++) {
         const Cairn__Native__PartitionLag *p = group->partitions[i];
-        lag = p->error == 0 && p->lag >= 0 ? lag + p->lag : -1;
+        if (topic == NULL || strcmp(p->topic, topic) == 0) {
+            lag = p->error == 0 && p->lag >= 0 ? lag + p->lag : -1;
+            reads = true;
+        }
     }
-    if (group->error == 0) {
-        set_group(totals, group->group, lag, group->status != NULL ? group->status->status : "");
+    if (group->error == 0 && topic != NULL && !reads) {
+        json_object_set_new_nocheck(totals, group->group, json_null());
+    } else if (group->error == 0) {
+        set_group(totals, group->group, reads ? lag : -1, group->status != NULL ? group->status->status : "");
     }
 }
 
@@ -104,7 +111,7 @@ static json_t *sampled_lags(struct cli *cli)
 
     request.of_groups = true;
     request.skip = INT32_MAX; /* a node sends the groups before the page too, so these are all */
-    size_t count = ask_nodes(cli, &request.base, &parts);
+    size_t count = ask_nodes(cli, &request.base, ANSWER_MS, &parts);
 
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__ActivityResponse *response = (void *)parts[i].answer;
@@ -117,10 +124,10 @@ static json_t *sampled_lags(struct cli *cli)
     return totals;
 }
 
-json_t *totals_of_groups(struct cli *cli)
+json_t *totals_of_groups(struct cli *cli, const char *topic)
 {
     cli_limit(0); /* the list itself has arrived */
-    if (!own_rights_unlimited(cli, MIN(ANSWER_MS, cli_left_ms(cli) / 4 + 1))) {
+    if (topic == NULL && !own_rights_unlimited(cli, MIN(ANSWER_MS, cli_left_ms(cli) / 4 + 1))) {
         return sampled_lags(cli);
     }
     Cairn__Native__GroupLagRequest request = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
@@ -128,13 +135,13 @@ json_t *totals_of_groups(struct cli *cli)
     struct admin_part *parts;
 
     request.long_answer = true;
-    size_t count = ask_nodes(cli, &request.base, &parts);
+    size_t count = ask_nodes(cli, &request.base, topic != NULL ? cli->timeout_ms : ANSWER_MS, &parts);
 
     for (size_t i = 0; i < count; i++) {
         const Cairn__Native__GroupLagResponse *response = (void *)parts[i].answer;
 
         for (size_t k = 0; response != NULL && k < response->n_groups; k++) {
-            add_group(totals, response->groups[k]);
+            add_group(totals, response->groups[k], topic);
         }
     }
     admin_parts_free(parts, count);

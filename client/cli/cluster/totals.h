@@ -8,7 +8,8 @@
 
 /* Maps topics to {"bytes": N, "remote_bytes": N}: the size of one replica of each partition. */
 json_t *totals_of_topics(struct cli *cli);
-/* Maps groups to {"lag": N or null, "status": WORD}, as `cairn group lag` shows them. */
-json_t *totals_of_groups(struct cli *cli);
+/* Maps groups to {"lag": N or null, "status": WORD}, as `cairn group lag` shows them.
+ * Unless @topic is NULL, the lag is that in this topic, and a group that does not read it is null. */
+json_t *totals_of_groups(struct cli *cli, const char *topic);
 
 #endif

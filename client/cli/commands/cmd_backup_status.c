@@ -195,6 +195,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     Status *s;
     int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
 
+    output_wrap(cli);
     if (rv >= 0) {
         return rv;
     }

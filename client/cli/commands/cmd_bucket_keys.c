@@ -93,6 +93,7 @@ static int run_keys(struct cli *cli, const struct command *command, int argc, ch
     Status *s;
     int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
 
+    output_wrap(cli);
     if (rv >= 0) {
         return rv;
     }

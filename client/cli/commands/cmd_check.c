@@ -145,6 +145,7 @@ static int run_check(struct cli *cli, const struct command *command, int argc, c
         warnings += s->findings[i].severity == CAIRN_SEVERITY_WARNING;
     }
     if (!cli->json) {
+        output_wrap(cli);
         print_problems(cli, s, !a.all && s->node_count > CLI_SMALL_CLUSTER_NODES);
     }
     if (cli->json) {

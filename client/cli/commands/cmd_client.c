@@ -6,8 +6,9 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "proto/base/log.h"
+#include "proto/native/census.pb-c.h"
 
-#define PLAIN_ID_MAX 60
+#define ID_SIZE 1200 /* more than a node keeps of the software, its version and the id */
 
 struct list_args {
     uint32_t node;
@@ -18,25 +19,17 @@ static const struct arg list_table[] = {
     {0},
 };
 
-/* A node keeps only the start of each part of SOFTWARE/VERSION/ID, or of a plain ID. Adds "..." to those that are full. */
-static const char *mark_cuts(const char *text, char *out, size_t size)
+/* SOFTWARE/VERSION/ID, or a plain ID. @client_id has only the start of each part, and older nodes send nothing else. */
+static const char *whole_id(const Cairn__Native__ConnectedClient *c, char out[ID_SIZE])
 {
-    static const size_t kept[2][3] = {{24, 12, 24}, {20, 10, 30}};
-    const size_t *most = kept[strncmp(text, "libcairn/", strlen("libcairn/")) == 0];
-    const char *version = strchr(text, '/');
-    const char *id = version != NULL ? strchr(version + 1, '/') : NULL;
-
-    if (id == NULL || (size_t)(version - text) > most[0] || strlen(id + 1) > most[2]) {
-        snprintf(out, size, "%s%s", text, strlen(text) == PLAIN_ID_MAX ? "..." : "");
+    if (c->software[0] != '\0') {
+        snprintf(out, ID_SIZE, "%s/%s/%s", c->software, c->software_version, c->plain_client_id);
         return out;
     }
-    snprintf(out, size, "%.*s%s%.*s%s%s%s", (int)(version - text), text, (size_t)(version - text) == most[0] ? "..." : "",
-             (int)(id - version), version, (size_t)(id - version - 1) == most[1] ? "..." : "", id,
-             strlen(id + 1) == most[2] ? "..." : "");
-    return out;
+    return strlen(c->plain_client_id) > strlen(c->client_id) ? c->plain_client_id : c->client_id;
 }
 
-static void add(struct table *t, json_t *all, uint32_t node, const struct cairn_connections *c)
+static void add(struct table *t, json_t *all, uint32_t node, const struct cairn_connections *c, const char *client_id)
 {
     json_t *item = json_pack("{s:I, s:s, s:s, s:s, s:b, s:I, s:I}", "node", (json_int_t)node, "listener", c->listener,
                              "host", c->host, "authentication", c->proof, "encrypted", c->encrypted, "connections",
@@ -44,16 +37,15 @@ static void add(struct table *t, json_t *all, uint32_t node, const struct cairn_
     char age[HUMAN_SIZE];
     char number[16];
     char count[16];
-    char marked[80];
-    char id[4 * sizeof marked];
+    char id[4 * ID_SIZE];
 
-    json_text_set(item, "client_id", c->client_id);
+    json_text_set(item, "client_id", client_id);
     json_text_set(item, "user", c->principal);
     json_array_append_new(all, item);
     snprintf(number, sizeof number, "%u", node);
     snprintf(count, sizeof count, "%u", c->count);
     /* A stranger chooses its id, so it must not reach the terminal as it is. */
-    log_quote(id, sizeof id, mark_cuts(c->client_id, marked, sizeof marked));
+    log_quote(id, sizeof id, client_id);
     table_add(t, number, c->listener, c->host, c->client_id[0] != '\0' ? id : "-",
               c->principal, c->proof, c->encrypted ? "yes" : "no", count, human_time((double)c->age_ms / 1000, age));
 }
@@ -64,11 +56,13 @@ static int show(const struct cli *cli, const struct cairn_client_list *list)
                                          "BY",   "TLS",      "CONNECTIONS", "OLDEST"};
     struct table *t = table_new(titles, "rllllllrr");
     json_t *all = json_array();
+    const Cairn__Native__ListClientsResponse *response = admin_answer_of(list);
+    char id[ID_SIZE];
     int rv = EXIT_OK;
 
     for (const struct cairn_node_clients *n = list->nodes; n < list->nodes + list->count; n++) {
         for (size_t i = 0; i < n->count; i++) {
-            add(t, all, n->node, &n->clients[i]);
+            add(t, all, n->node, &n->clients[i], whole_id(response->nodes[n - list->nodes]->clients[i], id));
         }
         if (!n->answered) {
             fprintf(stderr, "cairn: node %u did not answer, so its clients are missing\n", n->node);
@@ -109,7 +103,7 @@ const struct command command_client_list = {
     .name = "client list",
     .summary = "List client connections with their address, user and TLS status",
     .examples = "  cairn client list\n  cairn client list --node 2 --json\n",
-    .notes = "Connections that differ only in their port share a line. A name that ends in \"...\" may be truncated. "
+    .notes = "Connections that differ only in their port share a line. "
              "The exit code is 1 if the list is not complete.",
     .args = list_table,
     .run = run_list,

@@ -394,6 +394,7 @@ static void status_text(struct cli *cli, const struct cairn_cluster_status *s, c
     char cell[128];
     char up[HUMAN_SIZE];
 
+    output_wrap(cli);
     id_text(s->cluster_id, id);
     printf("Cluster %s: ", id);
     if (s->node_count > 0) {

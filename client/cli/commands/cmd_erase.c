@@ -296,6 +296,7 @@ static int begin(struct cli *cli, const struct command *command, int argc, char 
 {
     int rv = cli_begin(cli, command, argc, argv, args, NULL, NULL);
 
+    output_wrap(cli);
     if (rv < 0 && args->until != NULL && strcmp(args->until, "unreadable") != 0 && strcmp(args->until, "disks") != 0) {
         return cli_usage(command, "--until must be unreadable or disks");
     }

@@ -23,6 +23,22 @@ static const char *protocol_name(bool managed, const char *protocol_type)
 
 /* ---- list -------------------------------------------------------------------------------------------------------- */
 
+struct list_args {
+    const char *topic;
+};
+
+static const struct arg list_table[] = {
+    {"topic", 't', ARG_TEXT, offsetof(struct list_args, topic), "NAME",
+     "only the groups that read this topic or have offsets in it, with their lag in it"},
+    {0},
+};
+
+/* A group whose topics are not known stays in the list, because it may read the topic. */
+static bool is_listed(const json_t *lags, const char *group)
+{
+    return !json_is_null(json_object_get(lags, group));
+}
+
 static void list_text(struct cli *cli, const struct cairn_group_list *list, const json_t *lags)
 {
     static const char *const titles[] = {"GROUP", "STATE", "TYPE", "COORDINATOR", "PROTOCOL", "LAG", "STATUS"};
@@ -41,6 +57,9 @@ static void list_text(struct cli *cli, const struct cairn_group_list *list, cons
         char node[16];
         char lag[24] = "-";
 
+        if (!is_listed(lags, g->name)) {
+            continue;
+        }
         if (json_is_integer(total)) {
             snprintf(lag, sizeof lag, "%lld", (long long)json_integer_value(total));
         }
@@ -56,11 +75,14 @@ static void list_json(const struct cairn_group_list *list, const json_t *lags)
 {
     json_t *document = message_json(admin_answer_of(list));
 
-    for (size_t i = 0; i < list->count; i++) {
+    for (size_t i = list->count; i-- > 0;) {
         json_t *group = json_array_get(json_object_get(document, "groups"), i);
 
         json_object_update_new(group, json_pack("{s:n, s:s}", "lag", "status", "unknown"));
         json_object_update(group, json_object_get(lags, list->groups[i].name));
+        if (!is_listed(lags, list->groups[i].name)) {
+            json_array_remove(json_object_get(document, "groups"), i);
+        }
     }
     json_print(document);
 }
@@ -69,21 +91,35 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
 {
     struct cairn_group_list *list;
     struct cairn_error error;
+    struct cairn_topic_info *topic = NULL;
+    struct list_args a = {0};
     json_t *lags;
-    int rv = cli_begin(cli, command, argc, argv, NULL, NULL, NULL);
+    int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
     if (rv >= 0) {
         return rv;
     }
     rv = EXIT_OK;
+    /* A misspelled topic must not look like one that nobody reads. */
+    if (a.topic != NULL && cairn_admin_describe_topic(cli->client, a.topic, cli_left_ms(cli), &topic, &error) != 0) {
+        return cli_fail(&error);
+    }
+    cairn_topic_info_free(topic);
     if (cairn_admin_list_groups(cli->client, cli_left_ms(cli), &list, &error) != 0) {
         return cli_fail(&error);
     }
-    lags = list->count > 0 ? totals_of_groups(cli) : NULL;
+    lags = list->count > 0 ? totals_of_groups(cli, a.topic) : NULL;
     if (cli->json) {
         list_json(list, lags);
     } else {
         list_text(cli, list, lags);
+    }
+    for (size_t i = 0; a.topic != NULL && i < list->count && rv == EXIT_OK; i++) {
+        if (json_object_get(lags, list->groups[i].name) == NULL) {
+            fprintf(stderr, "cairn: the list includes groups whose topics are not known, such as \"%s\"; "
+                            "\"cairn group lag\" says why\n", escaped(list->groups[i].name));
+            rv = EXIT_FAILED;
+        }
     }
     json_decref(lags);
     own_rights_warn_of_list(cli, "describe", "group");
@@ -252,6 +288,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         return rv;
     }
     rv = EXIT_OK;
+    output_wrap(cli);
     if (cairn_admin_describe_group(cli->client, name, cli_left_ms(cli), &d, &error) != 0 ||
         cairn_admin_group_lag(cli->client, name, cli_left_ms(cli), &lag, &error) != 0) {
         rv = cli_fail(&error);
@@ -287,13 +324,50 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
 
 /* ---- delete ------------------------------------------------------------------------------------------------------ */
 
+struct delete_args {
+    bool dry_run;
+};
+
+static const struct arg delete_table[] = {
+    {"dry-run", 0, ARG_FLAG, offsetof(struct delete_args, dry_run), NULL,
+     "only check whether the group could be deleted, and print the warnings"},
+    {0},
+};
+
+static int delete_dry_run(struct cli *cli, const char *name)
+{
+    struct cairn_group_description *d;
+    struct cairn_error error;
+
+    if (own_right_check(cli, "delete", "group", name, &error) != 0 ||
+        cairn_admin_describe_group(cli->client, name, cli_left_ms(cli), &d, &error) != 0) {
+        return cli_fail(&error);
+    }
+    bool is_empty = strcmp(d->state, "Empty") == 0;
+    cairn_group_description_free(d);
+    if (!is_empty) {
+        error.code = CAIRN_ERR_NON_EMPTY_GROUP;
+        snprintf(error.text, sizeof error.text, "group \"%.150s\" has members: stop them before you delete it", name);
+        return cli_fail(&error);
+    }
+    if (cli->json) {
+        json_t *out = json_pack("{s:b}", "deleted", false);
+        json_text_set(out, "group", name);
+        json_print(out);
+    } else {
+        printf("Group %s could be deleted, with its offsets.\n", escaped(name));
+    }
+    return EXIT_OK;
+}
+
 static int run_delete(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct command unconfirmed = *command; /* the question comes after the warnings */
     struct cairn_error error;
     const char *name = NULL;
+    struct delete_args a = {0};
     int first;
-    int rv = cli_parse(cli, command, argc, argv, NULL, &first);
+    int rv = cli_parse(cli, command, argc, argv, &a, &first);
 
     unconfirmed.confirm = NULL;
     if (rv < 0) {
@@ -303,6 +377,9 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
         return rv;
     }
     json_decref(group_preview_reset(cli, name, NULL, 0, NULL));
+    if (a.dry_run) {
+        return delete_dry_run(cli, name);
+    }
     rv = cli_confirm_if_wanted(cli, cli->yes, command->confirm, name);
     if (rv != EXIT_OK) {
         return rv;
@@ -316,12 +393,13 @@ static int run_delete(struct cli *cli, const struct command *command, int argc, 
 const struct command command_group_list = {
     .name = "group list",
     .summary = "List the consumer groups with their lag and status",
-    .examples = "  cairn group list\n  cairn group list --json\n",
+    .examples = "  cairn group list\n  cairn group list --topic orders --json\n",
     .notes = "The groups of a node that does not answer are missing until another node has taken them over. "
              "The command then exits with 1, and in the JSON "
              "nodes_silent is the number of these nodes, or 1 if only a coordinator has no leader. LAG is a dash if it is not known; "
              "\"cairn group lag\" says why. For a user whom ACLs limit, LAG is up to 10 s old, and a dash if the group "
              "reads a topic that the user may not describe.",
+    .args = list_table,
     .run = run_list,
 };
 
@@ -345,5 +423,6 @@ const struct command command_group_delete = {
     .notes = "If a group with retries comes back, it gets all records in GROUP.retry again. The command warns of those, "
              "and of the group's waiting retries and open dead letters.",
     .confirm = "Delete group",
+    .args = delete_table,
     .run = run_delete,
 };

@@ -93,7 +93,7 @@ static int show(struct cli *cli, const struct lag_options *options, const struct
 
     if (cli->json && options->watch) {
         json_t *document = message_json(group);
-        (void)json_dumpf(document, stdout, JSON_COMPACT | JSON_REAL_PRECISION(15));
+        json_write(document, stdout, JSON_COMPACT | JSON_REAL_PRECISION(15));
         printf("\n");
         json_decref(document);
     } else if (cli->json) {
@@ -152,6 +152,7 @@ static int run_lag(struct cli *cli, const struct command *command, int argc, cha
     const char *name = NULL;
     int rv = cli_begin(cli, command, argc, argv, &options, "group", &name);
 
+    output_wrap(cli);
     if (rv >= 0) {
         return rv;
     }

@@ -57,7 +57,7 @@ static void show(struct cli *cli, const struct status_args *a, const MirrorStatu
         return;
     }
     document = message_json(mirror);
-    json_dumpf(document, stdout, a->watch ? JSON_COMPACT : JSON_INDENT(2));
+    json_write(document, stdout, a->watch ? JSON_COMPACT : JSON_INDENT(2));
     printf("\n");
     json_decref(document);
 }
@@ -68,6 +68,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     const char *name;
     int rv = cli_begin(cli, command, argc, argv, &a, "mirror", &name);
 
+    output_wrap(cli);
     if (rv >= 0) {
         return rv;
     }

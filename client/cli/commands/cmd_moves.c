@@ -107,6 +107,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     json_int_t bytes_per_s = 0;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
+    output_wrap(cli);
     if (rv >= 0 || (a.wait && (rv = moves_follow(cli, NULL, 0)) != EXIT_OK) ||
         (rv = survey_ask(cli, CAIRN_SURVEY_MOVING, &s)) != EXIT_OK) {
         return rv;

@@ -268,6 +268,7 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
     json_t *document = NULL;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
+    output_wrap(cli);
     if (rv >= 0 || (rv = make_plan(cli, &a, &document)) != EXIT_OK) {
         return rv;
     }

@@ -18,14 +18,27 @@
 #include "client/cli/topics/traffic_print.h"
 #include "client/src/admin_call.h"
 
+struct once_args {
+    const char *by;
+    const char *window;
+    const char *partitioner;
+    bool refuse;
+};
+
+#define ARGS_ONCE(type) \
+    {"once-by", 0, ARG_TEXT, offsetof(type, once.by), "WHAT", \
+     "deduplicate records by header:NAME or key: only the first with each value is written"}, \
+    {"window", 0, ARG_TEXT, offsetof(type, once.window), "TIME", "the deduplication window (7d)"}, \
+    {"refuse", 0, ARG_FLAG, offsetof(type, once.refuse), NULL, \
+     "reject duplicates with an error instead of acknowledging them"}, \
+    {"partitioner", 0, ARG_TEXT, offsetof(type, once.partitioner), "HASH", \
+     "with --once-by, all producers must use it: murmur2, crc32 or fnv1a (murmur2)"}
+
 struct create_args {
     uint32_t partitions;
     uint32_t replication;
     struct arg_list configs;
-    const char *once_by;
-    const char *window;
-    const char *partitioner;
-    bool refuse;
+    struct once_args once;
     bool validate_only;
     bool if_missing;
 };
@@ -38,13 +51,7 @@ static const struct arg create_table[] = {
     {"replicas", 0, ARG_U32, offsetof(struct create_args, replication), "N", "the same as --replication"},
     {"config", 'c', ARG_LIST, offsetof(struct create_args, configs), "NAME=VALUE",
      "a setting of the topic; may be repeated"},
-    {"once-by", 0, ARG_TEXT, offsetof(struct create_args, once_by), "WHAT",
-     "deduplicate records by header:NAME or key: only the first with each value is written"},
-    {"window", 0, ARG_TEXT, offsetof(struct create_args, window), "TIME", "the deduplication window (7d)"},
-    {"refuse", 0, ARG_FLAG, offsetof(struct create_args, refuse), NULL,
-     "reject duplicates with an error instead of acknowledging them"},
-    {"partitioner", 0, ARG_TEXT, offsetof(struct create_args, partitioner), "HASH",
-     "with --once-by, all producers must use it: murmur2, crc32 or fnv1a (murmur2)"},
+    ARGS_ONCE(struct create_args),
     {"if-missing", 0, ARG_FLAG, offsetof(struct create_args, if_missing), NULL,
      "do nothing if the topic exists already"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct create_args, validate_only), NULL,
@@ -56,17 +63,14 @@ static const struct arg create_table[] = {
 #define ONCE_SETTINGS 4
 
 /* Adds the settings that --once-by and its options stand for. One of them points to @window. */
-static int once_parse(const struct command *command, const struct create_args *a, struct cairn_setting *settings,
+static int once_parse(const struct command *command, const struct once_args *a, struct cairn_setting *settings,
                       size_t *count, char window[24])
 {
     int64_t ms;
 
-    if (a->once_by == NULL) {
-        return a->window == NULL && a->partitioner == NULL && !a->refuse
-                   ? EXIT_OK
-                   : cli_usage(command, "--window, --refuse and --partitioner need --once-by");
+    if (a->by != NULL) {
+        settings[(*count)++] = (struct cairn_setting){.name = "once.by", .value = a->by};
     }
-    settings[(*count)++] = (struct cairn_setting){.name = "once.by", .value = a->once_by};
     if (a->window != NULL) {
         if (cli_duration(command, "window", a->window, INT64_MAX, &ms) != EXIT_OK) {
             return EXIT_USAGE;
@@ -96,9 +100,12 @@ static int run_create(struct cli *cli, const struct command *command, int argc, 
     if (rv >= 0) {
         return rv;
     }
+    if (a.once.by == NULL && (a.once.window != NULL || a.once.partitioner != NULL || a.once.refuse)) {
+        return cli_usage(command, "--window, --refuse and --partitioner need --once-by");
+    }
     rv = topic_configs_parse(command, &a.configs, settings, names);
     spec.config_count = a.configs.count;
-    rv = rv != EXIT_OK ? rv : once_parse(command, &a, settings, &spec.config_count, window);
+    rv = rv != EXIT_OK ? rv : once_parse(command, &a.once, settings, &spec.config_count, window);
     if (rv != EXIT_OK) {
         return rv;
     }
@@ -241,6 +248,7 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
     struct table *t = table_new(titles, "rrrlrrrrrll");
     char id[37];
 
+    output_wrap(cli);
     id_text(info->id, id);
     printf("Topic %s (%s): %u partitions, %u replicas each\n", info->name, id, info->partition_count,
            info->replication);
@@ -340,6 +348,8 @@ struct alter_args {
     uint32_t partitions;
     uint32_t replicas;
     struct arg_list configs;
+    struct once_args once;
+    size_t n_settings; /* that @configs and @once stand for */
     bool all;
     bool force;
     bool wait;
@@ -352,9 +362,12 @@ static const struct arg alter_table[] = {
      "increase the partition count to N; this changes the partition of existing keys"},
     {"replicas", 'r', ARG_U32, offsetof(struct alter_args, replicas), "N",
      "set the replication factor to N; the topic stays available"},
+    {"replication-factor", 0, ARG_U32, offsetof(struct alter_args, replicas), "N",
+     "the same as --replicas, and so is --replication"},
     {"config", 'c', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE",
      "a new value; NAME= resets it to the default; can be repeated"},
     {"set", 's', ARG_LIST, offsetof(struct alter_args, configs), "NAME=VALUE", NULL},
+    ARGS_ONCE(struct alter_args),
     {"all", 0, ARG_FLAG, offsetof(struct alter_args, all), NULL,
      "with --replicas: change every topic, including __consumer_offsets", ARG_DANGEROUS},
     {"force", 0, ARG_FLAG, offsetof(struct alter_args, force), NULL, "with --replicas: " PLANNING_FORCE_HELP,
@@ -363,6 +376,7 @@ static const struct arg alter_table[] = {
     ARG_DEFAULT_NO_WAIT(offsetof(struct alter_args, wait)),
     {"yes", 'y', ARG_FLAG, offsetof(struct alter_args, yes), NULL, "do not ask before records or replicas are removed"},
     {"dry-run", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, "only check whether the change is possible"},
+    {"validate-only", 0, ARG_FLAG, offsetof(struct alter_args, dry_run), NULL, NULL},
     {0},
 };
 
@@ -454,7 +468,7 @@ static int alter_dry_run(struct cli *cli, const char *name, const struct alter_a
                          const struct cairn_setting *settings, json_t *losses)
 {
     struct cairn_error error;
-    int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->configs.count, 0, cli_left_ms(cli), &error);
+    int rv = cairn_admin_check_topic_change(cli->client, name, settings, a->n_settings, 0, cli_left_ms(cli), &error);
 
     if (rv != 0 || add_partitions(cli, name, a, &error) != 0) {
         return cli_fail(&error);
@@ -478,8 +492,8 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (a->configs.count > 0 &&
-        cairn_admin_alter_topic(cli->client, name, settings, a->configs.count, cli_left_ms(cli), &error) != 0) {
+    if (a->n_settings > 0 &&
+        cairn_admin_alter_topic(cli->client, name, settings, a->n_settings, cli_left_ms(cli), &error) != 0) {
         return cli_fail(&error);
     }
     config_loss_warn(losses);
@@ -487,7 +501,7 @@ static int alter_one(struct cli *cli, const char *name, const struct alter_args 
         return cli_fail(&error);
     }
     rv = a->replicas > 0 ? alter_replicas(cli, name, a) : EXIT_OK;
-    if (rv != EXIT_OK && (a->configs.count > 0 || a->partitions > 0)) {
+    if (rv != EXIT_OK && (a->n_settings > 0 || a->partitions > 0)) {
         fprintf(stderr, "cairn: the other changes to topic \"%s\" were made\n", name);
     }
     return rv != EXIT_OK ? rv : cli_done(cli, "topic", name, "altered");
@@ -599,7 +613,8 @@ static int alter_all(struct cli *cli, const struct alter_args *a)
 static int run_alter(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct alter_args a = {0};
-    struct cairn_setting settings[ARG_LIST_MAX];
+    struct cairn_setting settings[ARG_LIST_MAX + ONCE_SETTINGS];
+    char window[24];
     char names[ARG_LIST_MAX][TOPIC_CONFIG_NAME_SIZE];
     const char *name;
     int first;
@@ -608,16 +623,20 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     if (rv >= 0) {
         return rv;
     }
-    if (a.all && (first < argc || a.replicas == 0 || a.configs.count > 0 || a.partitions > 0)) {
+    a.n_settings = a.configs.count;
+    if (once_parse(command, &a.once, settings, &a.n_settings, window) != EXIT_OK) {
+        return EXIT_USAGE;
+    }
+    if (a.all && (first < argc || a.replicas == 0 || a.n_settings > 0 || a.partitions > 0)) {
         return cli_usage(command, "--all needs --replicas, and takes no topic name, --config or --partitions");
     }
-    if (first < argc && strchr(argv[argc - 1], '=') != NULL && (argc - first > 1 || a.configs.count == 0)) {
+    if (first < argc && strchr(argv[argc - 1], '=') != NULL && (argc - first > 1 || a.n_settings == 0)) {
         return cli_usage(command, "a config needs its option: --config %s", argv[argc - 1]);
     }
     if (!a.all && argc - first != 1) {
         return cli_usage(command, first == argc ? "which topic? NAME is missing" : "one topic at a time");
     }
-    if (a.configs.count == 0 && a.partitions == 0 && a.replicas == 0) {
+    if (a.n_settings == 0 && a.partitions == 0 && a.replicas == 0) {
         return cli_usage(command, "--config is missing, or --partitions or --replicas: nothing to change");
     }
     rv = cli_open(cli);
@@ -633,7 +652,7 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     if (rv != EXIT_OK) {
         return rv;
     }
-    json_t *losses = config_loss_find(cli, name, settings, a.configs.count);
+    json_t *losses = config_loss_find(cli, name, settings, a.n_settings);
     rv = a.dry_run ? alter_dry_run(cli, name, &a, settings, losses) : alter_one(cli, name, &a, settings, losses);
     json_decref(losses);
     return rv;

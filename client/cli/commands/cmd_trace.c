@@ -321,6 +321,7 @@ static int print(const struct cli *cli, TraceResponse *m)
     if (cli->json) {
         json_print(message_json(m));
     } else {
+        output_wrap(cli);
         print_timeline(m);
     }
     (void)fflush(stdout);

@@ -200,6 +200,7 @@ static int run_upgrade(struct cli *cli, const struct command *command, int argc,
     struct cairn_error error;
     int rv = cli_begin(cli, command, argc, argv, &args, NULL, NULL);
 
+    output_wrap(cli);
     if (rv >= 0) {
         return rv;
     }

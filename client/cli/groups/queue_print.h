@@ -6,7 +6,7 @@
 #include "client/cli/output/json.h"
 #include "client/src/queue_describe.h"
 
-#define PRINTABLE_SIZE 100
+#define PRINTABLE_SIZE 4096
 /* Any bytes as one line that does nothing to a terminal. Long ones are cut. */
 const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE]);
 void retries_print(const Cairn__Native__DescribeQueuesResponse *m);

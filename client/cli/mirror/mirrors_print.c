@@ -30,6 +30,7 @@ static void print_equal_notes(const struct cli *cli, FILE *out, Note *const *not
     const char *severity = severity_text(notes[0]->severity);
     char word[128];
 
+    output_wrap(cli);
     fprintf(out, "%s: %s.\n", out == stdout ? coloured(cli, colour, severity, word) : severity,
             escaped(notes[0]->text));
     if (notes[0]->remedy[0] != '\0') {

@@ -5,24 +5,25 @@
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/base/stop.h"
+#include "client/cli/output/wrap.h"
 
 #define FILE_PIECE_BYTES (1u << 20)
 #define STOP_PIECE_MS 200 /* after a signal: how long the reader has to take the rest of a piece */
 
 /* The first error of standard output; 0: none. */
 static int output_error;
+static bool output_wraps;
 
-/* Writes the buffer of stdout. Returning 0 means an error. */
-static ssize_t output_write(void *cookie, const char *bytes, size_t size)
+static void write_all(const char *bytes, size_t size)
 {
     size_t done = 0;
 
-    (void)cookie;
     cli_limit(0); /* the cluster has answered; a slow reader may take its time */
     while (output_error == 0 && done < size) {
         ssize_t n = write(STDOUT_FILENO, bytes + done, size - done);
@@ -35,7 +36,43 @@ static ssize_t output_write(void *cookie, const char *bytes, size_t size)
             output_error = errno;
         }
     }
+}
+
+/* A terminal's stdout is line buffered, so @bytes begin with a line. False: out of memory, and nothing was written. */
+static bool write_wrapped(const char *bytes, size_t size, size_t columns)
+{
+    char *lines = strndup(bytes, size);
+    char *text = NULL;
+    FILE *out = lines != NULL ? open_memstream(&text, &size) : NULL;
+
+    for (char *rest = lines; out != NULL && rest != NULL;) {
+        wrap_line(out, strsep(&rest, "\n"), columns);
+        (void)fputs(rest != NULL ? "\n" : "", out);
+    }
+    bool ok = out != NULL && fclose(out) == 0;
+    if (ok) {
+        write_all(text, size);
+    }
+    free(text);
+    free(lines);
+    return ok;
+}
+
+/* Writes the buffer of stdout. Returning 0 means an error. */
+static ssize_t output_write(void *cookie, const char *bytes, size_t size)
+{
+    size_t columns = output_wraps ? screen_columns() : 0;
+
+    (void)cookie;
+    if (columns == 0 || !write_wrapped(bytes, size, columns)) {
+        write_all(bytes, size);
+    }
     return output_error == 0 ? (ssize_t)size : 0;
+}
+
+void output_wrap(const struct cli *cli)
+{
+    output_wraps = !cli->json;
 }
 
 size_t output_piece_max(void)

@@ -11,6 +11,9 @@ struct cli;
  * stdout remember its first error. Call this before anything is opened or printed. */
 void output_init(void);
 
+/* The rest of stdout is a report for people, so a terminal gets its long lines wrapped. Does nothing with --json. */
+void output_wrap(const struct cli *cli);
+
 /* True if the reader of standard output has closed it. Does not wait. */
 bool output_reader_left(void);
 

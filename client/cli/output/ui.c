@@ -9,9 +9,11 @@
 
 #include "client/cli/output/escape.h"
 #include "client/cli/output/json.h"
+#include "client/cli/output/output.h"
+#include "client/cli/output/table_fit.h"
 #include "client/cli/output/ui.h"
+#include "client/cli/output/wrap.h"
 
-#define COLUMNS_MAX 16
 #define TERMINAL_ROWS_MAX 500
 #define COLUMN_WIDTH_MAX 120 /* a longer cell is printed whole, but does not widen the other rows */
 #define PROGRESS_EVERY_NS 100000000ull
@@ -28,12 +30,12 @@ struct table {
 };
 
 /* What coloured() has made last. Only these cells keep their escape sequences. */
-static char coloured_texts[COLUMNS_MAX][128];
+static char coloured_texts[TABLE_COLUMNS_MAX][128];
 static unsigned coloured_count;
 
 static const char *cell_text(const char *text)
 {
-    for (size_t i = 0; text[0] == '\033' && i < COLUMNS_MAX; i++) {
+    for (size_t i = 0; text[0] == '\033' && i < TABLE_COLUMNS_MAX; i++) {
         if (strcmp(text, coloured_texts[i]) == 0) {
             return text;
         }
@@ -76,7 +78,7 @@ void table_add(struct table *t, ...)
     va_end(args);
 }
 
-/* The width on the screen: escape sequences have none, and only the first byte of a UTF-8 character counts. */
+/* The width in a pipe: escape sequences have none, and only the first byte of a UTF-8 character counts. */
 static size_t width(const char *text)
 {
     size_t n = 0;
@@ -106,16 +108,10 @@ static void cell_print(const struct table *t, size_t column, const char *text, s
     }
 }
 
-void table_print(struct table *t, const struct cli *cli)
+static void print_unlimited(const struct table *t, const char *const *titles, size_t shown)
 {
-    size_t wide[COLUMNS_MAX] = {0};
-    char cell[128];
-    size_t shown;
+    size_t wide[TABLE_COLUMNS_MAX] = {0};
 
-    if (t == NULL) {
-        return;
-    }
-    shown = t->count > TERMINAL_ROWS_MAX * t->columns && isatty(STDOUT_FILENO) ? TERMINAL_ROWS_MAX * t->columns : t->count;
     for (size_t i = 0; i < t->columns; i++) {
         wide[i] = width(t->titles[i]);
         for (size_t k = i; k < shown; k += t->columns) {
@@ -124,7 +120,7 @@ void table_print(struct table *t, const struct cli *cli)
         }
     }
     for (size_t i = 0; i < t->columns; i++) {
-        cell_print(t, i, coloured(cli, COLOUR_BOLD, t->titles[i], cell), wide[i]);
+        cell_print(t, i, titles[i], wide[i]);
     }
     printf("\n");
     for (size_t k = 0; k < shown; k++) {
@@ -132,6 +128,26 @@ void table_print(struct table *t, const struct cli *cli)
         if (k % t->columns == t->columns - 1) {
             printf("\n");
         }
+    }
+}
+
+void table_print(struct table *t, const struct cli *cli)
+{
+    const char *titles[TABLE_COLUMNS_MAX];
+    char bold[TABLE_COLUMNS_MAX][128];
+    size_t screen = screen_columns();
+    size_t shown;
+
+    if (t == NULL) {
+        return;
+    }
+    shown = t->count > TERMINAL_ROWS_MAX * t->columns && isatty(STDOUT_FILENO) ? TERMINAL_ROWS_MAX * t->columns : t->count;
+    for (size_t i = 0; i < t->columns; i++) {
+        titles[i] = coloured(cli, COLOUR_BOLD, t->titles[i], bold[i]);
+    }
+    output_wrap(cli);
+    if (screen == 0 || !table_fit_print(titles, t->alignment, t->cells, shown, screen)) {
+        print_unlimited(t, titles, shown);
     }
     if (shown < t->count) {
         printf("... and %zu more. To see all rows, pipe the output, for example to less.\n",
@@ -170,7 +186,7 @@ const char *coloured(const struct cli *cli, enum colour colour, const char *text
 
     if (cli->colour_out) {
         snprintf(out, 128, "\033[%sm%.116s\033[0m", codes[colour], escaped(text));
-        snprintf(coloured_texts[coloured_count++ % COLUMNS_MAX], sizeof coloured_texts[0], "%s", out);
+        snprintf(coloured_texts[coloured_count++ % TABLE_COLUMNS_MAX], sizeof coloured_texts[0], "%s", out);
     } else {
         snprintf(out, 128, "%s", escaped(text));
     }

@@ -9,7 +9,8 @@ struct table;
 struct table *table_new(const char *const *titles,
                         const char *alignment /* 'l' (left) or 'r' (right) for each column */);
 void table_add(struct table *t, ...); /* one const char * for each column; copied and escaped */
-/* A terminal gets only the first rows of a very long table, and a line that says how many are left out. */
+/* A terminal gets only the first rows of a very long table, and a line that says how many are left out. The
+ * table fits its width, and so do the lines after it: see output_wrap(). */
 void table_print(struct table *t, const struct cli *cli);
 void table_free(struct table *t);
 

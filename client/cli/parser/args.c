@@ -96,6 +96,8 @@ static const struct {
     {"produce", 7, " include-erased "},
     {"erase", 6, " fail-if-none request skip-scan until "},
     {"rebalance apply", 7, " wide "},
+    {"group list", 7, " topic "},
+    {"topic alter", 7, " once-by partitioner refuse replication-factor window "},
     {"rebalance plan", 7, " topic "},
 };
 

@@ -18,6 +18,9 @@ const struct command_alias command_aliases[] = {
     {"restore status", "restore describe"},
     {"role remove", "role revoke"},
     {"schema show", "schema describe"},
+    /* Without a name, it lists them all. */
+    {"config list", "config describe"},
+    {"config ls", "config describe"},
     /* rpk's names, where the same arguments have the same effect. suggest.c has the others. */
     {"cluster config get", "config describe"},
     {"cluster config list", "config describe"},
