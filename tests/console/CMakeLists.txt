@@ -5,7 +5,7 @@ add_test(NAME console_views COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOU
 add_test(NAME console_outages COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/outages.py ${CMAKE_BINARY_DIR})
 # Debian's selenium is for Debian's Python.
 add_test(NAME console_pages COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
-         --without create_with_configs schemas resend transactions mirrors access roles settings undelete backup erasure)
+         --without create_with_configs schemas resend transactions mirrors access roles settings undelete backup erasure navigation)
 add_test(NAME console_dialogs COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/pages.py ${CMAKE_BINARY_DIR}
          --without full formats loading search hostile_records hostile_page no_majority)
 add_test(NAME console_sign_in COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sign_in.py ${CMAKE_BINARY_DIR})

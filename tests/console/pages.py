@@ -160,7 +160,7 @@ class Tour:
         b.visit("topics/hostile?oldest_first=true")
         b.shows("%d found" % len(HOSTILE), "not UTF-8 ff fe")
         for i, text in enumerate((MARKUP + " " + MARKUP, "63 61 66 e9 20 ed a0 80", "a‹00›b‹1B›[2Jc‹0D› ‹7F›‹202E›evil‹E0041›", "10 MB, the first",
-                                  "Key null Value empty", "Key empty Value null", "12345678901234567890", "20 kB", "1,000 more")):
+                                  "Value empty Key null", "Value null Key empty", "12345678901234567890", "20 kB", "1,000 more")):
             b.js("document.querySelectorAll('tbody button')[arguments[0]].click()", i)
             b.shows("offset %d" % i, text, where="section")
             same("elements from a record", b.js("document.querySelectorAll('main img, main script').length"), 0)
@@ -299,7 +299,7 @@ class Tour:
         b, s = self.b, self.s
         s.share_some()
         b.visit("groups/printers")
-        b.shows("Share group", "Delayed 1", "Dead 1", "Retrying 1", "Open dead letters 1")
+        b.shows("Share group", "Delayed 1", "Retrying 1", "Open dead letters 1")
         wait_until("it shows the locked records", lambda: "Locked %d " % sum(q["locked"] for q in s.api("groups/printers")["queues"]) in b.text(), 90, 0.2)
         check("Reset offsets" not in b.text(), "a share group has no offsets to reset")
         self.judge("share-group")
@@ -360,6 +360,7 @@ class Tour:
             b.visit("topics/_numbers?oldest_first=true&key_format=%s&value_format=%s" % (name, name))
             wait_until(text, lambda: self.column(3)[i:i + 1] == self.column(4)[i:i + 1] == [text], 90, 0.2)
         b.visit("topics/payments")
+        b.press("More filters")
         b.fill("Show values as", "hex")
         wait_until("the stored bytes", lambda: {text[:8] for text in self.column(4)} == {"00 00 00"}, 90, 0.2)
         self.judge("formats")
@@ -670,6 +671,60 @@ class Tour:
              list(fixes.values()))
         b.refresh()
 
+    def subjects_of_findings(self):
+        b = self.b
+        group = r'Consumer group "a/\"node 9\""'
+        findings = [{"code": "node_drained", "text": "Node %d is drained" % n, "fix": "cairn node undrain %d" % n} for n in (1, 2, 3)] + [
+            {"code": "group_failing", "text": group + " fails: 2 wait for another attempt, and it has 4 open dead letters", "fix": "look"},
+            {"code": "group_dead_letters", "text": group + " has 4 open dead letters", "fix": "redrive"},
+            {"code": "partition_skew", "text": 'Topic "orders" is skewed', "fix": "spread", "partitions": 1, "internal_partitions": 0, "examples": "orders/1"}]
+        b.visit("topics/none")
+        b.js("""(check => { const real = fetch
+            window.fetch = (path, how) => path.endsWith('check') ? Promise.resolve(Response.json(check)) : real(path, how) })(arguments[0])""",
+             {"healthy": True, "findings": [{"severity": "note", **f} for f in findings],
+              "problems": [{"causes": causes, "consequences": []} for causes in ([0, 1, 2], [3], [4], [5])]})
+        b.visit("")
+        same("the links", b.js("[...document.querySelectorAll('.todo a:not([target])')].map(a => a.hash.slice(2))"),
+             ["nodes/1", "nodes/2", "nodes/3", *["groups/a%2F%22node%209%22"] * 2, "topics/orders", "topics/orders/partitions"])
+        same("what is said once", re.findall(r"undrain \w+|4 open dead", b.text()), ["undrain ID", "4 open dead"])
+        self.judge("findings")
+        b.refresh()
+
+    def navigation(self):
+        b = self.b
+        b.visit("configs?find=num.partitions")
+        b.shows("num.partitions %s default" % json.loads(self.s.run("config list num.partitions --json"))[0]["effective"])
+        b.shows(self.s.api("status")["cluster_id"][:8], where="header")
+        self.s.run("config alter cluster.name=production")
+        wait_until("the node has the name", lambda: self.s.api("status")["cluster_name"], 90, 0.2)
+        b.refresh()
+        b.shows("production", where="header")
+        sections = b.js("[...document.querySelectorAll('header nav a')].map(a => a.hash.slice(2))")
+        reached = set(sections)
+        for section in sections:
+            b.visit(section)
+            reached.update(b.js("[...document.querySelectorAll('nav.section a')].map(a => a.hash.slice(2))"))
+        same("the sections and their pages", (len(sections), reached), (7, {*LISTS, "clients"}))
+
+    def field_columns(self):
+        b, s = self.b, self.s
+        s.run("topic create events --partitions 1")
+        s.write("events", [{"value": json.dumps({"pad": "x" * 400, "id": 2**63 + 1, "a.b": "id", "items": [{"sku": "s1"}, {"sku": "s2"}]})}])
+        for search, cells in (("field=items[*].sku%3Ds2 and exists($.id)", ["s1, s2", str(2**63 + 1)]), ("value_contains=s2", ["s2"]),
+                              ("field=['a.b'] %3D id&columns=items.0,none", ["id", '{"sku":"s1"}', ""])):
+            b.visit("topics/events?" + search)
+            b.shows("1 found")
+            same(search, b.js("[...document.querySelectorAll('td.field')].map(c => c.textContent)"), cells)
+        for width in 390, 1366:
+            b.dress("light", width)
+            b.js("scrollTo(0, 0), document.querySelector('tbody button').click()")
+            b.shows('"pad"', where="section pre")
+            top = b.js("document.querySelector('section pre').getBoundingClientRect().top")
+            check(0 < top < 700, "at a width of %d, the value begins at %d" % (width, top))
+        self.judge("columns")
+        b.visit("topics")
+        s.run("topic delete events --purge")
+
     def nodes(self):
         b, s = self.b, self.s
         s.api("moves", "POST", {"goals": [{"topic": "new", "partition": i, "nodes": [1, 2, 3]} for i in range(6)]})
@@ -806,7 +861,7 @@ def served_bytes(s, files):
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
-               commands_in_findings undelete settings share_group backup erasure produce resend transactions mirrors nodes log_dirs dead_letters
+               commands_in_findings subjects_of_findings navigation field_columns undelete settings share_group backup erasure produce resend transactions mirrors nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")

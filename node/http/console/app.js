@@ -1,5 +1,5 @@
 // The frame around the pages, and the login.
-import {SHARED_LOGIN, button, closeChange, field, html, isLoading, note, on, paintChange, place, post, redraw, sentences, session, show,
+import {SHARED_LOGIN, button, closeChange, field, get, html, isLoading, keep, note, on, paintChange, place, post, redraw, sentences, session, show,
   start, toast, utf8} from './common.js'
 import {acls, users} from './access.js'
 import {backup} from './backup.js'
@@ -23,11 +23,18 @@ import {transactions} from './transactions.js'
 // The overview needs a right on the cluster.
 const home = at => needsOnCluster('describe', null) ? topics(at) : overview()
 
-// [address, title, the list, one of its items]
-const PAGES = [['', 'Overview', home], ['topics', 'Topics', topics, topic], ['groups', 'Groups', groups, group],
-  ['transactions', 'Transactions', transactions], ['schemas', 'Schemas', schemas, subjectPage], ['nodes', 'Nodes', nodes, nodePage],
-  ['clients', 'Clients', clients], ['mirrors', 'Mirrors', mirrors, mirror], ['backup', 'Backup', backup], ['erasure', 'Erasure', erasure],
-  ['users', 'Users', users], ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas], ['configs', 'Configs', configs]]
+// The links of the header, each with its pages: [address, title, the list, one of its items]
+const SECTIONS = Object.entries({
+  Overview: [['', 'Overview', home]],
+  Topics: [['topics', 'Topics', topics, topic]],
+  Groups: [['groups', 'Groups', groups, group]],
+  Schemas: [['schemas', 'Schemas', schemas, subjectPage]],
+  Cluster: [['nodes', 'Nodes', nodes, nodePage], ['clients', 'Clients', clients], ['transactions', 'Transactions', transactions], ['configs', 'Configs', configs]],
+  'Data protection': [['backup', 'Backup', backup], ['mirrors', 'Mirrors', mirrors, mirror], ['erasure', 'Erasure', erasure]],
+  Security: [['users', 'Users', users], ['roles', 'Roles', roles], ['acls', 'ACLs', acls], ['quotas', 'Quotas', quotas]],
+})
+const PAGES = SECTIONS.flatMap(([, pages]) => pages)
+const NAME_SHOWN_MAX = 48
 const main = document.querySelector('main')
 let shown, isChecking, logoutWarning
 try { ({logoutWarning} = sessionStorage), delete sessionStorage.logoutWarning } catch { /* no storage */ }
@@ -74,9 +81,23 @@ const login = () => html`<form class="login" data-submit="${on(logIn)}"><h1>Log 
   <div role="alert">${note(session.user && !isChecking && session.refused.message + '.', 'bad')}</div>
   <button class="go apart">Log in</button></form>`
 
-const frame = current => html`<a class="logo" href="#/"><img src="icon.svg" width="20" height="20" alt="">Cairn</a>
-  <nav aria-label="Main">${PAGES.map(([address, title]) =>
-    html`<a href="#/${address}" ${title === current && html`aria-current="page"`}>${title}</a>`)}</nav>
+// The status involves every node, so it is not polled for the name. refresh() asks again, as after a change.
+function clusterName() {
+  const {status} = session.refused ? {} : keep('cluster', () => {
+    const state = {ask: () => get('status').then(status => redraw(state.status = status), () => {})}
+    state.ask()
+    return state
+  })
+  return status?.cluster_name?.slice(0, NAME_SHOWN_MAX) || location.host + (status ? ` (${status.cluster_id.slice(0, 8)})` : '')
+}
+
+const navLink = (address, title, isCurrent) => html`<a href="#/${address}" ${isCurrent && html`aria-current="page"`}>${title}</a>`
+const sectionTabs = ([name, pages], current) => html`<div>${pages.length > 1 &&
+  html`<nav class="tabs section" aria-label="${name}">${pages.map(([address, title]) => navLink(address, title, title === current))}</nav>`}</div>`
+
+const frame = ([current], cluster) => html`<a class="logo" href="#/"><img src="icon.svg" width="20" height="20" alt="">Cairn</a>
+  <a class="cluster" href="#/configs?find=cluster.name" title="The config cluster.name names this cluster">${cluster}</a>
+  <nav aria-label="Main">${SECTIONS.map(([name, [[address]]]) => navLink(address, name, name === current))}</nav>
   <a class="sp soft" href="docs" target="_blank">Docs</a>
   ${session.user && !session.refused && button('Log out ' + session.user, logOut)}`
 
@@ -88,10 +109,11 @@ function paint() {
   const isNew = shown !== undefined && now !== shown
   if (isNew) main.replaceChildren()
   shown = now
-  document.title = `${name || title} · Cairn`
-  show(document.querySelector('header'), frame(title))
+  const section = SECTIONS.find(([, pages]) => pages.some(page => page[1] === title)), cluster = clusterName()
+  document.title = `${name || title} · ${cluster} · Cairn`
+  show(document.querySelector('header'), frame(section, cluster))
   show(main, session.refused ? login()
-    : [note(session.warning && session.warning + '.', 'bad'), one && id ? one({id, name, tab, q}) : list({q})])
+    : [sectionTabs(section, title), note(session.warning && session.warning + '.', 'bad'), one && id ? one({id, name, tab, q}) : list({q})])
   main.setAttribute('aria-busy', isLoading())
   paintChange()
   if (isNew) {

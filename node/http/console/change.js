@@ -7,7 +7,7 @@ import {draw, on, redraw, refresh, toast} from './view.js'
 
 const TYPING_MS = 300
 const dialog = document.querySelector('dialog')
-let current = null, clusterId
+let current = null, cluster
 
 // preview(values) returns {facts, command, run}, and perhaps `warning`, `obstacle`, or `confirm`: the name that must be
 // typed, because data would be lost. run() returns a sentence that says what was done.
@@ -17,7 +17,7 @@ export function change({title, verb, values = {}, fields = () => '', preview}) {
   draw()
   dialog.showModal()
   look(current)
-  get('status').then(status => redraw(clusterId = status.cluster_id), () => {})
+  get('status').then(status => redraw(cluster = status), () => {})
 }
 
 // Deletes the item at `path`. details() adds to the preview, and `next` is the page to show afterwards.
@@ -69,7 +69,7 @@ const outlook = plan => html`${plan.facts && facts(plan.facts)}${note(plan.obsta
 export function paintChange() {
   const c = current, plan = c?.plan
   show(dialog, c && html`<form data-input="${on(values => edit(c, values))}" data-submit="${on(() => run(c))}">
-    <h2 id="change-title">${c.title}</h2><p class="soft">Cluster ${clusterId} at ${location.host}</p><div class="fields">${c.fields(c.values)}</div>
+    <h2 id="change-title">${c.title}</h2><p class="soft">${cluster?.cluster_name && html`<b>${cluster.cluster_name}</b> · `}Cluster ${cluster?.cluster_id} at ${location.host}</p><div class="fields">${c.fields(c.values)}</div>
     <div aria-live="polite">${plan ? outlook(plan) : html`<p class="apart soft">Checking…</p>`}${note(c.error, 'bad')}</div>
     <div class="apart">${plan?.confirm && !plan.obstacle && field(html`<span>To confirm, type <b>${plan.confirm}</b></span>`, 'typed')}</div>
     <div class="row">${button(c.running ? 'Close' : 'Cancel', () => dialog.close(), 'sp')}

@@ -17,7 +17,7 @@ const edit = c => change({
     const {losses, warnings} = await post('configs', {changes, validate_only: true})
     const effects = losses.slice(0, LOSSES_SHOWN).map(l => [l.topic ? `Topic ${l.topic}` : 'Cluster', l.text ? `This change ${l.text}` : `May lose records: ${l.unknown}`])
     return {
-      facts: [[name, `${c.value || 'not set'} → ${value || 'default'}`], ...effects,
+      facts: [[name, `${c.effective || 'none'} → ${value || 'default'}`], ...effects,
         ...losses.length > LOSSES_SHOWN ? [['Also affected', many(losses.length - LOSSES_SHOWN, 'more topic')]] : []],
       warning: sentences(warnings),
       confirm: losses.length > 0 && name,
@@ -27,13 +27,17 @@ const edit = c => change({
   },
 })
 
+// Where no single value applies by default, the help says what does.
+const inEffect = c => c.effective ? configValue(c.name, c.effective) : none(/Unset: (.*)\.$/.exec(c.help)?.[1] ?? 'none')
+
 export function configs() {
   const answer = use('configs', 5000), isSet = c => c.source === 'cluster'
-  const all = answer.data?.map(c => ({...c, name: textOf(c, 'name'), value: textOf(c, 'value')})).sort((a, b) => isSet(b) - isSet(a))
+  const all = answer.data?.map(c => ({...c, name: textOf(c, 'name'), value: textOf(c, 'value'), effective: textOf(c, 'effective')}))
+    .sort((a, b) => isSet(b) - isSet(a))
   const isStale = use('status').data?.metadata_leader === 0
   return [note(isStale && 'No metadata quorum. These values may be stale, and changes will fail.', 'bad'), listPage('cluster config', answer, all, ['Name', c => c.name], '', [
     ['Config', 'mono', c => c.name, 'name'],
-    ['Value', 'mono', c => configValue(c.name, c.value)],
+    ['Value', 'mono', inEffect],
     ['Source', '', c => isSet(c) ? c.source : none(c.source), 'source'],
     ['Description', 'rest', c => none(c.help)],
     actions(c => action('Edit', c.name, needsOnCluster('alter-configs', () => edit(c)))),

@@ -18,7 +18,7 @@ export const perSecond = known(n => n < 100 ? short(n) : count(n))
 export const seconds = known(s => s < 120 ? `${short(s)} s` : s < 7200 ? `${short(s / 60)} min`
   : s < 172800 ? `${short(s / 3600)} h` : `${short(s / 86400)} days`)
 // The value of a config, and what it means in a readable unit.
-export const configValue = (key, value) => value === '' ? html`<span class="soft">not set</span>` : html`${value} <span class="soft">${
+export const configValue = (key, value) => value === '' ? html`<span class="soft">none</span>` : html`${value} <span class="soft">${
   value >= 1000 && value < 2 ** 53 && (/\.ms$/.test(key) ? seconds(value / 1000) : /\.bytes$/.test(key) && bytes(+value))}</span>`
 // A sum of which only a part may be known.
 export const atLeast = (format, whole, part) => whole == null && part > 0 ? html`<span class="soft">at least</span> ${format(part)}` : format(whole)

@@ -1,11 +1,11 @@
 // The cluster's findings, throughput and replica placement.
 import {bar, count, dot, figure, head, html, loaded, many, none, note, perSecond, period, query, rate, same, seconds, textOf, unknown, use,
   useHistory} from './common.js'
+import {countLettersOnce, findingList} from './findings.js'
 import {groupLink} from './groups.js'
 import {capacity, diskOf, isLarge, moves, stateOf, useMoves} from './nodes.js'
 
 const CELLS_MAX = 96
-const SAME_KIND_SHOWN = 3
 const latency = ms => ms == null ? unknown : ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
 
 // The node orders the problems and gives them their titles, as it does for the CLI.
@@ -24,30 +24,8 @@ function summary({nodes, node, shards, topics, partitions, partitions_without_le
     (shards.length ? ` ${many(topics, 'topic')} with ${many(partitions, 'partition')}.${online}` : '')
 }
 
-// A command ends at punctuation, or at a word that continues the sentence.
-const COMMAND = /((?<![^ (])(?:cairn|kafka-)[a-z-]*(?: (?!(?:and|or|on|in|for|if|then|with) )[^\s()]*[^\s(),;.])+)/
-const withCommands = text => text.split(COMMAND).map((part, i) => i % 2 ? html`<code>${part}</code>` : part)
-
-// The summary does not count the coordinators' partitions.
-const affected = ({partitions: all, internal_partitions: internal}) =>
-  [all > internal && many(all - internal, 'partition'), internal && many(internal, 'internal partition')].filter(Boolean).join(' and ')
-
-export const finding = f => html`<div class="todo">${dot(f.severity === 'note' ? '' : f.severity)}<div>
-  <p><span class="unseen">${f.severity}: </span>${textOf(f, 'text').replace(/[^.?!]$/, '$&.')}
-    ${f.partitions > 0 && none(`${affected(f)}${f.examples.split(' ').length < f.partitions ? ', such as' : ':'} ${f.examples.replaceAll(' ', ', ')}.`)}</p>
-  <p class="soft">Fix: ${withCommands(textOf(f, 'fix'))} ·
-    <a href="docs/findings/${encodeURIComponent(f.code)}" target="_blank">Details</a></p></div></div>`
-
-// Many nodes may have the same problem, so only the first findings of a kind are open.
-function folded(all) {
-  const kinds = new Map()
-  for (const f of all) kinds.set(f.severity + f.code, [...kinds.get(f.severity + f.code) ?? [], f])
-  return [...kinds.values()].map(list => [list.slice(0, SAME_KIND_SHOWN).map(finding), list.length > SAME_KIND_SHOWN &&
-    html`<details class="more"><summary>${list.length - SAME_KIND_SHOWN} more of this kind</summary>${list.slice(SAME_KIND_SHOWN).map(finding)}</details>`])
-}
-
 function problems({problems, findings}, nodes) {
-  const list = indexes => (isLarge(nodes) ? folded : all => all.map(finding))(indexes.map(i => findings[i]))
+  const all = countLettersOnce(findings), list = indexes => findingList(indexes.map(i => all[i]), isLarge(nodes))
   const problem = ({causes, consequences}) => html`<div class="problem">${list(causes)}${consequences.length > 0 &&
     html`<div class="consequences"><p class="soft">Likely consequences</p>${list(consequences)}</div>`}</div>`
   return html`<div class="panel">${problems.length ? problems.map(problem) : html`<p class="todo">${dot('ok', 'No problems found.')}</p>`}</div>`

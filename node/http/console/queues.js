@@ -4,7 +4,7 @@ import {capped, count, html, note, query, seconds, sum, textOf, tile, topicLink,
 const SHARE = 0, DEAD_LETTERS = 2 // kinds of queues
 const NOTES_SHOWN = 5
 const STATES = [['Locked', 'locked', 'Members are processing them'], ['Delayed', 'delayed', 'They wait for their next attempt'],
-  ['Waiting for key', 'behind', 'An earlier record of their key is unfinished'], ['Dead', 'dead', 'Moved to the dead letters so far']]
+  ['Waiting for key', 'behind', 'An earlier record of their key is unfinished']]
 
 const hasLeader = q => q.leader_epoch > 0
 const place = q => `${q.topic}/${q.partition}`

@@ -11,8 +11,8 @@ const CELL_BYTES = 256
 const DUMP_BYTES = 1024
 const HEADERS_MAX = 100
 
-export const brief = (item, name) => item[name] === null ? none('null') : item[name] === '' ? none('empty')
-  : item[name]?.replaceAll('\n', '↵') ?? html`${none('not UTF-8')} ${Array.from(bytesOf(item, name).slice(0, 64), hex).join(' ')}`
+export const brief = (item, name, charsMax) => item[name] === null ? none('null') : item[name] === '' ? none('empty')
+  : item[name]?.slice(0, charsMax).replaceAll('\n', '↵') ?? html`${none('not UTF-8')} ${Array.from(bytesOf(item, name).slice(0, 64), hex).join(' ')}`
 
 // The choice between the two readings of the Avro schema "bytes", once a warning has asked for it.
 export const avroBytes = (q, hasGuessed) => (hasGuessed || q.avro_bytes) && [['with-length', 'With length'], ['without-length', 'Without length']]
@@ -28,18 +28,18 @@ async function read({topic, partition, offset, avro_bytes}, how) {
   return {...JSON.parse(line), warnings}
 }
 
-function decoded(raw, name, format) {
-  const all = bytesOf(raw, name)
+function decoded(raw, name, format, bytesMax) {
+  const received = bytesOf(raw, name), all = received?.slice(0, bytesMax)
   if (!all?.length) return brief(raw, name)
-  return FORMATS.get(format)(all, raw.cut?.[name + '_bytes'] > all.length) ?? html`${none('not a valid ' + format)} ${FORMATS.get('hex')(all.slice(0, 64))}`
+  return FORMATS.get(format)(all, (raw.cut?.[name + '_bytes'] ?? received.length) > all.length) ?? html`${none('not a valid ' + format)} ${FORMATS.get('hex')(all.slice(0, 64))}`
 }
 
 let isReading = false
 
 // A key or value in a table. If the node may have decoded it with a schema, its stored bytes are fetched, for one row at a time.
 export function cell(row, name, format) {
-  if (!FORMATS.has(format)) return brief(row, name)
-  if (row.raw || !row[name] || row[name].includes('\0')) return decoded(row.raw ?? row, name, format)
+  if (!FORMATS.has(format)) return brief(row, name, CELL_BYTES)
+  if (row.raw || !row[name] || row[name].includes('\0')) return decoded(row.raw ?? row, name, format, CELL_BYTES)
   if (!row.error && !isReading) {
     isReading = true
     read(row, {cut_bytes: CELL_BYTES, uncommitted: true}).then(raw => { row.raw = raw }, error => { row.error = error })
@@ -65,7 +65,7 @@ function side(title, name, {raw, readable}, format) {
     readable.cut?.[name + '_bytes'] > TEXT_BYTES && `the first ${bytes(TEXT_BYTES)} are shown`]
   return html`<h3>${title} ${none(remarks.filter(Boolean).join(', '))}</h3><pre tabindex="0">${
     isChosen ? decoded(raw, name, format) : pretty(textOf(readable, name))}</pre>
-    <details ${name === 'value' && 'open'}><summary>${size > DUMP_BYTES ? `Hex, first ${count(DUMP_BYTES)} bytes` : 'Hex'}</summary>
+    <details ${name === 'value' && (raw.value == null || raw.value !== readable.value) && 'open'}><summary>${size > DUMP_BYTES ? `Hex, first ${count(DUMP_BYTES)} bytes` : 'Hex'}</summary>
     <pre tabindex="0" class="soft">${dump(all)}</pre></details>`
 }
 
@@ -126,6 +126,6 @@ export function record(row, q, close) {
     <div class="row apart">${button('Copy value', attempt(copy))}${button('Download', attempt(download))}
     ${button('Resend…', needs('write', 'topic', '', attempt(again)))}${button('Close', close, 'sp')}</div>
     ${note(state.error?.message, 'bad')}${note(state.readable?.warnings[0]?.replace(/^.*?offset \d+:/, 'Not decoded:').concat('.'))}
-    ${state.raw ? [trace(state.raw), side('Key', 'key', state, q.key_format), headers(state.raw), side('Value', 'value', state, q.value_format)]
+    ${state.raw ? [side('Value', 'value', state, q.value_format), side('Key', 'key', state, q.key_format), headers(state.raw), trace(state.raw)]
       : state.loading && bones}</section>`
 }

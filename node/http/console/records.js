@@ -2,6 +2,7 @@
 import {NUMBER, TIME, bones, button, column, count, draw, empty, exactTime, field, go, html, keep, many, note, on, query, same, select, table,
   time, toggle, word, zone} from './common.js'
 import {FORMATS} from './decode.js'
+import {fieldColumns, wantsFields} from './fields.js'
 import {avroBytes, cell, record} from './record.js'
 import {Export, Search} from './search.js'
 
@@ -27,15 +28,17 @@ function form(q, {hasHidden, hasGuessed}, exportAll) {
   const input = ([key, label, , kind]) => field(label, key, kind === TIME && q[key] ? time(+q[key]).replace(' ', 'T') : q[key], kind)
   const flip = (text, key) => toggle(text, q[key], () => go({follow: null, oldest_first: null, [key]: q[key] ? null : true}))
   const more = CONDITIONS.slice(3)
-  return html`<form role="search" data-submit="${on(submit)}"><div class="fields">${CONDITIONS.slice(0, 3).map(input)}</div>
-    <details ${more.some(([key]) => q[key]) && 'open'}><summary>Header, time, partition, offset</summary><div class="fields">${more.map(input)}</div></details>
-    <div class="row apart"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
+  const isOpen = more.some(([key]) => q[key]) || q.key_format || q.value_format
+  return html`<form role="search" class="search" data-submit="${on(submit)}"><div class="fields whole">${CONDITIONS.slice(0, 3).map(input)}
+      ${field('Fields as columns', 'columns', q.columns, html`placeholder="status, customer.id"`)}</div>
+    <details ${isOpen && 'open'}><summary>More filters and formats</summary><div class="fields">${more.map(input)}</div>${formats(q)}</details>
+    <div class="row"><button class="go">Search</button>${flip('Oldest first', 'oldest_first')}${flip('Follow', 'follow')}
       ${(hasHidden || q.uncommitted) && toggle('Uncommitted', q.uncommitted, () => go({uncommitted: q.uncommitted ? null : true}))}
       ${avroBytes(q, hasGuessed)}${button('Export', exportAll, 'sp')}</div></form>`
 }
 
-const formats = q => html`<form class="fields" data-input="${on(go)}">${['key', 'value'].map(name =>
-  select(`Show ${name}s as`, name + '_format', q[name + '_format'], [['', 'automatic'], ...[...FORMATS.keys()].map(format => [format])]))}</form>`
+const formats = q => html`<div class="fields" data-input="${on(({key_format, value_format}) => go({key_format, value_format}))}">${['key', 'value'].map(name =>
+  select(`Show ${name}s as`, name + '_format', q[name + '_format'], [['', 'automatic'], ...[...FORMATS.keys()].map(format => [format])]))}</div>`
 
 function howFar({progress: p, request, running, found, rows}, verb) {
   if (!p) return running ? 'Searching…' : 'No records scanned.'
@@ -59,7 +62,9 @@ function choose(search, row) {
   const from = document.querySelector('tr.on button')
   search.chosen = row
   draw()
-  ;(row ? document.querySelector('.two > section') : from)?.focus()
+  const panel = document.querySelector('.two > section')
+  panel?.scrollIntoView({block: 'nearest'})
+  ;(panel ?? from)?.focus()
 }
 
 function results(search, name, q, readOnly) {
@@ -69,12 +74,14 @@ function results(search, name, q, readOnly) {
       ? empty('No matching records', progress.warnings.length ? 'Matches may be missing; see above.' : 'The search is complete.')
       : readOnly ? empty('No records yet') : empty('No records yet', 'To produce one:', `echo hello | cairn produce --topic ${word(name)}`))
   }
+  // Beside an open record, the fields take the room of what its panel shows anyway.
+  const fields = fieldColumns(q, shown), ifRoom = (...columns) => chosen && fields.length ? [] : columns
   return html`<div class="${chosen && 'two'}">${table('Records', [
     [`Timestamp, ${zone}`, 'mono', r => html`<button type="button" class="plain">${exactTime(r.timestamp_ms)}</button>`, 'timestamp_ms'],
-    column('Partition', 'n mono', 'partition'),
-    column('Offset', 'n mono', 'offset'),
+    ...ifRoom(column('Partition', 'n mono', 'partition'), column('Offset', 'n mono', 'offset')),
     ['Key', 'mono key', r => cell(r, 'key', q.key_format), 'key'],
-    ['Value', 'mono rest', r => cell(r, 'value', q.value_format)],
+    ...fields,
+    ...ifRoom(['Value', 'mono rest', r => cell(r, 'value', q.value_format)]),
   ], shown, r => html`class="${r === chosen && 'on'}" data-click="${on(() => choose(search, r))}"`)}
   ${chosen && record({...chosen, avro_bytes: search.request.avro_bytes}, q, () => choose(search, null))}</div><div class="apart">${shown.length > 20 && goOn(search)}</div>`
 }
@@ -82,7 +89,7 @@ function results(search, name, q, readOnly) {
 export function records({id, name, q, readOnly}) {
   const given = CONDITIONS.filter(([key]) => q[key]).map(([key]) => [key, q[key]])
   const request = {...Object.fromEntries(given), ...q.avro_bytes && {avro_bytes: q.avro_bytes}, schema: true, uncommitted: !!q.uncommitted, oldest_first: !!q.oldest_first}, key = `${id} ${query({...q, sort: null, desc: null, key_format: null, value_format: null})} ${round}`
-  const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow), {hasConditions: given.length > 0}))
+  const search = keep('search ' + key, () => Object.assign(new Search(id, request, !!q.follow, wantsFields(q)), {hasConditions: given.length > 0}))
   const saving = search.exports && keep(`export ${key} ${search.exports}`, () => {
     const run = new Export(id, request)
     run.go()
@@ -90,6 +97,6 @@ export function records({id, name, q, readOnly}) {
   })
   const hasHidden = search.progress?.warnings.some(text => text.includes('--uncommitted'))
   const hasGuessed = [search, saving].some(run => run?.progress?.warnings.some(text => text.includes('--avro-bytes')))
-  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}${formats(q)}<div>${saving && status(saving, 'exported')}</div>
+  return html`${form(q, {hasHidden, hasGuessed}, () => { search.exports = (search.exports ?? 0) + 1 })}<div>${saving && status(saving, 'exported')}</div>
     ${status(search, 'found')}<div>${results(search, name, q, readOnly)}</div>${same(command(name, q))}`
 }

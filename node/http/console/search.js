@@ -4,6 +4,7 @@ import {redraw, search} from './common.js'
 const FOUND_AT_ONCE = 50
 const SHOWN_MAX = 500
 const CUT_BYTES = 256
+const FIELDS_CUT_BYTES = 65536 // fields are read from whole values
 const EXPORT_MAX_BYTES = 256e6
 
 export function save(name, pieces) {
@@ -44,8 +45,9 @@ export class Search extends Run {
   rows = []
 
   // With follow, the newest records are fetched after following has begun, so none falls between the two.
-  constructor(topic, request, follow) {
-    super(topic, {...request, cut_bytes: CUT_BYTES, ...follow ? {follow, from_offset: -1} : {limit: FOUND_AT_ONCE}})
+  constructor(topic, request, follow, withFields) {
+    super(topic, {...request, cut_bytes: withFields ? FIELDS_CUT_BYTES : CUT_BYTES, ...follow ? {follow, from_offset: -1} : {limit: FOUND_AT_ONCE}})
+    this.withFields = withFields
     this.before = follow && {...request, oldest_first: false}
     this.go()
   }
@@ -60,7 +62,7 @@ export class Search extends Run {
   take(lines) {
     const rows = lines.slice(-SHOWN_MAX).map(line => JSON.parse(line))
     this.rows = this.before ? [...rows.reverse(), ...this.rows].slice(0, SHOWN_MAX) : [...this.rows, ...rows].slice(-SHOWN_MAX)
-    if (this.before) this.older ??= new Search(this.topic, this.before)
+    if (this.before) this.older ??= new Search(this.topic, this.before, false, this.withFields)
   }
 
   stop() {
