@@ -24,7 +24,8 @@ static int usage(void)
         "       cairn-sim --seed N --partial SCENE|any [--nodes 3..7] [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N --full [--trace] [--mutant NAME]\n"
         "       cairn-sim --seed N [--mix] [--features FEATURE,...] [--trace] [--mutant NAME]\n"
-        "       cairn-sim --mutants|--pairs\n"
+        "       cairn-sim --mutants|--pairs|--checks\n"
+        "With --checks, a run also prints how often each check has run.\n"
         "Each FEATURE is also an option, which can be added to any kind of run.\n"
         "S: at least %d\n"
         "LIST: "
@@ -86,12 +87,13 @@ int main(int argc, char **argv)
     struct fleet_result r;
     bool seeded = false;
     bool draws = false;
+    bool lists_checks = false;
     const struct {
         const char *name;
         bool *value;
     } flags[] = {
         {"--trace", &params.trace},     {"--light", &params.light}, {"--zones", &params.zones},
-        {"--members", &params.members}, {"--mix", &draws},
+        {"--members", &params.members}, {"--mix", &draws},          {"--checks", &lists_checks},
     };
     int rv;
 
@@ -145,6 +147,10 @@ int main(int argc, char **argv)
         i++;
     }
     fleet_features_choose(&params, draws);
+    if (lists_checks && !seeded) {
+        fleet_checks_print(&params);
+        return 0;
+    }
     if (!seeded || !nodes_fit(&params) || params.seconds < FLEET_SECONDS_MIN || (params.mixed && params.outage)) {
         return usage();
     }
@@ -169,5 +175,8 @@ int main(int argc, char **argv)
     SIM_WORLD_COUNTS(X)
 #undef X
     printf("restarts=%u clocks_back=%u\n", r.faults.restarts, r.faults.clocks_back);
+    if (lists_checks) {
+        fleet_checks_print(&params);
+    }
     return 0;
 }

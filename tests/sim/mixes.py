@@ -26,6 +26,11 @@ def pairs(program):
     return dict(line.split(" ", 1) for line in output_of(program, "--pairs").splitlines())
 
 
+def must_meet(program):
+    """The pairs that must share a partition."""
+    return [pair for pair, text in pairs(program).items() if re.match(r"seed \d+ features", text)]
+
+
 def shared_partitions(output):
     """For each pair of a run that has passed, the number of partitions on which both features were active."""
     return {pair: int(n) for pair, n in re.findall(r"(\w+\+\w+)=(\d+)", output)}

@@ -15,6 +15,7 @@
 #include "node/fsm/schema/registry.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/fleet/drill_cluster.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/workload/teller.h"
 
 #define START_ATTEMPTS 50
@@ -304,10 +305,11 @@ static void check(struct trial *t)
         const Cairn__Native__RestoreLoss *cut = restore_job_cut(job_of(t), all[i].source_group);
         const struct point_row *row = point_row(t->point, all[i].source_group);
         const struct point_tier *tier = point_tier(t->point, all[i].source_group);
-        if (cut != NULL && tier != NULL && tier->last_id != 0 && cut->end == 0 &&
-            tier->stored_end > MAX(cut->begin, row->log_start)) {
-            oracle_violation(t->drill.source->oracle, "restore: %s/%u drops its segments from offset %" PRId64 " on",
-                             cut->topic, cut->partition, cut->begin);
+        if (cut != NULL && tier != NULL && tier->last_id != 0) {
+            ORACLE_CHECK_RARE("the one damaged object must end a tiered partition", t->drill.source->oracle,
+                              cut->end != 0 || tier->stored_end <= MAX(cut->begin, row->log_start),
+                              "restore: %s/%u drops its segments from offset %" PRId64 " on", cut->topic,
+                              cut->partition, cut->begin);
         }
         all[i].segments_end = cut != NULL && cut->begin == cut->end ? cut->end : 0;
         all[i].index = cut != NULL && all[i].segments_end == 0 ? cut->index : row->index;
@@ -337,10 +339,10 @@ static void check_losses(struct trial *t)
         uint64_t groups[RESTORE_ORIGINS_MAX];
         bool follows_cut = loss->segments > 0 && restore_job_origin_groups(job, loss->group, groups) &&
                            restore_job_cut(job, groups[0]) != NULL;
-        if (!follows_cut &&
-            (t->damaged == NULL || strstr(t->damaged->key, loss->object) == NULL || loss->segments > 1)) {
-            oracle_violation(o, "restore: %s/%u has lost offset %" PRId64 ", but %s is intact", loss->topic,
-                             loss->partition, loss->begin, loss->object);
+        if (!follows_cut) {
+            ORACLE_CHECK(o, t->damaged != NULL && strstr(t->damaged->key, loss->object) != NULL && loss->segments <= 1,
+                         "restore: %s/%u has lost offset %" PRId64 ", but %s is intact", loss->topic, loss->partition,
+                         loss->begin, loss->object);
         }
     }
 }
@@ -357,9 +359,8 @@ static void check_own_segments(struct trial *t)
         for (size_t i = 0; tier != NULL && i < tier->n; i++) {
             segment_name_format(metadata_fsm_cluster_id(m), p->group, &tier->segments[i].ref.name,
                                 key + strlen(DRILL_BUCKET_KEY));
-            if (sim_bucket_find(t->drill.world, key) == NULL) {
-                oracle_violation(t->drill.source->oracle, "restore: the segment %s was never copied", key);
-            }
+            ORACLE_CHECK_WITH(tier, t->drill.source->oracle, sim_bucket_find(t->drill.world, key) != NULL,
+                              "restore: the segment %s was never copied", key);
         }
     }
 }
@@ -413,8 +414,8 @@ static void check_undone(struct trial *t)
     cluster_config_for_each (setting, m) {
         left += strncmp(setting->key, "group.", strlen("group.")) == 0;
     }
-    if (left > 0 && metadata_fsm_version(m) >= RESTORE_UNDO_VERSION) {
-        oracle_violation(t->drill.source->oracle, "restore: %zu settings outlive the cancelled restore", left);
+    if (metadata_fsm_version(m) >= RESTORE_UNDO_VERSION) {
+        ORACLE_CHECK(t->drill.source->oracle, left == 0, "restore: %zu settings outlive the cancelled restore", left);
     }
 }
 
@@ -488,9 +489,8 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     strike(t, RESTORE_PREPARING);
     strike(t, RESTORE_COPYING);
     await_phase(t, RESTORE_READY);
-    if (job_of(t)->phase != RESTORE_READY) {
-        oracle_violation(o, "restore: point %" PRIu64 " fails: %s", number, job_of(t)->problem);
-    }
+    ORACLE_CHECK(o, job_of(t)->phase == RESTORE_READY, "restore: point %" PRIu64 " fails: %s", number,
+                 job_of(t)->problem);
     if (reads_origin) {
         oracle_counts(o)->restores_opened_early += restore_job_needs_origin(job_of(t));
         check(t);
@@ -504,9 +504,9 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     }
     await_segments(t);
     bool is_missing = t->damaged != NULL && sim_bucket_find(t->drill.world, t->damaged->key) == NULL;
-    if (remove_backup(t->drill.world) + is_missing != p->n_objects) { /* the restored cluster stands alone */
-        oracle_violation(o, "restore: point %" PRIu64 ": the backup was changed", number);
-    }
+    size_t n_removed = remove_backup(t->drill.world); /* the restored cluster stands alone */
+    ORACLE_CHECK(o, n_removed + is_missing == p->n_objects, "restore: point %" PRIu64 ": the backup was changed",
+                 number);
     if (job_of(t) != NULL) {
         check(t);
         act(t,
@@ -516,8 +516,9 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     if (!finishes) {
         check_undone(t);
     }
-    if (!t->has_bucket && writes_of(t->drill.world) != writes) {
-        oracle_violation(o, "restore: point %" PRIu64 ": the bucket was written to", number);
+    if (!t->has_bucket) {
+        ORACLE_CHECK(o, writes_of(t->drill.world) == writes, "restore: point %" PRIu64 ": the bucket was written to",
+                     number);
     }
     oracle_counts(o)->restores++;
 }
@@ -551,7 +552,7 @@ static void restore_all(struct drill_points *points, struct fleet *source)
         return;
     }
     sim_world_run_for(source->world, LATE_NS);
-    drill_open(&t.drill, source);
+    drill_open(&t.drill, source, "restore");
     for (size_t i = 0; i < DRILL_POINTS; i++) {
         if (points->chosen[i].point != NULL) {
             left--;

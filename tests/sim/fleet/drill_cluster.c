@@ -58,7 +58,7 @@ void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const c
         if (sim_world_now(d->world) > deadline_ns) {
             const struct metadata_fsm *m = drill_metadata(d);
             const struct restore_job *job = m == NULL ? NULL : metadata_fsm_restore_job(m);
-            oracle_violation(d->source->oracle, "restore: waited in vain until %s (phase %d: %s)", what,
+            oracle_violation(d->source->oracle, "%s: waited in vain until %s (phase %d: %s)", d->name, what,
                              job != NULL ? (int)job->phase : 0, job != NULL ? job->problem : "");
         }
         sim_world_run_for(d->world, SIM_MS);
@@ -78,15 +78,16 @@ static bool is_formed(void *data)
     return true;
 }
 
-void drill_open(struct drill *d, struct fleet *source)
+void drill_open(struct drill *d, struct fleet *source, const char *name)
 {
     static const struct fleet_ops ops = {.configure = configure_node, .turn = give_keys};
 
-    *d = (struct drill){.source = source, .world = source->world};
+    *d = (struct drill){.name = name, .source = source, .world = source->world};
     sim_rng_init(&d->rng, source->params->seed ^ 0xd111);
     d->sim = fleet_open(&(struct fleet_config){.seed = source->params->seed,
                                                .nodes = DRILL_NODES,
                                                .world = d->world,
+                                               .host_letter = name[0],
                                                .trace = source->params->trace,
                                                .ops = &ops,
                                                .data = d});
@@ -167,24 +168,45 @@ int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char 
     return r.error;
 }
 
-struct configuring {
+struct proposing {
     struct cluster_proposal proposal;
     struct node *node;
-    bool sets_key; /* instead of the bucket */
+    Cairn__Command__MetadataCommand *command;
     bool answered;
     int error;
 };
 
-static void on_configured(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
+static void propose_done(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
-    struct configuring *c = container_of(proposal, struct configuring, proposal);
+    struct proposing *p = container_of(proposal, struct proposing, proposal);
 
-    c->answered = true;
-    c->error = error;
+    p->answered = true;
+    p->error = error;
+}
+
+static void propose(struct env *env, void *data)
+{
+    struct proposing *p = data;
+
+    cluster_propose(node_cluster(p->node), p->command, &p->proposal);
+}
+
+void drill_propose(struct drill *d, Cairn__Command__MetadataCommand *command)
+{
+    struct proposing p;
+
+    do {
+        p = (struct proposing){.proposal.done = propose_done, .node = d->nodes[0].node, .command = command};
+        (void)sim_node_call(d->nodes[0].machine, propose, &p);
+        drill_await(d, is_set, &p.answered, "a command is committed");
+    } while (err_retriable(p.error));
+    if (p.error != 0) {
+        oracle_violation(d->source->oracle, "%s: a command is refused: %s", d->name, err_name(p.error));
+    }
 }
 
 /* Its own deletion runs all the time, and must leave the copies alone. */
-static void configure(struct env *env, void *data)
+static void set_configs(struct drill *d, bool sets_key)
 {
     static const char *const pairs[][2] = {{"bucket.url", "s3://drill"},
                                            {"backup.interval.ms", "300"},
@@ -194,7 +216,6 @@ static void configure(struct env *env, void *data)
     Cairn__Command__SetConfigs body = CAIRN__COMMAND__SET_CONFIGS__INIT;
     Cairn__Command__Setting settings[sizeof pairs / sizeof *pairs];
     Cairn__Command__Setting *pointers[sizeof pairs / sizeof *pairs];
-    struct configuring *c = data;
 
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
         cairn__command__setting__init(&settings[i]);
@@ -202,25 +223,14 @@ static void configure(struct env *env, void *data)
         settings[i].value = (char *)(uintptr_t)pairs[i][1];
         pointers[body.n_set++] = &settings[i];
     }
-    if (c->sets_key) {
+    if (sets_key) {
         oracle_key_settings(0, settings, pointers);
         body.n_set = ORACLE_KEY_SETTINGS;
     }
     body.set = pointers;
     command.kind_case = CAIRN__COMMAND__METADATA_COMMAND__KIND_SET_CONFIGS;
     command.set_configs = &body;
-    cluster_propose(node_cluster(c->node), &command, &c->proposal);
-}
-
-static void set_configs(struct drill *d, bool sets_key)
-{
-    struct configuring c;
-
-    do {
-        c = (struct configuring){.proposal.done = on_configured, .node = d->nodes[0].node, .sets_key = sets_key};
-        (void)sim_node_call(d->nodes[0].machine, configure, &c);
-        drill_await(d, is_set, &c.answered, "the bucket is set");
-    } while (c.error != 0);
+    drill_propose(d, &command);
 }
 
 void drill_set_bucket(struct drill *d)
@@ -328,12 +338,15 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
             .offset = offset,
             .max_bytes = 1u << 20,
             .stable = true,
-            .drop_aborted = r->drill->source->params->seed % 4 == 0, /* as for libcairn */
+            .drop_aborted = fleet_choice(r->drill->source, "node filters", 4) == 0, /* as for libcairn */
         };
         run_op(r, &r->fetch.op);
-        if (r->fetch.error != 0 && !err_retriable(r->fetch.error)) {
-            oracle_violation(r->drill->source->oracle, "restore: offset %" PRId64 " of group %" PRIu64 ": %s", offset,
-                             r->group, err_text(r->fetch.error));
+        int64_t log_start = partition_fsm_log_start(drill_replica(r->leader, r->group)->fsm);
+        if (r->fetch.error == ERR_OFFSET_OUT_OF_RANGE && log_start > offset) { /* a promoted standby has retention */
+            offset = log_start;
+        } else if (r->fetch.error != 0 && !err_retriable(r->fetch.error)) {
+            oracle_violation(r->drill->source->oracle, "%s: offset %" PRId64 " of group %" PRIu64 ": %s",
+                             r->drill->name, offset, r->group, err_text(r->fetch.error));
         }
         if (r->fetch.error == 0) {
             add_visible(&r->fetch, batches);
@@ -341,6 +354,11 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
         offset = r->fetch.error == 0 ? r->fetch.position : offset;
         partition_fetch_release(&r->fetch);
     }
+}
+
+void drill_fetch(struct drill *d, uint64_t group, struct entry_list *batches)
+{
+    fetch_all(&(struct reading){.drill = d, .group = group}, batches);
 }
 
 static uint64_t applied_of(const struct reading *r)

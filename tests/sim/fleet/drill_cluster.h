@@ -1,4 +1,4 @@
-/* A second cluster in the world, into which backups are restored. It has oracles of its own. Its functions
+/* A second cluster in the world, for restores or as a standby. It has oracles of its own. Its functions
  * run the world until they have their result; if that takes too long, they report a violation. */
 #ifndef CAIRN_SIM_DRILL_CLUSTER_H
 #define CAIRN_SIM_DRILL_CLUSTER_H
@@ -11,6 +11,7 @@
 #define DRILL_BUCKET_KEY "drill/" /* what the keys of its own objects begin with */
 
 struct drill {
+    const char *name; /* its hosts have the same first letter */
     struct fleet *source;
     struct sim_world *world;
     struct sim_rng rng;
@@ -19,10 +20,11 @@ struct drill {
     uint64_t keyless_until_ns[DRILL_NODES];
 };
 
-void drill_open(struct drill *d, struct fleet *source);
+void drill_open(struct drill *d, struct fleet *source, const char *name);
 void drill_await(struct drill *d, bool (*holds)(void *data), void *data, const char *what);
 
-void drill_set_bucket(struct drill *d); /* for the segments of tiered topics */
+void drill_propose(struct drill *d, Cairn__Command__MetadataCommand *command); /* through node 1 */
+void drill_set_bucket(struct drill *d);                                        /* for the segments of tiered topics */
 void drill_set_key(struct drill *d);
 
 /* The newest metadata of a running node. NULL: none runs. */
@@ -32,6 +34,7 @@ const struct metadata_fsm *drill_metadata(const struct drill *d);
 int drill_request(struct drill *d, Cairn__Native__RestoreRequest *request, char *text);
 
 const struct partition *drill_replica(const struct fleet_node *n, uint64_t group); /* NULL: it has none */
+void drill_fetch(struct drill *d, uint64_t group, struct entry_list *batches);     /* as a read_committed consumer */
 /* Fills in @p->fsm, ending and batches from the leader of @group. */
 void drill_read(struct drill *d, uint64_t group, struct restored_partition *p);
 int64_t drill_group_offset(struct drill *d, const char *group); /* its first one; -1: it has none */

@@ -17,7 +17,6 @@
 #include "tests/sim/oracle/oracle_tier.h"
 
 #define TIER_SEEDS 8 /* one in so many ordinary seeds is tiered without --tier */
-#define SLOW_SYNC_MAX_NS (500 * SIM_MS)
 #define CUT_NS (10 * SIM_MS) /* how long a power cut may take, so that it hits each node in the middle of a write */
 #define START_NS SIM_S       /* a node that has run for this long has started */
 #define READ_ERRORS_MAX_PPM 1000
@@ -150,12 +149,8 @@ static void wipe_one(struct sim_world *world, void *data)
 static void disks_fail(struct sim_world *world, void *data)
 {
     struct fleet *c = data;
-    for (unsigned i = 0; i < c->n; i++) {
-        struct sim_disk_knobs *knobs = sim_node_disk_knobs(c->nodes[i].machine);
-        knobs->sync_error_ppm = c->healed ? 0 : (uint32_t)fleet_draw(c, 0, 3000);
-        knobs->write_error_ppm = c->healed ? 0 : (uint32_t)fleet_draw(c, 0, 1000);
-        knobs->read_error_ppm = 0;
-    }
+
+    fleet_set_disk_errors(c, !c->healed);
 }
 
 /* If a disk cannot return data, it counts as lost for ever. Only one disk may do this: the one that may lie
@@ -319,10 +314,13 @@ static void make_machines(struct fleet *c)
     m->kinds[m->n++] = &client_pedant;
     m->kinds[m->n++] = &client_expiring;
     m = fleet_machine_add(c, "c1");
-    m->kinds[m->n++] = (c->params->seed >> 1 & 1) == 0 ? &client_producer_believer : &client_producer_idempotent;
+    m->kinds[m->n++] = fleet_choice(c, "believer", 2) == 0 ? &client_producer_believer : &client_producer_idempotent;
     m->kinds[m->n++] = &client_producer_plain;
     if (fleet_has_tls(c)) {
         m->kinds[m->n++] = &client_locksmith;
+    }
+    if (fleet_choice(c, "schemas", 8) == 5) {
+        m->kinds[m->n++] = &client_schemas;
     }
     m = fleet_machine_add(c, "c2");
     m->kinds[m->n++] = &client_prober;
@@ -332,20 +330,17 @@ static void make_machines(struct fleet *c)
         m->kinds[m->n++] = real != 1 ? &client_real_producer : &client_producer_idempotent;
         m->kinds[m->n++] = real != 2 ? &client_real_consumer : &client_consumer;
     }
-    if (!groups && c->params->seed % 4 == 3) {
+    if (!groups && fleet_choice(c, "committer", 4) == 3) {
         /* Not beside members: a group without members and offsets is deleted, and then begins again with generation 1.
          */
         c->config.groups.expire_every_ms = 1000;
         m->kinds[m->n++] = &client_committer;
     }
-    if (c->params->seed % 8 == 5) {
-        m->kinds[m->n++] = &client_schemas;
-    }
     if (fleet_draw(c, 0, 1) == 0) {
         m = fleet_machine_add(c, "c3");
         m->kinds[m->n++] = &client_teller;
-        c->workload.habit = (enum teller_habit)(c->params->seed % HABITS);
-        if (c->params->seed % 2 == 0) {
+        c->workload.habit = (enum teller_habit)fleet_choice(c, "habit", HABITS);
+        if (fleet_choice(c, "saver", 2) == 0) {
             m->kinds[m->n++] = &client_real_saver; /* needs the teller's topic */
         }
     }
@@ -353,10 +348,10 @@ static void make_machines(struct fleet *c)
         m = fleet_machine_add(c, i == 0 ? "g0" : "g1");
         m->kinds[m->n++] = &client_real_members;
     }
-    if (c->params->seed % 7 < 4) {
+    if (fleet_choice(c, "keeper", 7) < 4) {
         m = fleet_machine_add(c, "k0");
         m->kinds[m->n++] = &client_real_keeper;
-        c->workload.keys_in_transactions = c->params->seed % 7 == 0;
+        c->workload.keys_in_transactions = fleet_choice(c, "keeper", 7) == 0;
     }
 }
 
@@ -366,8 +361,8 @@ static void make_light_machines(struct fleet *c)
 
     m->kinds[m->n++] = &client_admin;
     m->kinds[m->n++] = &client_producer_idempotent;
-    m->kinds[m->n++] = c->params->seed % 3 == 0 ? &client_expiring : &client_real_keeper;
-    c->workload.keys_in_transactions = c->params->seed % 11 == 0;
+    m->kinds[m->n++] = fleet_choice(c, "expiring", 3) == 0 ? &client_expiring : &client_real_keeper;
+    c->workload.keys_in_transactions = fleet_choice(c, "keys in transactions", 11) == 0;
     c->workload.partitions = 1;
     c->workload.batch_gap_ms = LIGHT_BATCH_GAP_MS;
     c->config.quiet_day = c->config.copy = false;
@@ -383,19 +378,11 @@ static void safety(struct fleet *c)
     uint64_t begin = fleet_draw(c, 0, 3) == 0 ? 10 * SIM_MS : fleet_draw(c, 2000, 4000) * SIM_MS;
     char text[300];
 
-    sim_swarm_draw(&knobs, c->params->seed, c->n, begin, heal_at);
+    fleet_draw_swarm(c, &knobs, begin, heal_at);
     if (fleet_draw(c, 0, 1) == 0) {
         knobs.node_mask = (1ull << (c->n + c->n_machines)) - 1;
     }
-    /* A sync takes half a second at most. Otherwise a start alone could take longer than the run. */
-    uint64_t slow_max = SLOW_SYNC_MAX_NS / sim_world_knobs(c->world)->disk.sync_max_ns;
-    if (knobs.slow_disk_factor_max > slow_max) {
-        knobs.slow_disk_factor_max = (uint32_t)slow_max;
-    }
     knobs.full_disk_mean_ns = fleet_draw(c, 0, 4) == 0 ? fleet_draw(c, 1, 10) * SIM_S : 0;
-    if (c->config.lies) {
-        fleet_draw_lies(c, &knobs);
-    }
     fleet_choose_faults(c, &knobs);
     c->config.stalls = knobs.slow_disk_mean_ns == 0; /* both together would stop a node for an hour */
     sim_swarm_describe(&knobs, text, sizeof text);
@@ -714,7 +701,7 @@ static void draw(struct fleet *c, struct sim_params *sim)
     struct fleet_params *params = c->params;
     bool is_drawn = params->faults == NULL && !params->zones && !params->backup;
 
-    params->tier = params->tier || (is_drawn && params->seed % TIER_SEEDS == TIER_SEEDS - 1);
+    params->tier = params->tier || (is_drawn && fleet_choice(c, "tier", TIER_SEEDS) == TIER_SEEDS - 1);
     params->old = params->old || (is_drawn && fleet_age_is_drawn(params->seed));
     sim_rng_init(&c->rng, params->seed ^ 0xc1c5);
     fleet_draw_config(c);

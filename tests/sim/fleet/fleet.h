@@ -72,6 +72,9 @@ void fleet_features_choose(struct fleet_params *params, bool draws);
 void fleet_features_print(const struct fleet_params *params);
 void fleet_features_help(FILE *out);
 void fleet_pairs_print(void); /* each with the first seed whose mix has it, or with the reason why none can */
+/* A line for each ORACLE_CHECK: how often it has run, whether @params has its features, these, why it is rare, and its
+ * file and message. */
+void fleet_checks_print(const struct fleet_params *params);
 
 /* Runs to the end. If a rule is violated, prints it and ends the program with status 1. */
 void fleet_run(struct fleet_params *params, struct fleet_result *result);

@@ -9,13 +9,14 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/shard/queue/queue_op.h"
-#include "proto/base/crc32c.h"
 #include "proto/native/operate.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "proto/record/record_iter.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_caller.h"
+#include "tests/sim/fleet/fleet_swarm.h"
 #include "tests/sim/oracle/account_oracle.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_erasure.h"
 
 #define STEPS 120
@@ -68,21 +69,9 @@ static const void *ask(uint64_t group, const void *message, int expected_error)
                       &(struct caller_request){.group = group, .message = message, .expected_error = expected_error});
 }
 
-static const struct metadata_fsm *await_metadata(void)
-{
-    while (fleet_metadata(s.fleet) == NULL) {
-        fleet_start_nodes(s.fleet);
-        sim_world_run_for(s.fleet->world, 10 * SIM_MS);
-    }
-    return fleet_metadata(s.fleet);
-}
-
-/* As service_internal_group(). */
 static uint64_t coordinator_of(const struct account_ledger *l)
 {
-    const struct metadata_topic *t = metadata_fsm_coordinators(await_metadata());
-
-    return t->partitions[crc32c(0, l->group, strlen(l->group)) % t->n_partitions].group;
+    return fleet_coordinator(fleet_await_metadata(s.fleet), l->group);
 }
 
 /* ---- the account ------------------------------------------------------------------------------------------------- */
@@ -116,18 +105,15 @@ static void await_fit(struct account_ledger *l, bool must_warn)
     char why[ERRMSG_SIZE];
 
     for (;;) {
-        bool is_current = !c->params->mixed && sim_world_now(c->world) > s.caller->fault_ns + CALM_NS;
         const Cairn__Native__GroupLag *lag = ask_lag(l, false);
 
         note_erased_chores();
-        is_current = is_current && sim_world_now(c->world) > s.caller->fault_ns + CALM_NS;
-        bool fits = ledger_fits(c->oracle, l, lag, is_current, why);
+        bool fits = ledger_fits(c->oracle, l, lag, !s.caller->may_be_stale, why);
         if (fits && (!must_warn || l->last.unread_records + l->last.retrying_records == 0 || lag->n_alarms > 0)) {
             return;
         }
-        if (sim_world_now(c->world) > end_ns) {
-            oracle_violation(c->oracle, "account: %s%s", why, fits ? ", and no warning" : "");
-        }
+        ORACLE_CHECK(c->oracle, sim_world_now(c->world) <= end_ns, "account: %s%s", why,
+                     fits ? ", and no warning" : "");
         sim_world_run_for(c->world, 100 * SIM_MS);
     }
 }
@@ -324,23 +310,9 @@ static void redrive_or_discard(struct account_ledger *l)
     }
 }
 
-static void set_config(const char *group, const char *name, const char *value)
-{
-    Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
-    Cairn__Native__KeyValue change = CAIRN__NATIVE__KEY_VALUE__INIT;
-    char key[80];
-
-    (void)snprintf(key, sizeof key, "group.%s.%s", group, name);
-    change.key = key;
-    change.value = TEXT(value);
-    m.changes = &(Cairn__Native__KeyValue *){&change};
-    m.n_changes = 1;
-    (void)ask(METADATA_GROUP, &m, 0);
-}
-
 static void change_dead_topic(struct account_ledger *l)
 {
-    set_config(l->group, "errors.deadletterqueue.topic.name", names[draw(DEAD, OTHER_DEAD)]);
+    caller_set_group_config(s.caller, l->group, "errors.deadletterqueue.topic.name", names[draw(DEAD, OTHER_DEAD)]);
 }
 
 /* Its unread bills and their losses go with it, but its retries and dead letters stay. Then it begins where it was. */
@@ -429,26 +401,13 @@ static void create_topic(enum topic t)
         {"retention.bytes", t == OTHER_DEAD ? "600" : "1000000000"},
         {"segment.bytes", "300"},
         {"errors.deadletterqueue.group.enable", t == BILLS || t == CHORES ? "false" : "true"},
-        {"cleanup.policy", s.fleet->params->seed % 2 == 0 ? "compact" : "compact,delete"},
+        {"cleanup.policy", fleet_choice(s.fleet, "cleanup policy", 2) == 0 ? "compact" : "compact,delete"},
         {"segment.ms", "100"},
         {"min.cleanable.dirty.ratio", "0"}};
-    Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
-    Cairn__Native__KeyValue configs[sizeof settings / sizeof *settings];
-    Cairn__Native__KeyValue *pointers[sizeof settings / sizeof *settings];
     int64_t first = oracle_first_offset(s.fleet->oracle);
 
-    for (; m.n_configs < (t == CHORES ? sizeof settings / sizeof *settings : 3); m.n_configs++) {
-        pointers[m.n_configs] = &configs[m.n_configs];
-        cairn__native__key_value__init(&configs[m.n_configs]);
-        configs[m.n_configs].key = TEXT(settings[m.n_configs][0]);
-        configs[m.n_configs].value = TEXT(settings[m.n_configs][1]);
-    }
-    m.name = TEXT(names[t]);
-    m.partitions = 1;
-    m.replication = s.fleet->workload.replication;
-    m.configs = pointers;
-    (void)ask(METADATA_GROUP, &m, ERR_TOPIC_EXISTS);
-    const struct metadata_topic *topic = metadata_fsm_topic_named(await_metadata(), names[t]);
+    caller_create_topic(s.caller, names[t], settings, t == CHORES ? sizeof settings / sizeof *settings : 3);
+    const struct metadata_topic *topic = fleet_await_topic(s.fleet, names[t]);
     s.topics[t] = (struct partition_state){
         .id = topic->id, .group = topic->partitions[0].group, .start = first, .end = first, .position = first};
 }
@@ -487,12 +446,9 @@ static void start(struct fleet *c)
         create_topic(t);
     }
     for (size_t i = 0; i < sizeof configs / sizeof *configs; i++) {
-        set_config(configs[i][0], configs[i][1], configs[i][2]);
+        caller_set_group_config(s.caller, configs[i][0], configs[i][1], configs[i][2]);
     }
-    Cairn__Native__FindCoordinatorRequest find = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
-    find.groups = &(char *){TEXT("c")};
-    find.n_groups = 1;
-    (void)ask(METADATA_GROUP, &find, 0);
+    (void)caller_find_coordinator(s.caller, s.consumer.group);
     commit(&s.consumer, BILLS, s.topics[BILLS].start);
     create_share_group();
     commit(&s.share, CHORES, s.topics[CHORES].start);
@@ -566,6 +522,7 @@ static void strike(struct fleet *c)
         total += steps[i].weight;
     }
     s.caller->fault_percent = (unsigned)draw(0, 4);
+    fleet_swarm_begin(c);
     for (unsigned n = c->params->mixed ? MIXED_STEPS : STEPS; n > 0; n--) {
         size_t i = 0;
         for (uint64_t dice = draw(0, total - 1); dice >= steps[i].weight; i++) {
@@ -579,8 +536,9 @@ static void strike(struct fleet *c)
         sim_world_run_for(c->world, draw(0, 60) * SIM_MS);
     }
     s.caller->fault_percent = 0;
+    fleet_swarm_await_end(c);
     fleet_end_faults(c);
-    if (metadata_fsm_version(await_metadata()) >= GROUP_ACCOUNT_VERSION) {
+    if (metadata_fsm_version(fleet_await_metadata(s.fleet)) >= GROUP_ACCOUNT_VERSION) {
         delete_topic(&s.consumer);
     }
 }
@@ -592,5 +550,8 @@ static void heal(struct fleet *c)
     await_fit(&s.share, true);
 }
 
-const struct fleet_feature feature_account = {
-    .start = start, .strike = strike, .heal = heal, .topics = "bills,c.failed,c.retry,dlq.c,dlq.other,chores"};
+const struct fleet_feature feature_account = {.start = start,
+                                              .strike = strike,
+                                              .heal = heal,
+                                              .readable = "bills",
+                                              .topics = "bills,c.failed,c.retry,dlq.c,dlq.other,chores"};

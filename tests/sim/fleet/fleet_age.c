@@ -10,6 +10,7 @@
 #include "raft/group/internal.h"
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/oracle/oracle_internal.h"
+#include "tests/sim/world/impl.h"
 
 #define OLD_SEEDS 8 /* one in so many */
 #define LIMIT_31 (INT64_C(1) << 31)
@@ -56,11 +57,6 @@ static void make_old(struct fleet *c)
 
 const struct fleet_feature feature_old = {.configure = make_old};
 
-void fleet_age_end(void)
-{
-    old_fleet = NULL;
-}
-
 void fleet_age_count(struct fleet *c)
 {
     struct oracle *o = c->oracle;
@@ -103,7 +99,7 @@ int __wrap_group_found(struct group_host *host, const struct group_params *param
 
 int __wrap_group_found(struct group_host *host, const struct group_params *params, struct group **out)
 {
-    if (old_fleet == NULL) {
+    if (old_fleet == NULL || sim_node_id(sim_loop_of(host->env)->node) >= old_fleet->n) { /* a second cluster is new */
         return __real_group_found(host, params, out);
     }
     int rv = group_join(host, params, out);

@@ -6,8 +6,6 @@
 
 /* Whether this ordinary seed is old without --old. */
 bool fleet_age_is_drawn(uint64_t seed);
-/* From now on, groups are founded as in a new cluster. */
-void fleet_age_end(void);
 /* Counts the limits that have been passed so far. */
 void fleet_age_count(struct fleet *c);
 

@@ -9,7 +9,6 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_backup.h"
-#include "tests/sim/fleet/fleet_age.h"
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_segments.h"
@@ -112,12 +111,13 @@ static bool is_on(const struct metadata_fsm *m)
            cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) != NEVER_MS;
 }
 
-/* Odd seeds are encrypted, unless backups begin in an older cluster version. */
+/* Half of the runs are encrypted, unless backups begin in an older cluster version. */
 static bool needs_configs(struct fleet_backup *b, const struct metadata_fsm *m)
 {
     if (!b->has_chosen_encryption) {
         b->has_chosen_encryption = true;
-        b->oracle.is_encrypted = b->fleet->params->seed % 2 == 1 && metadata_fsm_version(m) >= BUCKET_KEY_VERSION;
+        b->oracle.is_encrypted =
+            fleet_choice(b->fleet, "encryption", 2) == 1 && metadata_fsm_version(m) >= BUCKET_KEY_VERSION;
     }
     return is_on(m) != (b->on && !b->paused) ||
            (b->oracle.is_encrypted &&
@@ -315,7 +315,6 @@ static void restore_and_free(struct fleet *c)
         if (c->params->tier) {
             oracle_tier_close(c->oracle);
         }
-        fleet_age_end();
         drill_run(&c->backup->drill, c);
         oracle_backup_close(&c->backup->oracle);
         free(c->backup);

@@ -213,7 +213,8 @@ static bool on_step(struct workload *w, const struct teller *t)
     if (t->transfers.n >= TRANSACTIONS && w->healed_ns == 0) {
         w->healed_ns = sim_world_now(c->world);
     }
-    if (w->healed_ns == 0 && node != NULL && c->params->seed % OVERTAKE_EVERY == 0 && overtake_offsets(c, node, t)) {
+    if (w->healed_ns == 0 && node != NULL && fleet_choice(c, "overtaken offsets", OVERTAKE_EVERY) == 0 &&
+        overtake_offsets(c, node, t)) {
         return false; /* the teller must not rest now */
     }
     if (w->healed_ns == 0 && node != NULL && c->backup != NULL && hold_markers(c, node, t)) {
@@ -313,10 +314,10 @@ static void draw(struct fleet *c, struct sim_params *sim)
     b->percent = c->params->mixed ? 0 : (unsigned)fleet_draw(c, 2, 20);
     c->config = (struct fleet_settings){.seeds = NODES, .log_file_bytes = 256u << 10, .cache_bytes = 1u << 20};
     c->config.is_short = !c->params->mixed && !c->params->outage;
-    fleet_set_shards(c, c->params->seed % 8 == 7 ? 2 : 1);
+    fleet_set_shards(c, fleet_choice(c, "shards", 8) == 7 ? 2 : 1);
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = 2048, .state_percent = 50};
-    c->config.snapshots.segment_bytes = 256U << (c->params->seed % 5);
-    c->config.snapshots.always_merges = c->params->seed % 7 < 4;
+    c->config.snapshots.segment_bytes = 256U << fleet_choice(c, "segment bytes", 5);
+    c->config.snapshots.always_merges = fleet_choice(c, "merges", 7) < 4;
     coordinator_config_default(&c->config.groups);
     c->workload = (struct workload){.n_nodes = NODES, .replication = NODES};
     fleet_draw_racks(c);
@@ -367,22 +368,24 @@ static void await_work(struct fleet *c)
 static void start_teller(struct fleet *c)
 {
     const struct fleet_params *params = c->params;
-    bool old = params->clients != NULL ? strcmp(params->clients, "old") == 0 : params->seed / 2 % 2 == 0;
+    bool old = params->clients != NULL ? strcmp(params->clients, "old") == 0 : fleet_choice(c, "old clients", 2) == 0;
 
     c->workload.on_step = params->mixed ? NULL : on_step;
-    c->workload.habit = !old ? HABIT_VERSION_2 : params->seed % 3 == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
+    c->workload.habit = !old ? HABIT_VERSION_2 : fleet_choice(c, "habit", 3) == 0 ? HABIT_JAVA_3 : HABIT_LIBRDKAFKA;
     (void)fleet_clients_start(c, "teller", &client_teller, 1);
 }
 
-const struct fleet_feature feature_bank = {.start = start_teller, .strike = await_work, .topics = TRANSFERS_TOPIC};
+const struct fleet_feature feature_bank = {
+    .start = start_teller, .strike = await_work, .readable = TRANSFERS_TOPIC, .topics = TRANSFERS_TOPIC};
 
 static void configure_queues(struct fleet *c)
 {
     struct fleet_params *params = c->params;
 
-    params->libcairn = params->libcairn || (params->mixed && params->seed / 4 % 4 == 0);
-    fleet_set_shards(c, params->seed % 3 == 0 ? 2 : 1);
-    c->config.cache_bytes = params->seed % 5 == 0 ? 4096 : c->config.cache_bytes; /* so records come from the disk */
+    params->libcairn = params->libcairn || (params->mixed && fleet_choice(c, "libcairn queues", 4) == 0);
+    fleet_set_shards(c, fleet_choice(c, "shards", 3) == 0 ? 2 : 1);
+    c->config.cache_bytes =
+        fleet_choice(c, "small cache", 5) == 0 ? 4096 : c->config.cache_bytes; /* so records come from the disk */
     c->workload.on_change = on_change;
     c->workload.request_timeout_ms = params->mixed ? c->workload.request_timeout_ms : 1000;
     c->workload.outage_ns = params->outage ? sim_world_now(c->world) + 3660 * SIM_S : 0;
@@ -397,4 +400,5 @@ static void start_clerk(struct fleet *c)
 const struct fleet_feature feature_queues = {.configure = configure_queues,
                                              .start = start_clerk,
                                              .strike = await_work,
+                                             .readable = "jobs",
                                              .topics = "jobs,dlq.s,s.retry,o.failed,o.retry,dlq.o"};

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/native/merge.h"
+#include "proto/native/operate.pb-c.h"
 #include "tests/sim/fleet/fleet_bank.h"
 
 #define TICK_MS 2
@@ -12,6 +13,8 @@
 #define CONNECT_NS SIM_S
 #define PAUSE_NS (300 * SIM_MS)
 #define LIMIT_NS (120 * SIM_S)
+#define CONFIGS_MAX 8
+#define TEXT(text) ((char *)(uintptr_t)(text))
 
 static void forget_answer(struct caller *c)
 {
@@ -106,6 +109,7 @@ const void *caller_try(struct caller *c, const struct caller_request *request)
 
     forget_answer(c);
     c->request = request;
+    c->may_be_stale = fleet_has_deposed_leader(f);
     c->status = ERR_LEADER_NOT_READY;
     c->node = leader_of(f, request->group);
     c->state = c->node != 0 ? CALLER_SENDING : CALLER_IDLE;
@@ -116,11 +120,13 @@ const void *caller_try(struct caller *c, const struct caller_request *request)
         sim_world_run_for(f->world, fleet_draw(f, 0, 3000) * SIM_US);
         f->bank.group = request->group;
         bank_fault(f, NULL);
+        c->may_be_stale = true;
         c->fault_ns = sim_world_now(f->world);
     }
     if (!sim_world_run_until_true(f->world, is_answered, c, LIMIT_NS)) {
         oracle_violation(f->oracle, "a request of the script neither ends nor times out");
     }
+    c->may_be_stale |= fleet_has_deposed_leader(f);
     if (c->status == 0 || c->status == request->expected_error) {
         return c->answer;
     }
@@ -143,4 +149,50 @@ const void *caller_ask(struct caller *c, const struct caller_request *request)
                              ((const ProtobufCMessage *)request->message)->descriptor->short_name, err_name(c->status));
         }
     }
+}
+
+void caller_set_group_config(struct caller *c, const char *group, const char *name, const char *value)
+{
+    Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
+    Cairn__Native__KeyValue change = CAIRN__NATIVE__KEY_VALUE__INIT;
+    char key[80];
+
+    (void)snprintf(key, sizeof key, "group.%s.%s", group, name);
+    change.key = key;
+    change.value = TEXT(value);
+    m.changes = &(Cairn__Native__KeyValue *){&change};
+    m.n_changes = 1;
+    (void)caller_ask(c, &(struct caller_request){.group = METADATA_GROUP, .message = &m});
+}
+
+void caller_create_topic(struct caller *c, const char *name, const char *const settings[][2], size_t n)
+{
+    Cairn__Native__CreateTopicRequest m = CAIRN__NATIVE__CREATE_TOPIC_REQUEST__INIT;
+    Cairn__Native__KeyValue configs[CONFIGS_MAX];
+    Cairn__Native__KeyValue *pointers[CONFIGS_MAX];
+
+    assert(n <= CONFIGS_MAX);
+    for (size_t i = 0; i < n; i++) {
+        pointers[i] = &configs[i];
+        cairn__native__key_value__init(&configs[i]);
+        configs[i].key = TEXT(settings[i][0]);
+        configs[i].value = TEXT(settings[i][1]);
+    }
+    m.name = TEXT(name);
+    m.partitions = 1;
+    m.replication = c->fleet->workload.replication;
+    m.configs = pointers;
+    m.n_configs = n;
+    (void)caller_ask(
+        c, &(struct caller_request){.group = METADATA_GROUP, .message = &m, .expected_error = ERR_TOPIC_EXISTS});
+}
+
+uint64_t caller_find_coordinator(struct caller *c, const char *group)
+{
+    Cairn__Native__FindCoordinatorRequest m = CAIRN__NATIVE__FIND_COORDINATOR_REQUEST__INIT;
+
+    m.groups = &(char *){TEXT(group)};
+    m.n_groups = 1;
+    (void)caller_ask(c, &(struct caller_request){.group = METADATA_GROUP, .message = &m});
+    return fleet_coordinator(fleet_await_metadata(c->fleet), group);
 }

@@ -10,6 +10,7 @@ struct caller {
     unsigned fault_percent; /* of the requests */
     uint64_t fault_ns;      /* when the last one struck */
     bool in_doubt;          /* an attempt of the last call has failed, and may have had its effect */
+    bool may_be_stale;      /* a deposed leader may have given a part of the last answer */
     const uint8_t *payload; /* of the last answer */
     size_t payload_size;
     /* private */
@@ -36,5 +37,10 @@ struct caller *caller_start(struct fleet *c, const char *host);
 const void *caller_try(struct caller *c, const struct caller_request *request);
 /* Repeats the request until it succeeds. If the expected error has no message, the answer is NULL. */
 const void *caller_ask(struct caller *c, const struct caller_request *request);
+
+/* With one partition, and these @n pairs of key and value. */
+void caller_create_topic(struct caller *c, const char *name, const char *const settings[][2], size_t n);
+uint64_t caller_find_coordinator(struct caller *c, const char *group); /* returns its Raft group */
+void caller_set_group_config(struct caller *c, const char *group, const char *name, const char *value);
 
 #endif

@@ -96,7 +96,7 @@ void fleet_put_back_copy(struct fleet *c)
     struct fleet_node *blind = &c->nodes[(n->i + 1) % c->n];
     unsigned starts = (unsigned)fleet_draw(c, 1, 2);
     bool all_restart = fleet_draw(c, 0, 1) == 1;
-    bool is_snapshot = (c->params->seed >> 6) % 2 == 1;
+    bool is_snapshot = fleet_choice(c, "disk snapshot", 2) == 1;
 
     if (is_snapshot) {
         copy_while_running(c, n, blind);

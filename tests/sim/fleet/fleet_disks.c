@@ -11,9 +11,10 @@
 /* In two of five seeds, every other node. */
 static bool has_log_dirs(const struct fleet_node *n)
 {
-    uint64_t seed = n->cluster->params->seed;
+    const struct fleet *c = n->cluster;
 
-    return !n->cluster->config.one_directory && seed % 5 >= 3 && (seed / 5 + n->i) % 2 == 0;
+    return !c->config.one_directory && fleet_choice(c, "log dirs", 5) >= 3 &&
+           (fleet_choice(c, "nodes with log dirs", 2) + n->i) % 2 == 0;
 }
 
 void fleet_disks_add(struct fleet_node *n)

@@ -1,15 +1,17 @@
 /* Chooses the features of a run, takes them through its phases, and counts which of them have met. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/sim/fleet/fleet_features.h"
+#include "tests/sim/oracle/oracle_check.h"
 
 #define MIX_FEATURES_MAX 4
 
-enum role { WORKLOAD, SCENE, CLIENT, OPERATOR, ADDITION, ROLES };
+enum role { WORKLOAD, SCENE, CLIENT, READER, OPERATOR, ADDITION, ROLES };
 
 static const struct row {
     const char *name;
@@ -40,13 +42,33 @@ static void switch_on(struct fleet_params *params, size_t row)
 /* NULL: they can be combined. */
 static const char *exclusion(size_t a, size_t b)
 {
-#define FEATURE(name, role, help)
 #define EXCLUDES(x, y, reason)                                                                                         \
     if ((rows[a].hooks == &feature_##x && rows[b].hooks == &feature_##y) ||                                            \
         (rows[b].hooks == &feature_##x && rows[a].hooks == &feature_##y)) {                                            \
         return reason;                                                                                                 \
     }
 #include "tests/sim/fleet/features.def"
+    return NULL;
+}
+
+/* NULL: they must share a partition in some mix. */
+static const char *reason_apart(size_t a, size_t b)
+{
+    static const struct {
+        const struct fleet_feature *hooks;
+        const char *others;
+        const char *reason;
+    } apart[] = {
+#define APART(name, names, reason) {&feature_##name, names, reason},
+#include "tests/sim/fleet/features.def"
+    };
+
+    for (size_t i = 0; i < sizeof apart / sizeof *apart; i++) {
+        if ((apart[i].hooks == rows[a].hooks && sim_swarm_named(apart[i].others, rows[b].name)) ||
+            (apart[i].hooks == rows[b].hooks && sim_swarm_named(apart[i].others, rows[a].name))) {
+            return apart[i].reason;
+        }
+    }
     return NULL;
 }
 
@@ -86,13 +108,32 @@ static unsigned count_roles(const struct fleet_params *params, unsigned n[ROLES]
     return sum;
 }
 
-/* Seeds 1 to PAIRS have each pair once, and so has each later block. The blocks are rotated, because much else depends
- * on the remainders of a seed. */
+/* Seeds 1 to PAIRS have each pair once, and so has each later block. The blocks are rotated, because the scenes of
+ * "full" and "partial" follow from the remainders of a seed. */
 static void find_pair(uint64_t seed, size_t *a, size_t *b)
 {
     *a = (seed - 1 + (seed - 1) / PAIRS) % PAIRS;
     for (*b = 1; *a >= *b; ++*b) {
         *a -= *b;
+    }
+}
+
+static bool has_writer(const struct fleet_params *params)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (is_on(params, i) && rows[i].hooks->readable != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void fleet_each_readable_topic(struct fleet *c, void (*visit)(struct fleet *c, const char *topic))
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (is_on(c->params, i) && rows[i].hooks->readable != NULL) {
+            visit(c, rows[i].hooks->readable);
+        }
     }
 }
 
@@ -111,16 +152,23 @@ void fleet_features_choose(struct fleet_params *params, bool draws)
         switch_on(params, b);
     }
     unsigned scripts = n[WORKLOAD] + n[SCENE];
-    params->mixed = params->mixed || draws || n[CLIENT] > 0 || scripts > 1 || (scripts == 1 && n[OPERATOR] > 0) ||
-                    (n[SCENE] == 1 && n[ADDITION] > params->old);
+    params->mixed = params->mixed || draws || n[CLIENT] + n[READER] > 0 || scripts > 1 ||
+                    (scripts == 1 && n[OPERATOR] > 0) || (n[SCENE] == 1 && n[ADDITION] > params->old);
     while (params->mixed) {
         unsigned sum = count_roles(params, n);
         bool has_load = n[WORKLOAD] + n[SCENE] + n[CLIENT] > 0;
         size_t row = sim_rng_below(&rng, ROWS);
-        if (sum >= wanted && has_load) {
+        bool fits;
+        if (n[READER] > 0 && !has_writer(params)) {
+            fits = rows[row].hooks->readable != NULL;
+        } else if (!has_load) {
+            fits = rows[row].role == WORKLOAD;
+        } else if (sum < wanted) {
+            fits = rows[row].role != READER || has_writer(params);
+        } else {
             break;
         }
-        if ((has_load || rows[row].role == WORKLOAD) && conflict(params, row) == NULL) {
+        if (fits && conflict(params, row) == NULL) {
             switch_on(params, row);
         }
     }
@@ -158,12 +206,43 @@ void fleet_pairs_print(void)
             continue;
         }
         printf("%s+%s seed %u ", rows[a].name, rows[b].name, seed);
+        if (reason_apart(a, b) != NULL) {
+            printf("apart (%s) ", reason_apart(a, b));
+        }
         fleet_features_choose(&params, true);
         fleet_features_print(&params);
     }
 }
 
 /* ---- counting ---- */
+
+/* "": no row names it. */
+static const char *feature_of_file(const char *file)
+{
+#define CHECKS(name, files)                                                                                            \
+    if (sim_swarm_named(files, file)) {                                                                                \
+        return #name;                                                                                                  \
+    }
+#include "tests/sim/fleet/features.def"
+    return "";
+}
+
+void fleet_checks_print(const struct fleet_params *params)
+{
+    for (struct oracle_check **at = oracle_checks_begin; at < oracle_checks_end; at++) {
+        const struct oracle_check *check = *at;
+        const char *file = strrchr(check->file, '/') + 1;
+        char features[64];
+        bool applies = true;
+        (void)snprintf(features, sizeof features, "%s%s%s", feature_of_file(file), check->with[0] != '\0' ? "," : "",
+                       check->with);
+        for (size_t i = 0; i < ROWS; i++) {
+            applies = applies && (is_on(params, i) || !sim_swarm_named(features, rows[i].name));
+        }
+        printf("check\t%" PRIu64 "\t%d\t%s\t%s\t%s: %s\n", check->count, applies, features, check->rarity, file,
+               check->format);
+    }
+}
 
 void fleet_note_pairs(struct fleet *c, const struct metadata_fsm *m)
 {
@@ -208,6 +287,7 @@ static void run_phase(struct fleet *c, const struct fleet_cluster *cluster, size
 {
     const struct fleet_feature *all[2 + ROWS] = {&cluster->hooks, &fleet_mixed};
     size_t n = c->params->mixed ? 2 : 1;
+    bool goes_up = hook == offsetof(struct fleet_feature, stop) || hook == offsetof(struct fleet_feature, verify);
 
     for (size_t i = 0; i < ROWS; i++) {
         if (is_on(c->params, i)) {
@@ -215,7 +295,7 @@ static void run_phase(struct fleet *c, const struct fleet_cluster *cluster, size
         }
     }
     for (size_t i = 0; i < n; i++) {
-        const struct fleet_feature *f = all[hook == offsetof(struct fleet_feature, verify) ? n - 1 - i : i];
+        const struct fleet_feature *f = all[goes_up ? n - 1 - i : i];
         fleet_phase run = *(const fleet_phase *)((const char *)f + hook);
         if (run != NULL) {
             run(c);
@@ -249,6 +329,7 @@ void fleet_run(struct fleet_params *params, struct fleet_result *result)
     run_phase(c, cluster, offsetof(struct fleet_feature, start));
     run_phase(c, cluster, offsetof(struct fleet_feature, strike));
     run_phase(c, cluster, offsetof(struct fleet_feature, heal));
+    c->workload.stop |= params->mixed;
     run_phase(c, cluster, offsetof(struct fleet_feature, stop));
     run_phase(c, cluster, offsetof(struct fleet_feature, verify));
     c->over = true;

@@ -17,6 +17,7 @@
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/fleet/fleet_topics.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_erasure.h"
 #include "tests/sim/workload/removed.h"
 
@@ -469,7 +470,7 @@ static void change(struct lane *lane, struct target *t)
     uint64_t dice = client_random(e->net, 100);
 
     if (e->phase == DELETING) { /* without new records, nothing but the round causes a pass */
-        dice = t->topic == JOBS || (t->topic == LEDGER && e->fleet->params->seed % 3 == 0) ? 99 : 0;
+        dice = t->topic == JOBS || (t->topic == LEDGER && fleet_choice(e->fleet, "erasure scene", 3) == 0) ? 99 : 0;
     } else if (e->phase == WAITING) {
         dice = 20;
     }
@@ -601,8 +602,8 @@ static void start(struct fleet *c)
     assert(e != NULL);
     *e = (struct fleet_erase){
         .fleet = c, .machine = sim_node_new(c->world, "e0"), .held = -1, .producer.producer_id = -1};
-    e->has_outage = c->params->seed % 3 == 1;
-    e->has_deadline = c->params->seed % 4 == 2 && !c->params->backup && !c->params->tier;
+    e->has_outage = fleet_choice(c, "erasure scene", 3) == 1;
+    e->has_deadline = fleet_choice(c, "erasure deadline", 4) == 2 && !c->params->backup && !c->params->tier;
     for (size_t i = 0; i < sizeof e->lanes / sizeof *e->lanes; i++) {
         e->lanes[i].erase = e;
     }
@@ -662,8 +663,10 @@ static void check_unwanted_replicas_hold(struct env *env, void *data)
                               .rounds = {.newest = c->erase->searched[0] + 1, .group_end = UINT64_MAX}};
 
     shard_run_own(shard, &poll.op, erase_poll_run);
-    if (partition_next(shard, NULL) != NULL && poll.holds[0].reason != ERASE_UNWANTED) {
-        oracle_violation(c->oracle, "erasure: a replica that should be deleted does not hold up the round");
+    if (partition_next(shard, NULL) != NULL) {
+        ORACLE_CHECK_RARE("random runs and runs with a bucket leave it out", c->oracle,
+                          poll.holds[0].reason == ERASE_UNWANTED,
+                          "erasure: a replica that should be deleted does not hold up the round");
     }
 }
 
@@ -671,16 +674,17 @@ static void check_unwanted_replicas_hold(struct env *env, void *data)
 static void verify(struct fleet *c)
 {
     struct fleet_erase *e = c->erase;
+    bool is_random_run = c->swarm != NULL && !c->params->mixed;
 
     if (c->backup != NULL) {
         c->backup->healed = true;
         c->backup->fault_ns = 0;
     }
     e->phase = WRITING;
-    e->blocks_ledger = c->params->seed % 3 == 2 && !c->params->mixed && !c->params->tier;
+    e->blocks_ledger = fleet_choice(c, "erasure scene", 3) == 2 && !c->params->mixed && !c->params->tier;
     sim_world_run_for(c->world, WORK_NS);
-    if (e->has_outage && c->swarm == NULL) {
-        struct fleet_node *away = &c->nodes[c->params->seed / 3 % c->n];
+    if (e->has_outage && !is_random_run) {
+        struct fleet_node *away = &c->nodes[fleet_choice(c, "absent node", c->n)];
         sim_node_kill(away->machine, SIM_END_POWER);
         sim_world_run_for(c->world, 3 * WORK_NS);
         fleet_node_start(away);
@@ -690,7 +694,7 @@ static void verify(struct fleet *c)
     delete_and_await_round(c, e);
     sim_world_run_for(c->world, c->params->tier ? WORK_NS : SIM_S / 2); /* for the last reads */
     sim_node_kill(e->machine, SIM_END_KILL);
-    if (c->swarm == NULL && c->backup == NULL && c->nodes[0].node != NULL) {
+    if (!is_random_run && c->backup == NULL && c->nodes[0].node != NULL) {
         (void)sim_node_call(c->nodes[0].machine, check_unwanted_replicas_hold, c);
     }
 }

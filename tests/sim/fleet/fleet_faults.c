@@ -122,7 +122,7 @@ void fleet_clocks_start(struct fleet *c, uint64_t begin_ns)
         sim_world_at(c->world, begin_ns, clock_jumps, c);
     }
     if (c->params->faults != NULL && cluster_may(c, "rate")) {
-        sim_world_at(c->world, begin_ns, change_clock_rate, &c->nodes[c->params->seed % c->n]);
+        sim_world_at(c->world, begin_ns, change_clock_rate, &c->nodes[fleet_choice(c, "wrong clock rate", c->n)]);
     }
     oracle_one_clock_is_off(c->oracle, !all_off);
 }

@@ -15,7 +15,8 @@ struct fleet_feature {
     fleet_phase heal;      /* the faults are over: awaits progress */
     fleet_phase stop;      /* ends the workload */
     fleet_phase verify;
-    fleet_phase free; /* all nodes are down */
+    fleet_phase free;     /* all nodes are down */
+    const char *readable; /* a topic that it writes and never deletes, for "readers"; NULL: none */
     /* Where it is active, for counting pairs: in the @topics with these names (separated by commas), or where @acts_on
      * says so. With neither, on every partition. */
     const char *topics;
@@ -25,7 +26,7 @@ struct fleet_feature {
 #define FEATURE(name, role, help) extern const struct fleet_feature feature_##name;
 #include "tests/sim/fleet/features.def"
 
-/* Its hooks run before those of the features, and its verify after theirs. */
+/* Its hooks run before those of the features, and its stop and verify after theirs. */
 struct fleet_cluster {
     void (*draw)(struct fleet *c, struct sim_params *sim); /* c->n, c->config, c->workload and the world */
     struct fleet_feature hooks;
@@ -36,6 +37,7 @@ extern const struct fleet_cluster cluster_short;   /* fleet_bank.c */
 extern const struct fleet_cluster cluster_partial; /* fleet_partial.c */
 extern const struct fleet_feature fleet_mixed;     /* fleet_topics.c: what every mix has beside its features */
 
+void fleet_each_readable_topic(struct fleet *c, void (*visit)(struct fleet *c, const char *topic));
 /* Note which features are active on which partitions now. */
 void fleet_note_pairs(struct fleet *c, const struct metadata_fsm *m);
 

@@ -15,6 +15,7 @@
 #include "tests/sim/fleet/fleet_backup.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_full_client.h"
+#include "tests/sim/workload/removed.h"
 #include "tests/sim/world/bucket.h"
 
 #define FILE_BYTES (128 << 10)
@@ -152,6 +153,15 @@ static bool is_operated(const struct full *f, unsigned i, unsigned number)
     return p != NULL && (metadata_replica_on(p, i + 1) == NULL || (p->moves && f->fleet->workload.operating));
 }
 
+/* While an operator changes the members of one group after the other, some follower always lacks the last change. */
+static bool is_behind(const struct fleet *c, const struct partition *p, const struct group_info *info)
+{
+    if (c->workload.operating && (c->params->renewals || c->params->moves)) {
+        return partition_fsm_high_watermark(p->fsm) < removed_end(c->oracle, p->replica.id);
+    }
+    return info->applied < oracle_committed(c->oracle, p->replica.id);
+}
+
 static bool all_have_caught_up(const struct full *f)
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {
@@ -168,7 +178,7 @@ static bool all_have_caught_up(const struct full *f)
                 return false;
             }
             group_info(p->replica.group, &info);
-            if (info.applied < oracle_committed(f->fleet->oracle, p->replica.id)) {
+            if (is_behind(f->fleet, p, &info)) {
                 return false;
             }
             check_readable(f, p, &info);
@@ -549,13 +559,15 @@ static void configure(struct fleet *c)
     f->small = (unsigned)fleet_draw(c, 0, c->n - 1);
     f->by_disk = f->scene != SHRINKS && fleet_draw(c, 0, 3) == 0 && !c->params->grow;
     fleet_set_shards(c, (uint32_t)fleet_draw(c, 1, 2));
+    c->config.are_shards_final = true;
     c->config.one_directory = true;
     /* In small files, headers take so much room that the cleaner would never rest. */
     f->room_bytes = (int64_t)ROOM_BYTES << full_is_steady(f);
     c->config.log_file_bytes = (uint64_t)FILE_BYTES << full_is_steady(f);
     c->config.log_reserve_bytes = RESERVE_BYTES;
     c->config.snapshots = (struct group_snapshot_limits){.min_bytes = SNAPSHOT_BYTES / (c->params->mixed ? 8 : 1)};
-    c->config.snapshots.segment_bytes = full_is_steady(f) && c->params->seed % 3 == 0 ? UINT32_MAX : FILE_BYTES;
+    c->config.snapshots.segment_bytes =
+        full_is_steady(f) && fleet_choice(c, "whole extracts", 3) == 0 ? UINT32_MAX : FILE_BYTES;
     f->keys = fleet_draw(c, 0, 3) == 0 ? ORACLE_KEYS : ROOM_BYTES / 100 * LIVE_PERCENT / VALUE_BYTES / f->partitions;
     c->workload.request_timeout_ms = MAX(c->workload.request_timeout_ms, REQUEST_MS);
     f->machine = sim_node_new(c->world, "filler");

@@ -48,6 +48,7 @@ struct fleet_machine {
 /* The configuration of the nodes, drawn from the seed. */
 struct fleet_settings {
     uint32_t shards;
+    bool are_shards_final; /* the limits of small logs were computed for them */
     unsigned seeds; /* this many nodes found the cluster */
     uint64_t log_file_bytes;
     uint64_t log_reserve_bytes; /* 0: the usual one */
@@ -93,6 +94,8 @@ struct fleet {
     struct fleet_erase *erase;   /* likewise */
     struct full *full;
     struct partial *partial;
+    struct readers *readers;
+    struct standby *standby;
     struct bank bank;
     const char *pinned; /* a topic whose replicas must stay where they are for now; NULL: none */
     unsigned n_met;
@@ -110,10 +113,14 @@ struct fleet {
     bool over; /* nobody is started again */
 };
 
+/* A setting of the run, in [0, @n). It depends only on the seed and @name, so settings with different names are
+ * independent, and a new one changes no other. */
+uint32_t fleet_choice(const struct fleet *c, const char *name, uint32_t n);
+
 /* In these runs the nodes have certificates, and TLS between them is switched on and off. */
 static inline bool fleet_has_tls(const struct fleet *c)
 {
-    return c->config.tls || c->params->seed % 7 == 6;
+    return c->config.tls || fleet_choice(c, "tls", 7) == 6;
 }
 
 static inline struct fleet *fleet_of(struct workload *w)
@@ -124,7 +131,9 @@ static inline struct fleet *fleet_of(struct workload *w)
 /* Renewals need a second shard. */
 static inline void fleet_set_shards(struct fleet *c, uint32_t shards)
 {
-    c->config.shards = c->params->renewals ? 2 : shards;
+    if (!c->config.are_shards_final) {
+        c->config.shards = c->params->renewals ? 2 : shards;
+    }
 }
 
 /* fleet.c: steps that mixes share with random runs. */
@@ -140,7 +149,8 @@ void fleet_draw_racks(struct fleet *c);
 void fleet_draw_world(struct fleet *c, struct sim_params *sim);
 void fleet_draw_clocks(struct fleet *c);
 void fleet_draw_moves(struct fleet *c);
-void fleet_draw_lies(struct fleet *c, struct sim_swarm_knobs *k);
+void fleet_draw_swarm(struct fleet *c, struct sim_swarm_knobs *k, uint64_t begin_ns, uint64_t end_ns);
+void fleet_set_disk_errors(struct fleet *c, bool on);                 /* of writes and syncs, on all nodes */
 void fleet_choose_faults(struct fleet *c, struct sim_swarm_knobs *k); /* keep only the faults that --faults names */
 bool cluster_may(const struct fleet *c, const char *kind);
 
@@ -166,7 +176,7 @@ struct fleet_node *fleet_grow_with_lost_log(struct fleet *c);
 /* Whether the nodes scrub their logs, again and again. */
 static inline bool fleet_scrubs(const struct fleet *c)
 {
-    return c->params->seed % 4 == 1 || c->config.lies;
+    return fleet_choice(c, "scrubs", 4) == 1 || c->config.lies;
 }
 void fleet_check_sends(struct fleet *c); /* at the end, when all nodes are down */
 bool fleet_may_lie(void *data); /* the cluster's; for sim_swarm_lies_while() */

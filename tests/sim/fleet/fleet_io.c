@@ -308,7 +308,8 @@ static void on_hub_turn(struct env_hook *hook)
 
 static void watch_threads(struct fleet_node *n, struct io_threads *io)
 {
-    node_conns(n->node)->params.delegate_after = 1 + (uint32_t)((n->cluster->params->seed + n->i) % DELEGATE_AFTER_MAX);
+    node_conns(n->node)->params.delegate_after =
+        1 + (fleet_choice(n->cluster, "delegation", DELEGATE_AFTER_MAX) + n->i) % DELEGATE_AFTER_MAX;
     n->io.hub_hook.run = on_hub_turn;
     env_hook_add(io->env, &n->io.hub_hook);
     for (uint32_t i = 0; i < io->count; i++) {

@@ -15,9 +15,12 @@
 static uint32_t failure_detection_ms(const struct fleet_node *n)
 {
     static const uint32_t times_ms[] = {TRANSPORT_SILENT_MS, 1700, TRANSPORT_SILENT_MAX_MS};
-    uint64_t seed = n->cluster->params->seed;
+    const struct fleet *c = n->cluster;
 
-    return seed % 5 == 3 && !n->cluster->params->zones ? times_ms[(seed + n->i) % 3] : 0;
+    if (fleet_choice(c, "detection differs", 5) != 0 || c->params->zones) {
+        return 0;
+    }
+    return times_ms[(fleet_choice(c, "detection time", 3) + n->i) % 3];
 }
 
 /* Each sync takes longer than an election, so writes of a deposed leader are still under way when it is replaced.
@@ -35,7 +38,6 @@ static void configure(struct fleet_node *n, struct node_params *p)
     static const uint64_t sort_after_ms[] = {2000, 0, 21600000, 21600000, 21600000};
     const struct fleet *c = n->cluster;
     struct cluster_params *cluster = &p->control.cluster;
-    uint64_t seed = c->params->seed;
 
     fleet_disk_stalls(n, false);
     p->console = c->params->zones; /* automatic rebalancing asks the nodes through it */
@@ -56,21 +58,21 @@ static void configure(struct fleet_node *n, struct node_params *p)
     cluster->shards = c->config.shards;
     cluster->log_file_bytes = c->config.log_file_bytes;
     cluster->log_reserve_bytes = c->config.log_reserve_bytes != 0 ? c->config.log_reserve_bytes : 16U << 20;
-    cluster->log_tuning = (struct wal_tuning){.direct = seed % 7 > 1,
-                                              .sort_after_ms = sort_after_ms[seed % 5],
+    cluster->log_tuning = (struct wal_tuning){.direct = fleet_choice(c, "direct writes", 7) > 1,
+                                              .sort_after_ms = sort_after_ms[fleet_choice(c, "sorting", 5)],
                                               .scrub_ms = fleet_scrubs(c) ? 10000 : 0,
-                                              .first_read_bytes = (seed % 4) << 16,
-                                              .open_files_max = (uint32_t)(seed % 11),
-                                              .small_pages = seed % 3 != 0};
+                                              .first_read_bytes = fleet_choice(c, "first read", 4) << 16,
+                                              .open_files_max = fleet_choice(c, "open files", 11),
+                                              .small_pages = fleet_choice(c, "small pages", 3) != 0};
     cluster->cache_max_bytes = c->config.cache_bytes;
     cluster->snapshots = c->config.snapshots;
     cluster->election_timeout_ms = c->config.election_timeout_ms;
     cluster->failure_detection_ms = failure_detection_ms(n);
-    cluster->crowd_groups = seed % 11 >= 7;
+    cluster->crowd_groups = fleet_choice(c, "crowded groups", 11) >= 7;
     cluster->heartbeat_ms = c->config.heartbeat_ms;
     cluster->groups = &c->config.groups;
     cluster->replay_bytes_per_s = 1U << 20;
-    cluster->inspect_workers = (uint32_t)(seed % 9);
+    cluster->inspect_workers = fleet_choice(c, "inspect workers", 9);
     cluster->retention_check_ms = 500;
     fleet_disks_prepare(n, cluster);
 }
@@ -190,6 +192,8 @@ struct fleet_machine *fleet_machine_add(struct fleet *c, const char *host)
 void fleet_machine_start(struct fleet_machine *m)
 {
     struct sim_program program = {machine_begin, machine_ended, m};
+
+    assert(m->n <= CLUSTER_KINDS_MAX);
     if (!sim_node_running(m->machine)) {
         sim_node_start(m->machine, &program);
     }

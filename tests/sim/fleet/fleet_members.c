@@ -177,7 +177,7 @@ static void lose_disk(struct fleet *c, struct fleet_node *n)
 
 uint32_t fleet_older_version(const struct fleet *c)
 {
-    return METADATA_COMMAND_VERSION - 1 - (uint32_t)(c->params->seed >> 4 & 1);
+    return METADATA_COMMAND_VERSION - 1 - fleet_choice(c, "older version", 2);
 }
 
 /* One node after the other becomes the newer program, and some go back. */

@@ -402,7 +402,7 @@ struct sim_cluster *fleet_open(const struct fleet_config *config)
         struct fleet_node *n = &sim->nodes[i];
         char host[SIM_HOST_MAX];
 
-        (void)snprintf(host, sizeof host, "%c%u", config->world != NULL ? 'r' : 'n', i + 1);
+        (void)snprintf(host, sizeof host, "%c%u", config->world != NULL ? config->host_letter : 'n', i + 1);
         n->sim = sim;
         n->i = i;
         n->id = i + 1;

@@ -34,11 +34,12 @@ struct fleet_config {
     uint64_t seed;
     unsigned nodes;
     const struct sim_params *params; /* of the new world; NULL: the defaults */
-    struct sim_world *world; /* not NULL: a second cluster in this world, on the hosts r1, r2, ... instead of n1, ... */
-    bool trace;              /* print the logs and what the oracles see; so does CAIRN_TEST_LOG in the environment */
-    bool has_workload;       /* simulated clients tell the oracles of each topic that they delete */
-    bool control_only;       /* nodes consist of node/control and what is below it, without a service or listeners */
-    bool starts;             /* fleet_open() starts the nodes; otherwise the owner does */
+    struct sim_world *world;         /* not NULL: a second cluster in this world */
+    char host_letter;                /* of that cluster; the hosts of the first one are n1, n2, ... */
+    bool trace;        /* print the logs and what the oracles see; so does CAIRN_TEST_LOG in the environment */
+    bool has_workload; /* simulated clients tell the oracles of each topic that they delete */
+    bool control_only; /* nodes consist of node/control and what is below it, without a service or listeners */
+    bool starts;       /* fleet_open() starts the nodes; otherwise the owner does */
     const struct fleet_ops *ops;
     void *data;
 };

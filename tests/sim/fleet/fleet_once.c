@@ -39,7 +39,7 @@ static void await(struct fleet *c, struct charges *all, bool (*reached)(struct f
  * have no second replica to repair it from. */
 static void rot(struct fleet *c)
 {
-    unsigned i = (unsigned)(c->params->seed % c->n);
+    unsigned i = fleet_choice(c, "bad disk", c->n);
     struct partition *p = c->params->moves ? NULL : fleet_partition_on(c, i, c->bank.group);
 
     for (const struct sealed_file *f = p == NULL ? NULL : sealed_files(p->replica.group); f != NULL; f = f->next) {
@@ -183,13 +183,19 @@ static void free_once(struct fleet *c)
     free(c->workload.charges);
 }
 
+static bool deduplicates(const struct fleet *c, const struct metadata_partition *p)
+{
+    return p->topic->rules.once.window_ms != 0;
+}
+
 const struct fleet_feature feature_once = {.configure = configure_once,
                                            .start = start_once,
                                            .strike = strike_once,
                                            .heal = heal_once,
                                            .verify = verify_once,
                                            .free = free_once,
-                                           .topics = CHARGES_TOPIC};
+                                           .readable = CHARGES_TOPIC,
+                                           .acts_on = deduplicates};
 
 /* ---- --schedule -------------------------------------------------------------------------------------------------- */
 
@@ -217,7 +223,7 @@ static void configure_schedule(struct fleet *c)
     all->timeouts->oracle = c->oracle;
     all->timeouts->target_has_once = fleet_draw(c, 0, 2) == 0;
     c->config.cache_bytes = fleet_draw(c, 0, 1) == 0 ? 4096 : 1u << 20;
-    fleet_set_shards(c, c->params->seed % 3 == 0 ? 2 : 1);
+    fleet_set_shards(c, fleet_choice(c, "shards", 3) == 0 ? 2 : 1);
 }
 
 static void start_schedule(struct fleet *c)
@@ -265,4 +271,5 @@ const struct fleet_feature feature_schedule = {.configure = configure_schedule,
                                                .heal = heal_schedule,
                                                .verify = verify_schedule,
                                                .free = free_schedule,
+                                               .readable = TIMEOUTS_TARGET,
                                                .topics = TIMEOUTS_TOPIC "," TIMEOUTS_TARGET};

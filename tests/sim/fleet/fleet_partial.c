@@ -541,7 +541,7 @@ static const struct scene *choose_scene(const struct fleet_params *params)
     if (params->scene != NULL) {
         return partial_scene(params->scene, params->seed);
     }
-    bool uses_kafka = params->bank || params->once || params->schedule || params->streams;
+    bool uses_kafka = params->bank || params->once || params->schedule || params->streams || params->standby;
 
     for (uint64_t i = params->seed;; i++) {
         const struct scene *s = partial_scene("any", i);

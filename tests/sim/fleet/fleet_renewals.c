@@ -9,10 +9,13 @@
 #include "proto/native/operate.pb-c.h"
 #include "tests/sim/fleet/fleet_features.h"
 #include "tests/sim/fleet/fleet_topics.h"
+#include "tests/sim/oracle/oracle_check.h"
 
 #define TICK_MS 150
 #define CANCEL_EVERY 12             /* requests */
 #define AFTER_FAULTS_NS (2 * SIM_S) /* so that a run whose faults leave no time for a renewal has some, too */
+#define ASKING_MAX 3
+#define NOTICED_NS (7 * SIM_S) /* a node knows by then that a stall has ended, even after the longest pause */
 #define END_LIMIT_NS (90 * SIM_S)
 #define LOOK_NS (100 * SIM_MS)
 
@@ -22,11 +25,16 @@ struct renewer {
     struct client_tick tick;
     unsigned asking; /* requests under way */
     bool ended;
+    struct move {
+        struct renewer *renewer; /* NULL: this one is free */
+        unsigned node;
+        uint64_t sent_ns;
+    } moves[ASKING_MAX];
 };
 
 unsigned fleet_renewals_node_to_wipe(const struct fleet *c, unsigned drawn)
 {
-    return c->params->renewals ? (unsigned)(c->params->seed % c->n) : drawn;
+    return c->params->renewals ? fleet_choice(c, "bad disk", c->n) : drawn;
 }
 
 /* A group of two voters stops if one loses data. So where one disk may do that, only its replicas move. */
@@ -67,8 +75,10 @@ static void cancel_done(void *data, int status, const struct frame *frame)
 
 static void move_done(void *data, int status, const struct frame *frame)
 {
-    struct renewer *r = data;
+    struct move *move = data;
+    struct renewer *r = move->renewer;
 
+    move->renewer = NULL;
     r->asking--;
     if (status != 0 || frame->header.status != 0) {
         return;
@@ -80,10 +90,16 @@ static void move_done(void *data, int status, const struct frame *frame)
     }
     int error = (int)answer->moves[0]->error;
     bool has_too_few_replicas = error == ERR_REFUSED && (r->fleet->workload.moves || r->fleet->workload.members);
-    bool is_disk_stalled = error == ERR_IO && strstr(answer->moves[0]->text, "disk hangs") != NULL;
-    if (error != 0 && error != ERR_NOT_FOUND && error != ERR_VERSION && !has_too_few_replicas && !is_disk_stalled &&
-        !err_retriable(error)) {
-        oracle_violation(r->fleet->oracle, "a move between shards is refused: %s", answer->moves[0]->text);
+    if (error == ERR_IO && strstr(answer->moves[0]->text, "disk hangs") != NULL) {
+        uint64_t stall_ns = sim_node_last_stall_ns(r->fleet->nodes[move->node - 1].machine);
+        ORACLE_CHECK_RARE("a move must meet a stall of seconds", r->fleet->oracle,
+                          stall_ns != 0 && stall_ns + NOTICED_NS > move->sent_ns,
+                          "node %u refuses a move because its disk hangs, but that disk has not stalled", move->node);
+    } else {
+        ORACLE_CHECK(r->fleet->oracle,
+                     error == 0 || error == ERR_NOT_FOUND || error == ERR_VERSION || has_too_few_replicas ||
+                         err_retriable(error),
+                     "a move between shards is refused: %s", answer->moves[0]->text);
     }
     cairn__native__move_replicas_response__free_unpacked(answer, NULL);
 }
@@ -97,7 +113,7 @@ static void renewer_tick(void *data)
     uint32_t partition;
 
     r->ended |= !w->operating && w->healed_ns != 0 && sim_world_now(w->world) > w->healed_ns + AFTER_FAULTS_NS;
-    if (r->ended || r->asking > 2) {
+    if (r->ended || r->asking == ASKING_MAX) {
         return;
     }
     if (w->mixed) {
@@ -133,7 +149,14 @@ static void renewer_tick(void *data)
     move.has_shard = true;
     move.shard = draw_shard(r, node, topic, partition);
     move.timeout_ms = w->request_timeout_ms;
-    r->asking += client_request(r->net, node, CALL_MOVE_REPLICAS, &move.base, NULL, 0, timeout_ms, move_done, r) == 0;
+    struct move *slot = r->moves;
+    while (slot->renewer != NULL) {
+        slot++;
+    }
+    if (client_request(r->net, node, CALL_MOVE_REPLICAS, &move.base, NULL, 0, timeout_ms, move_done, slot) == 0) {
+        *slot = (struct move){r, node, sim_world_now(w->world)};
+        r->asking++;
+    }
 }
 
 static void *renewer_start(struct env *env, struct workload *w)

@@ -111,7 +111,7 @@ static void check_led(const struct look *look, unsigned except, unsigned slow, c
 
 void fleet_sleeps(struct fleet *c)
 {
-    struct fleet_node *n = &c->nodes[(c->params->seed >> 3) % c->n];
+    struct fleet_node *n = &c->nodes[fleet_choice(c, "sleeping node", c->n)];
     struct fleet_node *other = &c->nodes[(n->i + 1) % c->n];
     struct look look;
 

@@ -37,9 +37,9 @@ static void configure(struct fleet *c)
     assert(threads != NULL);
     threads->partitions = (unsigned)fleet_draw(c, 2, 7);
     threads->standbys = (unsigned)fleet_draw(c, 1, 2);
-    threads->static_members = c->params->seed % 4 == 0;
+    threads->static_members = fleet_choice(c, "static threads", 4) == 0;
     c->workload.stream_threads = threads;
-    fleet_set_shards(c, c->params->seed % 3 == 0 ? 2 : 1);
+    fleet_set_shards(c, fleet_choice(c, "shards", 3) == 0 ? 2 : 1);
 }
 
 static void start(struct fleet *c)

@@ -9,6 +9,8 @@
 #include "proto/base/crc32c.h"
 #include "tests/sim/fleet/fleet_bank.h"
 #include "tests/sim/fleet/fleet_partial.h"
+#include "tests/sim/fleet/fleet_swarm.h"
+#include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/workload/removed.h"
 
 #define TICK_MS 100
@@ -34,6 +36,36 @@ const struct metadata_fsm *fleet_metadata(const struct fleet *c)
         }
     }
     return newest;
+}
+
+const struct metadata_fsm *fleet_await_metadata(struct fleet *c)
+{
+    while (fleet_metadata(c) == NULL) {
+        fleet_start_nodes(c);
+        sim_world_run_for(c->world, 10 * SIM_MS);
+    }
+    return fleet_metadata(c);
+}
+
+const struct metadata_topic *fleet_await_topic(struct fleet *c, const char *name)
+{
+    uint64_t end_ns = sim_world_now(c->world) + START_LIMIT_NS;
+
+    while (metadata_fsm_topic_named(fleet_await_metadata(c), name) == NULL) {
+        if (sim_world_now(c->world) > end_ns) {
+            oracle_violation(c->oracle, "no progress: the topic %s is not created", name);
+        }
+        sim_world_run_for(c->world, 10 * SIM_MS);
+    }
+    return metadata_fsm_topic_named(fleet_metadata(c), name);
+}
+
+/* As service_internal_group(). */
+uint64_t fleet_coordinator(const struct metadata_fsm *m, const char *group)
+{
+    const struct metadata_topic *t = metadata_fsm_coordinators(m);
+
+    return t->partitions[crc32c(0, group, strlen(group)) % t->n_partitions].group;
 }
 
 uint64_t fleet_group(const struct fleet *c, const char *topic, uint32_t partition)
@@ -65,6 +97,33 @@ unsigned fleet_leader_of(const struct fleet *c, uint64_t group)
         }
     }
     return 0;
+}
+
+struct leader_search {
+    struct oracle *oracle;
+    bool has_deposed;
+};
+
+static void note_if_deposed(void *data, struct group *g)
+{
+    struct leader_search *search = data;
+    struct group_info info;
+
+    group_info(g, &info);
+    search->has_deposed |= info.ready && info.commit < oracle_committed(search->oracle, info.group);
+}
+
+bool fleet_has_deposed_leader(const struct fleet *c)
+{
+    struct leader_search search = {.oracle = c->oracle};
+
+    for (const struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        struct shards *shards = n->node == NULL || n->stopping ? NULL : cluster_shards(node_cluster(n->node));
+        for (uint32_t i = 0; shards != NULL && i < shards_count(shards); i++) {
+            group_host_each(shard_host(shards_at(shards, i)), note_if_deposed, &search);
+        }
+    }
+    return search.has_deposed;
 }
 
 bool fleet_has_replica(const struct fleet *c, unsigned i, uint64_t group)
@@ -106,6 +165,7 @@ struct topic_draw {
     bool is_due;
     bool tiers;
     bool compacts;
+    bool deduplicates;
     int64_t retention_bytes; /* -1: as it was created */
     uint64_t segment_bytes;
 };
@@ -126,6 +186,7 @@ static struct topic_draw draw_topic(const struct fleet *c, const struct metadata
     if (sim_rng_below(&rng, 4) >= (params->retention ? 3 : 1) && !params->full) {
         d.retention_bytes = -1;
     }
+    d.deduplicates = sim_rng_below(&rng, 4) < (params->once ? 3 : 1);
     d.is_due = d.is_due && strcmp(t->name, FLEET_FULL_TOPIC) != 0;
     return d;
 }
@@ -161,6 +222,19 @@ static void alter_done(void *data, int status, const struct frame *frame)
     }
 }
 
+static bool can_deduplicate(struct oracle *o, const struct metadata_topic *t)
+{
+    const struct history *h = oracle_history(o, t->partitions[0].group);
+    struct record first;
+
+    if (h->n == 0 || metadata_topic_config_set(t, "once.by") != NULL ||
+        metadata_topic_config_set(t, "errors.deadletterqueue.group.enable") != NULL) {
+        return false;
+    }
+    history_read(o, &h->records[0], &first);
+    return record_has_header(first, (const uint8_t *)CLIENT_UNIQUE_HEADER, strlen(CLIENT_UNIQUE_HEADER), false);
+}
+
 /* What its creator has chosen stays. A compacted topic refuses records without keys, and neither a tiered topic nor one
  * for retries or dead letters can be compacted. */
 static void alter_topic(struct owner *o, const struct metadata_topic *t)
@@ -176,11 +250,14 @@ static void alter_topic(struct owner *o, const struct metadata_topic *t)
                                        {"segment.bytes", segment},
                                        {"segment.ms", "300"},
                                        {"delete.retention.ms", "1000"}};
+    static const char *const once[][2] = {{"once.by", "header:" CLIENT_UNIQUE_HEADER}, {"once.window.ms", "5000"}};
 
     (void)snprintf(retention, sizeof retention, "%" PRId64, d.retention_bytes);
     (void)snprintf(segment, sizeof segment, "%" PRIu64, d.segment_bytes);
     if (d.is_due && lacks_retention(&d, t)) {
         o->is_asking = client_alter_topic(o->net, t->name, settings, 1, alter_done, o) == 0;
+    } else if (d.deduplicates && can_deduplicate(o->fleet->oracle, t)) {
+        o->is_asking = client_alter_topic(o->net, t->name, once, 2, alter_done, o) == 0;
     } else if (is_open && d.compacts && strcmp(t->name, "t0") != 0 /* only some of its producers have keys */ &&
                !t->rules.tier.enabled && removed_pick_key(o->fleet->oracle, t->partitions[0].group, 0, &key) > 0) {
         o->is_asking = client_alter_topic(o->net, t->name, settings + 1, 4, alter_done, o) == 0;
@@ -256,7 +333,8 @@ static void configure(struct fleet *c)
     w->slowdown = c->params->partial ? 8 : 2; /* a partial failure takes minutes */
     w->batch_gap_ms = client_pace_ms(w, 60);
     w->request_timeout_ms = w->request_timeout_ms != 0 ? w->request_timeout_ms : 1000;
-    w->keys_in_transactions = c->params->seed % 3 == 0;
+    w->keys_in_transactions = fleet_choice(c, "keys in transactions", 3) == 0;
+    fleet_swarm_configure(c);
 }
 
 static void start(struct fleet *c)
@@ -277,6 +355,10 @@ static void heal(struct fleet *c)
 /* A partial failure comes first, and must be the only fault until its node has been named. */
 static void strike(struct fleet *c)
 {
+    if (!c->params->account) { /* its script acts only in its own turn, and takes the swarm there */
+        fleet_swarm_begin(c);
+        fleet_swarm_await_end(c);
+    }
     for (unsigned i = 0; i < FAULTS && !c->params->partial; i++) {
         sim_world_run_for(c->world, SIM_S / 2);
         const struct metadata_partition *p = fleet_pick_partition(c, sim_rng_next(&c->rng));
@@ -311,7 +393,8 @@ static bool has_retention(const struct fleet *c, const struct metadata_partition
     return p->topic->rules.retention_bytes >= 0;
 }
 
-const struct fleet_feature feature_retention = {.start = start_expiring, .acts_on = has_retention};
+const struct fleet_feature feature_retention = {
+    .start = start_expiring, .readable = "expiring", .acts_on = has_retention};
 
 static void start_keeper(struct fleet *c)
 {
@@ -323,4 +406,5 @@ static bool is_compacted(const struct fleet *c, const struct metadata_partition 
     return p->topic->rules.compacts;
 }
 
-const struct fleet_feature feature_compaction = {.start = start_keeper, .acts_on = is_compacted};
+const struct fleet_feature feature_compaction = {
+    .start = start_keeper, .readable = ORACLE_KEYS_TOPIC, .acts_on = is_compacted};

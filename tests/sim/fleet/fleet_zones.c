@@ -43,7 +43,7 @@ void fleet_zones_configure(struct fleet *c, struct sim_params *sim)
 
     fleet_set_racks(c, RACKS);
     sim->net.latency_max_ns = 2 * SIM_MS;
-    f->seeds = (c->params->seed >> 1) % 2 == 0 ? RACKS : first_nodes(c);
+    f->seeds = fleet_choice(c, "founders", 2) == 0 ? RACKS : first_nodes(c);
     f->election_timeout_ms = f->heartbeat_ms = 0;
     f->disk_errors = f->read_errors = f->wipe = f->lies = f->copy = f->quiet_day = false;
 }

@@ -547,19 +547,19 @@ static void member_open(struct members *all, struct member *m, const char *group
     config.fetch_max_bytes = 200000;
     snprintf(config.group.id, sizeof config.group.id, "%s", group);
     config.group.auto_commit = false;
-    config.done_by_record = oracle_seed(all->w->oracle) % 2 == 0;
+    config.done_by_record = client_choice(all->w, "done by record", 2) == 0;
     config.group.session_timeout_ms = (uint32_t)real_draw(all->env, 1000, 4000);
     config.group.heartbeat_interval_ms = config.group.session_timeout_ms / (uint32_t)real_draw(all->env, 3, 8);
     config.group.max_poll_interval_ms = (uint32_t)real_draw(all->env, 1000, 4000);
-    if (oracle_seed(all->w->oracle) % 3 == 0) {
+    if (client_choice(all->w, "cooperative", 3) == 0) {
         config.group.assignors[0] = ASSIGNOR_COOPERATIVE_STICKY;
         config.group.assignor_count = 1;
     }
     /* In a fifth of the seeds all members speak the new protocol. In another fifth every second one does, and the group
      * changes its type as they come and go. */
-    if (oracle_seed(all->w->oracle) % 5 >= 3 && !all->w->upgrades) {
+    if (client_choice(all->w, "group protocol", 5) >= 3 && !all->w->upgrades) {
         group_set_managed(all->ledger);
-        config.group.managed = oracle_seed(all->w->oracle) % 5 == 4 || m->number % 2 == 0;
+        config.group.managed = client_choice(all->w, "group protocol", 5) == 4 || m->number % 2 == 0;
         snprintf(config.group.remote_assignor, sizeof config.group.remote_assignor, m->number % 3 == 0 ? "range" : "uniform");
     }
     rv = consumer_new(&m->driver.engine, NULL, &config, &m->lib);

@@ -1,4 +1,6 @@
 #include "tests/sim/oracle/account_oracle.h"
+#include "tests/sim/oracle/oracle_check.h"
+#include "tests/sim/oracle/oracle_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,10 +26,8 @@ static void check_warning(struct oracle *o, const Cairn__Native__GroupLag *lag, 
 {
     bool warns = has_alarm(lag, code);
 
-    if (warns != (records > 0)) {
-        oracle_violation(o, "account: group %s has %" PRId64 " such records, and %s warning %s", lag->group, records,
-                         warns ? "the" : "no", code);
-    }
+    ORACLE_CHECK(o, warns == (records > 0), "account: group %s has %" PRId64 " such records, and %s warning %s",
+                 lag->group, records, warns ? "the" : "no", code);
 }
 
 /* Every dropped record is reported. A note is enough only if members have asked for each of them. */
@@ -40,15 +40,12 @@ static void check_drops(struct oracle *o, const struct account_ledger *l, const 
     for (size_t i = 0; i < lag->n_notes; i++) {
         reported |= strcmp(lag->notes[i], code) == 0;
     }
-    if (reported != (a->dropped_records > 0)) {
-        oracle_violation(o, "account: group %s has dropped %" PRId64 " records, and has %s finding %s", l->group,
-                         a->dropped_records, reported ? "the" : "no", code);
-    }
-    if (a->rejected_records > l->rejections || a->rejected_records > a->dropped_records) {
-        oracle_violation(
-            o, "account: group %s counts %" PRId64 " of %" PRId64 " drops as rejected, after %" PRId64 " rejections",
-            l->group, a->rejected_records, a->dropped_records, l->rejections);
-    }
+    ORACLE_CHECK(o, reported == (a->dropped_records > 0),
+                 "account: group %s has dropped %" PRId64 " records, and has %s finding %s", l->group,
+                 a->dropped_records, reported ? "the" : "no", code);
+    ORACLE_CHECK(o, a->rejected_records <= l->rejections && a->rejected_records <= a->dropped_records,
+                 "account: group %s counts %" PRId64 " of %" PRId64 " drops as rejected, after %" PRId64 " rejections",
+                 l->group, a->rejected_records, a->dropped_records, l->rejections);
     check_warning(o, lag, code, a->dropped_records - a->rejected_records);
 }
 
@@ -64,8 +61,8 @@ bool ledger_fits(struct oracle *o, struct account_ledger *l, const Cairn__Native
                    " unread, %" PRId64 " retrying, %" PRId64 " dead, %" PRId64 " dropped and %" PRId64 " lost",
                    l->group, l->least, l->most, a->complete ? "complete" : "incomplete", a->unread_records,
                    a->retrying_records, a->dead_letters, a->dropped_records, a->lost_records);
-    if (a->complete && is_current && sum < l->least) {
-        oracle_violation(o, "account: %s", why);
+    if (a->complete && ORACLE_JUDGES(o, account, is_current)) {
+        ORACLE_CHECK(o, sum >= l->least, "account: records are left out: %s", why);
     }
     if (!a->complete && l->purge_alarm != NULL) {
         return has_alarm(lag, l->purge_alarm) && sum <= l->most + l->last_counted;

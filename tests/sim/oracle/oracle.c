@@ -80,11 +80,6 @@ struct oracle_counts *oracle_counts(struct oracle *o)
     return &o->counts;
 }
 
-uint64_t oracle_seed(const struct oracle *o)
-{
-    return o->seed;
-}
-
 int64_t oracle_first_offset(const struct oracle *o)
 {
     return o->first_offset;

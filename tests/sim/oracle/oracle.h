@@ -32,6 +32,7 @@
     ORACLE_CASES(X, cut)                                                                                               \
     ORACLE_CASES(X, restore)                                                                                           \
     ORACLE_CASES(X, restored_state)                                                                                    \
+    ORACLE_CASES(X, account)                                                                                           \
     X(turns)                                                                                                           \
     X(elections)          /* leaders seen, all groups */                                                               \
     X(leader_changes)     /* ... beside each group's first */                                                          \
@@ -50,6 +51,9 @@
     X(txn_successors)                                                                                                  \
     X(queue_attempts)                                                                                                  \
     X(queue_moves) /* records */                                                                                       \
+    X(repeated_reports)                                                                                                \
+    X(reader_crashes)                                                                                                  \
+    X(standby_records)                                                                                                 \
     X(restores)                                                                                                        \
     X(restore_strikes)                                                                                                 \
     X(restores_opened_early)                                                                                           \
@@ -217,7 +221,6 @@ struct oracle_stream; /* what one producer sends to one partition in one epoch: 
 struct oracle *oracle_new(struct sim_world *world, uint64_t seed, unsigned nodes);
 void oracle_free(struct oracle *o);
 struct oracle_counts *oracle_counts(struct oracle *o);
-uint64_t oracle_seed(const struct oracle *o);
 void oracle_violation(struct oracle *o, const char *fmt, ...) __attribute__((format(printf, 2, 3), noreturn));
 /* Prints what happened, with the time. Only with --trace. */
 void oracle_trace(struct oracle *o, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

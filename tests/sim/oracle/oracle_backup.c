@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/fsm/metadata/metadata_fsm.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_encryption.h"
 #include "tests/sim/oracle/oracle_internal.h"
 #include "tests/sim/oracle/oracle_segments.h"
@@ -25,10 +26,8 @@ static const struct sim_bucket_object *need(const struct oracle_backup *b, const
 
     snprintf(key, sizeof key, ORACLE_BUCKET_KEY "%s", object_name_format(&b->cluster, name, text));
     object = sim_bucket_find(b->oracle->world, key);
-    if (object == NULL) {
-        oracle_violation(b->oracle, "backup: point %" PRIu64 " needs %s, which is missing", point->self.name.point,
-                         key);
-    }
+    ORACLE_CHECK(b->oracle, object != NULL, "backup: point %" PRIu64 " needs %s, which is missing",
+                 point->self.name.point, key);
     return object;
 }
 
@@ -51,10 +50,10 @@ const struct point *oracle_backup_previous(const struct oracle_backup *b, const 
 {
     const struct point *previous = find(b, point->previous.name.point);
 
-    if (point->previous.name.point != 0 &&
-        (previous == NULL || memcmp(&previous->self, &point->previous, sizeof previous->self) != 0)) {
-        oracle_violation(b->oracle, "backup: point %" PRIu64 " follows one that was never in the bucket",
-                         point->self.name.point);
+    if (point->previous.name.point != 0) {
+        ORACLE_CHECK(b->oracle,
+                     previous != NULL && memcmp(&previous->self, &point->previous, sizeof previous->self) == 0,
+                     "backup: point %" PRIu64 " follows one that was never in the bucket", point->self.name.point);
     }
     return previous;
 }
@@ -75,13 +74,11 @@ static void check_entry(struct walk *w, const struct entry *entry)
     const struct seen_group *g = oracle_group(w->backup->oracle, w->row->group);
     const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
 
-    if (c == NULL || c->term != entry->term || c->entry->crc != entry->crc ||
-        (w->index != UINT64_MAX && entry->index != w->index + 1)) {
-        oracle_violation(w->backup->oracle,
-                         "backup: point %" PRIu64 " has entry %" PRIu64 ".%" PRIu64 " of group %" PRIu64
-                         " after %" PRIu64 ": that is not the next committed one",
-                         w->point->self.name.point, entry->index, entry->term, g->id, w->index);
-    }
+    bool is_next = w->index == UINT64_MAX || entry->index == w->index + 1;
+    ORACLE_CHECK(w->backup->oracle, c != NULL && c->term == entry->term && c->entry->crc == entry->crc && is_next,
+                 "backup: point %" PRIu64 " has entry %" PRIu64 ".%" PRIu64 " of group %" PRIu64 " after %" PRIu64
+                 ": that is not the next committed one",
+                 w->point->self.name.point, entry->index, entry->term, g->id, w->index);
     w->index = entry->index;
 }
 
@@ -93,11 +90,11 @@ static void walk_block(struct walk *w, const Cairn__Bucket__Block *block, const 
 
     assert(entries != NULL && buf != NULL);
     memcpy(buf->data, bytes, block->size);
-    if (object_block_check(block, buf->data) != 0 ||
-        (cipher_is_on(cipher) && cipher_decrypt(cipher, block->offset, buf->data, block->size, block->tag.data) != 0) ||
-        object_block_entries(block, buf, buf->data, entries) != 0) {
-        oracle_violation(w->backup->oracle, "backup: a block of group %" PRIu64 " cannot be read", block->group);
-    }
+    bool is_readable = object_block_check(block, buf->data) == 0 &&
+                       (!cipher_is_on(cipher) ||
+                        cipher_decrypt(cipher, block->offset, buf->data, block->size, block->tag.data) == 0) &&
+                       object_block_entries(block, buf, buf->data, entries) == 0;
+    ORACLE_CHECK(w->backup->oracle, is_readable, "backup: a block of group %" PRIu64 " cannot be read", block->group);
     w->index = block->kind == BLOCK_STATE ? UINT64_MAX : w->index;
     w->bytes += block->size;
     for (uint32_t i = 0; i < block->entries; i++) {
@@ -115,10 +112,9 @@ static Cairn__Bucket__Footer *footer_of(const struct walk *w, const struct objec
     const struct sim_bucket_object *object = need(w->backup, w->point, &ref->name);
     Cairn__Bucket__Footer *footer = NULL;
 
-    if (object->size != object_size(ref) ||
-        object_footer_read(&w->backup->cluster, ref, object->data + ref->footer_offset, &footer) != 0) {
-        oracle_violation(w->backup->oracle, "backup: %s is not what its reference says", object->key);
-    }
+    bool is_readable = object->size == object_size(ref) &&
+                       object_footer_read(&w->backup->cluster, ref, object->data + ref->footer_offset, &footer) == 0;
+    ORACLE_CHECK(w->backup->oracle, is_readable, "backup: %s is not what its reference says", object->key);
     *bytes = object->data;
     return footer;
 }
@@ -154,11 +150,10 @@ static void walk_copy(struct walk *w)
         walk_object(w, &part);
     }
     walk_object(w, &copy->last_part);
-    if (footer->n_references != copy->last_part.name.part || w->bytes != copy->bytes ||
-        (w->index != UINT64_MAX && w->index != copy->index)) {
-        oracle_violation(w->backup->oracle, "backup: the full copy of group %" PRIu64 " is not what its row says",
-                         w->row->group);
-    }
+    ORACLE_CHECK(w->backup->oracle,
+                 footer->n_references == copy->last_part.name.part && w->bytes == copy->bytes &&
+                     (w->index == UINT64_MAX || w->index == copy->index),
+                 "backup: the full copy of group %" PRIu64 " is not what its row says", w->row->group);
     object_footer_free(footer);
     w->index = copy->index;
     w->bytes = 0;
@@ -198,14 +193,13 @@ static void check_row(const struct oracle_backup *b, const struct point *point, 
         walk_object(&w, &point->packs[i]);
     }
     first_pack = first_pack == 0 && w.bytes > 0 ? point->self.name.point : first_pack;
-    if (row->copy.last_part.name.point < copy_before || w.index != row->index || w.bytes != row->pack_bytes ||
-        first_pack != row->first_pack || row->index > g->n_committed ||
-        (row->index > 0 && committed_at(g, row->index)->term != row->term)) {
-        oracle_violation(b->oracle,
-                         "backup: point %" PRIu64 " has group %" PRIu64 " up to %" PRIu64 ".%" PRIu64
-                         ", but its objects lead to %" PRIu64,
-                         point->self.name.point, row->group, row->index, row->term, w.index);
-    }
+    ORACLE_CHECK(b->oracle,
+                 row->copy.last_part.name.point >= copy_before && w.index == row->index && w.bytes == row->pack_bytes &&
+                     first_pack == row->first_pack && row->index <= g->n_committed &&
+                     (row->index == 0 || committed_at(g, row->index)->term == row->term),
+                 "backup: point %" PRIu64 " has group %" PRIu64 " up to %" PRIu64 ".%" PRIu64
+                 ", but its objects lead to %" PRIu64,
+                 point->self.name.point, row->group, row->index, row->term, w.index);
 }
 
 /* ---- expiry and deletion ----------------------------------------------------------------------------------------- */
@@ -219,10 +213,9 @@ static void check_expiry(struct oracle_backup *b, const struct point *point)
         has_complete = has_complete || at->complete;
     }
     for (; at != NULL; at = oracle_backup_previous(b, at)) {
-        if (point->age_ms - at->age_ms < b->retention_ms || (at->complete && !has_complete)) {
-            oracle_violation(b->oracle, "backup: point %" PRIu64 " lets point %" PRIu64 " expire too early",
-                             point->self.name.point, at->self.name.point);
-        }
+        ORACLE_CHECK(b->oracle, point->age_ms - at->age_ms >= b->retention_ms && (!at->complete || has_complete),
+                     "backup: point %" PRIu64 " lets point %" PRIu64 " expire too early", point->self.name.point,
+                     at->self.name.point);
     }
     /* A restore that began with an unexpired point has the delay to finish. */
     at = point;
@@ -246,10 +239,9 @@ static void check_release(struct oracle_backup *b, uint64_t floor, int64_t time_
     }
     for (; at != NULL && at->self.name.point >= b->promised; at = oracle_backup_previous(b, at)) {
         int64_t age_ms = newest->age_ms - at->age_ms + (time_ms > newest->time_ms ? time_ms - newest->time_ms : 0);
-        if (age_ms < b->retention_ms || (at->complete && !has_complete)) {
-            oracle_violation(b->oracle, "backup: a full bucket gives up point %" PRIu64 " too early",
-                             at->self.name.point);
-        }
+        ORACLE_CHECK_RARE("the bucket must stay full until a point expires", b->oracle,
+                          age_ms >= b->retention_ms && (!at->complete || has_complete),
+                          "backup: a full bucket gives up point %" PRIu64 " too early", at->self.name.point);
     }
     oracle_trace(b->oracle, "backup: the bucket is full, and the floor becomes %" PRIu64, floor);
     b->promised = floor;
@@ -317,9 +309,8 @@ static void add_point(struct oracle_backup *b, const struct object_name *name, c
     struct point *point;
     size_t at = b->n_points;
 
-    if (point_decode(&b->cluster, name, object->data, object->size, &point) != 0) {
-        oracle_violation(b->oracle, "backup: %s cannot be read", object->key);
-    }
+    int rv = point_decode(&b->cluster, name, object->data, object->size, &point);
+    ORACLE_CHECK(b->oracle, rv == 0, "backup: %s cannot be read", object->key);
     (void)oracle_cipher(b->oracle, &point->encryption, object->data + point->self.footer_offset,
                         point->self.footer_size);
     points = (struct point **)realloc((void *)b->points, ++b->n_points * sizeof(void *));
@@ -352,9 +343,8 @@ void oracle_backup_look(struct oracle_backup *b)
 {
     struct sim_world *world = b->oracle->world;
 
-    if (sim_bucket_counts(world)->replaced > 0) {
-        oracle_violation(b->oracle, "backup: an object was replaced by other bytes (I11)");
-    }
+    ORACLE_CHECK(b->oracle, sim_bucket_counts(world)->replaced == 0,
+                 "backup: an object was replaced by other bytes (I11)");
     for (size_t i = 0; i < sim_bucket_size(world); i++) {
         const struct sim_bucket_object *object = sim_bucket_at(world, i);
         struct object_name name;

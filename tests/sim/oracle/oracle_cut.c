@@ -11,6 +11,7 @@
 #include "node/fsm/txn/txns.h"
 #include "proto/base/crc32c.h"
 #include "tests/sim/oracle/oracle_backup.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #define IDS_MAX 256 /* transactional ids of a coordinator that are followed */
@@ -68,12 +69,9 @@ static struct cut_times times_of(struct oracle *o, const struct point *point)
     return t;
 }
 
-static void complain(struct oracle *o, const struct point *point, const struct seen_group *g, uint64_t index,
-                     const char *what)
-{
-    oracle_violation(o, "backup: point %" PRIu64 ", entry %" PRIu64 " of group %" PRIu64 ": %s", point->self.name.point,
-                     index, g->id, what);
-}
+/* The format and the arguments of a message. */
+#define AT_ENTRY(p, g, index, what)                                                                                    \
+    "backup: point %" PRIu64 ", entry %" PRIu64 " of group %" PRIu64 ": " what, (p)->self.name.point, index, (g)->id
 
 static bool is_listed(const struct point *point, const struct seen_txn *txn)
 {
@@ -100,8 +98,9 @@ static void check_decided(struct oracle *o, const struct point *point, const str
             continue;
         }
         ids[n++] = txn->id;
-        if (txn->commits && !is_listed(point, txn)) {
-            complain(o, point, g, i, "the commit is decided, but not listed");
+        if (txn->commits) {
+            ORACLE_CHECK_WITH(bank, o, is_listed(point, txn),
+                              AT_ENTRY(point, g, i, "the commit is decided, but not listed"));
         }
     }
     (void)ORACLE_JUDGES(o, cut, n < IDS_MAX);
@@ -111,17 +110,23 @@ static void check_group(struct oracle *o, const struct point *point, const struc
 {
     const struct seen_group *g = oracle_group(o, row->group);
     bool coordinator = metadata_is_coordinator(row->group);
+    uint64_t progress = row->index;               /* the last entry in the point that may tell of any */
+    uint64_t commit = index_after(g, row->index); /* the first commit after the point */
 
-    for (uint64_t i = row->index; i > g->skipped && committed_at(g, i)->entry->event > t.first_lacked; i--) {
-        if (coordinator || committed_at(g, i)->entry->is_queue_command) {
-            complain(o, point, g, i, "it may tell of progress whose records the point lacks");
-        }
+    while (progress > g->skipped && !coordinator && !committed_at(g, progress)->entry->is_queue_command &&
+           committed_at(g, progress)->entry->event > t.first_lacked) {
+        progress--;
     }
-    for (uint64_t i = index_after(g, row->index); i <= g->n_committed && committed_at(g, i)->entry->event < t.last_held;
-         i++) {
-        if (committed_at(g, i)->entry->txn.commits) {
-            complain(o, point, g, i, "the point lacks this commit, but may have some of its markers");
-        }
+    if (progress > g->skipped && t.first_lacked != UINT64_MAX) {
+        ORACLE_CHECK(o, committed_at(g, progress)->entry->event <= t.first_lacked,
+                     AT_ENTRY(point, g, progress, "it may tell of progress whose records the point lacks"));
+    }
+    while (commit <= g->n_committed && !committed_at(g, commit)->entry->txn.commits) {
+        commit++;
+    }
+    if (commit <= g->n_committed) {
+        ORACLE_CHECK_WITH(bank, o, committed_at(g, commit)->entry->event >= t.last_held,
+                          AT_ENTRY(point, g, commit, "the point lacks this commit, but may have some of its markers"));
     }
     if (coordinator) {
         check_decided(o, point, g, row->index);

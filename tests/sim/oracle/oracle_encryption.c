@@ -7,6 +7,7 @@
 
 #include "node/service/keyring/service_keyring.h"
 #include "proto/base/cursor.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 const struct keyring *oracle_keyring(void)
@@ -52,9 +53,10 @@ struct cipher oracle_cipher(struct oracle *o, const struct encryption *encryptio
     char errmsg[ERRMSG_SIZE] = "its HMAC is wrong";
     struct cipher cipher = {0};
 
-    if (encryption_is_on(encryption) && (cipher_find(oracle_keyring(), encryption, &cipher, errmsg) != 0 ||
-                                         cipher_authenticate(&cipher, footer, size) != 0)) {
-        oracle_violation(o, "encryption: an object is not authentic: %s", errmsg);
+    if (encryption_is_on(encryption)) {
+        bool is_authentic = cipher_find(oracle_keyring(), encryption, &cipher, errmsg) == 0 &&
+                            cipher_authenticate(&cipher, footer, size) == 0;
+        ORACLE_CHECK(o, is_authentic, "encryption: an object is not authentic: %s", errmsg);
     }
     return cipher;
 }
@@ -68,19 +70,18 @@ void oracle_encryption_check_stored(struct oracle *o, const struct sim_bucket_ob
     }
     assert(object->size >= OBJECT_TRAILER_SIZE);
     cursor_init(&c, object->data + object->size - strlen(OBJECT_MAGIC) - sizeof(uint32_t), sizeof(uint32_t));
-    if (cursor_u32(&c) == OBJECT_VERSION_PLAINTEXT) {
-        oracle_violation(o, "encryption: %s was uploaded in plaintext", object->key);
-    }
+    uint32_t version = cursor_u32(&c);
+    ORACLE_CHECK(o, version != OBJECT_VERSION_PLAINTEXT, "encryption: %s was uploaded in plaintext", object->key);
 }
 
 void oracle_encryption_check_new_object(struct oracle *o, const struct point *point,
                                         const struct encryption *encryption)
 {
-    if (encryption->key.fingerprint != point->encryption.key.fingerprint) {
-        oracle_violation(o, "encryption: point %" PRIu64 " adds an object with another key", point->self.name.point);
-    }
-    if (encryption_is_on(encryption) && memcmp(encryption->salt, point->encryption.salt, BUCKET_KEY_BYTES) == 0) {
-        oracle_violation(o, "encryption: point %" PRIu64 " adds an object with the same salt", point->self.name.point);
+    ORACLE_CHECK(o, encryption->key.fingerprint == point->encryption.key.fingerprint,
+                 "encryption: point %" PRIu64 " adds an object with another key", point->self.name.point);
+    if (encryption_is_on(encryption)) {
+        ORACLE_CHECK(o, memcmp(encryption->salt, point->encryption.salt, BUCKET_KEY_BYTES) != 0,
+                     "encryption: point %" PRIu64 " adds an object with the same salt", point->self.name.point);
     }
 }
 
@@ -89,8 +90,7 @@ void oracle_encryption_check_listed(struct oracle *o, const struct point *point,
 {
     const struct key_use *use = key_uses_find(&point->keys, key->fingerprint);
 
-    if (use == NULL || use->needed != point->self.name.point || !point_row_needs_key(row, use)) {
-        oracle_violation(o, "encryption: point %" PRIu64 " does not say that group %" PRIu64 " needs key %s",
-                         point->self.name.point, row->group, key->name);
-    }
+    ORACLE_CHECK(o, use != NULL && use->needed == point->self.name.point && point_row_needs_key(row, use),
+                 "encryption: point %" PRIu64 " does not say that group %" PRIu64 " needs key %s",
+                 point->self.name.point, row->group, key->name);
 }

@@ -13,6 +13,7 @@
 #include "node/fsm/queue/queue.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal_internal.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/world/bucket.h"
 
@@ -217,9 +218,8 @@ static void take_command(struct oracle *o, struct watched *w, uint32_t n_before)
     /* Before this offset, retention or compaction may have removed them first. */
     int64_t removed_end = MAX(partition_fsm_log_start(w->fsm), partition_fsm_marks(w->fsm)->end);
     queues_for_each (q, partition_fsm_queues(w->fsm)) {
-        if ((int64_t)q->lost > removed_end - o->first_offset) {
-            oracle_violation(o, "erasure: a queue of group %" PRIu64 " counts erased records as lost", w->group);
-        }
+        ORACLE_CHECK(o, (int64_t)q->lost <= removed_end - o->first_offset,
+                     "erasure: a queue of group %" PRIu64 " counts erased records as lost", w->group);
     }
 }
 
@@ -276,12 +276,14 @@ void oracle_erasure_check_replica(struct oracle *o, const struct partition *p)
 {
     const struct compactor *c = &shard_partitions(p->replica.shard)->compactor;
 
-    if (p->replica.ready && p->index.extract.end > partition_fsm_last_stable(p->fsm)) {
-        oracle_violation(o, "erasure: the extract of group %" PRIu64 " has an open transaction", p->replica.id);
+    if (p->replica.ready) {
+        ORACLE_CHECK(o, p->index.extract.end <= partition_fsm_last_stable(p->fsm),
+                     "erasure: the extract of group %" PRIu64 " has an open transaction", p->replica.id);
     }
-    if (c->partition == p && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0 &&
-        (int64_t)p->replica.shard->wal->announced_bytes < compactor_copy_bytes(p, p->plain_end)) {
-        oracle_violation(o, "erasure: no room is kept for the plain pass of group %" PRIu64, p->replica.id);
+    if (c->partition == p && p->plain_end > 0 && c->written_bytes == 0 && p->settings.compaction.segment_bytes == 0) {
+        ORACLE_CHECK_RARE("few runs replace their extracts whole", o,
+                          (int64_t)p->replica.shard->wal->announced_bytes >= compactor_copy_bytes(p, p->plain_end),
+                          "erasure: no room is kept for the plain pass of group %" PRIu64, p->replica.id);
     }
 }
 
@@ -292,9 +294,8 @@ void oracle_erasure_read(struct oracle *o, uint64_t group, int64_t offset, const
 
     for (size_t at = 0; at < size;) {
         struct record_batch_header batch = holding_add(o, h, &holding, bytes + at, size - at);
-        if (record_batch_offset_next(&batch) > h->group->high_watermark) {
-            oracle_violation(o, "erasure: group %" PRIu64 " returns a batch that is not committed", group);
-        }
+        ORACLE_CHECK(o, record_batch_offset_next(&batch) <= h->group->high_watermark,
+                     "erasure: group %" PRIu64 " returns a batch that is not committed", group);
         holding_end(o, h, &holding, record_batch_offset_next(&batch));
         at += batch.size;
     }
@@ -309,7 +310,14 @@ struct search {
     const char *path;
 };
 
-static void search_bytes(const struct search *s, const char *name, const uint8_t *bytes, size_t size)
+static bool is_covered(const struct search *s, const struct deleted *d)
+{
+    return d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms) &&
+           metadata_erasure_covers(s->erasure, d->group, s->round);
+}
+
+/* The first marker that the round should have removed, at *@position. NULL: there is none. */
+static const struct deleted *search_bytes(const struct search *s, const uint8_t *bytes, size_t size, size_t *position)
 {
     const bool *prefixes = s->oracle->erasure->prefixes;
 
@@ -317,12 +325,12 @@ static void search_bytes(const struct search *s, const char *name, const uint8_t
         unsigned prefix = bytes[i] | (unsigned)bytes[i + 1] << 8;
         const struct deleted *d =
             prefix != 0 && prefixes[prefix] ? find_deleted(s->oracle, marker_at(bytes + i)) : NULL;
-        if (d != NULL && d->index < s->round->id && (d->once_ms == 0 || d->once_ms < s->round->once_ms) &&
-            metadata_erasure_covers(s->erasure, d->group, s->round)) {
-            oracle_violation(s->oracle, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
-                             s->round->id, s->node == NULL ? "bucket" : sim_node_host(s->node), name, d->what, i);
+        if (d != NULL && is_covered(s, d)) {
+            *position = i;
+            return d;
         }
     }
+    return NULL;
 }
 
 static void search_name(void *data, const char *name)
@@ -339,7 +347,10 @@ static void search_name(void *data, const char *name)
     }
     uint8_t *bytes = malloc(size + 1);
     assert(bytes != NULL);
-    search_bytes(&s, path, bytes, sim_node_file_peek(s.node, path, 0, bytes, size));
+    size_t position = 0;
+    const struct deleted *d = search_bytes(&s, bytes, sim_node_file_peek(s.node, path, 0, bytes, size), &position);
+    ORACLE_CHECK(s.oracle, d == NULL, "erasure: round %" PRIu64 " is complete, but %s:%s has %s at position %zu",
+                 s.round->id, sim_node_host(s.node), path, d->what, position);
     free(bytes);
 }
 
@@ -348,12 +359,23 @@ void oracle_erasure_search(struct oracle *o, const struct metadata_erasure *e, s
     struct search s = {o, e, node != NULL ? &e->disks : &e->bucket, node, ""};
 
     o->counts.erasure_judged++;
-    o->counts.erasure_searches += o->erasure->deleted != NULL;
+    const struct deleted *covered = o->erasure->deleted;
+    while (covered != NULL && !is_covered(&s, covered)) {
+        covered = covered->hh.next;
+    }
+    if (covered == NULL) {
+        return; /* a search for nothing must not count as a check */
+    }
+    o->counts.erasure_searches++;
     if (node != NULL) {
         (void)sim_node_list(node, "/", search_name, &s);
     }
     for (size_t i = 0; node == NULL && i < sim_bucket_size(o->world); i++) {
         const struct sim_bucket_object *object = sim_bucket_at(o->world, i);
-        search_bytes(&s, object->key, object->data, object->size);
+        size_t position = 0;
+        const struct deleted *d = search_bytes(&s, object->data, object->size, &position);
+        ORACLE_CHECK_WITH(backup, o, d == NULL,
+                          "erasure: round %" PRIu64 " is complete, but the object %s has %s at position %zu",
+                          s.round->id, object->key, d->what, position);
     }
 }

@@ -308,6 +308,22 @@ size_t history_find(const struct history *h, int64_t offset)
     return begin;
 }
 
+void history_read(struct oracle *o, const struct history_record *r, struct record *out)
+{
+    struct record_iter it;
+    int rv = record_iter_init(&it, r->entry->payload, r->entry->length, oracle_real_scratch(o));
+
+    assert(rv == 0);
+    while (record_iter_next(&it, out) && out->offset < r->offset) {
+    }
+}
+
+bool history_matches(const struct history_record *r, const struct record *record)
+{
+    return r->value == hash_of(record->value, record->value_length) &&
+           (r->key == NULL ? 0 : r->key->hash) == hash_of(record->key, record->key_length);
+}
+
 static bool is_erased(const struct history_record *r, uint64_t index)
 {
     return r->erasure != NULL && r->erasure->index <= index && (!r->is_tombstone || r->erasure->takes_tombstones);
@@ -352,8 +368,7 @@ static void hold_record(struct oracle *o, struct history *h, struct holding *hol
     size_t at = history_find(h, record->offset);
     const struct history_record *r = &h->records[at];
 
-    if (at == h->n || r->offset != record->offset || r->value != hash_of(record->value, record->value_length) ||
-        (r->key == NULL ? 0 : r->key->hash) != hash_of(record->key, record->key_length) ||
+    if (at == h->n || r->offset != record->offset || !history_matches(r, record) ||
         (r->fate != HISTORY_COMMITTED && r->offset < holding->committed_end)) {
         fail(o, h, holding, record->offset, "has a record that was not committed there");
     }

@@ -4,6 +4,7 @@
 #define CAIRN_SIM_ORACLE_HISTORY_H
 
 #include "proto/native/command.pb-c.h"
+#include "proto/record/record_iter.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 enum history_fate { HISTORY_OPEN, HISTORY_COMMITTED, HISTORY_ABORTED };
@@ -82,6 +83,8 @@ struct history *oracle_history(struct oracle *o, uint64_t group);
 void oracle_history_free(struct history *h);
 /* The position of the first record at @offset or later; h->n: there is none. */
 size_t history_find(const struct history *h, int64_t offset);
+void history_read(struct oracle *o, const struct history_record *r, struct record *out); /* valid until the next call */
+bool history_matches(const struct history_record *r, const struct record *record);       /* in key and value */
 /* Whether compaction or the erasure of its key may have removed the record by then. */
 bool history_may_lack(const struct history_record *r, const struct history_moment *at);
 /* NULL: the entry is no command. The caller frees it. */

@@ -12,6 +12,7 @@
 #include "node/fsm/partition/transactions.h"
 #include "proto/base/crc32c.h"
 #include "proto/record/record_marker.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_history.h"
 
 #define NO_PRODUCER (-1)
@@ -34,9 +35,9 @@ void entry_list_free(struct entry_list *list)
     *list = (struct entry_list){0};
 }
 
-#define violation(o, p, format, ...)                                                                                   \
-    oracle_violation(o, "restore: point %" PRIu64 " group %" PRIu64 ": " format, (p)->point->self.name.point,          \
-                     (p)->source_group, __VA_ARGS__)
+/* The format and the arguments of a message. */
+#define AT_POINT(p, format, ...)                                                                                       \
+    "restore: point %" PRIu64 " group %" PRIu64 ": " format, (p)->point->self.name.point, (p)->source_group, __VA_ARGS__
 
 /* ---- records ---- */
 
@@ -130,19 +131,20 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
     for (uint64_t i = 0; i < source->n; i++) {
         const struct seen_record *want = &source->items[i];
         const struct seen_record *got = at < restored.n ? &restored.items[at] : NULL;
-        if (got != NULL && got->offset == want->offset) {
-            if (want->aborted || got->key != want->key || got->value != want->value) {
-                violation(o, p, "offset %" PRId64 " %s", want->offset, want->aborted ? "was not committed" : "differs");
-            }
-            at++;
-        } else if (!want->aborted && want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
+        bool is_there = got != NULL && got->offset == want->offset;
+        if (want->aborted) {
+            ORACLE_CHECK_WITH(bank, o, !is_there, AT_POINT(p, "offset %" PRId64 " was not committed", want->offset));
+        } else if (want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
                    !history_may_lack(&h->records[history_find(h, want->offset)], &point)) {
-            violation(o, p, "offset %" PRId64 " is missing", want->offset);
+            ORACLE_CHECK(o, is_there, AT_POINT(p, "offset %" PRId64 " is missing", want->offset));
+        }
+        if (is_there) {
+            ORACLE_CHECK(o, got->key == want->key && got->value == want->value,
+                         AT_POINT(p, "offset %" PRId64 " differs", want->offset));
+            at++;
         }
     }
-    if (at < restored.n) {
-        violation(o, p, "offset %" PRId64 " is not the source's", restored.items[at].offset);
-    }
+    ORACLE_CHECK(o, at == restored.n, AT_POINT(p, "offset %" PRId64 " is not the source's", restored.items[at].offset));
     o->counts.restore_judged++;
     o->counts.restored_records += restored.n;
     free(restored.items);
@@ -155,9 +157,7 @@ static void apply(struct oracle *o, const struct restored_partition *p, struct p
 {
     int rv = partition_fsm_apply(fsm, entry);
 
-    if (rv != 0) {
-        violation(o, p, "entry %" PRIu64 " cannot be applied: %s", entry->index, err_text(rv));
-    }
+    ORACLE_CHECK(o, rv == 0, AT_POINT(p, "entry %" PRIu64 " cannot be applied: %s", entry->index, err_text(rv)));
 }
 
 static struct partition_fsm *copy_of(const struct partition_fsm *fsm)
@@ -191,10 +191,9 @@ static void compare_digests(struct oracle *o, const struct restored_partition *p
     }
     apply(o, p, source, marks);
     apply(o, p, restored, marks);
-    if (partition_fsm_digest(source) != partition_fsm_digest(restored)) {
-        violation(o, p, "the restored state differs from the source's, which ends at offset %" PRId64,
-                  partition_fsm_high_watermark(source));
-    }
+    ORACLE_CHECK(o, partition_fsm_digest(source) == partition_fsm_digest(restored),
+                 AT_POINT(p, "the restored state differs from the source's, which ends at offset %" PRId64,
+                          partition_fsm_high_watermark(source)));
     entry_release(marks);
     partition_fsm_free(restored);
 }
@@ -263,15 +262,16 @@ static void check_deleted_records(struct oracle *o, const struct restored_partit
 {
     const struct seen_group *g = oracle_group(o, p->source_group);
 
-    if (p->index == row->index && row->log_start > partition_fsm_log_start(fsm)) {
-        violation(o, p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start);
+    if (p->index == row->index) {
+        ORACLE_CHECK(o, row->log_start <= partition_fsm_log_start(fsm),
+                     AT_POINT(p, "the row says that the offsets before %" PRId64 " were deleted", row->log_start));
     }
     for (uint64_t index = p->first_index; index <= p->index && !p->has_extract; index++) {
         const struct seen_entry *e = committed_at(g, index)->entry;
         struct record_batch_header batch;
-        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0 &&
-            record_batch_offset_next(&batch) <= row->log_start) {
-            violation(o, p, "the deleted offset %" PRId64 " was written", batch.base_offset);
+        if (e->kind == ENTRY_BATCH && record_batch_peek(e->payload, e->length, &batch) == 0) {
+            ORACLE_CHECK(o, record_batch_offset_next(&batch) > row->log_start,
+                         AT_POINT(p, "the deleted offset %" PRId64 " was written", batch.base_offset));
         }
     }
 }
@@ -307,10 +307,10 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
             source.n--;
         }
     }
-    if (!follow_state_of(p->fsm)->frozen || partition_fsm_log_start(p->fsm) != log_start ||
-        partition_fsm_last_stable(p->fsm) != partition_fsm_high_watermark(p->fsm)) {
-        violation(o, p, "it is not frozen at offset %" PRId64 " with all transactions ended", log_start);
-    }
+    ORACLE_CHECK(o,
+                 follow_state_of(p->fsm)->frozen && partition_fsm_log_start(p->fsm) == log_start &&
+                     partition_fsm_last_stable(p->fsm) == partition_fsm_high_watermark(p->fsm),
+                 AT_POINT(p, "it is not frozen at offset %" PRId64 " with all transactions ended", log_start));
     compare_records(o, p, &source);
     if (p->segments_end == 0) {
         check_deleted_records(o, p, row, fsm);
@@ -372,19 +372,21 @@ void oracle_check_restored_bank(struct oracle *o, const struct restored_partitio
     for (uint64_t i = 0; i < all.n; i++) {
         const uint64_t *value = all.items[i].transfer;
         bool is_alone = i + 1 == all.n || compare_transfers(&all.items[i], &all.items[i + 1]) != 0;
-        if (is_alone ? !lacks_other_half(o, accounts, n, value) : value[2] + all.items[i + 1].transfer[2] != 1) {
-            violation(o, accounts, "transfer %" PRIu64 " is torn or repeated", value[1]);
-        }
+        bool is_whole =
+            is_alone ? lacks_other_half(o, accounts, n, value) : value[2] + all.items[i + 1].transfer[2] == 1;
+        ORACLE_CHECK_WITH(bank, o, is_whole, AT_POINT(accounts, "transfer %" PRIu64 " is torn or repeated", value[1]));
         if (transfers != NULL && value[0] == transfers->self && transfers->v[value[1]].has_offset &&
             (int64_t)value[1] > newest) {
             newest = (int64_t)value[1];
         }
         i += !is_alone;
     }
-    if (transfers != NULL && offset != newest &&
-        (offset < newest || !lacks_transfer(o, accounts, n, transfers->self, (uint64_t)offset))) {
-        violation(o, accounts, "the group's offset is %" PRId64 ", but its records end with transfer %" PRId64, offset,
-                  newest);
+    if (transfers != NULL) {
+        bool is_removed = offset > newest && lacks_transfer(o, accounts, n, transfers->self, (uint64_t)offset);
+        ORACLE_CHECK_WITH(bank, o, offset == newest || is_removed,
+                          AT_POINT(accounts,
+                                   "the group's offset is %" PRId64 ", but its records end with transfer %" PRId64,
+                                   offset, newest));
     }
     o->counts.restored_transfers += all.n / 2;
     free(all.items);

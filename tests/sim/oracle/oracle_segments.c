@@ -8,6 +8,7 @@
 
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/restored.h"
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_internal.h"
 #include "tests/sim/world/bucket.h"
 
@@ -86,10 +87,9 @@ void oracle_segments_add_point(struct oracle_backup *b, const struct point *poin
                 continue;
             }
             s->point = point->self.name.point;
-            if (s->name.end <= tier->log_start) {
-                oracle_violation(b->oracle, "backup: point %" PRIu64 " has too high a log start for group %" PRIu64,
-                                 s->point, tier->group);
-            }
+            ORACLE_CHECK(b->oracle, s->name.end > tier->log_start,
+                         "backup: point %" PRIu64 " has too high a log start for group %" PRIu64, s->point,
+                         tier->group);
         }
     }
 }
@@ -124,11 +124,12 @@ void oracle_segments_check(struct oracle_backup *b)
         (void)history_of(b, h->group);
         for (uint64_t i = 0; i < h->n; i++) {
             const struct listed_segment *s = &h->segments[i];
-            bool is_listed = exists && s->dropped == UINT64_MAX;
-            if ((is_listed || (s->point != 0 && s->point >= b->promised)) &&
-                !is_in_bucket(b, h->group, &s->name, key) && (is_listed || is_promised(b, s->point))) {
-                oracle_violation(b->oracle, "backup: %s is missing, but %s needs it", key,
-                                 is_listed ? "its partition" : "a restore point");
+            if (exists && s->dropped == UINT64_MAX) {
+                ORACLE_CHECK(b->oracle, is_in_bucket(b, h->group, &s->name, key),
+                             "backup: %s is missing, but its partition needs it", key);
+            } else if (s->point != 0 && s->point >= b->promised && is_promised(b, s->point)) {
+                ORACLE_CHECK_WITH(retention, b->oracle, is_in_bucket(b, h->group, &s->name, key),
+                                  "backup: %s is missing, but a restore point needs it", key);
             }
         }
     }
@@ -171,9 +172,9 @@ void oracle_segments_await_no_leak(struct oracle_backup *b)
     while (n > 0) {
         if (sim_bucket_find(world, keys[n - 1]) == NULL || !is_unused(b, keys[n - 1])) {
             free(keys[--n]);
-        } else if (sim_world_now(world) > end_ns) {
-            oracle_violation(b->oracle, "backup: nobody needs %s, but it is never deleted", keys[n - 1]);
         } else {
+            ORACLE_CHECK_WITH(retention, b->oracle, sim_world_now(world) <= end_ns,
+                              "backup: nobody needs %s, but it is never deleted", keys[n - 1]);
             sim_world_run_for(world, LEAK_LOOK_NS);
         }
     }

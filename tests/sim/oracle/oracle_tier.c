@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "tests/sim/oracle/oracle_check.h"
 #include "tests/sim/oracle/oracle_internal.h"
 
 #include "node/fsm/partition/partition_tier.h"
@@ -64,11 +65,10 @@ bool oracle_tier_has_left_disk(const struct oracle *o, const struct oracle_reade
     return oracle_tier_offset_has_left_disk(o, reader->part->group, reader->offset);
 }
 
-static void fail(struct oracle *o, uint64_t group, const struct tier_segment *s, const char *what)
-{
-    oracle_violation(o, "tiering: group %" PRIu64 ", segment from %" PRId64 " to %" PRId64 ": %s", group,
-                     s->ref.name.begin, s->ref.name.end, what);
-}
+/* The format and the arguments of a message. */
+#define IN_SEGMENT(group, s, what)                                                                                     \
+    "tiering: group %" PRIu64 ", segment from %" PRId64 " to %" PRId64 ": " what, group, (s)->ref.name.begin,          \
+        (s)->ref.name.end
 
 static const struct sim_bucket_object *find_object(struct oracle *o, uint64_t group, const struct tier_segment *s)
 {
@@ -101,9 +101,10 @@ static enum outcome outcome_of(const struct seen_group *g, uint64_t index, const
     return OUTCOME_OPEN;
 }
 
-/* NULL: a read_committed consumer would treat the batch correctly. */
-static const char *check_transaction(const struct seen_group *g, const struct segment_footer *footer,
-                                     const struct entry *entry, const struct record_batch_header *h)
+/* A read_committed consumer must treat the batch correctly. */
+static void check_transaction(struct oracle *o, const struct seen_group *g, const struct tier_segment *s,
+                              const struct segment_footer *footer, const struct entry *entry,
+                              const struct record_batch_header *h)
 {
     enum outcome outcome = outcome_of(g, entry->index, h);
     bool listed = false;
@@ -113,30 +114,30 @@ static const char *check_transaction(const struct seen_group *g, const struct se
         listed = listed || (a->producer_id == h->producer_id && a->first_offset <= h->base_offset &&
                             a->marker_offset > h->base_offset);
     }
-    if (outcome == OUTCOME_OPEN) {
-        return "it has a batch of an open transaction";
-    }
-    return listed != (outcome == OUTCOME_ABORTED) ? "its footer lists a committed transaction, or lacks an aborted one"
-                                                  : NULL;
+    ORACLE_CHECK_WITH(bank, o, outcome != OUTCOME_OPEN, IN_SEGMENT(g->id, s, "it has a batch of an open transaction"));
+    ORACLE_CHECK_WITH(bank, o, listed == (outcome == OUTCOME_ABORTED),
+                      IN_SEGMENT(g->id, s, "its footer lists a committed transaction, or lacks an aborted one"));
 }
 
-static const char *check_batch(const struct seen_group *g, const struct segment_footer *footer,
-                               const struct entry *entry, int64_t *offset)
+static void check_batch(struct oracle *o, const struct seen_group *g, const struct tier_segment *s,
+                        const struct segment_footer *footer, const struct entry *entry, int64_t *offset)
 {
     const struct committed *c = entry->index <= g->n_committed ? committed_at(g, entry->index) : NULL;
     bool is_copied = entry->index >= ENTRY_EXTRACT_INDEX; /* by a plain pass, so only its records can be compared */
     struct record_batch_header h;
 
-    if (!is_copied && (c == NULL || c->term != entry->term || c->entry->length != entry->length ||
-                       memcmp(c->entry->payload, entry->data, entry->length) != 0)) {
-        return "it has a batch that was not committed";
+    if (!is_copied) {
+        ORACLE_CHECK(o,
+                     c != NULL && c->term == entry->term && c->entry->length == entry->length &&
+                         memcmp(c->entry->payload, entry->data, entry->length) == 0,
+                     IN_SEGMENT(g->id, s, "it has a batch that was not committed"));
     }
-    if (record_batch_peek(entry->data, entry->length, &h) != 0 || h.base_offset != *offset) {
-        return "its offsets have a gap";
-    }
+    int rv = record_batch_peek(entry->data, entry->length, &h);
+    ORACLE_CHECK(o, rv == 0 && h.base_offset == *offset, IN_SEGMENT(g->id, s, "its offsets have a gap"));
     *offset = record_batch_offset_next(&h);
-    return record_batch_is_transactional(&h) && !record_batch_is_control(&h) ? check_transaction(g, footer, entry, &h)
-                                                                             : NULL;
+    if (record_batch_is_transactional(&h) && !record_batch_is_control(&h)) {
+        check_transaction(o, g, s, footer, entry, &h);
+    }
 }
 
 static void check_segment(struct oracle *o, uint64_t group, const struct tier_segment *s)
@@ -148,43 +149,34 @@ static void check_segment(struct oracle *o, uint64_t group, const struct tier_se
     int64_t offset = s->ref.name.begin;
     int64_t bytes = 0;
 
-    if (object == NULL) {
-        fail(o, group, s, "it is committed, but not in the bucket");
-        return;
-    }
-    if (object->size != segment_size(&s->ref) || segment_check(&s->ref, object->data) != 0 ||
-        segment_footer_read(&s->ref, object->data + s->ref.footer_offset, &footer) != 0) {
-        fail(o, group, s, "its object cannot be read");
-        return;
-    }
+    ORACLE_CHECK(o, object != NULL, IN_SEGMENT(group, s, "it is committed, but not in the bucket"));
+    bool is_readable = object->size == segment_size(&s->ref) && segment_check(&s->ref, object->data) == 0 &&
+                       segment_footer_read(&s->ref, object->data + s->ref.footer_offset, &footer) == 0;
+    ORACLE_CHECK(o, is_readable, IN_SEGMENT(group, s, "its object cannot be read"));
     struct cipher cipher =
         oracle_cipher(o, &footer->encryption, object->data + s->ref.footer_offset, s->ref.footer_size);
     uint8_t *plain = malloc(object->size);
     assert(plain != NULL);
     memcpy(plain, object->data, object->size);
-    if (footer->encryption.key.fingerprint != s->key.fingerprint || footer->home != s->home) {
-        fail(o, group, s, "the partition lists another key or home for it");
-    }
+    ORACLE_CHECK(o, footer->encryption.key.fingerprint == s->key.fingerprint && footer->home == s->home,
+                 IN_SEGMENT(group, s, "the partition lists another key or home for it"));
     for (size_t i = 0; i < footer->n_blocks; i++) {
         const struct segment_block *block = &footer->blocks[i];
         uint32_t position = 0;
         struct entry entry;
-        if (cipher_is_on(&cipher) && segment_block_decrypt(block, &cipher, plain + block->offset) != 0) {
-            fail(o, group, s, "it cannot be decrypted");
+        if (cipher_is_on(&cipher)) {
+            int rv = segment_block_decrypt(block, &cipher, plain + block->offset);
+            ORACLE_CHECK(o, rv == 0, IN_SEGMENT(group, s, "it cannot be decrypted"));
         }
         while (segment_block_next(block, plain + block->offset, &position, &entry)) {
-            const char *broken = check_batch(oracle_group(o, group), footer, &entry, &offset);
-            if (broken != NULL) {
-                fail(o, group, s, broken);
-            }
+            check_batch(o, oracle_group(o, group), s, footer, &entry, &offset);
             (void)holding_add(o, history, &holding, entry.data, entry.length);
             bytes += entry.length;
         }
     }
     holding_end(o, history, &holding, s->ref.name.end);
-    if (offset != s->ref.name.end || bytes != s->summary.bytes) {
-        fail(o, group, s, "its batches have another end or size");
-    }
+    ORACLE_CHECK(o, offset == s->ref.name.end && bytes == s->summary.bytes,
+                 IN_SEGMENT(group, s, "its batches have another end or size"));
     oracle_trace(o, "oracle: group %" PRIu64 " has stored %" PRId64 " to %" PRId64 ", with %zu aborted transactions",
                  group, s->ref.name.begin, offset, footer->n_aborted);
     free(plain);
@@ -215,10 +207,10 @@ static void check_local_part(struct oracle *o, const struct partition *p)
     struct group_info info;
 
     group_info(p->replica.group, &info);
-    if (p->replica.ready && start < partition_fsm_high_watermark(p->fsm) &&
-        (part == NULL || part->index < info.first)) {
-        oracle_violation(o, "tiering: group %" PRIu64 ": the leader's log lacks the local start, %" PRId64,
-                         p->replica.id, start);
+    if (p->replica.ready && start < partition_fsm_high_watermark(p->fsm)) {
+        ORACLE_CHECK(o, part != NULL && part->index >= info.first,
+                     "tiering: group %" PRIu64 ": the leader's log lacks the local start, %" PRId64, p->replica.id,
+                     start);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "tests/sim/oracle/oracle.h"
 
 #define CLIENT_TOPICS_MAX 3
+#define CLIENT_UNIQUE_HEADER "unique" /* no two records of a topic have the same one, so a mix may set once.by */
 
 struct teller;
 enum teller_habit { HABIT_LIBRDKAFKA, HABIT_JAVA_3, HABIT_VERSION_2, HABITS };
@@ -56,6 +57,9 @@ static inline uint32_t client_pace_ms(const struct workload *w, uint32_t ms)
 {
     return w->slowdown != 0 ? w->slowdown * ms : ms;
 }
+
+/* fleet_choice(), for clients that cannot include the node's headers. */
+uint32_t client_choice(struct workload *w, const char *name, uint32_t n);
 
 struct client_kind {
     const char *name;
@@ -144,6 +148,9 @@ struct record_batch_stamp;
 uint32_t client_batch_build(struct oracle *o, struct oracle_stream *s, uint32_t n, int64_t now_ms,
                             struct record_batch_stamp *stamp, uint8_t *value, uint8_t *scratch, size_t scratch_size,
                             uint8_t **bytes, size_t *size);
+
+/* The key number @n of those bytes that murmur2 puts into @partition, as once.by demands. It is never 0. */
+uint8_t client_key_for(unsigned n, unsigned partition, unsigned partitions);
 
 struct client_tick {
     struct timer timer;

@@ -125,7 +125,7 @@ static void configure(struct hand *h)
                                            "retry.backoff.max.ms=200",
                                            "share.partition.max.unfinished.records=9"};
     Cairn__Native__ClusterConfigRequest m = CAIRN__NATIVE__CLUSTER_CONFIG_REQUEST__INIT;
-    size_t count = h->clerk->books.w->outage_ns != 0 ? 3 : 7 + h->clerk->fleet->params->seed % 2;
+    size_t count = h->clerk->books.w->outage_ns != 0 ? 3 : 7 + fleet_choice(h->clerk->fleet, "unfinished limit", 2);
     Cairn__Native__KeyValue changes[16], *pointers[16];
     char texts[16][80];
 
@@ -278,7 +278,8 @@ static void produce(struct hand *h)
     record_builder_init(&b, memory, sizeof memory);
     for (uint8_t n = (uint8_t)(partition * CLERK_OFFSETS + offset); b.count < BATCH; n++) {
         const uint8_t *key = &h->clerk->books.jobs[n].key;
-        int rv = record_builder_append(&b, key, *key != 0 ? 1 : -1, &n, 1, NULL, 0, RECORD_TIMESTAMP_NONE);
+        struct record_header id = {(const uint8_t *)CLIENT_UNIQUE_HEADER, &n, sizeof CLIENT_UNIQUE_HEADER - 1, 1};
+        int rv = record_builder_append(&b, key, *key != 0 ? 1 : -1, &n, 1, &id, 1, RECORD_TIMESTAMP_NONE);
         assert(rv == 0);
     }
     write_batch(h, partition, &b, (struct record_batch_stamp){.producer_id = 1, .base_sequence = (int32_t)offset});
@@ -300,9 +301,8 @@ static void report(struct hand *h)
         return;
     }
     /* Without the name of the group, the node ignores the headers of an earlier retry. */
-    snprintf(text, sizeof text, "failed_at in/0/%lld group %s original_topic in original_offset %lld attempts %u%s",
-             offset, f->retries > 0 ? "o" : "other",
-             offset, f->retries > 0 ? f->retries : 9,
+    snprintf(text, sizeof text, "failed_at jobs/0/%lld group %s original_topic jobs original_offset %lld attempts %u%s",
+             offset, f->retries > 0 ? "o" : "other", offset, f->retries > 0 ? f->retries : 9,
              f->final && f->retries + 1 == f->failing ? " failure_final 1" : "");
     while (rest != NULL) {
         const char *name = strsep(&rest, " ");
@@ -472,9 +472,12 @@ static void *start(struct env *env, struct workload *w)
     c->books.attempts = outage ? 24 : 4;
     c->books.backoff_ms = outage ? 1000 : 60;
     c->books.backoff_max_ms = outage ? 300000 : 200;
-    c->unfinished_max = !outage && c->fleet->params->seed % 2 == 1 ? 9 : UINT32_MAX;
+    c->unfinished_max = !outage && fleet_choice(c->fleet, "unfinished limit", 2) == 1 ? 9 : UINT32_MAX;
     for (unsigned n = 0; n < CLERK_JOBS; n++) {
-        c->books.jobs[n].key = (uint8_t)(env_random(env) % 7 + w->mixed); /* compaction needs keys */
+        c->books.jobs[n].key = (uint8_t)(env_random(env) % 7);
+        if (w->mixed) { /* compaction and once.by need keys */
+            c->books.jobs[n].key = client_key_for(c->books.jobs[n].key, n / CLERK_OFFSETS, CLERK_PARTITIONS);
+        }
         c->books.jobs[n].failing = outage || env_random(env) % 2 == 0 ? 0 : 1 + (uint32_t)(env_random(env) % 6);
     }
     for (unsigned n = 0; n < CLERK_FAILURES; n++) {

@@ -32,7 +32,8 @@ static void tick(void *data)
     struct locksmith *l = data;
     unsigned node = client_any_node(l->net);
 
-    if (l->busy || l->w->stop || node == 0) {
+    /* A change replaces links. Where attempts to connect are dropped, that cuts them for a second, as a fault does. */
+    if (l->busy || l->w->healed_ns != 0 || node == 0) {
         return;
     }
     change.key = (char[]){"peers.tls"};

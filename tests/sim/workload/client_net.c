@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/murmur2.h"
 #include "tests/sim/workload/client.h"
 
 #define TICK_MS 20
@@ -525,4 +526,16 @@ int client_alter_topic(struct client_net *net, const char *name, const char *con
     m.timeout_ms = net->w->request_timeout_ms;
     return node == 0 ? ERR_BUSY
                      : client_request(net, node, CALL_ALTER_TOPIC, &m.base, NULL, 0, 2 * m.timeout_ms, done, data);
+}
+
+uint8_t client_key_for(unsigned n, unsigned partition, unsigned partitions)
+{
+    uint8_t key = 0;
+
+    for (unsigned found = 0; found <= n;) {
+        key++;
+        assert(key != 0);
+        found += (unsigned)murmur2_partition(&key, sizeof key, (int32_t)partitions) == partition;
+    }
+    return key;
 }

@@ -228,7 +228,9 @@ static void produce(struct teller *t, struct channel *c, const struct identity *
     struct kafka_produce_request_partition p;
     struct record_builder b;
     uint8_t batch[256];
-    uint8_t key = (uint8_t)(value[1] % KEYS);
+    uint8_t key = client_key_for((unsigned)(value[1] % KEYS), account, TRANSFERS_ACCOUNTS);
+    struct record_header id = {(const uint8_t *)CLIENT_UNIQUE_HEADER, (uint8_t *)value, sizeof CLIENT_UNIQUE_HEADER - 1,
+                               sizeof value};
     uint8_t *bytes;
     size_t size;
     int rv;
@@ -237,7 +239,8 @@ static void produce(struct teller *t, struct channel *c, const struct identity *
         return;
     }
     record_builder_init(&b, batch, sizeof batch);
-    rv = record_builder_append(&b, &key, t->w->mixed ? 1 : -1, value, sizeof value, NULL, 0, env_wall_ms(t->env));
+    rv = record_builder_append(&b, &key, t->w->mixed ? 1 : -1, value, sizeof value, &id, t->w->mixed,
+                               env_wall_ms(t->env));
     assert(rv == 0);
     stamp.producer_id = as->id;
     stamp.producer_epoch = as->epoch;

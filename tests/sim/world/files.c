@@ -23,6 +23,18 @@ static void charge_bytes(struct sim_loop *loop, uint64_t bytes)
     }
 }
 
+void sim_note_disk_wait(struct sim_node *node, uint64_t wait_ns)
+{
+    if (wait_ns > 200 * SIM_MS) {
+        node->last_stall_ns = MAX(node->last_stall_ns, sim_here_ns(node->world) + wait_ns);
+    }
+}
+
+uint64_t sim_node_last_stall_ns(const struct sim_node *node)
+{
+    return node->last_stall_ns;
+}
+
 /* If a disk stalls, everything that waits for it continues only after the stall. */
 static void charge_stall(struct sim_loop *loop)
 {
@@ -30,6 +42,7 @@ static void charge_stall(struct sim_loop *loop)
     uint64_t until = MAX(loop->node->disk_stalled_until, loop->files_stalled_until);
     if (here < until) {
         loop->world->counts.stalled_calls++;
+        sim_note_disk_wait(loop->node, until - here);
         sim_charge(loop, until - here);
     }
 }
@@ -46,7 +59,9 @@ static void charge_sync(struct sim_loop *loop)
     if (loop->world->context == SIM_IN_WORKER && loop->world->worker_waited) {
         return;
     }
-    sim_charge(loop, sim_rng_range(&loop->world->rng, k->sync_min_ns, k->sync_max_ns) * k->slow_factor);
+    uint64_t sync_ns = sim_rng_range(&loop->world->rng, k->sync_min_ns, k->sync_max_ns) * k->slow_factor;
+    sim_note_disk_wait(loop->node, sync_ns);
+    sim_charge(loop, sync_ns);
 }
 
 /* Counts an operation that changes the disk. Returns true if the program dies in it. */

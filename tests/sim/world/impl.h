@@ -127,6 +127,7 @@ struct sim_node {
     enum sim_end ops_end;
 
     uint64_t disk_stalled_until;
+    uint64_t last_stall_ns; /* see sim_node_last_stall_ns() */
     uint64_t disk_errors; /* given to the present or last program */
     enum sim_lie lie;     /* faults for the next synced write */
 
@@ -313,6 +314,7 @@ int sim_disk_free_bytes(struct env *env, const char *path, uint64_t *bytes);
 int sim_file_system(struct env *env, const char *path, struct env_file_system *out);
 int sim_lock_acquire(struct env *env, const char *path, struct env_lock **out);
 void sim_lock_release(struct env_lock *lock);
+void sim_note_disk_wait(struct sim_node *node, uint64_t wait_ns); /* it begins now */
 void sim_files_close_all(struct sim_node *node);
 
 /* ---- net.c: the network part of env_ops ---- */

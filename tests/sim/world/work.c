@@ -23,6 +23,7 @@ static void work_begin(struct sim_world *world, struct sim_event *event)
     event->object2 = NULL;
     if (event->value == ENV_QUEUE_WRITER && sim_rng_chance(&world->rng, WAIT_FIRST_PPM)) {
         wait += sim_rng_range(&world->rng, k->sync_min_ns, k->sync_max_ns) * k->slow_factor;
+        sim_note_disk_wait(event->node, wait);
         event->object2 = event->object;
     }
     event->fire = work_run_fire;
@@ -91,6 +92,7 @@ static void work_run_fire(struct sim_world *world, struct sim_event *event)
     if (world->now < node->disk_stalled_until) { /* most work of workers needs the disk, so a crash still finds it
                                                     undone */
         world->counts.stalled_calls++;
+        sim_note_disk_wait(node, node->disk_stalled_until - world->now);
         sim_event_at(world, node->disk_stalled_until, event);
         return;
     }

@@ -230,6 +230,8 @@ uint64_t sim_node_reads_failed(const struct sim_node *node); /* so far */
 /* Until then, nothing is written to the platter or read from it. */
 void sim_node_stall_disk(struct sim_node *node, uint64_t until_ns);
 void sim_loop_stall_files(struct env *env, uint64_t until_ns); /* the same for the files that one loop has opened */
+/* When the last operation ends for which the disk has taken over 200 ms. 0: none has. */
+uint64_t sim_node_last_stall_ns(const struct sim_node *node);
 uint64_t sim_node_disk_size(const struct sim_node *node);
 uint64_t sim_node_disk_used(const struct sim_node *node);
 void sim_node_make_dirs(struct sim_node *node, const char *path); /* durable, all parts of it */
