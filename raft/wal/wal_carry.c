@@ -8,6 +8,8 @@
 #include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
+#define RECOPIES_MAX 4
+
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
 static bool nearly_full(const struct wal_space *space)
@@ -27,6 +29,22 @@ static unsigned percent_worth(const struct wal_space *space)
     return space->own_dead_bytes > space->own_bytes / 100 * WAL_CLEAN_DEAD ? WAL_CLEAN_LIVE : 0;
 }
 
+/* The cleaner has written most of @file, and little of that has died. */
+static bool is_fresh_copy(const struct wal_file *file)
+{
+    uint64_t least_gain_bytes = file->size / 100 * (100 - WAL_CLEAN_LIVE_FULL);
+
+    return file->carried_bytes > file->size / 2 &&
+           file->carried_bytes + file->other_bytes < file->live_bytes + least_gain_bytes;
+}
+
+/* Copying a copy helps while its runs get longer. What is unused after that is padding, or too small for the next
+ * entry. The cleaner would copy such a file for ever, while producers wait for it. */
+static bool cannot_shrink(const struct wal_file *file)
+{
+    return file->recopies >= RECOPIES_MAX && is_fresh_copy(file);
+}
+
 uint64_t wal_freeable_bytes(const struct wal *wal)
 {
     struct wal_usage own = wal_own_usage(wal);
@@ -34,7 +52,8 @@ uint64_t wal_freeable_bytes(const struct wal *wal)
 
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         const struct wal_file *file = wal->slots[s];
-        if (file != NULL && file->state == WAL_FILE_SEALED && file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL) {
+        if (file != NULL && file->state == WAL_FILE_SEALED &&
+            (file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL || cannot_shrink(file))) {
             uint64_t dead_bytes = file->size - MIN(file->size, file->live_bytes);
             bytes -= MIN(bytes, dead_bytes);
         }
@@ -63,6 +82,7 @@ static bool may_carry(const struct wal_file *file, uint64_t now_ms)
 static void take(struct wal *wal, struct wal_file *file)
 {
     file->carrying = true;
+    file->recopies = is_fresh_copy(file) ? file->recopies + 1 : 0;
     wal->carry.file_min = !wal->carry.active || file->sequence < wal->carry.file_min ? file->sequence
                                                                                      : wal->carry.file_min;
     wal->carry.file_max = !wal->carry.active || file->sequence > wal->carry.file_max ? file->sequence
@@ -79,7 +99,7 @@ static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint
         struct wal_file *best = NULL;
         for (uint32_t s = 0; s < wal->n_slots; s++) {
             struct wal_file *file = wal->slots[s];
-            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * percent &&
+            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * percent && !cannot_shrink(file) &&
                 (best == NULL || file->live_bytes < best->live_bytes)) {
                 best = file;
             }

@@ -284,6 +284,7 @@ static void encode_append(struct encoder *e, struct wal_group *g, struct entry *
     g->logged.last = entry->index;
     /* An entry that was replaced while it waited is still written, but it is dead. Until an entry is durable, readers
      * find it in memory. */
+    e->file->other_bytes += wal_entry_size(entry->length) + WAL_BLOCK_SIZE;
     if (wal_recent_at(&g->recent, g->index.last, entry->index) == entry) {
         struct wal_item item = *wal_index_at(&g->index, entry->index);
         wal_item_dead(e->wal, &item);
@@ -314,8 +315,11 @@ static void encode_copy(struct encoder *e, struct wal_copy *copy, uint32_t i)
     encode_entry(e, WAL_COPY, g, copy->write.entries[i]);
     wal_item_alive(e->wal, &move->to); /* both places count as live until wal_copy_settle() */
     if (carries) {
+        e->file->recopies = e->wal->slots[move->from.file]->recopies;
+        e->file->carried_bytes += wal_entry_size(move->to.length);
         e->wal->stats.bytes_carried += wal_entry_size(move->to.length);
     } else {
+        e->file->other_bytes += wal_entry_size(move->to.length);
         e->wal->stats.bytes_coalesced += wal_entry_size(move->to.length);
     }
     if (MUTANT(CARRIED_BEFORE_SYNC)) {

@@ -167,6 +167,9 @@ struct wal_file {
     bool scattered;      /* each group's entries lie in short runs, as they were appended */
     uint32_t skipped_runs; /* that were not coalesced for lack of bandwidth or space; 0 after a start */
     uint64_t carry_after_ms;
+    uint64_t carried_bytes; /* of the entries that the cleaner has written to it since the log was opened, ... */
+    uint64_t other_bytes;   /* ... and at most those of the others, with the padding of their flushes */
+    uint32_t recopies;      /* how often in a row those entries were carried out of a file in which little had died */
     uint64_t closed_ms;  /* or when the log was opened */
     uint64_t live_bytes;
     uint64_t live_entries;

@@ -165,6 +165,30 @@ static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
     fx_free(&fx);
 }
 
+/* Two of these entries fit into a file, so a quarter of each stays unused however often they are copied. */
+static void the_cleaner_rests_if_copying_frees_nothing(void **state)
+{
+    struct wal_space space;
+    uint64_t i = 1;
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx.params.size_max_bytes = fx.params.reserve_bytes + 30 * fx.params.file_size_bytes;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    do {
+        fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
+        wal_space(fx.wal, &space);
+    } while (space.used_bytes <= space.limit_bytes / 100 * 92);
+    fx_settle(&fx);
+    uint64_t carried_bytes = fx_stats(&fx).bytes_carried;
+    fx_settle(&fx);
+    assert_true(carried_bytes > 0);
+    assert_int_equal(fx_stats(&fx).bytes_carried, carried_bytes);
+    assert_false(wal_cleaner_is_behind(fx.wal));
+    fx_free(&fx);
+}
+
 static void a_file_grows_for_a_larger_entry_and_is_counted(void **state)
 {
     struct fx fx;
@@ -544,6 +568,7 @@ int main(void)
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
         cmocka_unit_test(deleted_groups_give_their_space_back),
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
+        cmocka_unit_test(the_cleaner_rests_if_copying_frees_nothing),
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
