@@ -381,7 +381,8 @@ static void no_lock_is_stored_before_the_upgrade_is_finalized(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_current, teardown)
 
-int main(void)
+/* sim_worker [SEED TEST] */
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST(planned_changes_repeat_nothing),
@@ -400,5 +401,10 @@ int main(void)
         TEST(an_acceptance_from_before_a_reset_does_not_count),
         cmocka_unit_test_teardown(no_lock_is_stored_before_the_upgrade_is_finalized, teardown),
     };
+
+    if (argc == 3) {
+        (void)setenv("CAIRN_SIM_SEED", argv[1], 1);
+        cmocka_set_test_filter(argv[2]);
+    }
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
