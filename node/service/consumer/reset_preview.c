@@ -228,7 +228,7 @@ static void count_from(struct task *t, int64_t offset)
     count.kind = kinds[step->source];
     count.position = step->position;
     count.reset_to = step->reset_to;
-    count.reads = step->source != SOURCE_SHARED && (count.n_partitions > 0 || p->request->delete_group);
+    count.reads = step->source != SOURCE_SHARED && (count.n_partition_hashes > 0 || p->request->delete_group);
     ask.verb = QUEUE_COUNT;
     ask.group = p->request->group;
     ask.raft_group = step->raft_group;
@@ -284,18 +284,18 @@ static bool set_ranges(struct task *t, struct range *ranges, size_t n)
     Cairn__Native__QueueCountRequest *m = &((struct preview *)t->state)->ranges;
 
     qsort(ranges, n, sizeof *ranges, by_id);
-    m->partitions = task_alloc(t, n + 1, sizeof *m->partitions);
+    m->partition_hashes = task_alloc(t, n + 1, sizeof *m->partition_hashes);
     m->begins = task_alloc(t, n + 1, sizeof *m->begins);
     m->ends = task_alloc(t, n + 1, sizeof *m->ends);
-    if (m->partitions == NULL || m->begins == NULL || m->ends == NULL) {
+    if (m->partition_hashes == NULL || m->begins == NULL || m->ends == NULL) {
         return false;
     }
     for (size_t i = 0; i < n; i++) {
-        m->partitions[i] = ranges[i].id;
+        m->partition_hashes[i] = ranges[i].id;
         m->begins[i] = ranges[i].begin;
         m->ends[i] = ranges[i].end;
     }
-    m->n_partitions = m->n_begins = m->n_ends = n;
+    m->n_partition_hashes = m->n_begins = m->n_ends = n;
     return true;
 }
 

@@ -37,13 +37,13 @@ static int by_id(const void *left, const void *right)
 /* The row of the partition that @l has come from; -1: there is none. */
 static ptrdiff_t find_row(const Request *m, const struct letter *l, struct letter_topic topic)
 {
-    if (topic.name == NULL || m->n_partitions == 0) {
+    if (topic.name == NULL || m->n_partition_hashes == 0) {
         return -1;
     }
     uint64_t id = letter_partition_id(topic.name, (uint32_t)l->original.partition);
-    const uint64_t *found = bsearch(&id, m->partitions, m->n_partitions, sizeof id, by_id);
+    const uint64_t *found = bsearch(&id, m->partition_hashes, m->n_partition_hashes, sizeof id, by_id);
 
-    return found != NULL ? found - m->partitions : -1;
+    return found != NULL ? found - m->partition_hashes : -1;
 }
 
 void queue_note_other_topic(Response *out, const struct letter *l, struct letter_topic topic)
@@ -71,7 +71,7 @@ static void count_copy(const Cairn__Native__QueueAsk *ask, const struct queue *q
     }
     struct letter_topic topic = letter_topic(office_origins(r->office), &l, r->entry->time_ms);
     ptrdiff_t row = find_row(m, &l, topic);
-    if (m->n_partitions == 0) {
+    if (m->n_partition_hashes == 0) {
         out->records++;
     } else if (row >= 0) {
         out->records += l.original.offset >= m->begins[row] && l.original.offset < m->ends[row];
@@ -161,7 +161,8 @@ int queue_count(struct queue_office *o, struct queue_op *op)
         other_topics[i] = names[i];
     }
     out.other_topics = other_topics;
-    if (m == NULL || m->kind > QUEUE_DEAD || m->n_begins != m->n_partitions || m->n_ends != m->n_partitions) {
+    if (m == NULL || m->kind > QUEUE_DEAD || m->n_begins != m->n_partition_hashes ||
+        m->n_ends != m->n_partition_hashes) {
         return ERR_MALFORMED;
     }
     struct queue unopened = {.kind = m->kind, .partition = op->partition, .next = MIN(MAX(m->position, 0), end)};

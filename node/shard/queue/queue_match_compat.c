@@ -9,8 +9,8 @@ Cairn__Native__QueueCountRequest match_request_to_old(const Cairn__Native__Match
     Cairn__Native__QueueCountRequest old = CAIRN__NATIVE__QUEUE_COUNT_REQUEST__INIT;
 
     assert(m->n_states <= MATCH_ROWS_MAX);
-    old.n_partitions = old.n_begins = old.n_ends = m->n_states;
-    old.partitions = m->record_hashes;
+    old.n_partition_hashes = old.n_begins = old.n_ends = m->n_states;
+    old.partition_hashes = m->record_hashes;
     old.begins = room; /* the time from which failures are compared */
     old.ends = m->states;
     for (size_t i = 0; i < m->n_states; i++) {
@@ -24,8 +24,8 @@ Cairn__Native__MatchRequest match_request_from_old(const Cairn__Native__QueueCou
 {
     Cairn__Native__MatchRequest m = CAIRN__NATIVE__MATCH_REQUEST__INIT;
 
-    m.record_hashes = old->partitions;
-    m.n_record_hashes = old->n_partitions;
+    m.record_hashes = old->partition_hashes;
+    m.n_record_hashes = old->n_partition_hashes;
     m.topic_hashes = room;
     m.n_topic_hashes = MIN(old->n_begins, MATCH_ROWS_MAX);
     m.states = old->ends;
