@@ -161,6 +161,9 @@ function(cairn_test name)
     cmake_parse_arguments(T "" "TIMEOUT" "SOURCES;LIBS;LINK_OPTIONS" ${ARGN})
     add_executable(${name} ${T_SOURCES})
     target_link_libraries(${name} PRIVATE cairn_flags ${T_LIBS} PkgConfig::CMOCKA)
+    if(NOT CAIRN_SANITIZE) # Optimising the test's own code takes longer than it saves.
+        target_compile_options(${name} PRIVATE -O0)
+    endif()
     if(CAIRN_MUTANTS) # CAIRN_MUTANT in the environment chooses one
         target_link_libraries(${name} PRIVATE mutant_select)
     endif()
