@@ -5,6 +5,7 @@
 
 #include "node/conn/conn.h"
 #include "node/control/control.h"
+#include "node/control/control_params.h"
 #include "node/service/keyring/keyring_file.h"
 #include "node/service/service_security.h"
 

@@ -6,9 +6,12 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/cluster_params.h"
 #include "node/cluster/growth.h"
 #include "node/cluster/log_dirs.h"
 #include "node/fsm/cluster_features.h"
+#include "node/shard/shards_params.h"
+#include "raft/wal/wal_recovery.h"
 
 /* ---- messages of other nodes, and events of local replicas --------------------------------------------------- */
 

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/cluster/cluster_internal.h"
+#include "node/cluster/cluster_params.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_write_failed.h"
 

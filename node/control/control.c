@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/control/control_internal.h"
+#include "node/control/control_params.h"
 #include "node/control/reserve.h"
 
 /* ---- callbacks of the cluster ---------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/shard/shard_internal.h"
+#include "node/shard/shards_params.h"
 #include "proto/base/mutant.h"
 #include "raft/env/env_progress.h"
 #include "raft/wal/wal.h"

@@ -14,8 +14,6 @@
 #include "raft/env/env_parallel.h"
 #include "raft/group/copy/copy.h"
 #include "raft/group/group.h"
-#include "raft/wal/wal_recovery.h"
-#include "raft/wal/wal_tuning.h"
 
 #define SHARDS_MAX 16
 #define SHARD_FETCH_BYTES_MAX (8u << 20) /* for each partition in a fetch */
@@ -26,6 +24,7 @@ struct shards;
 struct shard_caller;
 struct partition;
 struct wal;
+struct wal_recovery;
 
 /* A piece of work for the shard of a group. The hub's request embeds it. @run is called on that shard's thread, which
  * must call shard_op_complete() exactly once, at once or later. Then @done is called on the hub. If the group is on the
@@ -56,44 +55,7 @@ struct shards_ops {
     int (*recovered)(void *data, struct shards *set, char *errmsg);
 };
 
-struct shard_log_params {
-    const char *path; /* the log's own directory; created if its parent exists */
-    uint64_t max_bytes; /* what it adds to the limit that all logs with the same @disk share */
-    uint32_t disk;      /* see struct wal_params; at most SHARDS_MAX */
-};
-
-struct shards_params {
-    struct env *env; /* the hub's */
-    struct shard_log_params logs[SHARDS_MAX];
-    env_parallel_fn *parallel; /* recovers the logs at the same time; NULL: one after another */
-    uint32_t count;
-    uint32_t node;
-    struct buf_pool *pool;
-    uint64_t log_file_bytes;
-    bool log_max_is_auto;
-    uint64_t log_reserve_bytes;
-    struct wal_tuning log_tuning;
-    uint64_t cache_max_bytes;       /* for each shard */
-    uint64_t bucket_cache_bytes;    /* for each shard; 0: SEGMENT_CACHE_BYTES_DEFAULT */
-    uint64_t schedule_max_bytes;    /* for the indexes of schedule topics, on all shards together; 0: no limit */
-    uint64_t producer_max_bytes;    /* the same for the state of idempotent producers */
-    uint64_t compaction_max_bytes;  /* for the keys of the passes of all shards: see compaction_keys_max() */
-    uint64_t memory_pressure_bytes; /* if the pool has given out more than this, caches shrink; 0: never */
-    uint32_t election_timeout_ms;
-    uint32_t heartbeat_ms;
-    uint32_t crowd_groups;           /* see struct group_host_params */
-    const struct group_clock *clock; /* gives entries their time; the caller keeps it until the shards are closed */
-    struct group_snapshot_limits snapshots;
-    const _Atomic bool *snapshots_allowed; /* see struct group_host_params */
-    const _Atomic bool *segments_allowed;
-    const _Atomic(enum group_repairs) *repairs;
-    const struct coordinator_config *groups; /* settings of consumer groups; copied; NULL: the defaults */
-    uint64_t replay_bytes_per_s;             /* see replay.h; 0: no limit */
-    uint32_t inspect_workers;                /* for each shard, see inspect.h; 0: one */
-    uint32_t retention_check_ms; /* how often each partition is checked for old records; 0: SHARD_RETENTION_CHECK_MS */
-    const struct shards_ops *ops;
-    void *data;
-};
+struct shards_params;
 
 /* Recovers every shard log and resumes its replicas, except that of the metadata group, which its owner opens. The
  * groups send nothing before the next turn. Errors: those of wal_open; @errmsg says what was wrong and where. */

@@ -13,6 +13,7 @@
 #include "node/shard/shard_map.h"
 #include "node/shard/shard_stats.h"
 #include "proto/record/record_iter.h"
+#include "raft/wal/wal_recovery.h"
 
 struct wal_group_info;
 

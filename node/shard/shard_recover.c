@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "node/shard/shard_internal.h"
+#include "node/shard/shards_params.h"
 #include "raft/wal/wal.h"
 
 struct recovery {

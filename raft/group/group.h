@@ -16,7 +16,6 @@
 #include "raft/env/env.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/wal_request.h"
-#include "raft/wal/wal_shares.h"
 
 struct group;
 struct group_extract;

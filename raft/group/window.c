@@ -8,6 +8,7 @@
  * A replica whose log is full drops entries without a word, so they stay in the window until the leader asks. Such
  * replicas share a second window of the same size, and so do not hold up those on the node's other disks. */
 #include "raft/group/internal.h"
+#include "raft/wal/wal_shares.h"
 
 #include <assert.h>
 #include <stdlib.h>

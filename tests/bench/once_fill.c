@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "node/shard/once/once_internal.h"
+#include "node/shard/shards_params.h"
 #include "proto/base/siphash.h"
 #include "raft/env/env_uv.h"
 #include "raft/group/internal.h"

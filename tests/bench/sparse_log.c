@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/shard/partition/partition_internal.h"
+#include "node/shard/shards_params.h"
 #include "proto/record/record_builder.h"
 #include "raft/env/env_uv.h"
 #include "raft/wal/wal_internal.h"

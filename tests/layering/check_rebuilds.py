@@ -13,6 +13,9 @@ from check_layering import TOPS
 
 LIMITS = {
     "raft/wal/wal.h": 250,
+    "raft/wal/wal_recovery.h": 350,
+    "raft/wal/wal_shares.h": 350,
+    "raft/wal/wal_tuning.h": 350,
     "node/fsm/cluster_features.def": 200,
 }
 OWN_INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*"([^"]+)"', re.MULTILINE)
