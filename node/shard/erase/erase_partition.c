@@ -105,7 +105,7 @@ static enum erase_reason copy(struct partition *p, int64_t end)
     }
     if (p->plain_end == 0 && group_extract_writes(p->replica.group) > 0 &&
         shard_partitions(p->replica.shard)->compactor.partition != p) {
-        return ERASE_COPYING; /* the last pass counts only when its head is durable, and may make another one needless */
+        return ERASE_COPYING; /* the last pass counts only once its head is durable, and may then be enough */
     }
     if (p->plain_end == 0 && !has_room_to_copy(p, end)) {
         return ERASE_FULL;
