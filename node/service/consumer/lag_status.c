@@ -502,7 +502,8 @@ void lag_status_evaluate(struct service_lag *l, struct service_lag_group *group,
         find_owners(s, g, &f->activity);
     }
     group->verdict.incomplete = group->topics_hidden;
-    for (struct service_lag_part *part = group->parts; part != NULL && part < group->parts + group->n_parts; part++) {
+    for (uint32_t i = 0; i < group->n_parts; i++) {
+        struct service_lag_part *part = &group->parts[i];
         struct partition_status *p = find(g, &part->topic, part->partition);
 
         p->seen = true;
