@@ -47,3 +47,4 @@ stranger = Producer({**options(mechanisms[0]), "sasl.password": "wrong", "error_
 while KafkaError._AUTHENTICATION not in codes:
     stranger.poll(1)
 print("ok wrong password")
+del stranger  # Its threads keep reconnecting, and must end before the exit frees the state of OpenSSL.
