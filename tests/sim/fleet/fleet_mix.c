@@ -209,7 +209,7 @@ void fleet_choose_faults(struct fleet *c, struct sim_swarm_knobs *k)
     f->disk_errors = cluster_may(c, "disk");
     f->wipe = cluster_may(c, "wipe") && c->n >= 3 && c->n <= f->seeds;
     f->copy = cluster_may(c, "copy");
-    f->lies = c->n >= 3 && !f->wipe;
+    f->lies = c->n >= 3 && !f->wipe && !f->copy; /* an old copy is put back only if no disk may lie */
     f->liar = f->lies ? fleet_choice(c, "bad disk", c->n) + 1 : 0;
     k->lie_mask = f->lies ? 1ull << (f->liar - 1) : 0;
     f->read_errors = f->lies && cluster_may(c, "read_error");
