@@ -128,6 +128,7 @@ static void old_records_warn_if_they_are_stuck(void **state)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct service_lag_part part = rows[i].part;
+        part.queue.exists |= part.role == LAG_ROLE_FAILED;
         const struct service_lag_group group = {.parts = &part, .n_parts = 1, .n_all = 1};
         const struct lag_group_history g = {
             .running = rows[i].running, .needed = rows[i].running, .allowed_ms = gs.tolerance_ms};
