@@ -214,6 +214,7 @@ struct forget {
     uint64_t names_end;     /* name_history_index() at the last look */
     struct list operations; /* struct forget_op under way */
     struct coordinator_kept_topic *kept; /* the retry topics, as of @kept_revision of the metadata */
+    struct blob *watched;                /* the same for watched_groups_new() */
     uint32_t n_kept;
     uint32_t kept_crc;
     uint64_t kept_revision;

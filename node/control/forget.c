@@ -4,13 +4,15 @@
  *
  * From time to time it also tells coordinators the names of existing topics, so that they can expire the offsets of
  * topics that no member of a group subscribes to. And it tells those whose partition of __consumer_offsets is read
- * which topics have lost or got names, and all of them the retry topics, in which offsets do not expire. */
+ * which topics have lost or got names, and all of them which offsets do not expire: those in retry topics, and those of
+ * watched groups. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/coordinator/watched_groups.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/fsm/metadata/queue_rules.h"
@@ -39,6 +41,7 @@ static void end_op(struct forget_op *op)
     free(op->topics.living);
     free(op->topics.changes);
     free(op->topics.kept.topics);
+    blob_release(op->topics.watched);
     free(op);
 }
 
@@ -160,8 +163,13 @@ static bool update_kept(struct control *c)
     if (f->kept != NULL && f->kept_revision == metadata_fsm_revision(c->metadata)) {
         return true;
     }
+    blob_release(f->watched);
+    f->watched = watched_groups_new(c->metadata);
+    if (f->watched == NULL) {
+        return false;
+    }
     free(f->kept);
-    f->kept_crc = metadata_fsm_version(c->metadata);
+    f->kept_crc = crc32c(metadata_fsm_version(c->metadata), f->watched->data, f->watched->size);
     f->n_kept = list_retry_topics(c->metadata, NULL, &f->kept_crc);
     f->kept = calloc((size_t)f->n_kept + 1, sizeof *f->kept);
     if (f->kept == NULL) {
@@ -188,8 +196,8 @@ static struct coordinator_kept copy_kept(struct control *c)
     return kept;
 }
 
-/* A number that changes when a topic is deleted or undeleted, or the retry topics or the coordinators on this node
- * change. Never 0. */
+/* A number that changes when a topic is deleted or undeleted, or the retry topics, the lag objectives or the
+ * coordinators on this node change. Never 0. */
 static uint64_t present(const struct control *c, const struct metadata_topic *t)
 {
     uint64_t sum = 2 * (metadata_fsm_deleted_topics(c->metadata) + name_history_index(c->metadata) + c->forget.kept_crc);
@@ -237,6 +245,7 @@ void forget_tick(struct control *c, uint64_t now_ms)
         op->names_end = names_end;
         op->topics.group = t->partitions[i].group;
         op->topics.kept = copy_kept(c);
+        op->topics.watched = blob_acquire(c->forget.watched);
         op->topics.op.run = coordinator_topics_run;
         op->topics.op.done = named;
         list_push_back(&c->forget.operations, &op->link);
@@ -250,4 +259,5 @@ void forget_free(struct control *c)
         end_op(list_entry(c->forget.operations.next, struct forget_op, link));
     }
     free(c->forget.kept);
+    blob_release(c->forget.watched);
 }

@@ -240,6 +240,7 @@
     X(FAILURE_COUNTS_AS_REJECTED, "a record that is dropped after its last attempt raises no warning")                 \
     X(REJECTION_NOT_REPORTED, "a rejected record is dropped with neither a warning nor a note")                        \
     X(UPTIME_NOT_STORED, "a new coordinator does not know that a group without members was a service")                 \
+    X(WATCHED_OFFSETS_EXPIRE, "a watched group loses its offsets, and with them its warning")                          \
     X(RESET_FORGETS_COUNTS, "the reset of a share group clears its counts of dropped and lost records")                \
     X(LETTER_LOSS_NOT_COUNTED, "open dead letters that retention deletes count as finished")                           \
     X(COMPACTION_LOSS_NOT_COUNTED, "the account leaves out the unfinished records that compaction removes")            \

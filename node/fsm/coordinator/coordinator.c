@@ -55,6 +55,7 @@ void coordinator_free(struct coordinator *c)
     deadlines_close(&c->deadlines);
     blob_release(c->none);
     free(c->kept.topics);
+    blob_release(c->watched);
     free(c);
 }
 

@@ -127,6 +127,7 @@ struct coordinator {
     size_t n_deadlines; /* deadlines that may be set at the same time; memory is reserved for all of them */
     struct deadline expire;
     struct coordinator_kept kept;
+    struct blob *watched; /* watched_groups.h */
     struct list tickets; /* in order of their proposals */
     /* the last one given out; never restarts, so late completions of an earlier leadership are recognised */
     uint64_t token;

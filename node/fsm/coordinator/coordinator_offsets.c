@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/fsm/coordinator/streams.h"
+#include "node/fsm/coordinator/watched_groups.h"
 #include "proto/base/mutant.h"
 
 static char *unconst(const char *text)
@@ -473,6 +474,24 @@ static bool is_empty_group(const struct coordinator *c, const char *group)
     return saved != NULL && saved->n_members == 0;
 }
 
+/* Returns how many watched groups have offsets but no members. @ids, unless it is NULL, has room for them. */
+static size_t list_empty_watched(const struct coordinator *c, char **ids)
+{
+    size_t n = 0;
+
+    list_for_each (pos, consumer_groups_groups(c->fsm)) {
+        const struct saved_group *g = list_entry(pos, struct saved_group, link);
+        if (g->n_members > 0 || g->n_offsets == 0 || !watched_groups_has(c->watched, g->id->data)) {
+            continue;
+        }
+        if (ids != NULL) {
+            ids[n] = g->id->data;
+        }
+        n++;
+    }
+    return n;
+}
+
 void coordinator_expire(struct coordinator *c)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
@@ -482,7 +501,8 @@ void coordinator_expire(struct coordinator *c)
     if (!consumer_groups_can_expire(c->fsm) || !c->kept.known) {
         return;
     }
-    expire.spared = calloc((size_t)CONSUMER_EXPIRE_SPARED_MAX + c->kept.n, sizeof expire.spared[0]);
+    size_t n_watched = list_empty_watched(c, NULL);
+    expire.spared = calloc(n_watched + CONSUMER_EXPIRE_SPARED_MAX + c->kept.n, sizeof expire.spared[0]);
     expire.kept = calloc((size_t)c->kept.n + 1, sizeof expire.kept[0]);
     kept = calloc((size_t)c->kept.n + 1, sizeof *kept);
     if (expire.spared == NULL || expire.kept == NULL || kept == NULL) {
@@ -497,6 +517,7 @@ void coordinator_expire(struct coordinator *c)
         }
         expire.spared[expire.n_spared++] = g->id->data;
     }
+    expire.n_spared += list_empty_watched(c, expire.spared + expire.n_spared);
     for (uint32_t i = 0; i < c->kept.n; i++) {
         struct coordinator_kept_topic *t = &c->kept.topics[i];
         if (!is_empty_group(c, t->group)) {
@@ -578,7 +599,7 @@ static void expire_unread_of(struct coordinator *c, const struct live_group *g, 
     const struct saved_group *saved = consumer_groups_find(c->fsm, g->id->data);
     const struct consumer_offset *o = NULL;
     struct coordinator_forget forget = {.group = g->id->data};
-    if (saved == NULL || saved->n_offsets == 0) {
+    if (saved == NULL || saved->n_offsets == 0 || watched_groups_has(c->watched, forget.group)) {
         return;
     }
     while ((o = consumer_groups_offset_next(saved, o)) != NULL && forget.n_parts < CONSUMER_COMMIT_OFFSETS_MAX) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "node/fsm/coordinator/watched_groups.h"
 #include "node/shard/coordinator/coordinator_import.h"
 #include "node/shard/coordinator/offsets_server.h"
 #include "node/shard/coordinator/txn_coordinator.h"
@@ -417,6 +418,7 @@ void coordinator_topics_run(struct shard *shard, struct shard_op *shard_op)
     op->names_index = UINT64_MAX;
     if (r != NULL && op->kept.known) {
         coordinator_keep_offsets(r->coordinator, &op->kept);
+        coordinator_watch(r->coordinator, op->watched);
     }
     if (coordinator_replica_check(r) == 0) {
         if (offsets_log_enabled(r->fsm)) {

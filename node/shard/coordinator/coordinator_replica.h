@@ -52,7 +52,8 @@ struct coordinator_topics {
     uint32_t n;
     struct coordinator_topic *living; /* in order of their ids; NULL: only forget */
     uint32_t n_living;
-    struct coordinator_kept kept; /* the first op passes it to coordinator_keep_offsets() */
+    struct coordinator_kept kept; /* the first op passes it to coordinator_keep_offsets(), ... */
+    struct blob *watched;         /* ... and this to coordinator_watch() */
     /* The first op returns offsets_log_names_index(), or UINT64_MAX if nobody reads __consumer_offsets here. For the
      * second one, these are the arguments of coordinator_names_changed(); @changes NULL: it is not called. */
     uint64_t names_index;

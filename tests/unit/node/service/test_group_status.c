@@ -594,6 +594,46 @@ static void offsets_of_a_topic_that_is_no_longer_read_count_if_watched(void **st
     assert_int_equal(ask_lag("g", false)->n_alarms, 0);
 }
 
+static void offsets_of_watched_groups_do_not_expire(void **state)
+{
+    static const struct {
+        const char *name;
+        bool has_member; /* which reads another topic */
+        size_t n_kept;
+    } groups[] = {
+        {"pay-a", false, 1}, {"pay-b", true, 1}, {"pay-test-a", false, 0}, {"pay-test-b", false, 1}, {"pa", true, 0}};
+    struct uuid other;
+
+    for (unsigned i = 0; i < d.n; i++) {
+        cluster_shards(service_cluster(node_service(d.nodes[i].node)))->groups.offset_retention_ms = 60000;
+    }
+    assert_int_equal(door_create_topic(&d, "u", 1, 3, &other), 0);
+    set_config("group.pay-*.lag.objective.seconds", "1");
+    set_config("group.pay-test-*.lag.objective.seconds", "0");
+    set_config("group.pay-test-b.lag.objective.seconds", "1");
+    (void)coordinator_of("pa");
+    door_run(&d, SESSION_MS / 4); /* so the sessions outlast the first search for expired offsets */
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        commit(groups[i].name, 0);
+        if (groups[i].has_member) {
+            (void)join(groups[i].name, "u", false);
+        }
+    }
+    door_run(&d, SESSION_MS - 60000);
+    write_records(&topic, 0, 1);
+    door_run(&d, 2000);
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        const Cairn__Native__GroupLag *lag = ask_lag(groups[i].name, false);
+        size_t n = 0;
+
+        for (size_t k = 0; k < lag->n_partitions; k++) {
+            n += lag->partitions[k]->lag == 1;
+        }
+        assert_int_equal(n, groups[i].n_kept);
+        assert_int_equal(lag->n_alarms > 0, groups[i].n_kept > 0);
+    }
+}
+
 static void offset_beyond_the_end_is_a_stall(void **state)
 {
     set_config("group.g.lag.objective.seconds", "1");
@@ -1043,6 +1083,7 @@ int main(void)
                                         close_all),
         cmocka_unit_test_setup_teardown(offsets_of_a_topic_that_is_no_longer_read_count_if_watched, open_monitored,
                                         close_all),
+        cmocka_unit_test_setup_teardown(offsets_of_watched_groups_do_not_expire, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(subscription_to_a_missing_topic_is_no_stall, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(offset_beyond_the_end_is_a_stall, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(stopped_service_outlasts_a_restart, open_monitored, close_all),
