@@ -163,7 +163,8 @@ def stalled_moves(env):
 
         say("the target is too small, and then dead")
         operator.run("config set copy.max.bytes.per.second=200000000")
-        operator.run("partition move big/0 --to 3")
+        for option in "--dry-run", "":
+            operator.run("partition move big/0 --to 3 " + option, 0, "Node 3 would be")
         wait_state(operator, "big/0", "no_room")
         findings = wait_finding(operator, "move_stalled", "would fill its disk")
         check(all(f["code"] != "log_full" for f in findings), "the move has filled its target")

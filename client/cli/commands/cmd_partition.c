@@ -162,6 +162,9 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     }
     goal.topic = topic;
     goal.replicas = a.replicas;
+    if (a.to != NULL) {
+        planning_warn_of_room(cli, &goal);
+    }
     rv = a.replicas != 0 ? planning_set_replicas(cli, &goal, 1, a.force, false) : EXIT_OK;
     if (rv != EXIT_OK) {
         return rv;
