@@ -9,6 +9,7 @@
 #include "raft/wal/wal_internal.h"
 
 #define RECOPIES_MAX 4
+#define RECOPY_DOUBLINGS_MAX 16U /* of the pause before each further copy */
 
 /* ---- choosing files ---------------------------------------------------------------------------------------------- */
 
@@ -43,6 +44,17 @@ static bool is_fresh_copy(const struct wal_file *file)
 static bool cannot_shrink(const struct wal_file *file)
 {
     return file->recopies >= RECOPIES_MAX && is_fresh_copy(file);
+}
+
+/* The padding differs from copy to copy, so a full log keeps trying. Its producers are refused, and do not wait. */
+static bool may_shrink(const struct wal_file *file, const struct wal_space *space, uint64_t now_ms)
+{
+    if (!cannot_shrink(file)) {
+        return true;
+    }
+    uint64_t pause_ms = (uint64_t)WAL_CARRY_GAP_MS << MIN(file->recopies - RECOPIES_MAX, RECOPY_DOUBLINGS_MAX);
+
+    return space->used_bytes > space->limit_bytes && now_ms >= file->closed_ms + pause_ms;
 }
 
 uint64_t wal_freeable_bytes(const struct wal *wal)
@@ -99,8 +111,8 @@ static void choose_emptiest(struct wal *wal, const struct wal_space *space, uint
         struct wal_file *best = NULL;
         for (uint32_t s = 0; s < wal->n_slots; s++) {
             struct wal_file *file = wal->slots[s];
-            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * percent && !cannot_shrink(file) &&
-                (best == NULL || file->live_bytes < best->live_bytes)) {
+            if (may_carry(file, now_ms) && file->live_bytes * 100 <= file->size * percent &&
+                may_shrink(file, space, now_ms) && (best == NULL || file->live_bytes < best->live_bytes)) {
                 best = file;
             }
         }

@@ -186,6 +186,18 @@ static void the_cleaner_rests_if_copying_frees_nothing(void **state)
     assert_true(carried_bytes > 0);
     assert_int_equal(fx_stats(&fx).bytes_carried, carried_bytes);
     assert_false(wal_cleaner_is_behind(fx.wal));
+
+    /* A full log has nothing to lose, so it tries again, but ever more rarely. */
+    while (wal_accepts(fx.wal) == 0) {
+        fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
+    }
+    for (int k = 0; k < 2; k++) {
+        fx_append(&fx, 1, i++, 1, 1, (uint32_t)(fx.params.file_size_bytes / 100 * 36));
+    }
+    sim_world_run_for(fx.world, 100 * SIM_S);
+    carried_bytes = fx_stats(&fx).bytes_carried;
+    sim_world_run_for(fx.world, 200 * SIM_S);
+    assert_in_range(fx_stats(&fx).bytes_carried - carried_bytes, 1, 3 * space.used_bytes);
     fx_free(&fx);
 }
 
