@@ -6,6 +6,8 @@
 #include "node/service/consumer/lag_status.h"
 #include "node/service/service_internal.h"
 
+#define FIRST_ELECTIONS_MS 30000 /* a partition that stays offline must not make all accounts incomplete for ever */
+
 struct consumer_feature {
     /* The last client that was refused, for each counter of new groups. A coordinator knows only a hash of its host. */
     char busy_clients[CONSUMER_HOSTS][SERVICE_PEER_SIZE];
@@ -18,6 +20,8 @@ struct consumer_feature {
     struct lag_observer *observer; /* NULL: the lag monitor does not run */
     uint64_t round;                /* of the lag monitor */
     uint64_t retires_since_ms;     /* a group that was deleted later has stored how far it had read GROUP.retry */
+    uint64_t elections_end_ms;     /* the elections after the node's start are over by then; 0: they are over */
+    uint64_t leaderless_group;     /* a partition that they were last found to wait for; 0: none */
     struct topic_table replaced;   /* see service_replaced_topics() */
 };
 

@@ -187,6 +187,31 @@ int lag_add_filtered_retries(struct service_lag *l, struct service_lag_group *gr
     return 0;
 }
 
+/* After a restart of the cluster, no replica knows a partition's queues until its leader has committed the log again.
+ * And a group may have a queue in any partition. */
+static bool awaits_first_leaders(struct service *s)
+{
+    struct consumer_feature *c = s->consumer;
+
+    if (env_now_ms(s->env) >= c->elections_end_ms) {
+        return false;
+    }
+    if (!service_is_current(s) || (c->leaderless_group != 0 && service_leader_of(s, c->leaderless_group, NULL) == 0)) {
+        return true;
+    }
+    list_for_each (pos, metadata_fsm_topics(service_metadata(s))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        uint32_t next = 0;
+
+        if (!service_topic_has_leaders(s, t, &next)) {
+            c->leaderless_group = t->partitions[next].group;
+            return true;
+        }
+    }
+    c->elections_end_ms = 0;
+    return false;
+}
+
 /* Metrics do not ask: there each leader tells of its own queues, and the account is that of the monitor. */
 void lag_ask_queues(struct service_groups *fetch)
 {
@@ -222,6 +247,7 @@ void lag_ask_queues(struct service_groups *fetch)
         }
         if ((l->rough || l->retire || l->ctx->who != &service_identity_node) && l->shares++ < QUEUE_GROUPS_MAX) {
             group->missing = !f->known;
+            group->queues_hidden = awaits_first_leaders(s);
             service_describe_all_queues(s, f->group, take_queues, l);
             return;
         }

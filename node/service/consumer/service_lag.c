@@ -527,6 +527,7 @@ static void next_lag(struct timer *timer)
 void service_init_lags(struct service *s)
 {
     s->consumer->retires_since_ms = env_now_ms(s->env);
+    s->consumer->elections_end_ms = env_now_ms(s->env) + FIRST_ELECTIONS_MS;
     list_init(&s->consumer->lags);
     timer_init(&s->consumer->lag_timer, next_lag);
 }

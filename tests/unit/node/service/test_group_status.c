@@ -789,13 +789,9 @@ static bool has_coordinator(void *data)
 }
 
 /* The first requests come before the nodes have read the rules of queues, and before g.failed has its queue. */
-static void account_has_its_retries_right_after_a_restart(void **state)
+static void expect_account_after_restarts(int64_t unread, int64_t retrying)
 {
-    struct uuid failed = enable_retries("24");
-
-    commit("g", 0);
-    write_records(&failed, 0, 7);
-    for (unsigned restart = 0; restart < 4; restart++) {
+    for (unsigned restart = 0; restart < 8; restart++) {
         for (unsigned id = 1; id <= d.n; id++) {
             door_kill(&d, id);
             door_start(&d, id);
@@ -808,8 +804,37 @@ static void account_has_its_retries_right_after_a_restart(void **state)
             door_run(&d, 10);
             a = ask_lag("g", false)->account;
         }
-        assert_int_equal(a->retrying_records, 7);
+        assert_int_equal(a->unread_records, unread);
+        assert_int_equal(a->retrying_records, retrying);
     }
+}
+
+static void account_has_its_retries_right_after_a_restart(void **state)
+{
+    struct uuid failed = enable_retries("24");
+
+    commit("g", 0);
+    write_records(&failed, 0, 7);
+    expect_account_after_restarts(0, 7);
+}
+
+/* Without members, only the partitions know that the group reads them. */
+static void account_has_its_queues_right_after_a_restart(void **state)
+{
+    Cairn__Native__ConsumerHeartbeatRequest leave = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
+    static struct member m;
+
+    (void)join("g", "t", true);
+    member_open(&m, "g", 0);
+    assert_int_equal(member_poll(&m), 0);
+    member_close(&m);
+    leave.group = TEXT("g");
+    leave.member = TEXT("m");
+    leave.epoch = -1;
+    leave.share = true;
+    release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &leave, consumer_heartbeat));
+    write_records(&topic, 0, 7);
+    expect_account_after_restarts(7, 0);
 }
 
 static void open_before_finalizing(void)
@@ -1093,6 +1118,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
         cmocka_unit_test_setup_teardown(account_has_its_retries_right_after_a_restart, setup, close_all),
+        cmocka_unit_test_setup_teardown(account_has_its_queues_right_after_a_restart, setup, close_all),
         cmocka_unit_test_teardown(retries_that_a_deleted_group_may_have_read_are_only_a_note, close_all),
         cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
                                         close_all),
