@@ -722,6 +722,15 @@ class Tour:
             top = b.js("document.querySelector('section pre').getBoundingClientRect().top")
             check(0 < top < 700, "at a width of %d, the value begins at %d" % (width, top))
         self.judge("columns")
+        b.dress("light", 390)
+        b.visit("topics/orders")
+        b.shows("50 found")
+        for row in 20, 30:  # with the panel closed, and then open and taller than the screen
+            b.js("(e => (e.scrollIntoView(), e.click()))(document.querySelectorAll('tbody button')[arguments[0]])", row)
+            b.shows('"id"', where="section pre")
+            top = b.js("document.querySelector('section pre').getBoundingClientRect().top")
+            check(0 < top < 700, "the value of row %d begins at %d" % (row, top))
+        b.dress("light", 1366)
         b.visit("topics")
         s.run("topic delete events --purge")
 

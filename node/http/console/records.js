@@ -63,8 +63,9 @@ function choose(search, row) {
   search.chosen = row
   draw()
   const panel = document.querySelector('.two > section')
-  panel?.scrollIntoView({block: 'nearest'})
-  ;(panel ?? from)?.focus()
+  // On a phone it stands above the table, and its nearest end would be the bottom.
+  panel?.scrollIntoView({block: panel.getBoundingClientRect().top < 0 ? 'start' : 'nearest'})
+  ;(panel ?? from)?.focus({preventScroll: !!panel})
 }
 
 function results(search, name, q, readOnly) {
