@@ -72,6 +72,13 @@ def tables(u):
         for line in "group list", "group lag pods", "topic describe orders", "config list", "cluster describe":
             fitted(u, line, columns)
     check("\nTOPIC   PARTITION" in fitted(u, "group describe pods", 120), "it is no longer a table")
+    for line, omitted in (
+        ("group describe pods", "MEMBER"),
+        ("topic describe orders", "EPOCH"),
+        ("config list", "DEFAULT"),
+    ):
+        shown = fitted(u, line, 80)
+        check(shown.count(omitted) == 1 and omitted in shown.partition("To see")[2], f"it is not a table:\n{shown}")
     rows = fitted(u, "group list", 100).splitlines()[:3]
     starts = {width(re.match(r"\S+ +", row)[0]) for row in rows}
     check(len(starts) == 1 and "-東" in "".join(rows), f"wide characters: {rows}")
@@ -101,6 +108,9 @@ def records(u):
     check(u.spawn(["cairn", "consume", "hostile"], capture_output=True).stdout == text + "\n", "a pipe gets escapes")
     u.run("produce hostile", stdin="\0\0\0\0\1a\n" * 2)
     check(on_terminal(u, "consume hostile", 80).count("add --schema") == 1, "--schema is not mentioned once")
+    check(on_terminal(u, "consume hostile --format %o", 80) == "012", "a script gets the hint")
+    check("--schema" not in on_terminal(u, "consume hostile --json", 80), "the JSON is followed by the hint")
+    check("use --format json" in on_terminal(u, "consume hostile --format jsonl", 80), "jsonl is printed silently")
 
 
 def groups(u):

@@ -273,12 +273,14 @@ static bool consume_done(struct consume *c)
     return c->done == c->partition_count;
 }
 
-/* The hint comes after the records, where it is seen, unless they never end. */
+/* The hint comes after the records, where it is seen, unless they never end. A script that runs on a terminal gets
+ * stderr mixed in, so there is none with --json or --format. */
 static void look_for_schema_id(struct consume *c, const struct cairn_record *record)
 {
     struct schema_payload p;
 
-    if (c->has_schema_ids || c->args->schema || !(c->terminal || c->cli->terminal_err)) {
+    if (c->has_schema_ids || c->args->schema || c->cli->json || c->args->format != NULL ||
+        !(c->terminal || c->cli->terminal_err)) {
         return;
     }
     c->has_schema_ids = coded_payload(*record, false, &p) || (coded_payload(*record, true, &p) && !p.may_be_plain);
@@ -664,6 +666,10 @@ static int run_consume(struct cli *cli, const struct command *command, int argc,
     if (a.format != NULL && record_format_unknown(a.format) != '\0') {
         return cli_usage(command, "--format: %%%c is not a placeholder (%%%% is a percent sign)",
                          record_format_unknown(a.format));
+    }
+    if (a.format != NULL && !cli->json && cli->terminal_err && strchr(a.format, '%') == NULL &&
+        strcasestr(a.format, "json") != NULL) {
+        cli_warn("--format has no placeholder such as %v, so it is printed as it is. For JSON, use --format json");
     }
     if (output_unusable()) {
         return EXIT_FAILED;

@@ -48,7 +48,7 @@ static void list_text(struct cli *cli, const struct cairn_group_list *list, cons
         printf("%s", list->nodes_silent == 0 ? "No consumer groups.\n" : "");
         return;
     }
-    t = table_new(titles, "lllrlrl");
+    t = table_new(titles, "lllRLrl");
     for (size_t i = 0; i < list->count; i++) {
         const struct cairn_group_info *g = &list->groups[i];
         const json_t *total = json_object_get(json_object_get(lags, g->name), "lag");
@@ -150,7 +150,7 @@ static json_t *map_owners(const struct cairn_group_description *d)
 static void describe_text(struct cli *cli, const struct cairn_group_description *d, const struct cairn_group_lag *lag)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "BEHIND", "CLIENT", "MEMBER"};
-    struct table *t = table_new(titles, "lrrrrrll");
+    struct table *t = table_new(titles, "lrrRrrlL");
     json_t *owners;
     json_t *listed;
 

@@ -245,7 +245,7 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
     const Cairn__Native__DescribeTopicResponse *answer = admin_answer_of(info);
     static const char *const titles[] = {"PARTITION", "LEADER", "EPOCH", "REPLICAS", "PREFERRED", "FIRST",
                                          "END",       "SIZE",   "OLDEST", "IN-SYNC",  "LAGGING"};
-    struct table *t = table_new(titles, "rrrlrrrrrll");
+    struct table *t = table_new(titles, "rrRlRrrrRll");
     char id[37];
 
     output_wrap(cli);

@@ -1,9 +1,10 @@
 /* The widest columns give way first. Sentences and lists continue on further lines. A long name loses parts of its
  * middle, but not those where it begins to differ from another name in its column. Numbers always stay whole. If that
- * is not enough, each row is printed as a list of titles and values. */
+ * is not enough, the optional columns are left out, or else each row is printed as a list of titles and values. */
 #include "client/cli/output/table_fit.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -27,7 +28,7 @@ struct layout {
     struct cell *cells; /* row by row, beginning with the titles */
     size_t count;
     size_t columns;
-    const char *alignment;
+    char alignment[TABLE_COLUMNS_MAX];
     size_t widths[TABLE_COLUMNS_MAX];
     size_t least[TABLE_COLUMNS_MAX];
     bool has_shortened;
@@ -216,32 +217,82 @@ static void print_lists(struct layout *l, size_t screen)
     }
 }
 
-bool table_fit_print(const char *const *titles, const char *alignment, char *const *texts, size_t count, size_t screen)
+/* Takes the cells of @table, with or without its optional columns. False: out of memory. */
+static bool layout_open(struct layout *l, const struct table_texts *table, bool has_optional)
 {
-    struct layout l = {.columns = strlen(alignment), .count = strlen(alignment) + count, .alignment = alignment};
+    size_t columns = strlen(table->alignment);
 
-    assert(l.columns > 0);
-    assert(l.columns <= TABLE_COLUMNS_MAX);
-    l.cells = calloc(l.count, sizeof *l.cells);
-    if (l.cells == NULL) {
+    assert(columns <= TABLE_COLUMNS_MAX);
+    *l = (struct layout){.cells = calloc(columns + table->count, sizeof *l->cells)};
+    if (l->cells == NULL) {
         return false;
     }
-    for (size_t i = 0; i < l.count; i++) {
-        const char *text = i < l.columns ? titles[i] : texts[i - l.columns];
+    for (size_t i = 0; i < columns + table->count; i++) {
+        const char *text = i < columns ? table->titles[i] : table->cells[i - columns];
 
-        l.cells[i] = (struct cell){.text = text, .shown = text};
+        if (!has_optional && isupper(table->alignment[i % columns])) {
+            continue;
+        }
+        if (i < columns) {
+            l->alignment[l->columns++] = (char)tolower(table->alignment[i]);
+        }
+        l->cells[l->count++] = (struct cell){.text = text, .shown = text};
     }
-    if (choose_widths(&l, screen) && shorten_names(&l)) {
-        print_columns(&l);
+    assert(l->columns > 0);
+    return true;
+}
+
+static void layout_close(struct layout *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        free(l->cells[i].optional);
+    }
+    free(l->cells);
+}
+
+static void name_omissions(const struct layout *l, const struct table_texts *table)
+{
+    size_t columns = strlen(table->alignment);
+    const char *before = "To see ";
+
+    for (size_t k = 0; l->columns < columns && k < columns; k++) {
+        if (isupper(table->alignment[k])) {
+            printf("%s%s", before, table->titles[k]);
+            before = ", ";
+        }
+    }
+    if (l->has_shortened) {
+        printf("%sthe names with " ELLIPSIS " in full", l->columns < columns ? " and " : before);
+    }
+    if (l->has_shortened || l->columns < columns) {
+        printf(", pipe the output, for example to less.\n");
+    }
+}
+
+static bool fits(struct layout *l, size_t screen)
+{
+    return choose_widths(l, screen) && shorten_names(l);
+}
+
+bool table_fit_print(const struct table_texts *table, size_t screen)
+{
+    struct layout narrow = {0};
+    struct layout whole;
+
+    if (!layout_open(&whole, table, true)) {
+        return false;
+    }
+    if (fits(&whole, screen)) {
+        print_columns(&whole);
+        name_omissions(&whole, table);
+    } else if (layout_open(&narrow, table, false) && fits(&narrow, screen)) {
+        print_columns(&narrow);
+        name_omissions(&narrow, table);
     } else {
-        print_lists(&l, screen);
+        print_lists(&whole, screen);
+        name_omissions(&whole, table);
     }
-    if (l.has_shortened) {
-        printf("To see the names with " ELLIPSIS " in full, pipe the output, for example to less.\n");
-    }
-    for (size_t i = 0; i < l.count; i++) {
-        free(l.cells[i].optional);
-    }
-    free(l.cells);
+    layout_close(&narrow);
+    layout_close(&whole);
     return true;
 }

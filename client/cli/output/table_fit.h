@@ -7,8 +7,14 @@
 
 #define TABLE_COLUMNS_MAX 16
 
-/* @titles and @alignment are those of table_new(). @texts has @count cells, row by row.
- * False: out of memory, and nothing was printed. */
-bool table_fit_print(const char *const *titles, const char *alignment, char *const *texts, size_t count, size_t screen);
+struct table_texts {
+    const char *const *titles;
+    const char *alignment; /* as for table_new(); 'L' and 'R' mark the columns that a narrow terminal can do without */
+    char *const *cells;    /* row by row */
+    size_t count;
+};
+
+/* False: out of memory, and nothing was printed. */
+bool table_fit_print(const struct table_texts *table, size_t screen);
 
 #endif

@@ -101,7 +101,7 @@ static void cell_print(const struct table *t, size_t column, const char *text, s
     size_t pad = wide > used ? wide - used : 0;
     bool last = column + 1 == t->columns;
 
-    if (t->alignment[column] == 'r') {
+    if (t->alignment[column] == 'r' || t->alignment[column] == 'R') {
         printf("%*s%s%s", (int)pad, "", text, last ? "" : "  ");
     } else {
         printf("%s%*s%s", text, last ? 0 : (int)pad, "", last ? "" : "  ");
@@ -146,7 +146,7 @@ void table_print(struct table *t, const struct cli *cli)
         titles[i] = coloured(cli, COLOUR_BOLD, t->titles[i], bold[i]);
     }
     output_wrap(cli);
-    if (screen == 0 || !table_fit_print(titles, t->alignment, t->cells, shown, screen)) {
+    if (screen == 0 || !table_fit_print(&(struct table_texts){titles, t->alignment, t->cells, shown}, screen)) {
         print_unlimited(t, titles, shown);
     }
     if (shown < t->count) {
