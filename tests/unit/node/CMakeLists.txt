@@ -108,4 +108,5 @@ add_test(NAME test_kafka_retention_days COMMAND test_kafka_retention days)
 set_tests_properties(test_auto_rebalance test_control_moves test_control_rot test_control_swarm test_group_swarm
                      test_kafka_retention_days PROPERTIES LABELS sim)
 cairn_label(heavy test_kafka_retention test_kafka_retention_days test_kafka_bulk test_control_moves test_control_rot
-            test_control_swarm test_group_swarm sim_remedies)
+            test_control_swarm test_group_swarm sim_remedies test_auto_rebalance test_kafka_txn test_many_configs
+            test_tier_life)
