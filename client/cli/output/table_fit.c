@@ -222,6 +222,7 @@ static bool layout_open(struct layout *l, const struct table_texts *table, bool 
 {
     size_t columns = strlen(table->alignment);
 
+    assert(columns > 0);
     assert(columns <= TABLE_COLUMNS_MAX);
     *l = (struct layout){.cells = calloc(columns + table->count, sizeof *l->cells)};
     if (l->cells == NULL) {
