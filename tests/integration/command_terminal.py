@@ -79,6 +79,11 @@ def tables(u):
     ):
         shown = fitted(u, line, 80)
         check(shown.count(omitted) == 1 and omitted in shown.partition("To see")[2], f"it is not a table:\n{shown}")
+    narrow, whole = (
+        next(row for row in text.splitlines() if row.startswith("PARTITION")).split()
+        for text in (fitted(u, "topic describe orders", 80), u.run("topic describe orders"))
+    )
+    check(all(a in (b, "…") for a, b in zip(narrow, whole, strict=True)), f"columns have moved: {narrow}")
     rows = fitted(u, "group list", 100).splitlines()[:3]
     starts = {width(re.match(r"\S+ +", row)[0]) for row in rows}
     check(len(starts) == 1 and "-東" in "".join(rows), f"wide characters: {rows}")

@@ -1,6 +1,6 @@
 /* The widest columns give way first. Sentences and lists continue on further lines. A long name loses parts of its
  * middle, but not those where it begins to differ from another name in its column. Numbers always stay whole. If that
- * is not enough, the optional columns are left out, or else each row is printed as a list of titles and values. */
+ * is not enough, the optional columns are hidden, or else each row is printed as a list of titles and values. */
 #include "client/cli/output/table_fit.h"
 
 #include <assert.h>
@@ -32,6 +32,7 @@ struct layout {
     size_t widths[TABLE_COLUMNS_MAX];
     size_t least[TABLE_COLUMNS_MAX];
     bool has_shortened;
+    bool has_hidden;
 };
 
 static size_t width(const char *text)
@@ -217,29 +218,29 @@ static void print_lists(struct layout *l, size_t screen)
     }
 }
 
-/* Takes the cells of @table, with or without its optional columns. False: out of memory. */
-static bool layout_open(struct layout *l, const struct table_texts *table, bool has_optional)
+/* Takes the cells of @table. A hidden column keeps its place, for scripts that count columns. False: out of memory. */
+static bool layout_open(struct layout *l, const struct table_texts *table, bool hides_optional)
 {
     size_t columns = strlen(table->alignment);
 
     assert(columns > 0);
     assert(columns <= TABLE_COLUMNS_MAX);
-    *l = (struct layout){.cells = calloc(columns + table->count, sizeof *l->cells)};
+    *l = (struct layout){.columns = columns, .count = columns + table->count};
+    l->cells = calloc(l->count, sizeof *l->cells);
     if (l->cells == NULL) {
+        l->count = 0;
         return false;
     }
-    for (size_t i = 0; i < columns + table->count; i++) {
+    for (size_t i = 0; i < l->count; i++) {
         const char *text = i < columns ? table->titles[i] : table->cells[i - columns];
 
-        if (!has_optional && isupper(table->alignment[i % columns])) {
-            continue;
+        if (hides_optional && isupper(table->alignment[i % columns])) {
+            text = ELLIPSIS;
+            l->has_hidden = true;
         }
-        if (i < columns) {
-            l->alignment[l->columns++] = (char)tolower(table->alignment[i]);
-        }
-        l->cells[l->count++] = (struct cell){.text = text, .shown = text};
+        l->alignment[i % columns] = (char)tolower(table->alignment[i % columns]);
+        l->cells[i] = (struct cell){.text = text, .shown = text};
     }
-    assert(l->columns > 0);
     return true;
 }
 
@@ -253,19 +254,18 @@ static void layout_close(struct layout *l)
 
 static void name_omissions(const struct layout *l, const struct table_texts *table)
 {
-    size_t columns = strlen(table->alignment);
     const char *before = "To see ";
 
-    for (size_t k = 0; l->columns < columns && k < columns; k++) {
+    for (size_t k = 0; l->has_hidden && k < l->columns; k++) {
         if (isupper(table->alignment[k])) {
             printf("%s%s", before, table->titles[k]);
             before = ", ";
         }
     }
     if (l->has_shortened) {
-        printf("%sthe names with " ELLIPSIS " in full", l->columns < columns ? " and " : before);
+        printf("%sthe names with " ELLIPSIS " in full", l->has_hidden ? " and " : before);
     }
-    if (l->has_shortened || l->columns < columns) {
+    if (l->has_shortened || l->has_hidden) {
         printf(", pipe the output, for example to less.\n");
     }
 }
@@ -280,13 +280,13 @@ bool table_fit_print(const struct table_texts *table, size_t screen)
     struct layout narrow = {0};
     struct layout whole;
 
-    if (!layout_open(&whole, table, true)) {
+    if (!layout_open(&whole, table, false)) {
         return false;
     }
     if (fits(&whole, screen)) {
         print_columns(&whole);
         name_omissions(&whole, table);
-    } else if (layout_open(&narrow, table, false) && fits(&narrow, screen)) {
+    } else if (layout_open(&narrow, table, true) && fits(&narrow, screen)) {
         print_columns(&narrow);
         name_omissions(&narrow, table);
     } else {

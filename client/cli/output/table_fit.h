@@ -9,7 +9,7 @@
 
 struct table_texts {
     const char *const *titles;
-    const char *alignment; /* as for table_new(); 'L' and 'R' mark the columns that a narrow terminal can do without */
+    const char *alignment; /* as for table_new() */
     char *const *cells;    /* row by row */
     size_t count;
 };

@@ -6,8 +6,8 @@
 
 /* A table for people. Cells are strings. Columns are as wide as necessary, and numbers are aligned on the right. */
 struct table;
-struct table *table_new(const char *const *titles,
-                        const char *alignment /* 'l' (left) or 'r' (right) for each column */);
+/* @alignment has 'l' (left) or 'r' (right) for each column, or 'L' or 'R' if a narrow terminal may hide it. */
+struct table *table_new(const char *const *titles, const char *alignment);
 void table_add(struct table *t, ...); /* one const char * for each column; copied and escaped */
 /* A terminal gets only the first rows of a very long table, and a line that says how many are left out. The
  * table fits its width, and so do the lines after it: see output_wrap(). */
