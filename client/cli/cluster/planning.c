@@ -77,19 +77,20 @@ int planning_check(const json_t *plan, bool force)
     return rv;
 }
 
-void planning_warn_of_room(struct cli *cli, const struct cairn_move *move)
+bool planning_warn_of_room(struct cli *cli, const struct cairn_move *move)
 {
     struct cairn_survey *s;
     struct cairn_error error;
 
-    /* Without a survey, the move still waits for room, and says so. */
-    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(cli) / 2 + 1, &s, &error) == 0) {
-        json_t *plan = planning_describe(s, move, 1, 0);
-        (void)planning_check_fit(plan, true);
-        json_decref(plan);
-        cairn_survey_free(s);
-        cli_answered(cli);
+    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(cli) / 2 + 1, &s, &error) != 0) {
+        return false;
     }
+    json_t *plan = planning_describe(s, move, 1, 0);
+    (void)planning_check_fit(plan, true);
+    json_decref(plan);
+    cairn_survey_free(s);
+    cli_answered(cli);
+    return true;
 }
 
 /* A partition that is not in the plan has enough replicas already. False: out of memory. */

@@ -162,8 +162,9 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     }
     goal.topic = topic;
     goal.replicas = a.replicas;
+    bool is_room_checked = true;
     if (a.to != NULL) {
-        planning_warn_of_room(cli, &goal);
+        is_room_checked = planning_warn_of_room(cli, &goal);
     }
     rv = a.replicas != 0 ? planning_set_replicas(cli, &goal, 1, a.force, false) : EXIT_OK;
     if (rv != EXIT_OK) {
@@ -176,6 +177,9 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
         return cli_fail(&goal.result);
     }
     cli_warn(warning_of_replicas((int64_t)goal.node_count));
+    if (!is_room_checked) {
+        cli_warn("the free disk space of the nodes could not be checked. A move that does not fit waits for space");
+    }
     if (goal.was_moving && !a.cancel) {
         fprintf(stderr, "cairn: warning: %s was moving already, and this move replaces that one\n", operand);
     }
