@@ -31,7 +31,7 @@ LINE = 22
 
 class Results:
     """The file: {"remarks": [text], "works": {name: {"title", "units": {key: unit}, "systems": {name: [round]}}}}.
-    A round has a figure for each key, and under "invalid" null or the reason."""
+    A round has a figure for each key, and under "invalid" null or the reason. "versions" has those of the systems."""
 
     def __init__(self, path, update):
         self.path = pathlib.Path(path)
@@ -69,6 +69,14 @@ def works_of(data):
 def systems_of(data):
     names = {name for work in works_of(data) for name in work["systems"]}
     return sorted(names, key=lambda name: (name.startswith("Kafka"), name))
+
+
+def label(data, system):
+    return f"{system} {data.get('versions', {}).get(system, '')}".strip()
+
+
+def labels(data):
+    return [label(data, system) for system in systems_of(data)]
 
 
 def invalid(data):
@@ -119,7 +127,7 @@ def summary(data):
     for work in works_of(data):
         for key, unit in list(work["units"].items())[:1] + [u for u in work["units"].items() if u[0] == "cpu"]:
             rows.append([f"{work['title']} ({unit})", *(cell(work, name, key, median_text) for name in systems)])
-    return markdown(["", *systems], rows)
+    return markdown(["", *labels(data)], rows)
 
 
 def tables(data):
@@ -132,9 +140,9 @@ def tables(data):
             if key in TAILS:
                 cells = [cell(work, name, key, lambda found: "; ".join(map(figure, found))) for name in systems]
                 tails.append([work["title"], unit, *cells])
-    parts = [markdown(["Workload", "Unit", *systems], medians)]
+    parts = [markdown(["Workload", "Unit", *labels(data)], medians)]
     if tails:
-        parts.append(markdown(["Each round", "Unit", *systems], tails))
+        parts.append(markdown(["Each round", "Unit", *labels(data)], tails))
     repeated = [work for name, work in data["works"].items() if name not in ("memory", "many", "many-idle")]
     if any(max(map(len, work["systems"].values())) < PUBLISHED_ROUNDS for work in repeated):
         parts.append(f"TOO FEW ROUNDS TO PUBLISH: a workload has fewer than {PUBLISHED_ROUNDS}.")
@@ -145,10 +153,10 @@ def text(x, y, words, attributes=""):
     return f'<text x="{x:.0f}" y="{y}"{attributes}>{html.escape(words)}</text>'
 
 
-def panel(work, systems):
+def panel(data, work):
     """The main figure of @work: a bar for each median, and below it a line from the lowest to the highest round."""
     key, unit = next(iter(work["units"].items()))
-    series = {name: values(work, name, key) for name in systems if values(work, name, key)}
+    series = {name: values(work, name, key) for name in systems_of(data) if values(work, name, key)}
     scale = BAR_WIDTH / max((max(found) for found in series.values()), default=1)
     yield text(0, 16, work["title"], ' font-size="16" font-weight="bold"')
     yield text(0, 35, f"{unit}; {'more' if unit in RATES else 'less'} is better")
@@ -156,7 +164,7 @@ def panel(work, systems):
         y = 46 + index * LINE
         colour = BAR_COLOURS.get(name, TEXT_COLOUR)
         low, median, high = (function(found) * scale for function in (min, statistics.median, max))
-        yield text(0, y + 12, name)
+        yield text(0, y + 12, label(data, name))
         yield f'<rect x="{NAME_WIDTH}" y="{y}" width="{max(median, 1):.1f}" height="13" fill="{colour}"/>'
         yield f'<rect x="{NAME_WIDTH + low:.1f}" y="{y + 15}" width="{high - low:.1f}" height="2" fill="{colour}"/>'
         yield text(NAME_WIDTH + median + 6, y + 12, median_text(found), f' font-weight="bold" fill="{colour}"')
@@ -174,7 +182,7 @@ def chart(data):
     ]
     for index, work in enumerate(works):
         lines.append(f'<g transform="translate({index % 2 * PANEL_WIDTH} {index // 2 * panel_height})">')
-        lines += [*panel(work, systems), "</g>"]
+        lines += [*panel(data, work), "</g>"]
     lines.append(text(0, height - 6, "Bars are medians. The thin lines span the lowest to the highest measurement."))
     return "\n".join([*lines, "</svg>"])
 

@@ -44,6 +44,12 @@ class Report(unittest.TestCase):
             ["INVALID: Consume from disk, Cairn, round 2: only 13 % of the records came from the disk."],
         )
 
+    def test_every_output_names_the_release(self):
+        self.results.data["versions"] = {"Cairn": "1.2.3"}
+        self.add("consume", "Cairn")
+        for output in (report.tables, report.summary, report.chart):
+            self.assertIn("Cairn 1.2.3", output(self.saved()))
+
     def test_a_sustained_run_must_reach_the_disk(self):
         self.add("produce-1m", "Cairn", written=3.1)
         self.assertFalse(report.invalid(self.saved()))

@@ -454,6 +454,8 @@ class Match:
         names = args.work or (PUBLISHED_CLOUD if args.cloud else PUBLISHED)
         self.works = {name: work for name, work in WORKS.items() if name in names}
         self.results = report.Results(args.results, args.update)
+        release = subprocess.check_output([os.path.join(args.build_dir, "client", "cairn"), "--version"], text=True)
+        self.results.data["versions"] = {"Cairn": release.split()[-1], "Kafka": VERSION}
         self.results.remark("`%s`" % shlex.join(["tests/bench/run.py", "--versus", *words]))
         if self.client is None or self.client.poll() is not None:
             self.client = start_client(self.stack)
