@@ -106,6 +106,7 @@ def console(s, b, url, proxy):
     b.press("Sign in with")
     enter_password(b, "dave")
     arrive(b, ".console")
+    b.shows("Log out dave")  # a reload would interrupt the sign-in
     lists_topics_everywhere()
     b.switch_to.new_window("tab")
     b.get(url + "#/topics")
