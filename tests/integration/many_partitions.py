@@ -150,8 +150,7 @@ def main():
         cluster.nodes[1].start()
         wait_led(cluster, len(topics) * PER_TOPIC)
         check(len(json.loads(cairn("topic list --json"))) == len(topics), "a topic is not listed")
-        setting = f"config set bucket.url=file://{cluster.dir}/bucket backup.pause.max.ms=5000"  # for a busy machine
-        wait_until("all nodes have tested the bucket in time", lambda: attempt(setting).returncode == 0, LIMIT_S, 5)
+        cairn(f"config set bucket.url=file://{cluster.dir}/bucket backup.pause.max.ms=5000")  # for a busy machine
         wait_until("a complete restore point", lambda: attempt("backup now").returncode == 0, LIMIT_S, 5)
         say("the backup is complete")
         wait_until("the cluster is healthy", lambda: attempt("cluster check").returncode == 0, LIMIT_S, 5)
