@@ -112,7 +112,7 @@ WORKS = {
                   DRAIN, topic="history", disk="reads"),
 }
 PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
-PUBLISHED_CLOUD = ("produce-1m", "produce-16k", "one", "paced", "transactions", "replay")
+PUBLISHED_CLOUD = ("produce-1m", "one", "paced", "replay")
 MEMORY = Work("Memory after startup", None, {"mb": "MB per node"})
 
 # Below @directory are the nodes' files, each node's in one of @data_dirs.
