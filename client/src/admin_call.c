@@ -105,8 +105,9 @@ static int finish(struct admin_call *a, const char *what, struct cairn_error *er
         begin(a, false);
         await(a);
     }
+    char waited[32] = "";
     if (a->status == ERR_TIMEOUT) {
-        return error_set(error, a->status, "%.80s: no answer in %u ms: %.140s", what, a->timeout_ms, a->text);
+        snprintf(waited, sizeof waited, "no answer in %u ms: ", a->timeout_ms);
     }
     if (a->status == ERR_UNKNOWN_CALL) {
         return error_set(error, a->status,
@@ -114,8 +115,9 @@ static int finish(struct admin_call *a, const char *what, struct cairn_error *er
                          what);
     }
     /* The node's text ends with its advice, so a long name in @what gives way to it. */
-    int room = CAIRN_ERROR_TEXT_SIZE - (int)(sizeof ": " + strlen(a->text));
-    return a->status == 0 ? 0 : error_set(error, a->status, "%.*s: %s", MIN(80, MAX(24, room)), what, a->text);
+    int room = CAIRN_ERROR_TEXT_SIZE - (int)(sizeof ": " + strlen(waited) + strlen(a->text));
+    room = MIN(80, MAX(24, room));
+    return a->status == 0 ? 0 : error_set(error, a->status, "%.*s: %s%s", room, what, waited, a->text);
 }
 
 void admin_call_begin(struct admin_call *a)

@@ -156,6 +156,7 @@ def expect_not_joined(cluster, node, http_port):
         printed = cairn.until(line, None, "has not joined a cluster yet")
         check("recover" not in printed and "No consumer groups" not in printed, printed)
     alone.run("group list", 1)
+    alone.until("cluster check", None, "is its certificate installed?)")
     try:
         urllib.request.urlopen(f"http://127.0.0.1:{http_port}/api/v1/groups", timeout=60).close()
         check(False, "the HTTP API has listed the groups")
