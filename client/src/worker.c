@@ -345,6 +345,7 @@ int cairn_worker_open(struct cairn_client *client, const char *group, const char
     }
     w->handle = handle;
     w->arg = arg;
+    w->queue->engine.expected_count = count;
     rv = configure(w, options, error);
     if (rv == 0) {
         rv = queue_host_subscribe(w->queue, topics, count, error);

@@ -75,14 +75,15 @@ CAIRN_API int cairn_worker_open(struct cairn_client *client, const char *group, 
                                 void *arg, struct cairn_worker **out, struct cairn_error *error);
 
 /* Blocks until the worker is told to stop, and then returns 0. With threads=0, it calls the handler meanwhile.
- * Errors: those of cairn_queue_take, after which the worker keeps trying; CAIRN_ERR_INVALID (called in a handler). */
+ * Errors after which the worker keeps trying: those of cairn_queue_take, and CAIRN_ERR_UNKNOWN_TOPIC (once, when it
+ * finds that a topic does not exist). CAIRN_ERR_INVALID: called in a handler. */
 CAIRN_API int cairn_worker_run(struct cairn_worker *worker, struct cairn_error *error);
 
 /* For an event loop: readable while cairn_worker_dispatch should be called. Do not read or close it. */
 CAIRN_API int cairn_worker_fd(struct cairn_worker *worker);
 /* With threads=0, calls the handler for jobs that can begin. It never waits for any. Returns CAIRN_ERR_SHUTDOWN when
  * the worker has stopped and its last job has ended: close it then. Other errors are those of cairn_worker_run;
- * CAIRN_EVENT_GROUP_TROUBLE has their text. */
+ * CAIRN_EVENT_GROUP_TROUBLE or CAIRN_EVENT_TOPIC_MISSING has their text. */
 CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
 
 /* Sends a result of a worker's job, like cairn_producer_send, but ignores the message's tag. Call it before you end the

@@ -306,39 +306,42 @@ static void membership_begin(struct membership *g)
     }
 }
 
-/* The program hears once of each topic that it subscribes to and that does not exist. Of these, part->error is set. */
-static void membership_check_topics(struct membership *g)
+const char *membership_check_topics(struct engine *engine, const char *group, struct membership_parts *topics,
+                                    uint64_t *due_ns)
 {
+    const char *missing = NULL;
     char text[ERRMSG_SIZE];
 
-    if (g->engine->now_ns < g->topics_ns) {
-        return;
+    if (engine->now_ns < *due_ns) {
+        return NULL;
     }
-    g->topics_ns = g->engine->now_ns + MISSING_REFRESH_MS * NS_PER_MS;
-    for (size_t i = 0; i < g->topics.count; i++) {
-        struct membership_part *part = &g->topics.items[i];
+    *due_ns = engine->now_ns + MISSING_REFRESH_MS * NS_PER_MS;
+    for (size_t i = 0; i < topics->count; i++) {
+        struct membership_part *part = &topics->items[i];
 
         if (part->topic->missing_ns == 0) {
             part->error = 0;
         } else if (!meta_topic_gone(part->topic)) { /* a node may be behind: ask until it is certain */
-            meta_topic_refresh(g->engine, part->topic);
-            engine_wake_at(g->engine, g->topics_ns);
-        } else if (part->error == 0 && g->engine->event_count >= ENGINE_EVENTS_MAX) { /* later */
-            engine_wake_at(g->engine, g->topics_ns);
+            meta_topic_refresh(engine, part->topic);
+            engine_wake_at(engine, *due_ns);
+        } else if (part->error == 0 && engine->event_count >= ENGINE_EVENTS_MAX) { /* later */
+            engine_wake_at(engine, *due_ns);
         } else if (part->error == 0) {
             part->error = ERR_UNKNOWN_TOPIC;
+            missing = part->topic->name;
             snprintf(text, sizeof text, "the topic does not exist, and a consumer of group %.150s subscribes to it",
-                     g->config.id);
-            engine_event_post(g->engine, ENGINE_TOPIC_MISSING, ERR_UNKNOWN_TOPIC, NULL, part->topic->name, text);
+                     group);
+            engine_event_post(engine, ENGINE_TOPIC_MISSING, ERR_UNKNOWN_TOPIC, NULL, part->topic->name, text);
         }
     }
+    return missing;
 }
 
 static void membership_rest(struct membership *g)
 {
     bool ask = g->engine->now_ns >= g->missing_ns;
 
-    membership_check_topics(g);
+    (void)membership_check_topics(g->engine, g->config.id, &g->topics, &g->topics_ns);
     if (g->meta_generation != g->engine->meta.generation || g->engine->now_ns >= g->missing_ns) {
         g->meta_generation = g->engine->meta.generation;
         g->rejoin = g->rejoin || membership_plan_stale(g);

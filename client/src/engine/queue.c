@@ -79,6 +79,21 @@ static void beat(struct engine_queue *q)
     q->beating = call_start(q->engine, &m, q->coordinator, QUEUE_CALL_NS, beaten, q);
 }
 
+/* Without this, a mistyped topic would look like an empty one. */
+static void check_topics(struct engine_queue *q)
+{
+    while (q->expected.count < q->expected_count &&
+           membership_parts_add(q->engine, &q->expected, q->topics[q->expected.count], 0, 0) == 0) {
+    }
+    const char *missing =
+        q->trouble.code == 0 ? membership_check_topics(q->engine, q->group, &q->expected, &q->expected_ns) : NULL;
+    if (missing != NULL) {
+        q->trouble.code = CAIRN_ERR_UNKNOWN_TOPIC;
+        snprintf(q->trouble.text, sizeof q->trouble.text, "take a job: waiting for topic %.190s, which does not exist",
+                 missing);
+    }
+}
+
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
 
 static void work(struct engine_queue *q)
@@ -102,6 +117,7 @@ static void turn(struct engine_task *task)
     q->host->lock(q->host);
     q->now_ns = q->engine->now_ns;
     if (q->now_ns >= q->tick_ns) {
+        check_topics(q);
         queue_leaders_tick(q);
         queue_flow_tick(q);
         q->tick_ns = q->now_ns + QUEUE_TICK_NS;
@@ -157,6 +173,8 @@ void engine_queue_stop(struct engine *engine, void *queue)
     }
     membership_parts_clear(engine, &q->parts);
     free(q->parts.items);
+    membership_parts_clear(engine, &q->expected);
+    free(q->expected.items);
     codec_scratch_close(&q->scratch);
     list_remove(&q->task.link);
 }

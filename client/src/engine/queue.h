@@ -90,6 +90,7 @@ struct engine_queue {
     char *group;
     char **topics;
     size_t topic_count;
+    size_t expected_count; /* the first so many @topics are reported if they do not exist */
     uint32_t attempts;
     uint32_t max_jobs;
     uint32_t max_hold_ms;
@@ -104,6 +105,8 @@ struct engine_queue {
     uint64_t tick_ns;
     uint64_t lock_ns;
     bool warned_of_version;
+    struct membership_parts expected;
+    uint64_t expected_ns; /* their next check */
     struct membership_parts parts;
     struct queue_node *nodes;
     struct codec_scratch scratch;

@@ -151,6 +151,31 @@ static void prefetched_jobs_of_a_queue_keep_their_attempts(void)
     }
 }
 
+static void accept_and_stop(void *arg, struct cairn_job *job)
+{
+    (void)arg;
+    assert(job->record.value_size == 0);
+    cairn_job_accept(job);
+    cairn_worker_stop(worker);
+}
+
+static void a_missing_topic_is_reported_and_read_later(void)
+{
+    const char *topics[] = {"small", "later"};
+    struct cairn_topic_spec later = {.name = "later", .partitions = 1};
+    struct cairn_producer *producer;
+
+    expect(cairn_worker_open(client, "early", topics, 2, NULL, accept_and_stop, NULL, &worker, &error), 0);
+    expect(cairn_worker_run(worker, &error), CAIRN_ERR_UNKNOWN_TOPIC);
+    assert(strstr(error.text, "topic later, which does not exist") != NULL);
+    expect(cairn_admin_create_topic(client, &later, WAIT_MS, &error), 0);
+    expect(cairn_producer_open(client, NULL, &producer, &error), 0);
+    expect(cairn_producer_send(producer, &(struct cairn_message){.topic = "later"}, &error), 0);
+    expect(cairn_producer_close(producer, WAIT_MS), 0);
+    expect(cairn_worker_run(worker, &error), 0);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
 static void on_event(void *arg, const struct cairn_event *event)
 {
     (void)arg;
@@ -166,6 +191,7 @@ int main(int argc, char **argv)
     bad_arguments_are_refused();
     an_event_loop_ends_its_jobs_later();
     threads_send_results();
+    a_missing_topic_is_reported_and_read_later();
     if (version_warnings == 0) {
         prefetched_jobs_of_a_queue_keep_their_attempts();
     }
