@@ -128,6 +128,9 @@ scenarios(sanitized slow_consumers failed_is_done)
 if(CAIRN_EXAMPLES)
     scenarios("" slow_system_reader)
 endif()
+if(CAIRN_SANITIZE STREQUAL thread)
+    set_tests_properties(integration_schema_budget PROPERTIES TIMEOUT 900) # its validation takes minutes of CPU time there
+endif()
 set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined
           new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)
