@@ -101,6 +101,9 @@ static int judge(struct link *link, const struct hello *hello, char *text)
     struct transport *t = link->t;
     int rv = secure_check(link, hello->id.node, text);
 
+    if (!link->outgoing) {
+        secure_note_caller(link, hello, rv);
+    }
     if (rv == 0) {
         rv = hello_check(hello, &t->self, link->outgoing ? link->node : 0, &t->boots, text);
     }

@@ -58,7 +58,7 @@ struct link {
     struct peer *peer; /* NULL: not known yet, or removed */
     enum link_state state;
     bool outgoing;
-    bool tls_demanded; /* this node required TLS when the link began */
+    bool tls_demanded; /* this node required TLS when the link began, or had just refused the caller's plaintext */
     bool paused;  /* data lane: no free memory; waits for the pause timer */
     bool trickle; /* it may read once although it is paused */
     uint8_t lane;
@@ -189,6 +189,7 @@ struct peer {
     uint64_t clock_ms; /* when that was measured; 0: never */
     struct life life;
     struct quality quality;
+    bool was_refused;        /* this node has refused its plaintext, and no urgent link has come from it since */
     bool requires_tls;       /* it has refused plaintext */
     uint64_t plain_until_ms; /* TLS to it has failed */
     uint32_t failed_handshakes; /* of TLS, in a row */
@@ -314,6 +315,8 @@ void transport_accept(struct env_listener *listener, void *data, struct env_conn
 const struct tls_context *secure_context(const struct peer *peer); /* to call it with; NULL: in plaintext */
 /* Whether @link may speak for @node. Errors: ERR_TLS with @text. */
 int secure_check(const struct link *link, uint32_t node, char *text) MUST_USE;
+/* For each hello of a caller, with the @result of secure_check(). */
+void secure_note_caller(struct link *link, const struct hello *hello, int result);
 bool secure_refused(struct link *link, int err); /* true: the peer only wants TLS, and the next attempt has it */
 void secure_link_ends(struct link *link, int err);
 bool secure_outdated(const struct link *link, uint64_t now_ms); /* it does not fit the mode any more */

@@ -73,6 +73,23 @@ int secure_check(const struct link *link, uint32_t node, char *text)
     return 0;
 }
 
+/* A refused caller keeps TLS until its urgent link ends. So that link counts as demanded, even if this node has stopped
+ * requiring TLS before the caller is back. */
+void secure_note_caller(struct link *link, const struct hello *hello, int result)
+{
+    struct peer *peer = peer_find(link->t, hello->id.node);
+
+    if (peer == NULL) {
+        return;
+    }
+    if (result != 0) {
+        peer->was_refused |= link->stream.tls == NULL;
+    } else if (hello->lane == TRANSPORT_URGENT) {
+        link->tls_demanded |= peer->was_refused;
+        peer->was_refused = false;
+    }
+}
+
 bool secure_refused(struct link *link, int err)
 {
     if (err != ERR_TLS || !link->outgoing || link->stream.tls != NULL || link->peer == NULL) {

@@ -14,6 +14,8 @@
 #include "tests/unit/proto/base/check.h"
 #include "tests/unit/node/castle.h"
 
+#include "raft/transport/internal.h" /* after the headers that configure uthash */
+
 #define STEPS 30
 #define CLIENTS_AUTHORITY 1
 #define NEVER INT64_MAX
@@ -339,9 +341,35 @@ static void locks_go_on_and_off_without_a_stop(void **state)
     }
 }
 
+static void a_refused_caller_returns_to_plaintext(void **state)
+{
+    run = (struct run){.seed = 1, .authority = CLIENTS_AUTHORITY << 2};
+    castle_init(&run.castle, run.seed);
+    EACH_NODE(n) {
+        n->certificates.trusts_nodes = run.authority;
+        certify(n);
+        castle_start(n);
+    }
+    wait_linked();
+    struct transport *strict = cluster_transport(node_cluster(run.castle.nodes[0].node));
+    struct transport *caller = cluster_transport(node_cluster(run.castle.nodes[1].node));
+
+    sim_net_reset(run.castle.world, run.castle.nodes[0].machine, run.castle.nodes[1].machine);
+    for (int i = 0; !peer_find(caller, 1)->requires_tls; i++) {
+        RULE(i < 10000, "plaintext is not refused");
+        transport_set_tls(strict, TLS_REQUIRED, strict->tls);
+        pass(SIM_MS / 10);
+    }
+    transport_set_tls(strict, TLS_OFF, strict->tls);
+    pass(NOTICED_NS);
+    wait_linked();
+    castle_close(&run.castle);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(locks_go_on_and_off_without_a_stop)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(locks_go_on_and_off_without_a_stop),
+                                       cmocka_unit_test(a_refused_caller_returns_to_plaintext)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
