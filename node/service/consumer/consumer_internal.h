@@ -13,7 +13,8 @@ struct consumer_feature {
     char busy_clients[CONSUMER_HOSTS][SERVICE_PEER_SIZE];
     struct service *service;
     uint64_t coordinators_again_ms;
-    struct list lags; /* struct service_lag: they wait for the one that runs */
+    struct list loss_writes; /* those under way; see lag_loss.c */
+    struct list lags;        /* struct service_lag: they wait for the one that runs */
     bool lag_runs;
     struct timer lag_timer; /* begins the next one */
     struct group_status *statuses;
@@ -84,7 +85,7 @@ struct consumer_loss lag_observe_topic(const struct service_lag *l, struct servi
 /* lag_loss.c. It sets the parts' verdict.lost, and may add to l->pending. */
 void lag_count_losses(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
 void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f);
-void lag_free_writes(struct service_lag *l);
+void lag_free_writes(struct service *s);
 
 /* lag_status.c */
 int64_t lag_config(const struct service *s, enum cluster_config id, const char *group);

@@ -19,11 +19,12 @@
 #define STORE_EVERY_MS 60000 /* a stopped group on a busy topic loses records all the time */
 #define SKIP_AFTER_MS 60000  /* markers at the end of a partition are noted once it has been idle for so long */
 
+/* The service owns it, because Raft may still hold its proposal when the request is abandoned. */
 struct loss_write {
     struct coordinator_loss op;
     struct service_lag *lag;
     struct service_lag_group *group;
-    struct loss_write *next;
+    struct list link;
 };
 
 /* The changes of one partition, as a part of the command. */
@@ -206,6 +207,23 @@ static void fail(const struct service_lag *l, struct service_lag_group *group, i
     }
 }
 
+static void free_write(struct loss_write *w)
+{
+    list_remove(&w->link);
+    entry_release(w->op.entry);
+    blob_release(w->op.losses);
+    free(w);
+}
+
+static void end_write(struct shard_op *op)
+{
+    struct loss_write *w = container_of(op, struct loss_write, op.op);
+    struct service_lag *l = w->lag;
+
+    free_write(w);
+    service_lag_release(l);
+}
+
 static void stored(struct shard_op *op)
 {
     struct loss_write *w = container_of(op, struct loss_write, op.op);
@@ -220,7 +238,7 @@ static void stored(struct shard_op *op)
             p->verdict.lost = shown_loss(p, loss_of(w->op.losses, p).records);
         }
     }
-    service_lag_release(w->lag);
+    end_write(op);
 }
 
 /* Takes over @entry (NULL: out of memory). */
@@ -241,8 +259,7 @@ static void store(struct service_lag *l, struct service_lag_group *group, struct
     w->op.name = group->group;
     w->lag = l;
     w->group = group;
-    w->next = l->writes;
-    l->writes = w;
+    list_push_back(&l->service->consumer->loss_writes, &w->link);
     l->pending++;
     shards_submit(cluster_shards(service_cluster(l->service)), w->op.group, &w->op.op);
 }
@@ -294,12 +311,6 @@ void lag_count_losses(struct service_lag *l, struct service_lag_group *group, co
     free(changes);
 }
 
-static void uptime_stored(struct shard_op *op)
-{
-    service_lag_release(
-        container_of(op, struct loss_write, op.op)->lag); /* after an error, the next sample tries again */
-}
-
 void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, const struct coordinator_fetch *f)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
@@ -315,17 +326,12 @@ void lag_store_uptime(struct service_lag *l, struct service_lag_group *group, co
     uptime.hours = lag_uptime_hours(&g->history);
     command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_UPTIME;
     command.uptime = &uptime;
-    store(l, group, consumer_groups_entry(&command), uptime_stored);
+    store(l, group, consumer_groups_entry(&command), end_write); /* after an error, the next sample tries again */
 }
 
-void lag_free_writes(struct service_lag *l)
+void lag_free_writes(struct service *s)
 {
-    while (l->writes != NULL) {
-        struct loss_write *w = l->writes;
-
-        l->writes = w->next;
-        entry_release(w->op.entry);
-        blob_release(w->op.losses);
-        free(w);
+    list_for_each_safe (pos, &s->consumer->loss_writes) {
+        free_write(list_entry(pos, struct loss_write, link));
     }
 }

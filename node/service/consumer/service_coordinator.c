@@ -161,6 +161,7 @@ int service_init_groups(struct service *s)
 
 void service_free_groups(struct service *s)
 {
+    lag_free_writes(s);
     topic_table_clear(&s->consumer->replaced);
     while (s->consumer->statuses != NULL) {
         lag_status_forget(s, s->consumer->statuses->name);

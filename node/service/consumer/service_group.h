@@ -240,7 +240,6 @@ struct service_lag {
     struct service_lag_part *parts; /* of all groups */
     struct service_lag_part *queues; /* of all groups, in their order */
     uint32_t n_queues;
-    struct loss_write *writes;
     struct queue_write *queue_writes;
     uint32_t pending; /* writes under way, plus one while they are submitted */
 };

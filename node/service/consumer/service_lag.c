@@ -529,6 +529,7 @@ void service_init_lags(struct service *s)
     s->consumer->retires_since_ms = env_now_ms(s->env);
     s->consumer->elections_end_ms = env_now_ms(s->env) + FIRST_ELECTIONS_MS;
     list_init(&s->consumer->lags);
+    list_init(&s->consumer->loss_writes);
     timer_init(&s->consumer->lag_timer, next_lag);
 }
 
@@ -560,7 +561,6 @@ void service_lag(struct service *s, const struct service_context *ctx, struct se
     l->parts = NULL;
     l->queues = NULL;
     l->n_queues = 0;
-    l->writes = NULL;
     l->queue_writes = NULL;
     l->ends = (struct cluster_log_ends){.rough = l->rough};
     l->list = (struct service_list_groups){.done = listed};
@@ -593,7 +593,6 @@ void service_lag_close(struct service_lag *l)
     l->parts = NULL;
     free(l->queues);
     l->queues = NULL;
-    lag_free_writes(l);
     lag_free_queue_writes(l);
     if (l->all) {
         free(l->groups);
