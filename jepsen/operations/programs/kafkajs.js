@@ -48,6 +48,15 @@ async function send(name, client, text) {
     }
 }
 
+// kafkajs restarts its fetchers when the list of brokers changes. If a consumer disconnects meanwhile, the new ones
+// never stop. When a fetch begins, no restart is under way.
+function nextFetch(client) {
+    return new Promise((resolve) => {
+        client.on(client.events.FETCH_START, resolve);
+        setTimeout(resolve, 40000).unref(); // longer than a request's timeout: it does not fetch at all
+    });
+}
+
 const clients = new Map();
 readline.createInterface({ input: process.stdin }).on("line", async (line) => {
     const [name, command, ...words] = line.split(" ");
@@ -63,6 +72,9 @@ readline.createInterface({ input: process.stdin }).on("line", async (line) => {
         await Promise.all(words.slice(1).map((text) => send(name, client, text)));
         say(name, "done");
     } else {
+        if (client.events.FETCH_START) {
+            await nextFetch(client);
+        }
         await client.disconnect().catch((error) => say(name, "error", error));
         say(name, "stopped");
     }
