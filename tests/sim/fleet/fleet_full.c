@@ -286,7 +286,9 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
         if (!extracts_waste_room(f)) {
             waste_ns = sim_world_now(world);
         } else if (sim_world_now(world) > waste_ns + WASTE_LIMIT_NS) {
-            complaint = "a node stays full of deleted records in extracts";
+            bool cannot_copy = f->scene == SHRINKS && f->fleet->config.snapshots.segment_bytes == UINT32_MAX;
+            complaint = cannot_copy ? "a log beyond its lowered limit cannot rewrite extracts that have no segments"
+                                    : "a node stays full of deleted records in extracts";
             end_ns = 0;
         }
         if (sim_world_now(world) <= end_ns) {
