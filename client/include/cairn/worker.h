@@ -75,8 +75,8 @@ CAIRN_API int cairn_worker_open(struct cairn_client *client, const char *group, 
                                 void *arg, struct cairn_worker **out, struct cairn_error *error);
 
 /* Blocks until the worker is told to stop, and then returns 0. With threads=0, it calls the handler meanwhile.
- * Errors after which the worker keeps trying: those of cairn_queue_take, and CAIRN_ERR_UNKNOWN_TOPIC (once, when it
- * finds that a topic does not exist). CAIRN_ERR_INVALID: called in a handler. */
+ * Errors after which the worker keeps trying: those of cairn_queue_take, and CAIRN_ERR_UNKNOWN_TOPIC (once for each
+ * topic that does not exist). CAIRN_ERR_INVALID: called in a handler. */
 CAIRN_API int cairn_worker_run(struct cairn_worker *worker, struct cairn_error *error);
 
 /* For an event loop: readable while cairn_worker_dispatch should be called. Do not read or close it. */

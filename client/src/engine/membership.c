@@ -309,7 +309,6 @@ static void membership_begin(struct membership *g)
 const char *membership_check_topics(struct engine *engine, const char *group, struct membership_parts *topics,
                                     uint64_t *due_ns)
 {
-    const char *missing = NULL;
     char text[ERRMSG_SIZE];
 
     if (engine->now_ns < *due_ns) {
@@ -328,20 +327,22 @@ const char *membership_check_topics(struct engine *engine, const char *group, st
             engine_wake_at(engine, *due_ns);
         } else if (part->error == 0) {
             part->error = ERR_UNKNOWN_TOPIC;
-            missing = part->topic->name;
             snprintf(text, sizeof text, "the topic does not exist, and a consumer of group %.150s subscribes to it",
                      group);
             engine_event_post(engine, ENGINE_TOPIC_MISSING, ERR_UNKNOWN_TOPIC, NULL, part->topic->name, text);
+            *due_ns = engine->now_ns;
+            return part->topic->name;
         }
     }
-    return missing;
+    return NULL;
 }
 
 static void membership_rest(struct membership *g)
 {
     bool ask = g->engine->now_ns >= g->missing_ns;
 
-    (void)membership_check_topics(g->engine, g->config.id, &g->topics, &g->topics_ns);
+    while (membership_check_topics(g->engine, g->config.id, &g->topics, &g->topics_ns) != NULL) {
+    }
     if (g->meta_generation != g->engine->meta.generation || g->engine->now_ns >= g->missing_ns) {
         g->meta_generation = g->engine->meta.generation;
         g->rejoin = g->rejoin || membership_plan_stale(g);

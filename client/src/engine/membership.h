@@ -244,8 +244,8 @@ int membership_parts_add(struct engine *engine, struct membership_parts *parts, 
 void membership_parts_of(struct membership_parts *parts, const struct consumer_partition *p);
 void membership_parts_clear(struct engine *engine, struct membership_parts *parts);
 bool membership_parts_have(const struct membership_parts *parts, const struct membership_part *part);
-/* Posts one event for each of the subscribed @topics that does not exist, and sets its part->error. Returns one that
- * this call has reported, or NULL. *@due_ns is the time of the next check. */
+/* Finds the next of the subscribed @topics that does not exist, posts its event, and sets its part->error. Returns its
+ * name, or NULL. *@due_ns is the time of the next check. */
 const char *membership_check_topics(struct engine *engine, const char *group, struct membership_parts *topics,
                                     uint64_t *due_ns);
 

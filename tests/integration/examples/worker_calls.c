@@ -161,13 +161,19 @@ static void accept_and_stop(void *arg, struct cairn_job *job)
 
 static void a_missing_topic_is_reported_and_read_later(void)
 {
-    const char *topics[] = {"small", "later"};
+    const char *topics[] = {"small", "later", "mistyped"};
     struct cairn_topic_spec later = {.name = "later", .partitions = 1};
     struct cairn_producer *producer;
 
-    expect(cairn_worker_open(client, "early", topics, 2, NULL, accept_and_stop, NULL, &worker, &error), 0);
+    expect(cairn_worker_open(client, "early", topics, 3, NULL, accept_and_stop, NULL, &worker, &error), 0);
     expect(cairn_worker_run(worker, &error), CAIRN_ERR_UNKNOWN_TOPIC);
-    assert(strstr(error.text, "topic later, which does not exist") != NULL);
+    const struct cairn_error first = error;
+    expect(cairn_worker_run(worker, &error), CAIRN_ERR_UNKNOWN_TOPIC);
+    for (size_t i = 1; i < 3; i++) {
+        char text[64];
+        (void)snprintf(text, sizeof text, "topic %s, which does not exist", topics[i]);
+        assert(strstr(first.text, text) != NULL || strstr(error.text, text) != NULL);
+    }
     expect(cairn_admin_create_topic(client, &later, WAIT_MS, &error), 0);
     expect(cairn_producer_open(client, NULL, &producer, &error), 0);
     expect(cairn_producer_send(producer, &(struct cairn_message){.topic = "later"}, &error), 0);
