@@ -198,7 +198,7 @@ static void take_error(struct real_consumer *c, struct follow *f, const struct c
                          PRId64, f->topic, f->partition, p->position, part != NULL ? oracle_known_end(part) : -1);
     }
     oracle_counts(c->w->oracle)->real_resets++;
-    seek(c, f, real_draw(c->env, 0, 1) == 0 ? CONSUMER_EARLIEST : 0);
+    seek(c, f, real_draw(c->env, 0, 1) == 0 ? CONSUMER_EARLIEST : oracle_first_offset(c->w->oracle));
 }
 
 static void take(struct real_consumer *c, struct chunk *chunk)
