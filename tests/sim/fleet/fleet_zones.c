@@ -17,6 +17,10 @@
 #define RACKS 3
 #define WIDE_TOPIC "wide" /* has no records, but puts replicas and leaders on every node */
 #define WIDE_PARTITIONS_PER_NODE 2
+/* These have one partition and no records. Without them, a node with a hot partition could get its share of the replicas
+ * only at the cost of its load or of a topic's spread, which both have a higher priority. One node of three may get
+ * nearly all of the clients' partitions, so there are about two of these for each. */
+#define SMALL_TOPICS 24
 #define LOOK_EVERY_NS (50 * SIM_MS)
 #define STEP_LIMIT_NS (60 * SIM_S)
 #define REBALANCE_LIMIT_NS (120 * SIM_S)
@@ -206,18 +210,28 @@ static void propose(const struct fleet_node *at, Cairn__Command__MetadataCommand
     cluster_propose(node_cluster(at->node), command, proposal);
 }
 
-static void create_topics(struct env *env, void *data)
+static void create_topic(const struct fleet_node *at, const char *name, uint32_t partitions)
 {
-    const struct fleet_node *at = data;
     Cairn__Command__MetadataCommand *command;
     char text[ERRMSG_SIZE];
 
-    if (control_place_topic(node_cluster(at->node)->data, WIDE_TOPIC, at->cluster->n * WIDE_PARTITIONS_PER_NODE, RACKS,
-                            &command, text) != 0) {
-        oracle_violation(at->cluster->oracle, "the topic " WIDE_TOPIC " cannot be placed: %s", text);
+    if (control_place_topic(node_cluster(at->node)->data, name, partitions, RACKS, &command, text) != 0) {
+        oracle_violation(at->cluster->oracle, "the topic %s cannot be placed: %s", name, text);
     }
     propose(at, command);
     cairn__command__metadata_command__free_unpacked(command, NULL);
+}
+
+static void create_topics(struct env *env, void *data)
+{
+    const struct fleet_node *at = data;
+    char name[32];
+
+    create_topic(at, WIDE_TOPIC, at->cluster->n * WIDE_PARTITIONS_PER_NODE);
+    for (unsigned i = 0; i < SMALL_TOPICS; i++) {
+        (void)snprintf(name, sizeof name, "small-%u", i);
+        create_topic(at, name, 1);
+    }
     service_create_offsets_topic(node_service(at->node));
 }
 
