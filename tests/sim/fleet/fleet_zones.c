@@ -17,9 +17,9 @@
 #define RACKS 3
 #define WIDE_TOPIC "wide" /* has no records, but puts replicas and leaders on every node */
 #define WIDE_PARTITIONS_PER_NODE 2
-/* These have one partition and no records. Without them, a node with a hot partition could get its share of the replicas
- * only at the cost of its load or of a topic's spread, which both have a higher priority. One node of three may get
- * nearly all of the clients' partitions, so there are about two of these for each. */
+/* These have one partition and no records. Without them, a node with a hot partition could get its share of the
+ * replicas only at the cost of its load or of a topic's spread, which both have a higher priority. One node of three
+ * may get nearly all of the clients' partitions, so there are about two of these for each. */
 #define SMALL_TOPICS 24
 #define LOOK_EVERY_NS (50 * SIM_MS)
 #define STEP_LIMIT_NS (60 * SIM_S)
