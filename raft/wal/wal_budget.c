@@ -29,7 +29,8 @@ struct wal_usage wal_own_usage(const struct wal *wal)
                               .live_bytes = wal->stats.bytes_live < used ? wal->stats.bytes_live : used,
                               .total_bytes = wal->stats.bytes_total,
                               .kept_bytes = wal->kept_bytes,
-                              .queued_bytes = wal->queue_bytes};
+                              .queued_bytes = wal->queue_bytes,
+                              .wasted_bytes = wal->carry.wasted_bytes};
 }
 
 /* Each sum contains what this log has published, so the difference is what the others have. */
@@ -48,6 +49,7 @@ struct wal_usage wal_budget_usage(const struct wal *wal)
     all.total_bytes += of_others(&budget->total_bytes, wal->published.total_bytes);
     all.kept_bytes += of_others(&budget->kept_bytes, wal->published.kept_bytes);
     all.queued_bytes += of_others(&budget->queued_bytes, wal->published.queued_bytes);
+    all.wasted_bytes += of_others(&budget->wasted_bytes, wal->published.wasted_bytes);
     if (all.live_bytes > all.used_bytes) { /* another log is between the two updates */
         all.live_bytes = all.used_bytes;
     }
@@ -74,6 +76,7 @@ void wal_budget_publish(struct wal *wal, bool exactly)
     publish(&budget->total_bytes, &wal->published.total_bytes, own.total_bytes, step);
     publish(&budget->kept_bytes, &wal->published.kept_bytes, own.kept_bytes, step);
     publish(&budget->queued_bytes, &wal->published.queued_bytes, own.queued_bytes, step);
+    publish(&budget->wasted_bytes, &wal->published.wasted_bytes, own.wasted_bytes, step);
 }
 
 void wal_set_disk_free(struct wal *wal, uint64_t bytes)

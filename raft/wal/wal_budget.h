@@ -13,11 +13,12 @@ struct wal_budget {
     uint32_t n_logs;
     _Atomic uint64_t max_bytes;  /* the owner may change it at any time. 0: wal_params.size_max_bytes */
     _Atomic uint64_t disk_bytes; /* the size of the file system when a log last looked; 0: not known */
-    _Atomic uint64_t used_bytes; /* these five are the sums of struct wal_usage */
+    _Atomic uint64_t used_bytes; /* these six are the sums of struct wal_usage */
     _Atomic uint64_t live_bytes;
     _Atomic uint64_t total_bytes;
     _Atomic uint64_t kept_bytes;
     _Atomic uint64_t queued_bytes;
+    _Atomic uint64_t wasted_bytes;
     _Atomic uint64_t cleaning_until_ms; /* until then, the cleaner of some log counts as busy */
     _Atomic uint64_t flushed_bytes;     /* by all logs, since the start */
     _Atomic uint64_t rewritten_bytes;   /* of these, only to make runs longer */
@@ -34,6 +35,7 @@ struct wal_usage {
     uint64_t total_bytes;  /* all files, including those that are kept for reuse */
     uint64_t kept_bytes;   /* wal_keep_room() */
     uint64_t queued_bytes; /* accepted, but in no file yet */
+    uint64_t wasted_bytes; /* dead, but in files that the cleaner has failed to shrink */
 };
 
 uint64_t wal_budget_max_bytes(const struct wal *wal); /* 0: no limit */

@@ -57,6 +57,19 @@ static bool may_shrink(const struct wal_file *file, const struct wal_space *spac
     return space->used_bytes > space->limit_bytes && now_ms >= file->closed_ms + pause_ms;
 }
 
+static uint64_t wasted_bytes(const struct wal *wal)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t s = 0; s < wal->n_slots; s++) {
+        const struct wal_file *file = wal->slots[s];
+        if (file != NULL && file->state == WAL_FILE_SEALED && cannot_shrink(file)) {
+            bytes += file->size - MIN(file->size, file->live_bytes);
+        }
+    }
+    return bytes;
+}
+
 uint64_t wal_freeable_bytes(const struct wal *wal)
 {
     struct wal_usage own = wal_own_usage(wal);
@@ -229,6 +242,7 @@ static void choose(struct wal *wal)
     now_ms = env_now_ms(wal->env);
     wal->carry_due = false;
     wal->carry.nearly_full = nearly_full(&space);
+    wal->carry.wasted_bytes = wasted_bytes(wal);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
     wal->carry.purging = false;
@@ -401,7 +415,7 @@ bool wal_cleaner_is_behind(const struct wal *wal)
 
     wal_space(wal, &space);
     if (space.used_bytes + wal->queue_bytes <= space.limit_bytes / 100 * WAL_LEVEL_BEHIND || space.used_bytes > space.limit_bytes ||
-        space.dead_bytes < space.limit_bytes / 100 * WAL_CLEAN_DEAD_BEHIND) {
+        space.dead_bytes < space.limit_bytes / 100 * WAL_CLEAN_DEAD_BEHIND + wal_budget_usage(wal).wasted_bytes) {
         return false;
     }
     return wal_cleaner_is_busy(wal);

@@ -383,6 +383,7 @@ struct wal {
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
         uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
+        uint64_t wasted_bytes;   /* see struct wal_usage; when files were last chosen */
         struct wal_walk walk;
         struct timer pause; /* between two steps of sorting or purging */
     } carry;
