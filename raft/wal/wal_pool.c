@@ -337,13 +337,13 @@ uint32_t wal_ready_max(const struct wal *wal)
 
 /* Whether the log keeps too many files for reuse. Their space may soon be needed by another log of the directory, or by
  * the file that each start makes. The reserves give time until they are deleted. If only the disk is short, the first
- * few stay, as the room for a full disk. */
+ * few stay, as the room for a full disk, until that needs a larger file than they are. */
 static bool has_too_many_ready(const struct wal *wal)
 {
     if (wal->n_ready <= WAL_SPARE_FILES || MUTANT(SPACE_HELD_BY_READY_FILES)) {
         return false;
     }
-    return wal_budget_is_allocated(wal, 0) ||
+    return wal_budget_is_allocated(wal, 0) || (wal->disk_free < wal_file_size_due(wal) && !may_take_ready(wal)) ||
            (wal->params.budget->n_logs > 1 && wal->n_ready > WAL_READY_FILES_MIN &&
             wal->disk_free < 2 * wal->params.reserve_bytes + wal_budget_usage(wal).kept_bytes);
 }
