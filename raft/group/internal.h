@@ -178,6 +178,7 @@ struct group_extracts {
     uint8_t *note;   /* of @now */
     uint64_t print;  /* of @now. Extracts with the same index and print have the same entries */
     uint64_t ticket; /* of the extract that is being written */
+    uint64_t unlimited_ticket; /* see group_extract_exceed_limit() */
     struct extract_source source;
     struct extract_merge merge;
     int64_t time_ms;         /* of the last batch that was added */

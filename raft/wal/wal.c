@@ -387,6 +387,11 @@ uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share)
     return space.limit_bytes - MIN(space.limit_bytes, space.used_bytes - space.dead_bytes);
 }
 
+bool wal_disk_has_room(const struct wal *wal, uint64_t bytes)
+{
+    return bytes + wal_budget_usage(wal).queued_bytes + wal->params.reserve_bytes <= writable_bytes(wal);
+}
+
 bool wal_has_kept_room(const struct wal *wal)
 {
     uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes;

@@ -180,6 +180,8 @@ int wal_accepts(const struct wal *wal) MUST_USE;
 int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share) MUST_USE;
 /* How much such writes could add, once the cleaner has freed all dead bytes. */
 uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share);
+/* Whether the disk could take @bytes more and keep its reserve, whatever the size limit is. */
+bool wal_disk_has_room(const struct wal *wal, uint64_t bytes);
 /* Whether the extract that wal_keep_room() has announced could follow all queued writes. */
 bool wal_has_kept_room(const struct wal *wal);
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */

@@ -275,6 +275,9 @@ static void begin(struct compactor *c, struct partition *p)
         extract_room_release(shard_of(c), NULL);
         return;
     }
+    if (c->extract_room.exceeds_limit) {
+        group_extract_exceed_limit(p->replica.group, c->ticket);
+    }
     bool has_plain = first > 0 && p->index.extract.compacted < p->index.extract.end;
     uint32_t keys_max = compaction_keys_max(shard_of(c)->set->compaction_max_bytes / shard_of(c)->set->count);
     if (has_plain && p->salvages) {

@@ -86,6 +86,14 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     return bytes;
 }
 
+/* The kept room is gone if log.max.bytes has been lowered. Without the copy, the log would then stay full for ever. */
+static bool may_exceed_limit(const struct partition *p)
+{
+    const struct wal *wal = p->replica.shard->wal;
+
+    return wal_accepts(wal) != 0 && wal_disk_has_room(wal, rewrite_bytes(p));
+}
+
 int extract_room_claim(struct partition *p)
 {
     struct extract_room *room = room_of(p->replica.shard);
@@ -100,7 +108,8 @@ int extract_room_claim(struct partition *p)
     if (!room->has_turn) {
         return ERR_BUSY;
     }
-    return fits(p) ? 0 : ERR_NO_SPACE;
+    room->exceeds_limit = may_exceed_limit(p);
+    return fits(p) || room->exceeds_limit ? 0 : ERR_NO_SPACE;
 }
 
 void extract_room_release(struct shard *shard, struct partition *p)
@@ -109,6 +118,7 @@ void extract_room_release(struct shard *shard, struct partition *p)
 
     if (room->has_turn) {
         room->has_turn = false;
+        room->exceeds_limit = false;
         atomic_store(&shard->directory->is_rewriting, false);
     }
     if (p != NULL && p->settings.compaction.segment_bytes == 0) {

@@ -380,10 +380,18 @@ bool group_extract_has_room(const struct group *g)
     return wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) == 0;
 }
 
+void group_extract_exceed_limit(struct group *g, uint64_t ticket)
+{
+    g->extracts.unlimited_ticket = ticket;
+}
+
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n)
 {
     int rv = may_write(g, ticket) ? wal_accepts_in_reserve(g->host->wal, WAL_SHARE_EXTRACT) : ERR_BUSY;
 
+    if (rv == ERR_NO_SPACE && ticket == g->extracts.unlimited_ticket && wal_disk_has_room(g->host->wal, 0)) {
+        rv = 0;
+    }
     return rv != 0 || n == 0 ? rv : append(g, last_index(&g->extracts) + 1, entries, n);
 }
 

@@ -51,6 +51,8 @@ void group_extract_trim(struct group *g, uint64_t index);
 /* Begin the next extract. The other calls need *ticket.
  * Errors: ERR_BUSY the replica is not open, or gets a snapshot; ERR_NOMEM. */
 int group_extract_begin(struct group *g, uint64_t *ticket) MUST_USE;
+/* This extract may take the shard log beyond its size limit, as far as the disk has room. */
+void group_extract_exceed_limit(struct group *g, uint64_t ticket);
 /* Add entries of the kind ENTRY_BATCH. They must be new: their group, index and term are set here. Takes its own
  * references. Errors: ERR_BUSY another extract has begun; ERR_NO_SPACE; ERR_NOMEM. */
 int group_extract_add(struct group *g, uint64_t ticket, struct entry *const *entries, uint32_t n) MUST_USE;

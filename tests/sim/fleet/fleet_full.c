@@ -9,6 +9,7 @@
 
 #include "node/cluster/cluster.h"
 #include "node/fsm/partition/partition_check.h"
+#include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_internal.h"
 #include "raft/wal/wal.h"
 #include "raft/wal/wal_limits.h"
@@ -153,11 +154,22 @@ static bool is_operated(const struct full *f, unsigned i, unsigned number)
     return p != NULL && (metadata_replica_on(p, i + 1) == NULL || (p->moves && f->fleet->workload.operating));
 }
 
+static bool lacks_deletion(const struct fleet *c, const struct partition *p)
+{
+    for (unsigned i = 0; i < c->n; i++) {
+        const struct partition *other = fleet_partition_on(c, i, p->replica.id);
+        if (other != NULL && partition_fsm_local_start(other->fsm) > partition_fsm_local_start(p->fsm)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* While an operator changes the members of one group after the other, some follower always lacks the last change. */
 static bool is_behind(const struct fleet *c, const struct partition *p, const struct group_info *info)
 {
     if (c->workload.operating && (c->params->renewals || c->params->moves)) {
-        return partition_fsm_high_watermark(p->fsm) < removed_end(c->oracle, p->replica.id);
+        return partition_fsm_high_watermark(p->fsm) < removed_end(c->oracle, p->replica.id) || lacks_deletion(c, p);
     }
     return info->applied < oracle_committed(c->oracle, p->replica.id);
 }
@@ -286,9 +298,7 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
         if (!extracts_waste_room(f)) {
             waste_ns = sim_world_now(world);
         } else if (sim_world_now(world) > waste_ns + WASTE_LIMIT_NS) {
-            bool cannot_copy = f->scene == SHRINKS && f->fleet->config.snapshots.segment_bytes == UINT32_MAX;
-            complaint = cannot_copy ? "a log beyond its lowered limit cannot rewrite extracts that have no segments"
-                                    : "a node stays full of deleted records in extracts";
+            complaint = "a node stays full of deleted records in extracts";
             end_ns = 0;
         }
         if (sim_world_now(world) <= end_ns) {
