@@ -5,6 +5,7 @@
 
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/mutant.h"
 #include "raft/wal/wal.h"
 
 #define DELETED_PART 16  /* so a pass writes at most 15 bytes for each one that it frees */
@@ -62,6 +63,9 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     _Atomic uint64_t *all = shard->directory->extract_bytes;
     struct wal_space space;
 
+    room->was_over_limit = shard->log_space == LOG_SPACE_FULL &&
+                           (room->was_over_limit || wal_accepts_in_reserve(shard->wal, WAL_SHARE_METADATA) != 0 ||
+                            MUTANT(FULL_EXCEEDS_LIMIT));
     if (room->last != NULL) {
         extract_room_measure(room->last);
     }
@@ -86,14 +90,6 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     return bytes;
 }
 
-/* The kept room is gone if log.max.bytes has been lowered. Without the copy, the log would then stay full for ever. */
-static bool may_exceed_limit(const struct partition *p)
-{
-    const struct wal *wal = p->replica.shard->wal;
-
-    return wal_accepts(wal) != 0 && wal_disk_has_room(wal, rewrite_bytes(p));
-}
-
 int extract_room_claim(struct partition *p)
 {
     struct extract_room *room = room_of(p->replica.shard);
@@ -108,7 +104,8 @@ int extract_room_claim(struct partition *p)
     if (!room->has_turn) {
         return ERR_BUSY;
     }
-    room->exceeds_limit = may_exceed_limit(p);
+    /* A lowered limit has taken the kept room, and only this copy can bring the log back below it. */
+    room->exceeds_limit = room->was_over_limit && wal_disk_has_room(p->replica.shard->wal, rewrite_bytes(p));
     return fits(p) || room->exceeds_limit ? 0 : ERR_NO_SPACE;
 }
 

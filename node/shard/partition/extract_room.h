@@ -15,8 +15,9 @@ struct extract_room {
     struct partition *last;    /* of the last pass. Its room appears only when its log is cut */
     uint64_t dead_bytes;       /* of the directory, at the end of that pass */
     uint64_t freeing_until_ms;
-    bool has_turn;      /* log_directory.is_rewriting is this shard's */
-    bool exceeds_limit; /* the pass of this turn is limited only by the disk */
+    bool has_turn;       /* log_directory.is_rewriting is this shard's */
+    bool was_over_limit; /* the log has been full ever since it was larger than log.max.bytes */
+    bool exceeds_limit;  /* the pass of this turn is limited only by the disk */
 };
 
 /* Whether a pass would free half of the extract, or enough of it for a log that is nearly full. */

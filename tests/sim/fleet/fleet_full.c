@@ -275,11 +275,22 @@ static bool is_between_heads(const struct full *f, unsigned i)
     return false;
 }
 
+static void check_passes_keep_limit(const struct full *f)
+{
+    for (unsigned i = 0; i < f->fleet->n && f->scene != SHRINKS && !f->by_disk; i++) {
+        const struct partition *p = partition_on(f, i, 0);
+        if (p != NULL && shard_partitions(p->replica.shard)->compactor.extract_room.exceeds_limit) {
+            oracle_violation(f->fleet->oracle, "full: node %u ignores a log.max.bytes that was never lowered", i + 1);
+        }
+    }
+}
+
 /* Passes and merges are too short for power cuts at random times. */
 static void run_a_while(struct full *f)
 {
     for (unsigned ms = 0; ms < 20; ms += 2) {
         sim_world_run_for(f->fleet->world, 2 * SIM_MS);
+        check_passes_keep_limit(f);
         for (unsigned i = 0; i < f->fleet->n && f->cuts > 0; i++) {
             if (is_between_heads(f, i) && fleet_draw(f->fleet, 0, 7) == 0) {
                 f->cuts--;
