@@ -57,13 +57,18 @@ static bool may_shrink(const struct wal_file *file, const struct wal_space *spac
     return space->used_bytes > space->limit_bytes && now_ms >= file->closed_ms + pause_ms;
 }
 
-static uint64_t wasted_bytes(const struct wal *wal)
+static bool is_never_cleaned(const struct wal_file *file)
+{
+    return file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL || cannot_shrink(file);
+}
+
+static uint64_t dead_bytes_where(const struct wal *wal, bool (*matches)(const struct wal_file *file))
 {
     uint64_t bytes = 0;
 
     for (uint32_t s = 0; s < wal->n_slots; s++) {
         const struct wal_file *file = wal->slots[s];
-        if (file != NULL && file->state == WAL_FILE_SEALED && cannot_shrink(file)) {
+        if (file != NULL && file->state == WAL_FILE_SEALED && matches(file)) {
             bytes += file->size - MIN(file->size, file->live_bytes);
         }
     }
@@ -73,17 +78,10 @@ static uint64_t wasted_bytes(const struct wal *wal)
 uint64_t wal_freeable_bytes(const struct wal *wal)
 {
     struct wal_usage own = wal_own_usage(wal);
-    uint64_t bytes = own.used_bytes - own.live_bytes;
+    uint64_t dead_bytes = own.used_bytes - own.live_bytes;
+    uint64_t staying_bytes = dead_bytes_where(wal, is_never_cleaned);
 
-    for (uint32_t s = 0; s < wal->n_slots; s++) {
-        const struct wal_file *file = wal->slots[s];
-        if (file != NULL && file->state == WAL_FILE_SEALED &&
-            (file->live_bytes * 100 > file->size * WAL_CLEAN_LIVE_FULL || cannot_shrink(file))) {
-            uint64_t dead_bytes = file->size - MIN(file->size, file->live_bytes);
-            bytes -= MIN(bytes, dead_bytes);
-        }
-    }
-    return bytes;
+    return dead_bytes - MIN(dead_bytes, staying_bytes);
 }
 
 /* How many live bytes are carried together. If they fill whole files, they do not mix with new entries that die much
@@ -242,7 +240,7 @@ static void choose(struct wal *wal)
     now_ms = env_now_ms(wal->env);
     wal->carry_due = false;
     wal->carry.nearly_full = nearly_full(&space);
-    wal->carry.wasted_bytes = wasted_bytes(wal);
+    wal->carry.wasted_bytes = dead_bytes_where(wal, cannot_shrink);
     wal->carry.walk = (struct wal_walk){0};
     wal->carry.sorting = false;
     wal->carry.purging = false;
