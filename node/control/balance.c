@@ -5,6 +5,8 @@
 
 #include "node/cluster/condition.h"
 #include "node/control/control_internal.h"
+#include "proto/base/mutant.h"
+#include "raft/transport/quality.h"
 
 struct balance_op {
     struct control *control;
@@ -68,7 +70,9 @@ static enum fitness fitness(const struct control *c, uint32_t node, uint64_t gro
 
 bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group)
 {
-    return fitness(c, node, group) == FIT;
+    return fitness(c, node, group) == FIT &&
+           (transport_peer_quality(cluster_transport(c->cluster), node).steady_ms >= CONTROL_BALANCE_UP_MS ||
+            MUTANT(BREAK_KEEPS_UPTIME));
 }
 
 static bool is_drained(const struct control *c)

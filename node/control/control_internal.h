@@ -202,7 +202,8 @@ struct balance {
 
 void balance_init(struct control *c);
 void balance_tick(struct control *c, uint64_t now_ms);
-bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group); /* else it gives the group away */
+/* Of another node. If not, it would give the group away, or it has just been silent. */
+bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group);
 void balance_free(struct control *c);
 
 /* ---- forget.c: committed offsets of deleted topics, and of topics that their group no longer reads ---------------- */

@@ -24,7 +24,7 @@ struct move_member {
     bool voter;
     bool alive;
     bool level; /* it lives, and has synced everything that was committed a second ago */
-    bool may_lead; /* else its node gives away what it leads: it is drained, for example */
+    bool may_lead; /* else its node is a poor leader: it is drained or has just been silent, for example */
     bool steady;   /* its node is healthy, and is not about to stop */
 };
 
