@@ -1,13 +1,18 @@
 #include "tests/sim/fleet/fleet_full_client.h"
 
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "node/cluster/cluster.h"
+#include "node/shard/partition/partition_internal.h"
 #include "proto/native/queue.pb-c.h"
 #include "proto/record/record_builder.h"
+#include "raft/wal/wal.h"
 
 #define ONCE_BATCH_RECORDS 200 /* without values, so that the index is larger than the log */
 #define TICK_MS 10
+#define MOVE_PATIENCE_NS (15 * SIM_S)
 
 bool full_is_steady(const struct full *f)
 {
@@ -184,6 +189,42 @@ static void take(struct lane *lane, unsigned number, unsigned leader, struct uui
                                 lane) == 0;
 }
 
+/* Whether a copy of @part would take the files of a node that still awaits it above WAL_LEVEL_MOVE. */
+static bool move_lacks_room(const struct full *f, const struct metadata_partition *part)
+{
+    unsigned leader = full_leader(f, part->partition);
+    const struct partition *source = leader == 0 ? NULL : fleet_partition_on(f->fleet, leader - 1, part->group);
+
+    for (unsigned i = 0; i < f->fleet->n && part->moves && source != NULL; i++) {
+        const struct partition *p = fleet_partition_on(f->fleet, i, part->group);
+        struct wal_space space;
+        if (p == NULL || partition_fsm_bytes(p->fsm) > 0) {
+            continue;
+        }
+        wal_space(shard_wal(p->replica.shard), &space);
+        if (space.used_bytes + (uint64_t)partition_fsm_bytes(source->fsm) > space.limit_bytes / 100 * WAL_LEVEL_MOVE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Headers and padding can take a quarter of these small files. A move then waits until the operator frees space. */
+static void free_space_for_moves(struct full *f, const struct metadata_topic *t)
+{
+    const struct workload *w = &f->fleet->workload;
+
+    if (!full_is_steady(f) || w->operating || sim_world_now(f->fleet->world) < w->healed_ns + MOVE_PATIENCE_NS) {
+        return;
+    }
+    for (unsigned i = 0; i < f->partitions; i++) {
+        if (move_lacks_room(f, &t->partitions[i])) {
+            snprintf(f->setting[0], sizeof f->setting[0], "retention.bytes");
+            snprintf(f->setting[1], sizeof f->setting[1], "%" PRId64, f->room_bytes / 2 / f->partitions);
+        }
+    }
+}
+
 static void tick(void *data)
 {
     struct full *f = data;
@@ -193,6 +234,8 @@ static void tick(void *data)
         create_topic(f);
     } else if (!f->asking && f->setting[0][0] != '\0') {
         alter(f);
+    } else if (!f->asking) {
+        free_space_for_moves(f, t);
     }
     for (unsigned i = 0; t != NULL && i < f->partitions; i++) {
         struct lane *lane = &f->lanes[i];
