@@ -159,11 +159,10 @@ def main():
         if args.kafka:
             kafka = start_kafka(stack, build, args.nodes)
             servers.append(kafka)
-            print(
-                versus.warm_up_kafka(
-                    lambda: measure(build, kafka, args.load[0], 3 * args.seconds)[ALL_THREADS], args.warm_up_limit
-                )
-            )
+            if not versus.warm_up_kafka(
+                lambda: measure(build, kafka, args.load[0], 3 * args.seconds)[ALL_THREADS], args.warm_up_limit
+            ):
+                print("KAFKA MAY NOT BE WARM: raise --warm-up-limit.")
         for number in range(args.rounds):
             for load in args.load:
                 for server in reversed(servers) if number % 2 else servers:

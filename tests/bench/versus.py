@@ -143,7 +143,7 @@ def start(stack, command, **options):
 
 
 def warm_up_kafka(one_pass, limit_s):
-    """Repeats @one_pass, which returns its cost, until the JIT compiler gains nothing more. Returns a sentence about it."""
+    """Repeats @one_pass, which returns its cost, until the JIT compiler gains nothing more. Returns whether it got there."""
     begin = time.monotonic()
     costs = []
     while time.monotonic() - begin < limit_s:
@@ -151,8 +151,8 @@ def warm_up_kafka(one_pass, limit_s):
         note("Kafka warms up: pass %d costs %.2f times the first" % (len(costs), costs[-1] / costs[0]))
         earlier, last = costs[-2 * WARM_UP_WINDOW:-WARM_UP_WINDOW], costs[-WARM_UP_WINDOW:]
         if len(earlier) == WARM_UP_WINDOW and statistics.median(last) > (1 - WARM_UP_GAIN) * statistics.median(earlier):
-            return "Kafka's cost levelled off after %.0f s." % (time.monotonic() - begin)
-    return "KAFKA MAY NOT BE WARM: its cost had not levelled off after %.0f s; raise --warm-up-limit." % (time.monotonic() - begin)
+            return True
+    return False
 
 
 def memory_limits(stack, count=3):
@@ -276,7 +276,7 @@ class Match:
         self.config = config
         self.client = None
         self.kafka = None  # its two sides
-        self.kafka_warmth = None
+        self.is_kafka_warm = False
         self.cloud = None  # as in storage()
         self.topics = 0
         self.last_read = {}  # the time, for each directory and each of its HISTORIES
@@ -413,12 +413,14 @@ class Match:
         self.fill_histories(sides)
         for side in (side for side in sides if self.args.warm_up and not side.configs):
             note("%s warms up" % side.name)
-            if side.name == "Kafka" and self.kafka_warmth is None:  # its two sides have the same brokers
-                self.kafka_warmth = warm_up_kafka(lambda side=side: self.one_pass(side), self.args.warm_up_limit)
+            if side.name == "Kafka" and not self.is_kafka_warm:  # its two sides have the same brokers
+                self.is_kafka_warm = warm_up_kafka(lambda side=side: self.one_pass(side), self.args.warm_up_limit)
             else:
                 self.one_pass(side)
-        if any(side.name == "Kafka" for side in sides):
-            self.results.remark(self.kafka_warmth or "KAFKA WAS NOT WARMED UP.")
+        if any(side.name == "Kafka" for side in sides) and not self.is_kafka_warm:
+            if self.args.require_warm:
+                sys.exit("Kafka's cost has not levelled off. Raise --warm-up-limit, or wait until the machine is quiet.")
+            self.results.remark("KAFKA MAY NOT BE WARM: its cost has not levelled off; see --warm-up and --warm-up-limit.")
 
     def one_round(self, sides, number):
         for name, work in self.works.items():
@@ -486,6 +488,7 @@ def parse_arguments(words):
     parser.add_argument("--seconds", type=float, help="of each measurement (default: from 3 to 30, by workload)")
     parser.add_argument("--warm-up", type=float, default=3, metavar="SECONDS", help="of each workload in a pass; 0: none")
     parser.add_argument("--warm-up-limit", type=int, default=360, metavar="SECONDS", help="of all of Kafka's passes")
+    parser.add_argument("--require-warm", action="store_true", help="fail if Kafka is not warm by then")
     parser.add_argument("--history", type=int, default=1500, metavar="MB", help="what the consumers read")
     parser.add_argument("--history-batch", type=int, default=131072, metavar="BYTES", help="the size of its batches")
     parser.add_argument("--singles", type=int, default=300, metavar="MB", help="of the one-record batches that are replayed")
