@@ -306,6 +306,7 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
     uint64_t waste_ns = sim_world_now(world);
 
     for (uint64_t end_ns = sim_world_now(world) + LIMIT_NS; !reached(f); run_a_while(f)) {
+        f->fleet->workload.wants_default_throttle = sim_world_now(world) > end_ns - (LIMIT_NS / 2);
         if (!extracts_waste_room(f)) {
             waste_ns = sim_world_now(world);
         } else if (sim_world_now(world) > waste_ns + WASTE_LIMIT_NS) {
@@ -322,6 +323,7 @@ static void await(struct full *f, bool (*reached)(const struct full *f), const c
         }
         oracle_violation(f->fleet->oracle, "full: %s", complaint);
     }
+    f->fleet->workload.wants_default_throttle = false;
 }
 
 /* ---- the run ----------------------------------------------------------------------------------------------------- */

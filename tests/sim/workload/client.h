@@ -27,6 +27,7 @@ struct workload {
     const char *racks[ORACLE_NODES_MAX]; /* of each node; NULL: it has none */
     bool mixed;             /* other workloads run too, and any topic may lose records (fleet_topics.h) */
     bool operating;         /* in a mix, operators go on although @healed_ns is set */
+    bool wants_default_throttle; /* the run has waited long for replicas to catch up */
     bool upgrades;          /* the cluster begins with the previous version, so clients must need nothing newer */
     bool members;           /* nodes are removed */
     bool moves;             /* partitions move, and their numbers of replicas change */

@@ -158,6 +158,9 @@ static void pace(struct mover *m)
     uint64_t row = is_moving(m) ? 1 + client_random(m->net, 4) : 0;
     unsigned at = client_any_node(m->net);
 
+    if (is_moving(m) && m->w->wants_default_throttle) {
+        row = 4;
+    }
     for (unsigned i = 0; i < 4; i++) {
         cairn__native__key_value__init(&changes[i]);
         changes[i].key = keys[i];
@@ -276,7 +279,7 @@ static void mover_tick(void *data)
         return;
     }
     /* After the faults it is repeated, because an earlier request may arrive late. */
-    if (is_moving(m) ? client_random(m->net, 6) == 0 : !m->raised || !m->undrained) {
+    if (is_moving(m) ? client_random(m->net, 6) == 0 || m->w->wants_default_throttle : !m->raised || !m->undrained) {
         pace(m);
         later(m, LOOK_MS, 2 * LOOK_MS);
     }
