@@ -28,6 +28,7 @@
 #define LIVE_PERCENT 50   /* of that room: the values of all keys of a large compacted topic */
 #define STEADY_PERCENT 64 /* of that room: what retention keeps at the end of a mix, ... */
 #define STEP_PERCENT 5    /* ... and what is written between two of its checks */
+#define OTHERS_PERCENT 8  /* of that room: if the other topics have more, they count towards STEADY_PERCENT */
 #define RETENTION_CHECK_NS (600 * SIM_MS)
 #define LIMIT_NS (40 * SIM_S)
 #define FIRST_PASS_NS (10 * SIM_S)
@@ -525,11 +526,32 @@ static void strike(struct fleet *c)
     }
 }
 
+/* On the small node. A long run audits thousands of restore points. */
+static int64_t other_topics_bytes(const struct full *f)
+{
+    int64_t bytes = 0;
+
+    if (f->fleet->nodes[f->small].node == NULL) {
+        return 0;
+    }
+    metadata_for_each_partition (part, cluster_metadata(node_cluster(f->fleet->nodes[f->small].node))) {
+        const struct partition *p = fleet_partition_on(f->fleet, f->small, part->group);
+        if (p != NULL && part->topic != full_topic(f)) {
+            bytes += batch_index_bytes(&p->index) + (int64_t)group_overhead_bytes(p->replica.group);
+        }
+    }
+    return bytes;
+}
+
 static void verify(struct fleet *c)
 {
     struct full *f = c->full;
 
     if (full_is_steady(f)) {
+        int64_t other_bytes = other_topics_bytes(f);
+        if (other_bytes > f->room_bytes / 100 * OTHERS_PERCENT) {
+            set(f, "retention.bytes", ((f->room_bytes / 100 * STEADY_PERCENT) - other_bytes) / f->partitions);
+        }
         write_steadily(f);
     }
     f->cuts = 0;
