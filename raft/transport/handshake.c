@@ -178,13 +178,14 @@ static void confirm_callers(struct peer *peer)
     }
 }
 
-/* The first thing that a peer hears from a vetted start is its progress. */
+/* The first thing that a peer hears from a vetted start is its progress. While an I/O thread may be stalled, the next
+ * tick decides whether to ping. */
 static void tell_progress(struct peer *peer)
 {
     struct transport *t = peer->t;
     struct link *link = peer->out[TRANSPORT_URGENT];
 
-    if (link != NULL && link->state == LINK_UP && t->self.recovered.n > 0 && t->vetting_ticks == 0) {
+    if (link != NULL && link->state == LINK_UP && t->self.recovered.n > 0 && t->vetting_ticks == 0 && !t->io_late) {
         link_ping(link, env_now_ms(t->env));
     }
 }

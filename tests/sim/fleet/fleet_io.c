@@ -364,11 +364,8 @@ static void check_stall(struct fleet_node *n, const struct transport *t, uint32_
     } else if (stall->probed_ms == 0) {
         stall->probed_ms = t->ticked_ms > stall->seen_ms ? t->ticked_ms : 0;
     } else if (stall->known_ms == 0 && t->ticked_ms > stall->probed_ms + IO_THREAD_STALL_MS) {
-        stall->late_ms = stall->late_ms != 0 ? stall->late_ms : t->ticked_ms;
-        if (!t->tick_was_late || t->ticked_ms > stall->late_ms) {
-            stall->known_ms = env_now_ms(t->env);
-            oracle_counts(n->cluster->oracle)->io_stalls_noticed++;
-        }
+        stall->known_ms = env_now_ms(t->env);
+        oracle_counts(n->cluster->oracle)->io_stalls_noticed++;
     }
     for (const struct peer *peer = t->peers; peer != NULL && stall->known_ms != 0; peer = peer->hh.next) {
         const struct link *link = peer->out[TRANSPORT_URGENT];

@@ -15,8 +15,7 @@ struct fleet_io_stall {
     uint64_t until_ns;  /* of the world */
     uint64_t seen_ms;   /* since when the stalled thread has a data lane */
     uint64_t probed_ms; /* the transport's first tick after that */
-    uint64_t late_ms;   /* its first tick at which the probe is overdue */
-    uint64_t known_ms;  /* the same, or the next one if the hub has stalled too: the whole process may have paused */
+    uint64_t known_ms;  /* its first tick at which the probe is overdue */
 };
 
 /* The end of each turn of one thread. */
