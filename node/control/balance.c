@@ -68,11 +68,11 @@ static enum fitness fitness(const struct control *c, uint32_t node, uint64_t gro
     return cluster_node_link_cut(c->cluster, node) ? LINK_CUT : FIT;
 }
 
-bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group)
+uint32_t balance_leader_rank(const struct control *c, uint32_t node, uint64_t group)
 {
-    return fitness(c, node, group) == FIT &&
-           (transport_peer_quality(cluster_transport(c->cluster), node).steady_ms >= CONTROL_BALANCE_UP_MS ||
-            MUTANT(BREAK_KEEPS_UPTIME));
+    bool was_silent = transport_peer_quality(cluster_transport(c->cluster), node).steady_ms < CONTROL_BALANCE_UP_MS;
+
+    return 2 * fitness(c, node, group) + !was_silent;
 }
 
 static bool is_drained(const struct control *c)
@@ -118,7 +118,7 @@ static bool give_back(struct control *c)
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
         if (p != NULL && p->preferred_node != c->node && !p->moves &&
-            balance_may_lead(c, p->preferred_node, group) &&
+            fitness(c, p->preferred_node, group) == FIT &&
             cluster_node_up_for(c->cluster, p->preferred_node, CONTROL_BALANCE_UP_MS)) {
             transfer(c, p, p->preferred_node, TRANSFER_IF_CONVENIENT);
             n++;

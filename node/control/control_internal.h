@@ -202,8 +202,8 @@ struct balance {
 
 void balance_init(struct control *c);
 void balance_tick(struct control *c, uint64_t now_ms);
-/* Of another node. If not, it would give the group away, or it has just been silent. */
-bool balance_may_lead(const struct control *c, uint32_t node, uint64_t group);
+/* How good a leader another node would be; higher is better. Its health counts first, then a recent silence. */
+uint32_t balance_leader_rank(const struct control *c, uint32_t node, uint64_t group);
 void balance_free(struct control *c);
 
 /* ---- forget.c: committed offsets of deleted topics, and of topics that their group no longer reads ---------------- */

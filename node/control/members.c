@@ -67,7 +67,7 @@ static struct move_step plan_voters(const struct control *c, struct group *g, bo
                                                               .voter = nodes[i].votes,
                                                               .alive = cluster_node_alive(c->cluster, node),
                                                               .level = nodes[i].level,
-                                                              .may_lead = balance_may_lead(c, node, METADATA_GROUP)};
+                                                              .rank = balance_leader_rank(c, node, METADATA_GROUP)};
         if (members_is_listed(c, m) && view.n_listed < METADATA_LISTED_MAX) {
             view.listed[view.n_listed++] =
                 (struct metadata_replica){.replica = m->id, .node = node, .removing = !nodes[i].chosen && may_remove};

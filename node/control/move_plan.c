@@ -80,6 +80,11 @@ struct survey {
     const struct move_member *heir;    /* a wanted voter that is level and could lead */
 };
 
+static bool leads_as_well(const struct move_member *m, const struct move_member *best)
+{
+    return best == NULL || m->rank >= best->rank;
+}
+
 static struct survey survey(const struct move_view *v)
 {
     struct survey s = {0};
@@ -99,7 +104,7 @@ static struct survey survey(const struct move_view *v)
             s.dead = m;
         } else if (m->voter && goes && m->replica != v->self) {
             s.living = m;
-        } else if (m->voter && !goes && m->level && m->replica != v->self && (s.heir == NULL || m->may_lead)) {
+        } else if (m->voter && !goes && m->level && m->replica != v->self && leads_as_well(m, s.heir)) {
             s.heir = m;
         }
     }
@@ -151,7 +156,7 @@ static struct move_step renew_voter(const struct move_view *v)
         if (is_marked(v, m) && can_spare(v, m) && (chosen == NULL || chosen->replica == v->self)) {
             chosen = m;
         }
-        if (m->replica != v->self && (heir == NULL || m->may_lead)) {
+        if (m->replica != v->self && leads_as_well(m, heir)) {
             heir = m;
         }
     }

@@ -23,8 +23,8 @@ struct move_member {
     uint32_t node;
     bool voter;
     bool alive;
-    bool level; /* it lives, and has synced everything that was committed a second ago */
-    bool may_lead; /* else its node is a poor leader: it is drained or has just been silent, for example */
+    bool level;    /* it lives, and has synced everything that was committed a second ago */
+    uint32_t rank; /* of its node as a leader: a hand-over goes to the highest */
     bool steady;   /* its node is healthy, and is not about to stop */
 };
 

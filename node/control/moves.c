@@ -34,7 +34,7 @@ struct members_op {
     uint64_t newest;
     struct living_node {
         uint32_t node;
-        bool may_lead;
+        uint32_t rank;
         bool steady;
     } alive[METADATA_MEMBERS_MAX];
     uint32_t n_alive;
@@ -78,7 +78,7 @@ static void view_members(struct members_op *op, struct group *g)
         m->node = group_address_node(from->address);
         m->voter = from->role == CORE_VOTER;
         m->alive = from->id == v->self || living != NULL;
-        m->may_lead = living != NULL && living->may_lead;
+        m->rank = living != NULL ? living->rank : 0;
         m->steady = living != NULL && living->steady;
         m->level = m->alive && group_is_level(g, from->id);
     }
@@ -419,7 +419,7 @@ static bool aim(struct control *c, struct members_op *op)
         uint32_t node = metadata_fsm_node_at(c->metadata, i)->node;
         if (cluster_node_alive(c->cluster, node)) {
             op->alive[op->n_alive++] =
-                (struct living_node){node, balance_may_lead(c, node, p->group), control_node_steady(c, node)};
+                (struct living_node){node, balance_leader_rank(c, node, p->group), control_node_steady(c, node)};
         }
     }
     return true;

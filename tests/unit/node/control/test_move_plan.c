@@ -364,6 +364,11 @@ static void the_leader_that_leaves_hands_over_to_a_node_that_may_lead(void **sta
         step = move_plan(&v);
         assert_int_equal(step.kind, MOVE_HAND_OVER);
         assert_int_equal(step.node, fit);
+
+        for (uint32_t i = 1; i <= 4; i++) { /* the best of several that could lead */
+            v.members[i - 1].rank = i == fit ? 6 : i;
+        }
+        assert_int_equal(move_plan(&v).node, fit);
     }
 }
 
@@ -434,7 +439,7 @@ static void a_voter_is_renewed_only_while_the_others_can_do_without_it(void **st
     v.members[1].voter = false;
     assert_step(&v, MOVE_REMOVE, 2);
     v = renewing(01);
-    v.members[2].may_lead = false;
+    v.members[2].rank = 0;
     assert_step(&v, MOVE_HAND_OVER, 2);
     v = renewing(02);
     v.n_listed = v.n_members = 2;
