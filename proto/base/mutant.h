@@ -457,6 +457,7 @@
     X(FULL_KEEPS_DIRTY_LOG, "a full follower does not copy its leader's newer extract")                                \
     X(FULL_KEEPS_FILES, "a full follower keeps sealed files that its leader has deleted")                              \
     X(FULL_TAKES_COPY_ROOM, "a follower's batches use the room that is kept for compaction")                           \
+    X(CLEANER_FLUSHES_EACH_STEP, "the cleaner fills a nearly full log with the padding of small flushes")              \
     X(FULL_EXCEEDS_LIMIT, "a copy may exceed log.max.bytes although that has not been lowered")                        \
     X(FULL_FREES_TOO_MUCH, "a full follower frees records that its leader still has")                                  \
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \

@@ -296,6 +296,8 @@ static void carry_read(struct wal_read_job *job)
     struct wal_group *g = wal_group_find(wal, job->group);
     uint32_t skip = job->status != 0 && g != NULL ? report_unreadable(job, g) : 0;
 
+    assert(wal->carry.reads > 0);
+    wal->carry.reads--;
     if (job->status != 0) {
         log_event(wal->env->logger, LOG_WARN, "wal_carry_failed", "shard=%u group=%llu index=%llu error=%s",
                   wal->params.shard, (unsigned long long)job->group, (unsigned long long)job->first,
@@ -372,6 +374,7 @@ static void start_steps(struct wal *wal)
         wal_page_unplace(wal, *wal_index_page(&g->index, first));
         job->done = carry_read;
         wal->carry.steps++;
+        wal->carry.reads++;
         wal->purge.step_ms = is_slow ? env_now_ms(wal->env) : 0;
         wal_read_job_start(job);
     }
@@ -423,6 +426,15 @@ bool wal_cleaner_is_busy(const struct wal *wal)
 {
     return wal->carry.active ||
            env_now_ms(wal->env) < atomic_load_explicit(&wal->params.budget->cleaning_until_ms, memory_order_relaxed);
+}
+
+/* Each flush is padded to whole blocks, so small steps that are flushed one by one can take more space than they free. */
+bool wal_carry_delays_flush(const struct wal *wal)
+{
+    bool only_steps_wait = wal->n_eager <= wal->carry.steps - wal->carry.reads;
+
+    return wal->carry.nearly_full && wal->carry.reads > 0 && only_steps_wait && wal->queue_bytes < WAL_CARRY_BYTES &&
+           !MUTANT(CLEANER_FLUSHES_EACH_STEP);
 }
 
 void wal_carry_step(struct wal *wal)

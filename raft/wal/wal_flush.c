@@ -242,7 +242,7 @@ static void flush_next(struct wal *wal, uint16_t flags, bool may_inline)
 
 void wal_flush_start(struct wal *wal, bool may_inline)
 {
-    if (wal->flush.running || wal->n_eager == 0 || !wal_pace_admits(wal)) {
+    if (wal->flush.running || wal->n_eager == 0 || wal_carry_delays_flush(wal) || !wal_pace_admits(wal)) {
         return;
     }
     flush_next(wal, 0, may_inline);

@@ -380,6 +380,7 @@ struct wal {
         bool purging;
         bool nearly_full;  /* the log, when files were last chosen */
         uint32_t steps;    /* that wait for their reads or writes */
+        uint32_t reads;    /* those of them that wait for their reads */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
         uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
@@ -507,6 +508,7 @@ void wal_release_ready(struct wal *wal); /* delete files that are kept for reuse
 void wal_tick_fire(struct timer *timer);
 
 /* wal_carry.c */
+bool wal_carry_delays_flush(const struct wal *wal); /* until its other reads are done; no other write waits for that */
 void wal_carry_step(struct wal *wal);
 
 /* wal_purge.c */

@@ -165,6 +165,40 @@ static void the_cleaner_begins_as_soon_as_the_log_is_nearly_full(void **state)
     fx_free(&fx);
 }
 
+/* Each group's entry is a step of its own, and a flush takes at least a block. */
+static void small_steps_share_flushes_in_a_nearly_full_log(void **state)
+{
+    enum { GROUPS = 4 * WAL_CARRY_STEPS_MAX };
+    struct wal_space space;
+    uint64_t flushes;
+    uint64_t i = 1;
+    struct fx fx;
+
+    fx_init(&fx, 42);
+    fx.params.file_size_bytes = 4u << 20;
+    fx.params.size_max_bytes = fx.params.reserve_bytes + 4 * fx.params.file_size_bytes;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    for (uint64_t group = 100; group < 100 + GROUPS; group++) {
+        fx_create(&fx, group, 1, true);
+        fx_append(&fx, group, 1, 1, 1, 100);
+    }
+    do {
+        assert_int_equal(fx_stats(&fx).bytes_carried, 0);
+        flushes = fx_stats(&fx).flushes;
+        fx_append(&fx, 1, i++, 1, 1, 100000);
+        wal_space(fx.wal, &space);
+    } while (space.used_bytes <= space.limit_bytes / 100 * WAL_LEVEL_CLEAN);
+    fx_settle(&fx);
+    assert_true(fx_stats(&fx).bytes_carried >= 100 * GROUPS);
+    assert_in_range(fx_stats(&fx).flushes - flushes, 1, 3 * GROUPS / WAL_CARRY_STEPS_MAX);
+    fx_reopen(&fx);
+    for (uint64_t group = 100; group < 100 + GROUPS; group++) {
+        fx_assert_log(&fx, group, 1, 1);
+    }
+    fx_free(&fx);
+}
+
 /* Two of these entries fit into a file, so a quarter of each stays unused however often they are copied. */
 static void the_cleaner_rests_if_copying_frees_nothing(void **state)
 {
@@ -580,6 +614,7 @@ int main(void)
         cmocka_unit_test(replaced_entries_do_not_come_back_when_their_replacement_moves),
         cmocka_unit_test(deleted_groups_give_their_space_back),
         cmocka_unit_test(the_bound_refuses_before_the_reserve_and_trimming_lifts_it),
+        cmocka_unit_test(small_steps_share_flushes_in_a_nearly_full_log),
         cmocka_unit_test(the_cleaner_rests_if_copying_frees_nothing),
         cmocka_unit_test(restarts_of_a_full_log_do_not_exceed_its_limit),
         cmocka_unit_test(a_full_disk_refuses_and_recovers),
