@@ -96,6 +96,8 @@ else()
     sim_test(full_move_waits "" --from 694099505 --seeds 1 "--extra=--mix --features full,queues")
     sim_test(move_avoids_silent_node "" --from 723615571 --seeds 1 "--extra=--mix --features partial,moves")
     sim_test(no_ping_while_probe_overdue "" --from 965252640 --seeds 1 "--extra=--seconds 30 --grow")
+    sim_test(cleaner_shares_flushes "" --from 1966329407 --seeds 1 "--extra=--mix --features compaction,queues")
+    sim_test(once_with_fast_clock "" --from 197560890 --seeds 1 "--extra=--mix --features partial,full")
     sim_counted(mix_pairs --pairs)
     set_tests_properties(sim_mix_pairs PROPERTIES TIMEOUT 1800 COST 2000)
     add_test(NAME sim_known_failures

@@ -178,6 +178,7 @@ static inline bool fleet_scrubs(const struct fleet *c)
 {
     return fleet_choice(c, "scrubs", 4) == 1 || c->config.lies;
 }
+void fleet_once_turn(struct fleet_node *n); /* at the end of each turn of its hub */
 void fleet_check_sends(struct fleet *c); /* at the end, when all nodes are down */
 bool fleet_may_lie(void *data); /* the cluster's; for sim_swarm_lies_while() */
 struct fleet_machine *fleet_machine_add(struct fleet *c, const char *host);

@@ -117,6 +117,7 @@ static void on_turn(struct fleet_node *n)
         n->disks.may_grow = node_cluster(n->node)->id.may_grow;
     }
     fleet_io_turn(n);
+    fleet_once_turn(n);
 }
 
 /* After healing, the swarm starts no node any more. If one ends now, it was told to stop before. */

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/cluster/cluster.h"
 #include "node/shard/once/once_internal.h"
@@ -147,6 +148,16 @@ static void configure_once(struct fleet *c)
 static void start_once(struct fleet *c)
 {
     start_payers(c, c->workload.charges, &client_payer);
+}
+
+void fleet_once_turn(struct fleet_node *n)
+{
+    struct charges *all = n->cluster->workload.charges;
+    const struct partition *p = all == NULL || all->group == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->group);
+
+    if (p != NULL && p->replica.ready) {
+        all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
+    }
 }
 
 static void strike_once(struct fleet *c)

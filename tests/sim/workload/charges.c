@@ -1,6 +1,7 @@
 #include "tests/sim/workload/charges.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "proto/base/entry.h"
 #include "proto/record/record_marker.h"
@@ -128,12 +129,13 @@ void charges_follow(struct charges *all)
 
 void charges_acknowledged(struct charges *all, const struct charge *c, int64_t offset)
 {
+    int64_t now_ms = MAX(sim_world_wall_ms(all->oracle->world) + CLOCKS_MS, all->leader_ms);
     bool single;
     bool forgotten; /* when it was sent again, the first record had left the window */
 
     charges_follow(all);
     single = c->n == 1 && c->first_offset >= 0;
-    forgotten = c->attempts > 1 && sim_world_wall_ms(all->oracle->world) + CLOCKS_MS >= c->first_ms + all->window_ms;
+    forgotten = c->attempts > 1 && now_ms >= c->first_ms + all->window_ms;
     if (c->copies == 0 || (c->copies == 1 && offset != (single ? c->first_offset : c->base_offset) &&
                            !(forgotten && offset == c->base_offset))) {
         fail(all, c, "it is acknowledged with offset", offset);
