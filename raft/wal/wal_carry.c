@@ -378,6 +378,7 @@ static void start_steps(struct wal *wal)
         wal->purge.step_ms = is_slow ? env_now_ms(wal->env) : 0;
         wal_read_job_start(job);
     }
+    wal->carry.round_bytes += bytes;
     if (wal->carry.sorting && bytes > 0) {
         pace_sorting(wal, bytes, runs);
     }
@@ -429,19 +430,37 @@ bool wal_cleaner_is_busy(const struct wal *wal)
 }
 
 /* Each flush is padded to whole blocks, so small steps that are flushed one by one can take more space than they free. */
-bool wal_carry_delays_flush(const struct wal *wal)
+static bool collects_steps(const struct wal *wal)
+{
+    return wal->carry.steps > 0 && wal->carry.nearly_full && wal->carry.round_bytes < WAL_CARRY_BYTES &&
+           !MUTANT(CLEANER_FLUSHES_EACH_STEP);
+}
+
+/* The walk has only paused, usually for a page of the index. One that began again would copy entries twice. */
+static bool round_continues(struct wal *wal)
+{
+    bool is_paced = wal->carry.sorting || wal->carry.walk.step_bytes != 0;
+
+    return collects_steps(wal) && wal->carry.steps < WAL_CARRY_STEPS_MAX && !is_paced &&
+           wal_walk_group(wal, &wal->carry.walk) != NULL && !wal_save_is_due(wal) && !wal->closing;
+}
+
+bool wal_carry_delays_flush(struct wal *wal)
 {
     bool only_steps_wait = wal->n_eager <= wal->carry.steps - wal->carry.reads;
 
-    return wal->carry.nearly_full && wal->carry.reads > 0 && only_steps_wait && wal->queue_bytes < WAL_CARRY_BYTES &&
-           !MUTANT(CLEANER_FLUSHES_EACH_STEP);
+    return collects_steps(wal) && only_steps_wait && (wal->carry.reads > 0 || round_continues(wal));
 }
 
 void wal_carry_step(struct wal *wal)
 {
+    if (round_continues(wal)) {
+        start_steps(wal);
+    }
     if (wal->carry.steps > 0 || wal->closing) {
         return;
     }
+    wal->carry.round_bytes = 0;
     if (!wal->carry.active && wal->n_copies == 0) {
         choose(wal);
     }

@@ -383,6 +383,7 @@ struct wal {
         uint32_t reads;    /* those of them that wait for their reads */
         uint64_t file_min; /* the sequences of its files */
         uint64_t file_max;
+        uint64_t round_bytes;    /* of the steps that began since none was under way */
         uint64_t sort_end_bytes; /* sorting ends when more of the directory is used */
         uint64_t wasted_bytes;   /* see struct wal_usage; when files were last chosen */
         struct wal_walk walk;
@@ -508,7 +509,7 @@ void wal_release_ready(struct wal *wal); /* delete files that are kept for reuse
 void wal_tick_fire(struct timer *timer);
 
 /* wal_carry.c */
-bool wal_carry_delays_flush(const struct wal *wal); /* until its other reads are done; no other write waits for that */
+bool wal_carry_delays_flush(struct wal *wal); /* until its round is complete; no other write waits for that */
 void wal_carry_step(struct wal *wal);
 
 /* wal_purge.c */
@@ -539,6 +540,8 @@ void wal_copy_free(struct wal_copy *copy);
 /* wal_walk.c */
 /* Find the next live entries: [first, first + n) of one group. False: @walk->done, or ask again in a later turn. */
 bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **out, uint64_t *first, uint32_t *n);
+/* Where it continues. NULL: it has not begun, is done, or must begin again. */
+struct wal_group *wal_walk_group(struct wal *wal, const struct wal_walk *walk);
 
 /* wal_check.c */
 void wal_check_fire(struct timer *timer);

@@ -31,9 +31,14 @@ static uint32_t search_page(struct wal *wal, struct wal_walk *walk, const struct
     return n;
 }
 
+struct wal_group *wal_walk_group(struct wal *wal, const struct wal_walk *walk)
+{
+    return walk->index == 0 ? NULL : wal_group_find(wal, walk->group);
+}
+
 bool wal_walk_next(struct wal *wal, struct wal_walk *walk, struct wal_group **out, uint64_t *first, uint32_t *n)
 {
-    struct wal_group *g = walk->index == 0 ? NULL : wal_group_find(wal, walk->group);
+    struct wal_group *g = wal_walk_group(wal, walk);
     uint64_t looked = 0;
 
     if (g == NULL && !walk->done) { /* it begins; or its group was deleted, and it begins again */
