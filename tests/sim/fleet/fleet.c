@@ -434,11 +434,13 @@ void fleet_wait_fresh(struct fleet *c)
     }
 }
 
-/* A short run ends while leaderships still return to the nodes that were restarted. */
+/* A short run ends while leaderships still return to the nodes that were restarted, or whose link was reset. */
 static uint64_t converge_limit_ns(const struct fleet *c)
 {
     uint64_t limit_ns = (c->params->zones ? GIVE_BACK_NS : 0) + CONVERGE_LIMIT_NS;
-    uint64_t settled_ns = c->workload.healed_ns + GIVE_BACK_NS + LULL_NS;
+    uint64_t reset_ns = sim_net_last_reset_ns(c->world);
+    uint64_t fault_ns = reset_ns > c->workload.healed_ns ? reset_ns : c->workload.healed_ns;
+    uint64_t settled_ns = fault_ns + GIVE_BACK_NS + LULL_NS;
     uint64_t now_ns = sim_world_now(c->world);
 
     return settled_ns > now_ns + limit_ns ? settled_ns - now_ns : limit_ns;

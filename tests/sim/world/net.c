@@ -380,6 +380,7 @@ static void segment_arrives(struct sim_point *point)
         return;
     }
     if (segment.kind == SIM_SEGMENT_RST || sim_rng_chance(&world->rng, world->params.net.reset_ppm)) {
+        world->reset_ns = segment.kind == SIM_SEGMENT_RST ? world->reset_ns : sim_world_now(world);
         world->counts.net_torn_frames += segment.in_middle;
         stream_clear(point);
         sim_point_fail(to, ERR_CLOSED);

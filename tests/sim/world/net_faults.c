@@ -42,6 +42,11 @@ void sim_net_heal(struct sim_world *world)
     sim_net_unstall(world);
 }
 
+uint64_t sim_net_last_reset_ns(const struct sim_world *world)
+{
+    return world->reset_ns;
+}
+
 void sim_net_slow(struct sim_world *world, struct sim_node *from, struct sim_node *to, uint64_t extra_ns)
 {
     world->extra_ns[from->id][to->id] = extra_ns;

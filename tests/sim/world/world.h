@@ -261,6 +261,7 @@ void sim_net_partition(struct sim_world *world, uint64_t side_mask); /* bit i: n
                                                                         the sides */
 void sim_net_partition_one_way(struct sim_world *world, uint64_t side_mask); /* the others do not hear this side */
 void sim_net_heal(struct sim_world *world);                          /* all blocks */
+uint64_t sim_net_last_reset_ns(const struct sim_world *world); /* by reset_ppm, which healing does not end; 0: none */
 /* Extra one-way latency. */
 void sim_net_slow(struct sim_world *world, struct sim_node *from, struct sim_node *to, uint64_t extra_ns);
 /* Bytes per second for each connection; 0: as in the knobs. */
