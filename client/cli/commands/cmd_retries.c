@@ -1,6 +1,8 @@
 /* cairn group retries */
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
@@ -8,6 +10,9 @@
 #include "client/cli/topics/undelete_warning.h"
 
 #define EVALUATION_MS 3000
+#define QUEUE_OPENING_MS 3000U
+#define POLL_US 20000
+#define FAILED_QUEUE 1 /* QueueStatus.kind */
 #define GROUP_MAX_BYTES 249
 #define NAME_SIZE 320
 
@@ -120,6 +125,33 @@ static int await_rules(struct cli *cli, const char *group, const char *wish, Cai
     return rv;
 }
 
+static bool has_failed_queue(const Cairn__Native__DescribeQueuesResponse *m)
+{
+    for (size_t i = 0; i < m->n_queues; i++) {
+        if (m->queues[i]->kind == FAILED_QUEUE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The leader of GROUP.failed opens its queue a moment after the change, and the JSON should list it. Retries are on
+ * even if that topic has no leader now, so this never fails. */
+static void await_failed_queue(struct cli *cli, const char *group, Cairn__Native__DescribeQueuesResponse **m)
+{
+    uint32_t left_ms = cli_left_ms(cli);
+    uint32_t spare_ms = left_ms - MIN(left_ms / 2, QUEUE_OPENING_MS);
+
+    for (; !has_failed_queue(*m) && left_ms > spare_ms; left_ms = cli_left_ms(cli)) {
+        Cairn__Native__DescribeQueuesResponse *newer = NULL;
+        (void)usleep(POLL_US);
+        if (admin_describe_queues(cli->client, group, left_ms - spare_ms, &newer, NULL) == 0) {
+            cairn__native__describe_queues_response__free_unpacked(*m, NULL);
+            *m = newer;
+        }
+    }
+}
+
 /* Silent if the configs cannot be read. */
 static void suggest_objective(struct cli *cli, const char *group)
 {
@@ -168,6 +200,9 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
         cairn_group_lag_free(lag);
     }
     if (rv == 0 && cli->json) {
+        if (on) {
+            await_failed_queue(cli, group, &m);
+        }
         json_print(message_json(m));
     } else if (rv == 0) {
         retries_print(m);
