@@ -229,6 +229,10 @@ int group_outline_part(struct group *g, const uint8_t *bytes, size_t size) MUST_
 uint64_t group_overhead_bytes(const struct group *g);
 uint32_t group_snapshot_bytes(const struct group *g); /* group_snapshot_limits.min_bytes, never 0 */
 
+/* So many bytes of the state will soon leave it. A snapshot would keep them for as long as the log has its entries, so
+ * the next one is due only when they are gone, or are small compared with what was applied. */
+void group_set_transient_bytes(struct group *g, uint64_t bytes);
+
 /* Inside apply(): the entry was as much work as one with @bytes more. The work of a turn is limited. */
 void group_apply_took(struct group *g, size_t bytes);
 

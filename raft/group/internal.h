@@ -140,6 +140,7 @@ struct group_snapshots {
     uint32_t n;
     uint32_t capacity;
     uint64_t log_bytes;            /* of the applied entries that are in the log */
+    uint64_t transient_bytes;      /* of group_set_transient_bytes() */
     uint64_t outlined;             /* the outlines in the state log describe the log up to this entry */
     struct state_head *taking;     /* NULL: no snapshot is being taken */
     bool changed;                  /* the ladder or group.needed: the log may begin later */

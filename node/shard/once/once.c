@@ -174,6 +174,14 @@ static void expire(struct partition *p, const struct once_state *s)
 
 /* ---- what happens to the partition ------------------------------------------------------------------------------- */
 
+/* A replica that catches up can apply values much faster than it writes them to files. */
+static void report_backlog(struct group *g, const struct once_state *s)
+{
+    uint64_t values = s->recent.end - s->recent.first;
+
+    group_set_transient_bytes(g, (values - values % s->unit) * sizeof(struct once_value));
+}
+
 static int once_applied(struct partition *p, const struct entry *entry)
 {
     struct once_state *s = once_state_of(p->fsm);
@@ -185,6 +193,7 @@ static int once_applied(struct partition *p, const struct entry *entry)
     if (s != NULL) {
         group_apply_took(p->replica.group, s->work_bytes);
         s->work_bytes = 0;
+        report_backlog(p->replica.group, s);
     }
     land(once_of(p), partition_fsm_high_watermark(p->fsm));
     if (s == NULL || entry->kind != ENTRY_BATCH || !list_empty(&once_of(p)->batches) ||
@@ -227,6 +236,7 @@ static void rely_on_files(struct group *g, struct once_state *s)
     filed = filed < s->recent.end ? filed : s->recent.end;
     once_set_drop(&s->recent, filed - filed % s->unit);
     sealed_need(g, s->floor, s->recent.first);
+    report_backlog(g, s);
 }
 
 static void once_wake(struct partition *p)

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/base/mutant.h"
 
@@ -143,6 +144,14 @@ static bool only_applies(const struct group *g)
     return g->needed == UINT64_MAX;
 }
 
+void group_set_transient_bytes(struct group *g, uint64_t bytes)
+{
+    if (bytes < g->snapshots.transient_bytes) {
+        group_dirty(g);
+    }
+    g->snapshots.transient_bytes = MUTANT(SNAPSHOT_OF_TRANSIENT_STATE) ? 0 : bytes;
+}
+
 /* Whether enough was applied since the last snapshot. So snapshots cost a limited part of what is written, and an idle
  * group takes none. */
 static bool due(const struct group *g)
@@ -155,7 +164,7 @@ static bool due(const struct group *g)
     uint64_t since = bytes_since(s);
 
     return (s->behind ? since > 0 : since >= least_bytes(g) && since >= s->log_bytes / SNAPSHOT_LOG_SHARE) &&
-           since >= newest(s).bytes * percent / 100;
+           since >= MAX(newest(s).bytes, s->transient_bytes) * percent / 100;
 }
 
 /* After a start, the newest snapshot can be ahead of the state machine. The log may be cut there at any time, so an

@@ -460,6 +460,34 @@ static void no_snapshot_is_taken_before_the_newest_one(void **state)
     scene_free(s);
 }
 
+static void state_grows(struct env *env, void *g)
+{
+    group_set_transient_bytes(g, 500000);
+}
+
+static void state_shrinks(struct env *env, void *g)
+{
+    group_set_transient_bytes(g, 0);
+}
+
+static void a_transient_state_postpones_snapshots_but_not_for_ever(void **state)
+{
+    struct scene *s = scene_with_snapshots(1, &small, UINT64_MAX);
+    struct mgroup *leader = scene_leader(s, 0);
+    uint32_t node = leader->member->node;
+
+    assert_true(sim_node_call(s->machines[node], state_grows, leader->g));
+    put_many(s, leader, 1, 100);
+    assert_int_equal(scene_stats(s, node).snapshots, 0);
+    put_many(s, leader, 101, 200);
+    sim_world_run_for(s->world, SIM_S);
+    assert_int_equal(scene_stats(s, node).snapshots, 1);
+    assert_true(sim_node_call(s->machines[node], state_shrinks, leader->g));
+    sim_world_run_for(s->world, SIM_S);
+    assert_int_equal(scene_stats(s, node).snapshots, 2);
+    scene_free(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -478,6 +506,7 @@ int main(void)
         cmocka_unit_test(a_summary_does_not_bring_back_a_snapshot_whose_parts_are_gone),
         cmocka_unit_test(cuts_keep_the_size_of_the_log_right),
         cmocka_unit_test(no_snapshot_is_taken_before_the_newest_one),
+        cmocka_unit_test(a_transient_state_postpones_snapshots_but_not_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
