@@ -62,6 +62,12 @@ enum local_state {
     LOCAL_UNIMPORTED /* a restore has not imported it yet; the shard log may have a part of it */
 };
 
+/* The entry that all other members must have before a voter leaves for another disk. Zeroed: none. */
+struct renewal_probe {
+    uint64_t term;
+    uint64_t index;
+};
+
 /* A partition's replica on this node. */
 struct local {
     uint64_t group;
@@ -72,6 +78,7 @@ struct local {
     bool hopeless_told;         /* it was logged that it cannot have a successor */
     struct partition_settings settings; /* those that were sent to the replica; zeroed: none yet */
     uint64_t members_settled;   /* newest replica id for which the group's members were seen to match the metadata */
+    struct renewal_probe probe; /* of the last round of moves */
     bool changing;              /* its members are being changed; otherwise new ones wait for their turn */
     bool blocked;               /* ... but that gets no further, so it keeps no other group waiting */
     bool preferred;             /* this node is its preferred leader; counted in control.preferred_leaders */

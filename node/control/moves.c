@@ -39,6 +39,7 @@ struct members_op {
     } alive[METADATA_MEMBERS_MAX];
     uint32_t n_alive;
     struct move_view view;
+    struct renewal_probe probe;
     struct group_barrier barrier;
     struct cluster_proposal proposal;
     /* the outcome */
@@ -47,6 +48,7 @@ struct members_op {
     bool held;    /* the next step adds a member or begins a renewal, and has to wait */
     bool blocked; /* it waits for something that may take for ever */
     bool taken; /* the step was taken, or is confirmed by a majority */
+    bool probing; /* the step waits for @probe */
     uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
     bool is_urgent; /* the partition takes no records, because logs are full */
 };
@@ -133,9 +135,46 @@ bool moves_change(struct group *g, const struct move_step *step)
     }
 }
 
-/* False: the operation goes on, and ends in confirmed(). */
+static void probe_committed(struct group_barrier *barrier, int status)
+{
+    struct members_op *op = container_of(barrier, struct members_op, barrier);
+
+    op->probing = status == 0;
+    shard_op_complete(&op->op);
+}
+
+static bool others_have_probe(const struct members_op *op, struct group *g)
+{
+    for (const struct move_member *m = op->view.members; m < op->view.members + op->view.n_members; m++) {
+        uint64_t match = 0;
+        if (m->replica != op->view.self && m->replica != op->step.replica &&
+            (core_match(group_core(g), m->replica, &match) != 0 || match < op->probe.index)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A node that has died counts as alive for a few seconds, and in an idle group its replica stays level. Removing another
+ * voter then would stop the group. So the others have to store a new entry first. Returns like take(). */
+static bool begin_renewal(struct members_op *op, struct group *g)
+{
+    if (op->probe.term != op->term) {
+        op->probe = (struct renewal_probe){op->term, core_last(group_core(g)) + 1};
+        op->barrier.done = probe_committed;
+        return group_barrier(g, &op->barrier) != 0;
+    }
+    op->probing = !others_have_probe(op, g);
+    op->taken = !op->probing && moves_change(g, &op->step);
+    return true;
+}
+
+/* False: the operation goes on, and ends with its barrier. */
 static bool take(struct members_op *op, struct group *g)
 {
+    if (op->step.kind == MOVE_REMOVE && op->step.renews && !MUTANT(RENEW_WITHOUT_PROBE)) {
+        return begin_renewal(op, g);
+    }
     switch (op->step.kind) {
     case MOVE_CANCEL:
     case MOVE_DONE:
@@ -366,6 +405,10 @@ static void members_done(struct shard_op *shard_op)
         l->changing = !op->held && op->step.kind != MOVE_DONE;
         l->blocked = op->blocked;
     }
+    if (l != NULL) {
+        l->probe = op->probing ? op->probe : (struct renewal_probe){0};
+    }
+    c->moves.stepped |= op->probing;
     if (!op->taken) {
         op_end(op);
         return;
@@ -485,13 +528,14 @@ static bool targets_work(const struct control *c, const struct metadata_partitio
     return true;
 }
 
-static void look_at(struct control *c, const struct metadata_partition *p, bool may_add)
+static void look_at(struct control *c, const struct metadata_partition *p, const struct local *l, bool may_add)
 {
     struct members_op *op = calloc(1, sizeof *op);
 
     if (op != NULL) {
         op->control = c;
         op->group = p->group;
+        op->probe = l->probe;
         op->copy_kind = copy_kind(c, p);
         op->may_add = may_add && op->copy_kind != GROUP_COPY_PAUSED;
         cluster_leader_of(c->cluster, p->group, &op->term);
@@ -524,9 +568,9 @@ static void choose_round(struct control *c)
     for (const struct leader *at = first; any && (p = next_unsettled(c, &at, &l)) != NULL;) {
         if (l->changing || (!p->moves && successors-- > 0) || (!l->blocked && places[copy_kind(c, p)]-- > 0)) {
             rate = throttle_of_targets(c, p, rate);
-            look_at(c, p, true);
+            look_at(c, p, l, true);
         } else if (waiting++ / CONTROL_MOVES_LOOKS == c->moves.rotor / CONTROL_MOVES_LOOKS) {
-            look_at(c, p, false);
+            look_at(c, p, l, false);
         }
     }
     c->moves.rotor = c->moves.rotor + CONTROL_MOVES_LOOKS < waiting ? c->moves.rotor + CONTROL_MOVES_LOOKS : 0;

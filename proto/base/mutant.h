@@ -196,6 +196,7 @@
     X(PLAN_IGNORES_SPARE_ROOM, "a move between disks does not count the room that compaction needs")                   \
     X(PLAN_IGNORES_COPIES, "a move between disks does not count what copies under way still need")                     \
     X(RENEW_KEEPS_ID, "a replica that has left for another disk comes back with its old id")                           \
+    X(RENEW_WITHOUT_PROBE, "a voter leaves for another disk though a second one has just died")                        \
     X(RENEW_UNPACED, "voters leave for other disks without regard to moves.paused and moves.concurrency")              \
     X(LEARNER_COUNTS, "the copy on a learner counts for the majority")                                                 \
     X(TWO_CHANGES_AT_ONCE, "one entry promotes a learner and removes a voter")                                         \

@@ -100,6 +100,7 @@ else()
     sim_test(cleaner_waits_for_index_pages "" --from 56043874 --seeds 1 "--extra=--mix --features full,standby")
     sim_test(once_with_fast_clock "" --from 197560890 --seeds 1 "--extra=--mix --features partial,full")
     sim_test(once_snapshot_stays_small "" --from 965866891 --seeds 1 "--extra=--mix --features moves,readers")
+    sim_test(renewal_after_lost_disk "" --from 71008662 --seeds 1 "--extra=--seconds 60 --light --renewals")
     sim_counted(mix_pairs --pairs)
     set_tests_properties(sim_mix_pairs PROPERTIES TIMEOUT 1800 COST 2000)
     add_test(NAME sim_known_failures

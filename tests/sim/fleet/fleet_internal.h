@@ -31,7 +31,6 @@ struct fleet_members {
     unsigned left;            /* nodes in the end */
     struct fleet_node *loser; /* is still to lose its disk; NULL: none */
     struct uuid lost_disk;
-    uint64_t loss_noticed_ns; /* until then, the node that has lost it may still count as alive */
     bool prepared;
     bool may_lose;
     bool settled;

@@ -169,7 +169,6 @@ static void lose_disk(struct fleet *c, struct fleet_node *n)
     oracle_trace(c->oracle, "operator: n%u loses its disk%s", n->i + 1, n->doomed ? ", and never returns" : "");
     n->away = n->dead = n->doomed;
     n->replaced = !n->doomed;
-    c->members.loss_noticed_ns = sim_world_now(c->world) + CLUSTER_ALIVE_MS * SIM_MS;
     sim_node_kill(n->machine, SIM_END_POWER);
     sim_node_wipe_disk(n->machine);
     sim_node_make_dirs(n->machine, "/var");

@@ -45,11 +45,6 @@ static unsigned draw_node(struct renewer *r)
     if (c->workload.moves) {
         return 1; /* the mover drains it until all moves have ended, and renewals on other nodes would wait for that */
     }
-    for (unsigned i = 0; i < c->n && sim_world_now(c->world) < c->members.loss_noticed_ns; i++) {
-        if (c->nodes[i].dead || c->nodes[i].replaced) {
-            return 1 + i;
-        }
-    }
     if (c->config.wipe) {
         return 1 + fleet_renewals_node_to_wipe(c, 0);
     }

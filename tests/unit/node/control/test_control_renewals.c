@@ -205,6 +205,18 @@ static void moves_that_waited_for_a_node_still_keep_to_the_concurrency(void **st
     assert_int_equal(shard_map_load(control_of(2)->shards, 1).partitions, PARTITIONS);
 }
 
+static void no_voter_leaves_right_after_another_one_has_died(void **state)
+{
+    fleet_kill(&cl, 3, SIM_END_POWER);
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        move_to_shard(i, 2, 1 - shard_of(i, 2));
+    }
+    assert_false(fleet_run_until(&cl, all_ended, NULL, IDLE_MS));
+    assert_int_equal(most_short, 0);
+    fleet_start(&cl, 3);
+    assert_true(fleet_run_until(&cl, all_ended, NULL, LIMIT_MS));
+}
+
 static bool is_refilling(struct fleet *fleet, void *data)
 {
     return metadata_refilled_replica(partition_at(*(uint32_t *)data)) != NULL;
@@ -273,6 +285,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_pause_holds_the_removal_and_a_cancel_keeps_the_replica, setup, teardown),
         cmocka_unit_test_setup_teardown(after_the_removal_neither_a_cancel_nor_a_pause_costs_a_voter, setup, teardown),
         cmocka_unit_test_setup_teardown(moves_that_waited_for_a_node_still_keep_to_the_concurrency, setup, teardown),
+        cmocka_unit_test_setup_teardown(no_voter_leaves_right_after_another_one_has_died, setup, teardown),
         cmocka_unit_test_setup_teardown(a_disk_lost_during_the_copy_leaves_no_leader_and_no_majority, setup, teardown),
         cmocka_unit_test_setup_teardown(no_voter_leaves_while_its_copy_would_wait_for_the_throttle, setup, teardown),
     };
