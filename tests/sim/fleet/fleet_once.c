@@ -155,7 +155,7 @@ void fleet_once_turn(struct fleet_node *n)
     struct charges *all = n->cluster->workload.charges;
     const struct partition *p = all == NULL || all->group == 0 ? NULL : fleet_partition_on(n->cluster, n->i, all->group);
 
-    if (p != NULL && p->replica.ready) {
+    if (p != NULL && p->replica.ready && sim_world_had_fast_clock(n->cluster->world)) {
         all->leader_ms = MAX(all->leader_ms, group_entry_time(p->replica.group));
     }
 }

@@ -138,7 +138,10 @@ void clerk_failure_retried(struct clerk_books *b, const struct record *r)
 
     require(b, header(r, "attempts") == f->retries + 1 && !dies_now(b, f), n,
             "of the ordinary group is retried too often");
-    require(b, f->due_ns != 0 && now_ns >= f->due_ns, n, "of the ordinary group is retried too early");
+    require(b, f->due_ns != 0, n, "of the ordinary group is retried without a failure");
+    require(b, now_ns >= f->due_ns, n,
+            sim_world_had_fast_clock(b->w->world) ? "of the ordinary group is retried too early, after a clock ran fast"
+                                                  : "of the ordinary group is retried too early");
     f->reports = ++f->retries;
     f->failing += now_ns < b->w->outage_ns;
     f->due_ns = 0;

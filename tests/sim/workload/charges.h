@@ -32,7 +32,7 @@ struct charges {
     const char *topic;
     unsigned machine; /* of the payers */
     int64_t window_ms;
-    int64_t leader_ms; /* the latest entry time that a leader has had; ahead of the true time if its clock runs fast */
+    int64_t leader_ms; /* the latest entry time that a leader has had; 0 unless a clock has run fast */
     bool refuses;
     bool by_header;
     struct timeouts *timeouts; /* not NULL: it is a schedule topic, and the values are their writes (timeouts.h) */

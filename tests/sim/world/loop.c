@@ -123,10 +123,16 @@ void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent)
         latest_ns = MAX(latest_ns, mono_ns(node, MAX(loop->local_ns, now)));
         sim_loop_turn_by(loop, now);
     }
+    node->world->had_fast_clock |= percent > 100;
     node->mono_offset_ns = latest_ns - now;
     node->mono_since_ns = now;
     node->mono_drift_ppm = ((int32_t)percent - 100) * 10000;
     sim_node_set_clock(node, node->wall_offset_ms + drifting_ms * node->wall_drift_ppm / 1000000, node->mono_drift_ppm);
+}
+
+bool sim_world_had_fast_clock(const struct sim_world *world)
+{
+    return world->had_fast_clock;
 }
 
 /* Returns the world's time at which this clock shows @mono_at. */
