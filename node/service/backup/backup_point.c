@@ -369,6 +369,8 @@ static int draft_point(struct task *t, uint64_t number)
     point->n_commits = run->n_commits;
     run->commits = NULL;
     backup_point_follow(point, l->base);
+    /* Points may have expired by this age while the bucket was full, and the clock may have been set back since. */
+    point->age_ms = MAX(point->age_ms, l->unwritten.age.ms);
     if (l->base != NULL && !MUTANT(FULL_BUCKET_FORGETS_FLOOR)) {
         backup_point_raise_floor(point, backup_floor(l));
     }
