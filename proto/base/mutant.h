@@ -463,6 +463,7 @@
     X(FULL_FREES_TOO_MUCH, "a full follower frees records that its leader still has")                                  \
     X(FULL_REFUSES_COMMANDS, "a log that is beyond its limit refuses the command that would free it")                  \
     X(SNAPSHOT_OF_TRANSIENT_STATE, "a snapshot keeps a large state that is about to shrink")                           \
+    X(FULL_TAKES_WHOLE_MESSAGE, "a follower takes a message that is larger than the free space of its disk")           \
     X(FULL_LACKS_SNAPSHOTS, "a follower that catches up takes no snapshots at which its log could be cut")             \
     X(RECOVERY_IGNORES_EXTRACT, "a recovered replica goes on with a log that ends before its extract")                 \
     X(RECOVERY_IGNORES_MARKERS, "a recovered replica knows only the aborts that its extract lists")                    \

@@ -344,11 +344,12 @@ void group_take_message(struct group *g, struct core_message *m, struct entry **
     if (m->type == CORE_APPEND && m->term == g->ended_term && !MUTANT(RESIGNED_LEADER_HEARD)) {
         return;
     }
-    /* If the log is full, keep listening to the leader, but drop the entries. The leader sends them again. */
-    if (n > 0 && !space_takes(g, m->append.commit, entries, n)) {
+    /* If the log is full, keep listening to the leader, but drop what does not fit. The leader sends it again. */
+    size_t taken = n > 0 ? space_takes(g, m->append.commit, entries, n) : 0;
+    if (taken < n) {
         host->stats.entries_refused++;
-        message_strip(m);
-        n = 0;
+        message_shorten(m, (uint32_t)taken);
+        n = taken;
     }
     last = core_last(g->core);
     feed_refused(g, m);

@@ -501,7 +501,7 @@ void readers_word(struct group *g, const struct word *word);
 void readers_message(struct group *g, const struct core_message *m); /* the core has received it */
 
 /* space.c */
-bool space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n); /* from a leader */
+size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n); /* the first so many */
 void space_ask_leader(struct group *g); /* a leader was heard. If the shard log is full, ask what may be freed */
 bool space_runs_out(const struct group *g); /* this leader needs a follower that is nearly full, but not full yet */
 void space_word(struct group *g, const struct word *word);
@@ -652,7 +652,7 @@ void feed_submitted(struct group *g, uint64_t last_before); /* the leader has ap
 void feed_relinked(struct group *g, uint32_t node); /* asks whether what was sent on the old link has arrived */
 bool feed_is_complete(const struct group_peer *peer); /* it gets all entries without another word of the core */
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
-void message_strip(struct core_message *m); /* removes the entries, so that a heartbeat is left */
+void message_shorten(struct core_message *m, uint32_t n); /* to its first @n entries; 0: to a heartbeat */
 
 /* window.c */
 struct group_window *window_of(struct group_peer *peer); /* NULL: out of memory */

@@ -258,12 +258,12 @@ bool feed_next(struct group_peer *peer)
 
 /* ---- what the core says ---- */
 
-void message_strip(struct core_message *m)
+void message_shorten(struct core_message *m, uint32_t n)
 {
-    m->append.n = 0;
-    m->append.n_runs = 0;
-    if (m->append.commit > m->append.prev_index) {
-        m->append.commit = m->append.prev_index;
+    m->append.n = n;
+    m->append.n_runs = 0; /* a receiver takes the terms from the entries */
+    if (m->append.commit > m->append.prev_index + n) {
+        m->append.commit = m->append.prev_index + n;
     }
 }
 
@@ -282,7 +282,7 @@ static int beat(struct group *g, struct group_peer *peer, const struct core_mess
         m.append.prev_term = term;
     }
     m.append.commit = MUTANT(SLEEP_WITHOUT_COMMIT_INDEX) ? 0 : g->applied; /* see append_build() */
-    message_strip(&m);
+    message_shorten(&m, 0);
     peer->beat_ms = g->host->now_ms;
     return emit(g, peer, true, &m, NULL, 0);
 }
@@ -300,7 +300,7 @@ void feed_announce(struct group_peer *peer)
     }
     m.append.prev_index = index;
     m.append.prev_term = core_term_at(g->core, index);
-    message_strip(&m);
+    message_shorten(&m, 0);
     if (m.append.prev_term != 0 && emit(g, peer, true, &m, NULL, 0) == 0) {
         peer->announced = index;
     }
@@ -315,7 +315,7 @@ static void probe(struct group *g, struct group_peer *peer)
     if (!is_fed(peer) || is_silent(peer) || peer->sent == peer->acked || !append_build(peer, NULL, 0, &m)) {
         return;
     }
-    message_strip(&m);
+    message_shorten(&m, 0);
     peer->probe = peer->sent;
     peer->progress_ms = g->host->now_ms;
     (void)emit(g, peer, false, &m, NULL, 0);

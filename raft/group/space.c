@@ -143,10 +143,26 @@ static bool has_room(struct group *g, uint64_t commit, struct entry *const *entr
     return blocks_group(g, commit) && !space.by_disk && !MUTANT(FULL_REFUSES_COMMANDS);
 }
 
-bool space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
+/* One message can be larger than a small reserve. On a disk that it has filled, not even a deletion could be written. */
+static size_t count_fitting(const struct group *g, struct entry *const *entries, size_t n)
+{
+    uint64_t last = core_last(g->core);
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        bool has_new = bytes > 0;
+        bytes += entries[i]->index > last ? entry_log_bytes(entries[i]->length) : 0;
+        if (has_new && !wal_takes_at_once(g->host->wal, bytes) && !MUTANT(FULL_TAKES_WHOLE_MESSAGE)) {
+            return i;
+        }
+    }
+    return n;
+}
+
+size_t space_takes(struct group *g, uint64_t commit, struct entry *const *entries, size_t n)
 {
     g->no_room.refuses = !has_room(g, commit, entries, n);
-    return !g->no_room.refuses;
+    return g->no_room.refuses ? 0 : count_fitting(g, entries, n);
 }
 
 /* ---- what a full follower may free ------------------------------------------------------------------------------- */

@@ -392,6 +392,12 @@ bool wal_disk_has_room(const struct wal *wal, uint64_t bytes)
     return bytes + wal_budget_usage(wal).queued_bytes + wal->params.reserve_bytes <= writable_bytes(wal);
 }
 
+bool wal_takes_at_once(const struct wal *wal, uint64_t bytes)
+{
+    return bytes <= reserve_beyond(wal, WAL_SHARE_REPLICATED) - reserve_beyond(wal, WAL_SHARE_COMMAND) ||
+           wal_disk_has_room(wal, bytes);
+}
+
 bool wal_has_kept_room(const struct wal *wal)
 {
     uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes;

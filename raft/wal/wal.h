@@ -182,6 +182,8 @@ int wal_accepts_in_reserve(const struct wal *wal, enum wal_share share) MUST_USE
 uint64_t wal_room_bytes(const struct wal *wal, enum wal_share share);
 /* Whether the disk could take @bytes more and keep its reserve, whatever the size limit is. */
 bool wal_disk_has_room(const struct wal *wal, uint64_t bytes);
+/* Whether a follower that may still write batches can add @bytes in one step, and leave the disk room to free space. */
+bool wal_takes_at_once(const struct wal *wal, uint64_t bytes);
 /* Whether the extract that wal_keep_room() has announced could follow all queued writes. */
 bool wal_has_kept_room(const struct wal *wal);
 /* Another program has taken the reserve, but the log's own files still have room for small writes. */
