@@ -597,17 +597,16 @@ static void heal_rot(struct fleet *c, const struct fleet_node *rotten, uint64_t 
     verify(c, "v1");
 }
 
-/* A request for a move may arrive after the mover's last look, and leave a partition with too few replicas to heal. */
+/* A request for a move may arrive after the mover's last look, and leave a partition with too few replicas to heal. So may
+ * one for a topic that was deleted afterwards. */
 static bool has_shrunk(const struct fleet *c, struct node *node)
 {
     for (unsigned i = 0; i < c->workload.n_topics; i++) {
-        const struct metadata_topic *t;
         char name[16];
 
         client_topic_name(&c->workload, i, name);
-        t = metadata_fsm_topic_named(cluster_metadata(node_cluster(node)), name);
-        for (uint32_t k = 0; t != NULL && k < t->n_partitions; k++) {
-            if (t->partitions[k].n_replicas < c->workload.replication) {
+        metadata_for_each_stored_partition (p, cluster_metadata(node_cluster(node))) {
+            if (strcmp(p->topic->name, name) == 0 && p->n_replicas < c->workload.replication) {
                 return true;
             }
         }
