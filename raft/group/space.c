@@ -143,7 +143,7 @@ static bool has_room(struct group *g, uint64_t commit, struct entry *const *entr
     return blocks_group(g, commit) && !space.by_disk && !MUTANT(FULL_REFUSES_COMMANDS);
 }
 
-/* One message can be larger than a small reserve. On a disk that it has filled, not even a deletion could be written. */
+/* One message can be larger than a small reserve. If it filled the disk, not even a deletion could be written. */
 static size_t count_fitting(const struct group *g, struct entry *const *entries, size_t n)
 {
     uint64_t last = core_last(g->core);
