@@ -24,6 +24,7 @@
 /* The findings about disks, space and moves. Each needs a scene, but log_dir_on_system_disk looks at real mounts. */
 #define KINDS "^(disk_|log_f|mov|replicas_|at_risk|under_repl|leaderless|majority_lost|uneven)|awaits_disk|emptied"
 #define OTHER_DISK "another disk has room: "
+#define LOG_SIZE "The log holds ([0-9]+) MiB"
 #define MIB (UINT64_C(1) << 20)
 #define FILE_BYTES (MIB / 4)
 #define ROOMY_BYTES (400 * MIB)
@@ -45,7 +46,7 @@ static const struct scene {
     {"log_is_full", "log_full at_risk", "limit 24; fill until log_full; write 2", {0}},
     {"all_logs_are_full", "log_full", "move t/0 to /b; move t/1 to /b; limit 24; fill until log_full; write 2", {0}},
     {"auto_limit", "log_full", "leave 16 in /a; limit 0; fill until log_full", {0}},
-    {"disk_is_full", "log_full disk_full", "leave 13 in /a; fill until log_full", {0}},
+    {"disk_is_full", "log_full disk_full", "leave 12 in /a; fill until log_full", {0}},
     {"others_fill_disk", "disk_filling", "write 4; leave 3 in /a", {0}},
     {"target_is_down", "move_stalled", "leave node 2; stop node 2; move to 1,2,3", {0}},
     {"target_is_full", "move_stalled", "leave node 2; write 2; fill /a; fill /b; move to 1,2,3", {"; only if.*", ""}},
@@ -347,16 +348,37 @@ static bool is_followed(const struct cairn_finding *f)
     return matches(KINDS, f->code) && (f->severity > CAIRN_SEVERITY_NOTE || strstr(scene->findings, f->code) != NULL);
 }
 
-/* It depends neither on the order of the findings, nor on a throttle that follows the present load. */
+/* It depends neither on the order of the findings, nor on a throttle that follows the present load, nor on the log's
+ * present size, which check_stated_log_size() compares with the log itself. */
 static uint32_t advice_checksum(const struct cairn_survey *s)
 {
     uint32_t sum = 0;
+    char text[TEXT_SIZE];
 
     for (const struct cairn_finding *f = s->findings; f < s->findings + s->finding_count; f++) {
-        size_t size = matches("--throttle", f->fix) ? (size_t)match[0].rm_eo : strlen(f->fix);
-        sum += is_followed(f) ? crc32c(0, f->fix, size) : 0;
+        (void)snprintf(text, sizeof text, "%s", f->fix);
+        replace(text, "--throttle.*", "--throttle");
+        replace(text, LOG_SIZE, "The log holds N MiB");
+        sum += is_followed(f) ? crc32c(0, text, strlen(text)) : 0;
     }
     return sum;
+}
+
+/* Each check writes a barrier, which takes a block of the log. That can fill a file, which the cleaner then copies. */
+static void check_stated_log_size(const struct cairn_survey *s)
+{
+    for (const struct cairn_finding *f = s->findings; f < s->findings + s->finding_count; f++) {
+        if (matches(LOG_SIZE, f->fix)) {
+            uint64_t stated_mib = strtoull(f->fix + match[1].rm_so, NULL, 10);
+            uint32_t shard = strstr(f->text, "node 2 in /b") != NULL ? 1 : 0;
+            struct wal_space space;
+
+            wal_space(shard_wal(shards_at(node_cluster(door.nodes[1].node)->shards, shard)), &space);
+            DEMAND(space.own_bytes < (stated_mib + 1) * MIB + FILE_BYTES, "%s: the log is larger than stated",
+                   scene->name);
+            DEMAND(space.own_bytes + FILE_BYTES >= stated_mib * MIB, "%s: the log is smaller than stated", scene->name);
+        }
+    }
 }
 
 static void run_scene(uint64_t seed)
@@ -385,6 +407,7 @@ static void run_scene(uint64_t seed)
     for (unsigned i = 0; i < door.n; i++) { /* each check asks another node */
         (void)find(NULL);
         DEMAND(advice_checksum(cairn_command_survey) == advice_checksum(s), "%s: the advice differs", scene->name);
+        check_stated_log_size(cairn_command_survey);
     }
     if (strstr(scene->findings, "move_stalled") != NULL) {
         run_command("cairn rebalance describe");
