@@ -652,7 +652,8 @@ void feed_submitted(struct group *g, uint64_t last_before); /* the leader has ap
 void feed_relinked(struct group *g, uint32_t node); /* asks whether what was sent on the old link has arrived */
 bool feed_is_complete(const struct group_peer *peer); /* it gets all entries without another word of the core */
 void feed_check(struct group *g); /* peers that do not answer, or are not fed any more, must not keep windows shut */
-void message_shorten(struct core_message *m, uint32_t n); /* to its first @n entries; 0: to a heartbeat */
+/* Keeps the first @n entries of @m, without their terms. So only a heartbeat, with @n = 0, may be sent afterwards. */
+void message_shorten(struct core_message *m, uint32_t n);
 
 /* window.c */
 struct group_window *window_of(struct group_peer *peer); /* NULL: out of memory */
