@@ -453,6 +453,7 @@
     X(FLAPPING_BY_ONE_PEER, "a node counts as flapping on the word of one peer")                                       \
     X(BREAK_KEEPS_UPTIME, "a node gets leaderships back right after a short break")                                    \
     X(ELECTION_TIMES_OUT_UNSENT, "a candidate begins the next term before its requests for votes have left")           \
+    X(TIE_WAITS_FOR_TIMEOUT, "a candidate forgets a tie that it has noticed before its own vote was durable")          \
     X(LATE_VOTES_IGNORED, "a candidate keeps timing out before its votes arrive")                                      \
     X(FULL_KEEPS_RECORDS, "a full follower keeps records that its leader has deleted")                                 \
     X(FULL_KEEPS_DIRTY_LOG, "a full follower does not copy its leader's newer extract")                                \

@@ -252,6 +252,7 @@ struct group {
     struct list link; /* of host.groups */
     struct list stand_link; /* of host.standing */
     uint64_t stand_term;    /* at the leader's death: in a later term another replica has stood */
+    uint64_t tie_term;      /* the votes were split in this term, and this replica is the one to try again soon */
     uint8_t stand_put_off;  /* times, since the leader's death */
     uint64_t abstained_ms;  /* since when this degraded replica has left the election to the others; 0: it has not */
     struct {
@@ -462,6 +463,7 @@ void stand_leader_resigned(struct group *g, const struct word *word);
 void stand_opened(struct group *g);        /* its core was just opened */
 void stand_founder_opened(struct group *g, uint64_t replica); /* WORD_OPENED has come */
 void stand_as_founder(struct group *g);    /* after a tick */
+void stand_persisted(struct group *g);     /* the core has learned that a write is durable */
 void stand_node_returned(struct group *g); /* this candidate's requests to it may be lost */
 void stand_refused(struct group *g); /* a voter has said that its leader lives */
 

@@ -150,7 +150,7 @@ void group_written(struct wal_write *write)
             group_dirty(g);
         }
         install_check(g);
-        stand_due(g);
+        stand_persisted(g);
         group_after(g);
     }
 }

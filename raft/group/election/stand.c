@@ -217,8 +217,19 @@ static void break_tie(struct group *g, const struct core_message *m)
     int theirs = compare_logs(g, &m->vote);
 
     if (theirs < 0 || (theirs == 0 && place(g->id, g->replica) < place(g->id, m->from))) {
+        g->tie_term = m->term;
         core_retry_within(g->core, STAND_GAP_MS);
     }
+}
+
+/* The rival's request can arrive before this candidate's own vote is durable, which starts its timer again (rule 24 of
+ * raft/core). */
+void stand_persisted(struct group *g)
+{
+    if (core_role(g->core) == CORE_CANDIDATE && core_term(g->core) == g->tie_term && !MUTANT(TIE_WAITS_FOR_TIMEOUT)) {
+        core_retry_within(g->core, STAND_GAP_MS);
+    }
+    stand_due(g);
 }
 
 /* The other founders drop requests until they have opened their replicas. If this one waited for a whole timeout, one

@@ -1,4 +1,5 @@
 /* Groups without work sleep, and their followers go by the leader's node. In virtual time. */
+#include "raft/group/internal.h"
 #include "tests/unit/raft/group/scene.h"
 
 #define SETTLE (6 * SIM_S) /* a group without work sleeps by then */
@@ -241,6 +242,47 @@ static void two_candidates_that_meet_again_wait_for_no_timeout(void **state)
         begin = sim_world_now(s->world);
         scene_put(s, scene_leader(s, 3), 2, 100);
         assert_in_range((sim_world_now(s->world) - begin) / SIM_MS, 0, 600);
+        scene_free(s);
+    }
+}
+
+struct death {
+    struct mgroup *follower;
+    uint32_t node;
+};
+
+/* Out of turn, as when the first in the order is delayed by thousands of other elections. */
+static void stand_at_once(struct env *env, void *data)
+{
+    struct death *death = data;
+
+    group_host_node_died(death->follower->member->host, death->node, false);
+    stand_now(death->follower->g);
+}
+
+/* The candidate with the slower disk gets its rival's request before its own vote is durable. */
+static void a_tie_waits_for_no_timeout_although_one_disk_is_slow(void **state)
+{
+    for (unsigned i = 0; i < 20; i++) {
+        struct scene *s = scene_new(170 + (i / 2), 1);
+        struct mgroup *old = asleep(s);
+        uint64_t term = old->term;
+        uint32_t dead = old->member->node;
+        uint32_t followers[] = {(dead % SCENE_NODES) + 1, ((dead + 1) % SCENE_NODES) + 1};
+        struct sim_disk_knobs *slow = sim_node_disk_knobs(s->machines[followers[i % 2]]);
+        uint64_t begin;
+
+        slow->sync_min_ns = slow->sync_max_ns = 20 * SIM_MS;
+        scene_put(s, old, 2, 100); /* after a slow sync, the loop leaves the next ones to its writer thread */
+        wait_asleep(s);
+        begin = sim_world_now(s->world);
+        sim_node_kill(s->machines[dead], SIM_END_POWER);
+        for (unsigned k = 0; k < 2; k++) {
+            struct death death = {.follower = &s->members[followers[k]].groups[0], .node = dead};
+            assert_true(sim_node_call(s->machines[followers[k]], stand_at_once, &death));
+        }
+        assert_int_equal(scene_leader(s, dead)->term, term + 2); /* the first term was a tie */
+        assert_in_range((sim_world_now(s->world) - begin) / SIM_MS, 0, 400);
         scene_free(s);
     }
 }
@@ -628,6 +670,7 @@ int main(void)
         cmocka_unit_test(a_node_that_cannot_reach_the_leader_does_not_replace_it),
         cmocka_unit_test(a_refused_candidate_asks_seldom_but_delays_no_election),
         cmocka_unit_test(two_candidates_that_meet_again_wait_for_no_timeout),
+        cmocka_unit_test(a_tie_waits_for_no_timeout_although_one_disk_is_slow),
         cmocka_unit_test(a_candidate_with_a_fast_clock_waits_for_a_slow_voter),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_between_batches),
         cmocka_unit_test(a_crowded_host_sends_no_heartbeats_after_an_election),
