@@ -103,6 +103,7 @@ else()
     sim_test(renewal_after_lost_disk "" --from 71008662 --seeds 1 "--extra=--seconds 60 --light --renewals")
     sim_test(message_larger_than_reserve "" --from 326686887 --seeds 1 "--extra=--full")
     sim_test(full_bucket_and_clock_set_back "" --from 771875613 --seeds 1 "--extra=--seconds 8 --light --tier")
+    sim_test(destroyed_disk_is_replaced "" --from 1321459978 --seeds 1 "--extra=--mix --features old,schedule")
     sim_counted(mix_pairs --pairs)
     set_tests_properties(sim_mix_pairs PROPERTIES TIMEOUT 1800 COST 2000)
     add_test(NAME sim_known_failures

@@ -161,6 +161,8 @@ void fleet_members_settle(struct fleet *c); /* after the faults */
 void fleet_members_shrink(struct fleet *c); /* to one node */
 /* The cluster version from which this seed upgrades: one of the two before the current one. */
 uint32_t fleet_older_version(const struct fleet *c);
+/* As "cairn node replace", for nodes that cannot start because the run has damaged their disks. Call it until they run. */
+void fleet_replace_destroyed_disks(struct fleet *c);
 
 /* Opens c->sim, with c->n nodes that do not run yet. */
 void fleet_launch(struct fleet *c, struct sim_params *params);

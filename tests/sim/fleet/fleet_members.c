@@ -175,6 +175,41 @@ static void lose_disk(struct fleet *c, struct fleet_node *n)
     oracle_node_replaced(c->oracle, n->i);
 }
 
+static void announce_new_disk(struct env *env, void *data)
+{
+    struct fleet_node *at = data;
+    struct fleet *c = at->cluster;
+
+    for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        const struct metadata_node *known = metadata_fsm_node(metadata(at), n->i + 1);
+        if (!fleet_node_is_destroyed(n) || known == NULL) {
+            continue;
+        }
+        if (known->replacing) {
+            lose_disk(c, n);
+            n->refusals = 0;
+        } else {
+            change(at, n, METADATA_NODE_NEW_DISK);
+        }
+    }
+}
+
+void fleet_replace_destroyed_disks(struct fleet *c)
+{
+    struct fleet_node *at = NULL;
+    bool is_needed = false;
+
+    for (struct fleet_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        is_needed = is_needed || fleet_node_is_destroyed(n);
+        if (n->node != NULL && !n->stopping && !sim_node_paused(n->machine)) {
+            at = n;
+        }
+    }
+    if (is_needed && at != NULL) {
+        (void)sim_node_call(at->machine, announce_new_disk, at);
+    }
+}
+
 uint32_t fleet_older_version(const struct fleet *c)
 {
     return METADATA_COMMAND_VERSION - 1 - fleet_choice(c, "older version", 2);

@@ -304,9 +304,14 @@ static void ended(struct sim_node *machine, enum sim_end how, void *data)
     n->pool = NULL;
 }
 
+bool fleet_node_is_destroyed(const struct fleet_node *n)
+{
+    return n->refusals >= REFUSALS_MAX;
+}
+
 void fleet_node_start(struct fleet_node *n)
 {
-    if (sim_node_running(n->machine) || n->refusals >= REFUSALS_MAX || n->away) {
+    if (sim_node_running(n->machine) || fleet_node_is_destroyed(n) || n->away) {
         return;
     }
     oracle_trace(n->sim->oracle, "cluster: %s starts", sim_node_host(n->machine));

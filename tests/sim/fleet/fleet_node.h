@@ -129,6 +129,7 @@ void fleet_free(struct sim_cluster *sim);
 void fleet_node_start(struct fleet_node *n); /* unless it runs, is away, or has failed to start three times */
 void fleet_node_stop(struct fleet_node *n);  /* in order, as after SIGTERM */
 void fleet_node_close(struct fleet_node *n); /* the same, from one of its own callbacks */
+bool fleet_node_is_destroyed(const struct fleet_node *n); /* damage to its disk has made three starts fail */
 /* Tell the oracles that a test has damaged its disk. Replicas may then stop, but must not lose anything silently. */
 void fleet_node_rots(struct fleet_node *n);
 bool fleet_node_flip_bit(struct fleet_node *n, const char *path, uint64_t offset, unsigned bit); /* does both */

@@ -320,6 +320,7 @@ void fleet_end_faults(struct fleet *c)
         if (sim_world_now(c->world) > end_ns) {
             oracle_violation(c->oracle, "no progress: a node does not start after the faults");
         }
+        fleet_replace_destroyed_disks(c);
         sim_world_run_for(c->world, 20 * SIM_MS);
     }
 }
