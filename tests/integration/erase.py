@@ -618,6 +618,52 @@ def later_copies(cairn):
     equal(values(cairn, "g.failed"), ["hers"])
 
 
+def restores():
+    """A restore warns of erased records until its point uses only full copies from after the erasure."""
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
+        cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
+        bucket.mkdir()
+        cairn.run(f"config alter bucket.url=file://{bucket} backup.interval.ms=300 backup.pause.max.ms=5000")
+        for topic in "orders", "others":
+            cairn.run(f"topic create {topic} -p 1")
+            cairn.run(f"produce {topic} -K =", stdin=f"c-1=his\nc-2={'x' * 900_000}\n")
+
+        def new_point():
+            cairn.run("backup now")
+            return cairn.json(f"restore --from file://{bucket} --topic orders --as copy --dry-run")["point"]
+
+        def restore(point, topic="orders"):
+            errors = cairn.attempt(f"restore --from file://{bucket} --point {point} --topic {topic} --as copy").stderr
+            found = [value for value in values(cairn, "copy") if value == "his"]
+            cairn.run("restore cancel --yes")
+            return re.findall(r"erased keys.* request (\d+) .topic (\w+)", errors), found
+
+        before = new_point()
+        cairn.run("topic create held -p 1")  # its open transaction holds up the round, and so the new full copies
+        native = wire.Native(cluster.nodes[1])
+        native.begin_transaction("open", "held")
+        cairn.run("erase key held c-1")
+        cairn.run("erase key others c-3")
+        request = cairn.json("erase key orders c-1")["request"]
+        cairn.run(f"erase now --request {request} --until unreadable --timeout 120s")
+        after = new_point()
+        for point in before, after:
+            equal(restore(point), ([(str(request), "orders")], ["his"]))
+        native.ask("init_transactions", transactional_id="open", timeout_ms=60000, producer_id=-1, producer_epoch=-1)
+        erase_now(cairn)
+        cairn.until("erase status", says="older restore points stay")
+        equal(restore(new_point()), ([], []))
+        equal(restore(before, "others"), ([], ["his"]))
+
+        cairn.run("config alter backup.full.max.bytes.per.second=1024")  # the disks are done long before the bucket
+        cairn.run("produce orders -K =", stdin="c-4=his\n")
+        new_point()
+        request = cairn.json("erase key orders c-4")["request"]
+        erase_now(cairn)
+        warned, found = restore(new_point())
+        check(warned == [(str(request), "orders")] or not (warned or found), f"{warned} for {found}")
+
+
 def least_rights():
     """Alter on the cluster is enough. A command is one event in the audit log, and its output has only the result."""
     with Locksmith.of_new_cluster(BUILD, 1) as smith:
@@ -723,6 +769,6 @@ def space():
 
 if __name__ == "__main__":
     for name in sys.argv[2:]:
-        scenarios = (codecs, loss, restarts, commands, space, standby, dumps)
+        scenarios = (codecs, loss, restarts, commands, space, standby, dumps, restores)
         {scenario.__name__: scenario for scenario in scenarios}[name]()
         say("ok " + name)

@@ -163,7 +163,7 @@ void restore_forecast_close(struct restore_forecast *forecast);
 /* ---- restore_omitted.c: what a restore does not bring ---- */
 
 #define RESTORE_CONFIGS_MAX 1000
-#define RESTORE_WARNINGS_MAX 24
+#define RESTORE_WARNINGS_MAX 25
 
 /* Lists in @spec the cluster configs and mirrors of @saved. Their texts are borrowed. False: out of memory. */
 bool restore_list_omitted(struct task *t, const struct metadata_fsm *saved, Cairn__Native__RestoreSpec *spec);
@@ -183,6 +183,13 @@ void restore_note_left_out(const struct service *s, const struct restore_saved *
                            Cairn__Native__RestoreResponse *response);
 __attribute__((format(printf, 3, 4))) void
 restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *response, const char *format, ...);
+
+/* ---- restore_erasures.c ---- */
+
+/* Adds a warning if the point has records of keys that were erased. */
+void restore_note_erasures(const struct service *s, const struct restore_saved *saved,
+                           const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
+                           Cairn__Native__RestoreResponse *response);
 
 /* ---- restore_keys.c: whether this cluster can decrypt what a restore needs ---- */
 

@@ -376,6 +376,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     check_field_keys(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
+    restore_note_erasures(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
     if (p->spec.topic_count == 0) {
         restore_warn(&p->notes, &p->response, "no topic is restored: check --from, --cluster and --time");
     }
