@@ -50,7 +50,7 @@ struct members_op {
     bool taken; /* the step was taken, or is confirmed by a majority */
     bool probing; /* the step waits for @probe */
     uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
-    bool is_urgent; /* the partition takes no records, because logs are full */
+    bool is_urgent; /* the partition loses a replica on a dead node, or takes no records because logs are full */
 };
 
 /* ---- on the shard of the group --------------------------------------------------------------------------------- */
@@ -261,6 +261,16 @@ static void pace(struct members_op *op, struct group *g)
                   (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
 }
 
+static bool replaces_dead_replica(const struct members_op *op)
+{
+    for (const struct metadata_replica *r = op->view.listed; r < op->view.listed + op->view.n_listed; r++) {
+        if (r->removing && !r->adding && find_living(op, r->node) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Chooses another step if the replica that would be added has no space reserved. Coordinators need none, because they
  * can use the reserve of a full log (I8), and a partition without records is like a new one. */
 static void check_room(struct members_op *op, struct shard *shard, struct group *g)
@@ -268,7 +278,7 @@ static void check_room(struct members_op *op, struct shard *shard, struct group 
     struct replica_size size = replica_size_of(shard, op->group);
 
     op->copy_bytes = op->reserves && size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
-    op->is_urgent = group_full_voter(g) != 0 || wal_accepts(shard_wal(shard)) != 0;
+    op->is_urgent = replaces_dead_replica(op) || group_full_voter(g) != 0 || wal_accepts(shard_wal(shard)) != 0;
     if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
         return;
     }

@@ -79,36 +79,46 @@ static uint32_t bypassed_node(const struct plan *plan, const struct plan_partiti
     return most < plan_log_bytes(p) ? roomiest : PLAN_NODES_MAX;
 }
 
-static void add_lack_of_room(const struct review *r, uint32_t node, int64_t bypassed_bytes)
+static void add_lack_of_room(const struct review *r, uint32_t node, int64_t bypassed_bytes, int max_percent)
 {
     const Cairn__Native__SurveyNode *named = r->s->nodes[node];
     const struct plan_node *n = &r->plan->nodes[node];
-    int64_t lack_mb = (bypassed_bytes - plan_room(n, ROOM_FIT_PERCENT)) / MB + 1;
+    int64_t lack_mb = (bypassed_bytes - plan_room(n, max_percent)) / MB + 1;
 
-    json_array_append_new(
-        r->obstacles, json_sprintf("Node %u would be %d %% full%s, and takes copies only up to %d %%. Free %" PRId64
-                                   " MB on it, enlarge its log by %" PRId64 " MB, or add a node%s.",
-                                   named->node, plan_fill_percent(n, bypassed_bytes),
-                                   bypassed_bytes > 0 ? " unless replicas share a rack" : "", ROOM_FIT_PERCENT, lack_mb,
-                                   lack_mb * 100 / ROOM_FIT_PERCENT + 1, named->rack[0] != '\0' ? " in its rack" : ""));
+    json_array_append_new(r->obstacles,
+                          json_sprintf("Node %u would be %d %% full%s, and takes copies only up to %d %%. Free %" PRId64
+                                       " MB on it, enlarge its log by %" PRId64 " MB, or add a node%s.",
+                                       named->node, plan_fill_percent(n, bypassed_bytes),
+                                       bypassed_bytes > 0 ? " unless replicas share a rack" : "", max_percent, lack_mb,
+                                       lack_mb * 100 / max_percent + 1, named->rack[0] != '\0' ? " in its rack" : ""));
 }
 
-static void review_node(const struct review *r, uint32_t node, bool receives, int64_t bypassed_bytes)
+static void review_node(const struct review *r, uint32_t node, bool receives, int64_t bypassed_bytes, int max_percent)
 {
     const struct plan_node *n = &r->plan->nodes[node];
     uint32_t id = r->s->nodes[node]->node;
 
     if (!n->usable) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Node %u gets replicas, but its free space is not known.", id));
-    } else if (bypassed_bytes > 0 || (receives && plan_room(n, ROOM_FIT_PERCENT) < 0)) {
-        add_lack_of_room(r, node, bypassed_bytes);
+    } else if (bypassed_bytes > 0 || (receives && plan_room(n, max_percent) < 0)) {
+        add_lack_of_room(r, node, bypassed_bytes, max_percent);
     } else if (plan_room(n, ROOM_TIGHT_PERCENT) < 0) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Node %u will be %d %% full.", id, plan_fill_percent(n, 0)));
-    } else if (receives && plan_room(n, ROOM_FIT_PERCENT) < n->outgoing_bytes) {
+    } else if (receives && plan_room(n, max_percent) < n->outgoing_bytes) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Copies to node %u may wait until other replicas have left it.", id));
     } else if (receives && plan_room(n, ROOM_TIGHT_PERCENT) < n->deleted_bytes) {
         add_unmet(r, PLAN_ROOM, json_sprintf("Deleted topics will be purged early, to make room on node %u.", id));
     }
+}
+
+static bool replaces_dead_replica(const struct plan *plan, const struct plan_partition *p)
+{
+    set128_for_each (i, p->had & ~p->nodes) {
+        if (plan->nodes[i].down) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void review_room(const struct review *r, unsigned goals)
@@ -116,6 +126,7 @@ static void review_room(const struct review *r, unsigned goals)
     int64_t bypassed_bytes[PLAN_NODES_MAX] = {0};
     struct tally unmeasured = {0};
     set128 receivers = 0;
+    set128 ordinary_receivers = 0;
 
     for_each_partition (p, r->plan) {
         set128 added = p->nodes & ~p->had;
@@ -131,10 +142,13 @@ static void review_room(const struct review *r, unsigned goals)
             tally_add(r, &unmeasured, p);
         }
         receivers |= added;
+        ordinary_receivers |= replaces_dead_replica(r->plan, p) ? 0 : added;
     }
     for (uint32_t i = 0; i < r->plan->n_nodes; i++) {
         if (set128_has(receivers, i) || bypassed_bytes[i] > 0 || ((goals & PLAN_BYTES) && r->plan->nodes[i].usable)) {
-            review_node(r, i, set128_has(receivers, i), bypassed_bytes[i]);
+            bool only_repairs = !set128_has(ordinary_receivers, i) && bypassed_bytes[i] == 0;
+            review_node(r, i, set128_has(receivers, i), bypassed_bytes[i],
+                        only_repairs ? ROOM_REPAIR_PERCENT : ROOM_FIT_PERCENT);
         }
     }
     add_tally(r, PLAN_ROOM, &unmeasured, "Partitions of unknown size, because no leader has answered");

@@ -10,8 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ROOM_TIGHT_PERCENT 75 /* a log with more live data gets only the replicas that have no better place */
-#define ROOM_FIT_PERCENT 90   /* nodes begin no copy that would fill a log beyond this */
+#define ROOM_TIGHT_PERCENT 75   /* a log with more live data gets only the replicas that have no better place */
+#define ROOM_FIT_PERCENT 90     /* nodes begin no copy that would fill a log beyond this, ... */
+#define ROOM_REPAIR_PERCENT 100 /* ... or beyond this if it replaces a replica on a dead node */
 
 enum rank_state { RANK_UP, RANK_DOWN, RANK_LEAVING };
 

@@ -31,7 +31,7 @@ enum wal_level {
     WAL_LEVEL_HOLD = 93,       /* compaction and the cutting of logs no longer wait for copies and backups */
     WAL_LEVEL_AGAIN = 95,      /* below it, a log that was full has room again */
     WAL_LEVEL_HOLD_PASS = 98,  /* WAL_LEVEL_HOLD for backups while compaction runs, which writes before it frees */
-    WAL_LEVEL_REPAIR = 100,    /* like WAL_LEVEL_MOVE, to rebuild a replica in place, or if writes wait for the copy */
+    WAL_LEVEL_REPAIR = 100,    /* like WAL_LEVEL_MOVE, to replace a lost replica, or if writes wait for the copy */
 };
 
 /* Which files the cleaner empties, in percent. */

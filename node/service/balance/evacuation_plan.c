@@ -9,7 +9,8 @@
 
 #define REPLAN_MS 30000
 
-_Static_assert(ROOM_FIT_PERCENT == WAL_LEVEL_MOVE, "a plan must not contain moves that the nodes refuse");
+_Static_assert(ROOM_FIT_PERCENT == WAL_LEVEL_MOVE && ROOM_REPAIR_PERCENT == WAL_LEVEL_REPAIR,
+               "a plan must not contain moves that the nodes refuse");
 
 static uint64_t generation(struct service *s, uint64_t key)
 {

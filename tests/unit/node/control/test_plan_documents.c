@@ -172,6 +172,24 @@ static void a_removal_must_fit_into_the_rack(void **state)
     assert_int_equal(model_count(plan, "unmet"), 1); /* the deleted topics are purged */
 }
 
+static void the_replicas_of_a_dead_node_may_fill_their_target(void **state)
+{
+    const uint32_t node = 3;
+    const struct plan_params removal = {.removed = &node, .n_removed = 1};
+
+    model_begin(1);
+    add_nodes(3);
+    add_topic(10, 3, 95 * GB);
+    model_add_node("c", LOG_BYTES);
+    assert_obstacle(model_plan(removal), "Node 4 would be 95 % full, and takes copies only up to 90 %");
+    model_node(node)->alive = model_node(node)->answered = false;
+    const json_t *plan = model_plan(removal);
+    assert_int_equal(model_count(plan, "obstacles"), 0);
+    assert_int_equal(model_number(plan, "copies"), 10);
+    model_node(4)->log_bytes_max = 900 * GB;
+    assert_obstacle(model_plan(removal), "Node 4 would be 106 % full, and takes copies only up to 100 %");
+}
+
 static void given_moves_and_more_replicas_must_fit(void **state)
 {
     static const uint32_t to[] = {1};
@@ -243,6 +261,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
         cmocka_unit_test(only_an_operator_starts_copies_for_the_spread_of_topics),
         cmocka_unit_test(a_removal_must_fit_into_the_rack),
+        cmocka_unit_test(the_replicas_of_a_dead_node_may_fill_their_target),
         cmocka_unit_test(given_moves_and_more_replicas_must_fit),
         cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
     };

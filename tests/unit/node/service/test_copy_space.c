@@ -195,6 +195,24 @@ static void of_two_copies_from_different_leaders_only_one_fits(void **state)
     assert_false(has_finding("move_stalled", "", ""));
 }
 
+/* The steps run without the oracle of 90 %, which is for partitions that have all their replicas. */
+static void a_copy_that_replaces_a_dead_replica_may_fill_its_target(void **state)
+{
+    set_config("copy.max.bytes.per.second", "10000000");
+    fill_node("t", "123", 30);
+    fill_node("old", "4", 65);
+    move("t", "124");
+    pass_seconds(15);
+    assert_true(has_finding("move_stalled", "beyond 90 %", "free space"));
+
+    door_kill(&d, 3);
+    for (unsigned steps = 0; is_moving("t"); steps++) {
+        assert_true(steps < STEPS_MAX);
+        door_run(&d, STEP_MS);
+    }
+    assert_in_range(used_percent(TARGET), WAL_LEVEL_MOVE + 1, WAL_LEVEL_REPAIR);
+}
+
 static void replica_replaced(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
 {
     assert_int_equal(error, 0);
@@ -325,6 +343,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         SMALL(of_two_copies_from_different_leaders_only_one_fits),
+        SMALL(a_copy_that_replaces_a_dead_replica_may_fill_its_target),
         SMALL(a_repair_in_place_waits_for_room),
         SMALL(new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share),
         SMALL(a_move_ends_at_85_percent),
