@@ -325,7 +325,7 @@ json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_
         document = describe(s, &plan, request->throttle);
         add_loads(document, s, &before, &plan);
         plan_explain(document, s, &before, &plan);
-        plan_review(document, s, &plan, request->goals);
+        plan_review(document, s, &plan, request);
     }
     free(plan.partitions);
     return document;

@@ -2,7 +2,7 @@
 #ifndef CAIRN_API_PLAN_EXPLAIN_H
 #define CAIRN_API_PLAN_EXPLAIN_H
 
-#include "proto/api/documents.h"
+#include "proto/api/plan.h"
 #include "proto/api/planner.h"
 
 /* Adds "reason", "too_hot", "new_leaders" and, unless the cluster is nearly idle, "load" to @document. The reason is
@@ -14,8 +14,9 @@ bool plan_has_uneven_replicas(const Cairn__Native__SurveyResponse *s, const stru
 const char *plan_goal_name(enum plan_goal goal); /* empty for 0 */
 
 /* Adds "obstacles", for which commands refuse the plan; "unmet", which also has the harm that the moves do to other
- * goals than @goals; and "unfinished". */
-void plan_review(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *plan, unsigned goals);
+ * goals than those of @request; and "unfinished". */
+void plan_review(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *plan,
+                 const struct plan_params *request);
 int plan_fill_percent(const struct plan_node *n, int64_t more_bytes);
 
 #endif

@@ -281,8 +281,10 @@ static void review_totals(const struct review *r, unsigned goals)
     }
 }
 
-void plan_review(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *plan, unsigned goals)
+void plan_review(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *plan,
+                 const struct plan_params *request)
 {
+    unsigned goals = request->goals;
     struct review r = {.s = s, .plan = plan, .obstacles = json_array(), .unmet = json_array()};
 
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
@@ -291,7 +293,9 @@ void plan_review(json_t *document, const Cairn__Native__SurveyResponse *s, const
     set128_for_each (i, r.takers) {
         r.rack_sizes[i] = set128_count(plan->nodes[i].rack & r.takers);
     }
-    review_node_count(&r);
+    if (!request->only_reviews) {
+        review_node_count(&r);
+    }
     review_room(&r, goals);
     review_partitions(&r, goals);
     if (goals & PLAN_TOPICS) {

@@ -100,6 +100,8 @@ def three_to_six_and_back(env):
         say("shrink")
         plan = whole_plan(operator, "--remove-node 4,5,6")
         check({move["reason"] for move in plan["moves"]} == {"removal"}, f"the plan does more: {plan}")
+        review = operator.run("rebalance apply plan.json --dry-run --wide")
+        check("is not met" not in review, f"apply judges the plan by other goals: {review}")
         operator.run("node decommission 4 5 6 --yes --wait", 0, "Node 6 was removed")
         for number in 4, 5, 6:
             ends(cluster.nodes[number], "was removed")

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/api/plan_explain.h"
+
 #define MOVES_SHOWN_MAX 50
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
@@ -252,4 +254,41 @@ void plan_print(const struct cli *cli, const json_t *document, bool wide, const 
     printf("Partitions that change: %zu. Replicas to copy: %lld, with %s. Expected time: %s.\n", json_array_size(moves),
            number(document, "copies"), human_bytes((double)number(document, "bytes"), texts[0]),
            human_time((double)number(document, "seconds"), texts[1]));
+}
+
+void plan_save_request(json_t *document, const struct plan_params *request)
+{
+    json_t *goals = json_array();
+    json_t *removed = json_array();
+
+    for (unsigned goal = 1; goal < PLAN_ALL; goal *= 2) {
+        if (request->goals & goal) {
+            json_array_append_new(goals, json_string(plan_goal_name(goal)));
+        }
+    }
+    for (size_t i = 0; i < request->n_removed; i++) {
+        if (request->removed[i] != 0) {
+            json_array_append_new(removed, json_integer(request->removed[i]));
+        }
+    }
+    json_object_set_new(document, "goals", goals);
+    json_object_set_new(document, "removed_nodes", removed);
+}
+
+struct plan_params plan_saved_request(const json_t *saved, uint32_t removed[PLAN_NODES_MAX])
+{
+    const json_t *goals = json_object_get(saved, "goals");
+    const json_t *nodes = json_object_get(saved, "removed_nodes");
+    struct plan_params request = {.goals = json_is_array(goals) ? 0 : PLAN_ALL, .removed = removed};
+
+    for (size_t i = 0; i < json_array_size(goals); i++) {
+        const char *name = json_string_value(json_array_get(goals, i));
+        for (unsigned goal = 1; name != NULL && goal < PLAN_ALL; goal *= 2) {
+            request.goals |= strcmp(name, plan_goal_name(goal)) == 0 ? goal : 0;
+        }
+    }
+    for (size_t i = 0; i < json_array_size(nodes) && i < PLAN_NODES_MAX; i++) {
+        removed[request.n_removed++] = (uint32_t)json_integer_value(json_array_get(nodes, i));
+    }
+    return request;
 }

@@ -5,8 +5,6 @@
 
 #include "client/cli/cluster/moves.h"
 #include "client/cli/cluster/plan_document.h"
-#include "proto/api/plan.h"
-#include "proto/api/planner.h"
 
 static int find_partition(const void *key, const void *item)
 {
@@ -15,19 +13,17 @@ static int find_partition(const void *key, const void *item)
     return moves_by_name(key, &(struct cairn_move){.topic = p->topic, .partition = p->partition});
 }
 
-json_t *planning_describe(const struct cairn_survey *s, const struct cairn_move *moves, size_t n, uint64_t throttle)
+json_t *planning_describe(const struct cairn_survey *s, const struct cairn_move *moves, size_t n,
+                          struct plan_params request)
 {
     const Cairn__Native__SurveyResponse *whole = admin_answer_of(s);
     struct plan_option *options = calloc(whole->n_partitions + 1, sizeof *options);
-    struct plan_params request = {.options = options, .throttle = throttle};
 
     if (options == NULL) {
         return NULL;
     }
-    if (n == 0 || moves[0].node_count > 0) {
-        request.only_reviews = true;
-        request.goals = PLAN_ALL;
-    }
+    request.options = options;
+    request.only_reviews = n == 0 || moves[0].node_count > 0;
     for (const struct cairn_move *m = moves; m < moves + n && whole->n_partitions > 0; m++) {
         Cairn__Native__SurveyPartition **p = (Cairn__Native__SurveyPartition **)bsearch(
             m, (const void *)whole->partitions, whole->n_partitions, sizeof *p, find_partition);
@@ -85,7 +81,7 @@ bool planning_warn_of_room(struct cli *cli, const struct cairn_move *move)
     if (cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(cli) / 2 + 1, &s, &error) != 0) {
         return false;
     }
-    json_t *plan = planning_describe(s, move, 1, 0);
+    json_t *plan = planning_describe(s, move, 1, (struct plan_params){0});
     (void)planning_check_fit(plan, true);
     json_decref(plan);
     cairn_survey_free(s);
@@ -132,7 +128,7 @@ int planning_choose_nodes(struct cli *cli, struct cairn_move *moves, size_t n, j
     if (rv != 0) {
         return rv;
     }
-    *plan = planning_describe(s, moves, n, 0);
+    *plan = planning_describe(s, moves, n, (struct plan_params){0});
     cairn_survey_free(s);
     if (!take_nodes(moves, n, *plan)) {
         *error = (struct cairn_error){.code = CAIRN_ERR_NOMEM, .text = "out of memory"};

@@ -4,12 +4,14 @@
 #define CAIRN_CLI_PLANNING_H
 
 #include "client/cli/cluster/survey.h"
+#include "proto/api/plan.h"
 
 #define PLANNING_FORCE_HELP "start even if the plan does not fit; copies then wait for room, or share a rack"
 
 /* What @moves would do. Either all have nodes, or all have a number of replicas. Those that the cluster would skip are
- * left out. NULL: out of memory. */
-json_t *planning_describe(const struct cairn_survey *s, const struct cairn_move *moves, size_t n, uint64_t throttle);
+ * left out. @request says by which goals they are judged. NULL: out of memory. */
+json_t *planning_describe(const struct cairn_survey *s, const struct cairn_move *moves, size_t n,
+                          struct plan_params request);
 /* Refuses a plan that does not fit, and says what would help. With @force, that is only a warning. */
 int planning_check_fit(const json_t *plan, bool force);
 /* The same, and it warns of the goals that the plan misses. For commands that do not print the whole plan. */

@@ -236,6 +236,9 @@ static int make_plan(struct cli *cli, const struct rebalance_args *a, json_t **d
         fprintf(stderr, "cairn: out of memory\n");
         rv = EXIT_FAILED;
     }
+    if (rv == EXIT_OK) {
+        plan_save_request(*document, &request);
+    }
     free(options);
     free(removed);
     cairn_survey_free(s);
@@ -362,7 +365,10 @@ static int review_file(struct cli *cli, const struct rebalance_args *a, const ch
         return rv;
     }
     if (is_for_cluster(saved, file, s)) {
-        *review = planning_describe(s, moves, n, a->pace.throttle);
+        uint32_t removed[PLAN_NODES_MAX];
+        struct plan_params request = plan_saved_request(saved, removed);
+        request.throttle = a->pace.throttle;
+        *review = planning_describe(s, moves, n, request);
         plan_copy_reasons(saved, *review);
     } else {
         rv = EXIT_FAILED;
