@@ -191,7 +191,22 @@ int64_t model_number(const json_t *object, const char *name)
     return json_integer_value(json_object_get(object, name));
 }
 
-static void follow_move(const json_t *move, int64_t incoming[MODEL_IDS])
+static bool drops_dead_replica(const ModelPartition *p, const json_t *to)
+{
+    size_t dead = 0;
+
+    for (size_t r = 0; r < p->n_replicas; r++) {
+        dead += !model_node(p->replicas[r])->alive;
+    }
+    for (size_t r = 0; r < json_array_size(to); r++) {
+        uint32_t node = (uint32_t)json_integer_value(json_array_get(to, r));
+        dead -= model_holds(p, node) && !model_node(node)->alive;
+    }
+    return dead > 0;
+}
+
+/* @is_ordinary: whether the node gets a copy that replaces no dead replica. */
+static void follow_move(const json_t *move, int64_t incoming[MODEL_IDS], bool is_ordinary[MODEL_IDS])
 {
     ModelPartition *p = &partitions[model_number(move, "id")].message;
     uint32_t to[METADATA_REPLICAS_MAX] = {0};
@@ -202,6 +217,7 @@ static void follow_move(const json_t *move, int64_t incoming[MODEL_IDS])
         to[r] = (uint32_t)json_integer_value(json_array_get(json_object_get(move, "to"), r));
         if (!model_holds(p, to[r])) {
             incoming[to[r]] += (int64_t)p->bytes;
+            is_ordinary[to[r]] |= !drops_dead_replica(p, json_object_get(move, "to"));
         }
     }
     count_in_totals(p, -1);
@@ -213,17 +229,18 @@ static void follow_move(const json_t *move, int64_t incoming[MODEL_IDS])
 void model_follow(const json_t *plan)
 {
     int64_t incoming[MODEL_IDS] = {0};
+    bool is_ordinary[MODEL_IDS] = {0};
 
     assert_int_equal(model_count(plan, "obstacles"), 0);
     for (size_t i = 0; i < model_count(plan, "moves"); i++) {
-        follow_move(json_array_get(json_object_get(plan, "moves"), i), incoming);
+        follow_move(json_array_get(json_object_get(plan, "moves"), i), incoming, is_ordinary);
     }
     for (size_t i = 0; i < model.n_nodes; i++) {
         const ModelNode *n = model.nodes[i];
         const json_t *shown = json_object_get(json_array_get(json_object_get(plan, "nodes"), i), "fill_percent");
         int64_t peak = n->log_bytes - n->log_dead_bytes + incoming[n->node];
         if (incoming[n->node] > 0) {
-            assert_true(100 * peak <= ROOM_FIT_PERCENT * n->log_bytes_max);
+            assert_true(100 * peak <= (is_ordinary[n->node] ? ROOM_FIT_PERCENT : 100) * n->log_bytes_max);
             assert_in_range(model_number(shown, "peak") - 100 * peak / n->log_bytes_max, 0, 1);
         }
     }
