@@ -312,6 +312,26 @@ static bool choose_moves(struct plan *plan, const Cairn__Native__SurveyResponse 
     return true;
 }
 
+/* So that "rebalance apply" judges the moves of a saved plan as "rebalance plan" did. */
+static void add_request(json_t *document, const struct plan_params *request)
+{
+    json_t *goals = json_array();
+    json_t *removed = json_array();
+
+    for (unsigned goal = 1; goal < PLAN_ALL; goal *= 2) {
+        if (request->goals & goal) {
+            json_array_append_new(goals, json_string(plan_goal_name(goal)));
+        }
+    }
+    for (size_t i = 0; i < request->n_removed; i++) {
+        if (request->removed[i] != 0) {
+            json_array_append_new(removed, json_integer(request->removed[i]));
+        }
+    }
+    json_object_set_new(document, "goals", goals);
+    json_object_set_new(document, "removed_nodes", removed);
+}
+
 json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
     json_t *document = NULL;
@@ -323,6 +343,7 @@ json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_
     const struct plan before = plan;
     if (choose_moves(&plan, s, request)) {
         document = describe(s, &plan, request->throttle);
+        add_request(document, request);
         add_loads(document, s, &before, &plan);
         plan_explain(document, s, &before, &plan);
         plan_review(document, s, &plan, request);

@@ -256,25 +256,6 @@ void plan_print(const struct cli *cli, const json_t *document, bool wide, const 
            human_time((double)number(document, "seconds"), texts[1]));
 }
 
-void plan_save_request(json_t *document, const struct plan_params *request)
-{
-    json_t *goals = json_array();
-    json_t *removed = json_array();
-
-    for (unsigned goal = 1; goal < PLAN_ALL; goal *= 2) {
-        if (request->goals & goal) {
-            json_array_append_new(goals, json_string(plan_goal_name(goal)));
-        }
-    }
-    for (size_t i = 0; i < request->n_removed; i++) {
-        if (request->removed[i] != 0) {
-            json_array_append_new(removed, json_integer(request->removed[i]));
-        }
-    }
-    json_object_set_new(document, "goals", goals);
-    json_object_set_new(document, "removed_nodes", removed);
-}
-
 struct plan_params plan_saved_request(const json_t *saved, uint32_t removed[PLAN_NODES_MAX])
 {
     const json_t *goals = json_object_get(saved, "goals");

@@ -236,9 +236,6 @@ static int make_plan(struct cli *cli, const struct rebalance_args *a, json_t **d
         fprintf(stderr, "cairn: out of memory\n");
         rv = EXIT_FAILED;
     }
-    if (rv == EXIT_OK) {
-        plan_save_request(*document, &request);
-    }
     free(options);
     free(removed);
     cairn_survey_free(s);
