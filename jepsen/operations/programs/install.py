@@ -1,6 +1,7 @@
 """Installs the client libraries as tests/interop does, and builds this folder's programs: install.py DIR LIBRARY...
 Prints the command of each program as JSON. It runs as a process of its own, because both folders have a cluster.py."""
 
+import fcntl
 import json
 import shutil
 import subprocess
@@ -60,4 +61,6 @@ def kafka_tools(_folder: Path) -> list[str]:
 if __name__ == "__main__":
     INSTALL = {f.__name__.replace("_", "-"): f for f in (librdkafka, java, franz_go, kafkajs, kafka_tools)}
     Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
-    print(json.dumps({library: INSTALL[library](Path(sys.argv[1])) for library in sys.argv[2:]}))
+    with open(__file__) as lock:  # runs that start together share the cache of downloads
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        print(json.dumps({library: INSTALL[library](Path(sys.argv[1])) for library in sys.argv[2:]}))
