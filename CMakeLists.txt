@@ -147,7 +147,7 @@ if(CAIRN_TESTS)
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
     find_program(MOLD mold) # a faster linker, for the many test programs
     if(MOLD)
-        add_link_options(-fuse-ld=mold)
+        add_link_options(-fuse-ld=mold LINKER:--no-fork) # The CPU time of a detached child would not be counted.
     endif()
 endif()
 

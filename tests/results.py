@@ -6,7 +6,7 @@
     results.py watched SECONDS COMMAND...
 
 FOLDER/STAGE.jsonl has a line for each test that has ended, with its duration and CPU time, and FOLDER/STAGE/NAME.log
-the output of each failed one.
+the output of each failed one. FOLDER/STAGE.times has a line "STEP WALL USER SYSTEM", in seconds, for each of STEPS.
 `run` leaves out the tests that have passed according to that file, so an interrupted run continues where it stopped.
 SOURCE identifies the state of the source tree, so that the summary can name results that were taken with another.
 """
@@ -20,6 +20,7 @@ import resource
 import signal
 import subprocess
 import sys
+import time
 from itertools import chain
 from pathlib import Path
 
@@ -37,6 +38,7 @@ ENDED = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) \.*\s*(?:\*\*\*)?(\w+).*?([\d
 # Each test runs under this shell, which then prints the CPU time of all processes that were waited for.
 TIMED = ["bash", "-c", 'LC_NUMERIC=C; TIMEFORMAT="CPU time: %U %S"; time "$@"', "bash"]
 CPU_TIME = re.compile(r"CPU time: ([\d.]+) ([\d.]+)$")
+STEPS = ("installing", "configuring", "compiling", "linking", "linting", "testing")
 
 
 def recorded(folder, stage):
@@ -101,6 +103,10 @@ def watched(seconds, *command):
     return supervise(command, lambda _: deadline.passed(), f"the test has not ended within {seconds} s")
 
 
+def labels_of(test):
+    return {label for item in test["properties"] if item["name"] == "LABELS" for label in item["value"]}
+
+
 def ctest_command(folder, tests, cores):
     """Writes a test directory with only these tests, and returns the command that runs it.
 
@@ -112,7 +118,7 @@ def ctest_command(folder, tests, cores):
     with open(folder / "CTestTestfile.cmake", "w") as f:
         for test in tests:
             properties = {item["name"]: item["value"] for item in test["properties"]}
-            pool = "cores" if COMPUTING.intersection(properties.get("LABELS", [])) else "clusters"
+            pool = "cores" if COMPUTING & labels_of(test) else "clusters"
             weight = min(properties.pop("PROCESSORS", 1), slots[pool])
             properties["RESOURCE_GROUPS"] = f"{pool}:{slots[pool] if properties.pop('RUN_SERIAL', False) else weight}"
             command = test.get("command", ["not-built"])
@@ -141,6 +147,16 @@ def ended_tests(command):
         raise subprocess.CalledProcessError(ctest.returncode, command)
 
 
+def record_times(path, seconds, linters):
+    """The @linters run beside the other tests, so their wall time is that of the slowest, and part of the tests' too."""
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    lint_seconds = max((result.get("seconds", 0) for result in linters), default=0)
+    lint_cpu = sum(result.get("cpu_seconds", 0) for result in linters)
+    with open(path, "a") as times:
+        print("linting", lint_seconds, lint_cpu, 0, file=times)
+        print("testing", seconds, used.ru_utime + used.ru_stime - lint_cpu, 0, file=times)
+
+
 def run(folder, stage, source, build_dir, cores, *selection):
     wanted = select(build_dir, selection)
     results = {name: result for name, result in recorded(folder, stage).items() if name in wanted}
@@ -157,6 +173,7 @@ def run(folder, stage, source, build_dir, cores, *selection):
     path.with_suffix(".new").replace(path)
 
     command = ctest_command(logs, [wanted[name] for name in left], int(cores))
+    begin = time.monotonic()
     with open(path, "a", buffering=1) as journal:
         for name, verdict, seconds, output in ended_tests(command) if left else []:
             skips = sorted({"".join(found) for found in SKIP.findall(output)})
@@ -168,6 +185,8 @@ def run(folder, stage, source, build_dir, cores, *selection):
             if verdict == "failed":
                 (logs / f"{name}.log").write_text(output)
                 print(output, flush=True)
+    linters = [results[name] for name in left if "lint" in labels_of(wanted[name])]
+    record_times(path.with_suffix(".times"), time.monotonic() - begin, linters)
     return 0 if results and all(result["verdict"] != "failed" for result in results.values()) else 1
 
 
@@ -191,8 +210,22 @@ def print_costliest(folder, stages):
     print(f"{sum(cost[0] for cost in costs):8.1f} {sum(cost[1] for cost in costs):8.1f}  all tests\n")
 
 
+def print_times(folder, stages):
+    print(f"{'wall / CPU s':13}", *(f"{step:>13}" for step in STEPS))
+    for stage in stages:
+        path = Path(folder, stage + ".times")
+        times = dict.fromkeys(STEPS, "-")
+        for line in path.read_text().splitlines() if path.exists() else []:
+            step, wall, user, system = line.replace(",", ".").split()  # bash uses the locale's decimal separator.
+            times[step] = f"{float(wall):.0f} / {float(user) + float(system):4.0f}"
+        print(f"{stage:13}", *(f"{text:>13}" for text in times.values()))
+    print()
+
+
 def summary(folder, source, *outcomes):
-    print_costliest(folder, [outcome.split(":")[0] for outcome in outcomes])
+    stages = [outcome.split(":")[0] for outcome in outcomes]
+    print_times(folder, stages)
+    print_costliest(folder, stages)
     total, notes, older = collections.Counter(), [], 0
     for stage, status, seconds in (outcome.split(":") for outcome in outcomes):
         results = recorded(folder, stage)

@@ -19,6 +19,8 @@ add_test(fails_at_first sh -c "echo ' 1/1 Test #4: fails_at_first ... Passed'; e
 add_test(waits sh -c "touch waiting; test -e mended || sleep 120")
 add_test(fails_once sh -c "echo ran >> once.runs; test `wc -l < once.runs` != 2")
 add_test(needs_pause sh -c "trap 'exit 0' CONT; while :; do sleep 0.1; done")
+add_test(linter sh -c "ulimit -t 1; yes > /dev/null; true")
+set_tests_properties(linter PROPERTIES LABELS lint)
 add_test(missing /no/such/program)
 set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
 set_tests_properties(passes skips fails_at_first waits PROPERTIES LABELS chosen)
@@ -48,7 +50,7 @@ class Results(unittest.TestCase):
     def summary(self, source, status):
         command = [*self.program, "summary", self.folder / "results", source, f"stage:{status}:1"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
-        return done.returncode, done.stdout.partition("\nstage ")[2].splitlines()[1:]
+        return done.returncode, done.stdout.rpartition("\nstage ")[2].splitlines()[1:]
 
     def test_a_killed_run_continues(self):
         first = self.start("a", "-L", "chosen")
@@ -81,6 +83,15 @@ class Results(unittest.TestCase):
         result = json.loads((self.folder / "results/stage.jsonl").read_text().splitlines()[-1])
         self.assertGreaterEqual(result["seconds"], 0.3)
         self.assertGreater(result["cpu_seconds"], 0)
+
+    def test_each_step_has_its_times(self):
+        (self.folder / "results").mkdir()
+        (self.folder / "results/stage.times").write_text("compiling 30,1 50,5 9,4\n")
+        self.assertEqual(self.start("a", "-R", "linter").wait(), 0)
+        command = [*self.program, "summary", self.folder / "results", "a", "stage:0:1"]
+        heading, row = subprocess.check_output(command, text=True).splitlines()[:2]
+        self.assertRegex(heading, "installing +configuring +compiling +linking +linting +testing$")
+        self.assertRegex(row, r"^stage +- +- +30 / +60 +- +\d+ / +[1-9] +\d+ / +\d+$")
 
     def test_heavy_tests_take_turns(self):
         self.assertEqual(self.start("a", "-R", "alone").wait(), 0)
