@@ -11,6 +11,13 @@ import exempt
 
 RUN = Path(__file__).with_name("run")
 BAD_SHELL = "#!/bin/sh\nrm $1\n"
+PROJECT = """cmake_minimum_required(VERSION 3.25)
+project(p C)
+set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+add_custom_command(OUTPUT divisor.h COMMAND cp ../../divisor.txt divisor.h DEPENDS divisor.txt)
+add_library(p new.c divisor.h)
+target_compile_options(p PRIVATE -DFLAG=1 -I${PROJECT_BINARY_DIR})
+"""
 
 
 class Lint(unittest.TestCase):
@@ -36,7 +43,7 @@ class Lint(unittest.TestCase):
 
     def lint(self, status, *options):
         done = subprocess.run(
-            [sys.executable, "-B", RUN, "--root", self.root, *options], capture_output=True, text=True
+            [sys.executable, "-B", RUN, "--root", self.root, "--base=", *options], capture_output=True, text=True
         )
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done.stdout
@@ -71,6 +78,33 @@ class Lint(unittest.TestCase):
         for _ in range(2):
             self.assertIn("DivideZero", self.lint(1))
         self.lint(0, "--format-only")
+
+    def test_only_what_differs_from_the_base_commit_is_checked(self):
+        preset = {"name": "release", "generator": "Ninja", "binaryDir": "build/release"}
+        self.write("CMakePresets.json", json.dumps({"version": 3, "configurePresets": [preset]}))
+        self.write("CMakeLists.txt", PROJECT)
+        for name in ".clang-tidy", "tests/lint/tidy.py":
+            self.write(name, (RUN.parents[2] / name).read_text())
+        self.write("divisor.txt", f"#define DIVISOR 1 /* {self.root} */\n")
+        self.write("new.c", '#include "divisor.h"\n\nint f(int n)\n{\n    return n / DIVISOR / FLAG;\n}\n')
+        self.commit()
+
+        def lint(status, base="HEAD"):
+            for command in ["cmake", "--preset=release"], ["ninja", "-C", "build/release", "divisor.h"]:
+                subprocess.run(command, cwd=self.root, check=True, stdout=subprocess.DEVNULL)
+            return self.lint(status, "--base", base, self.root / "new.c")
+
+        self.assertIn("checking 0 of 1", lint(0))
+        self.write("CMakeLists.txt", PROJECT.replace("FLAG=1", "FLAG=0"))
+        self.assertIn("DivideZero", lint(1))
+        self.write("CMakeLists.txt", PROJECT)
+        self.write(".clang-tidy", "Checks: -*\n")
+        self.git("add", ".clang-tidy")
+        self.git("commit", "--no-gpg-sign", "-m", "other settings")
+        self.assertIn("checking 1 of 1", lint(0))
+        self.write("divisor.txt", "#define DIVISOR 0\n")
+        self.assertIn("DivideZero", lint(1, "HEAD~"))
+        self.assertRegex(lint(1, "no-such-commit"), "(?s)checks all files.*DivideZero")
 
     def test_the_list_follows_a_move(self):
         self.git("mv", "old.sh", "moved.sh")

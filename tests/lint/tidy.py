@@ -1,16 +1,23 @@
 """The clang-tidy commands for the files that have not passed yet.
 
 A pass is remembered under a hash of the file, the project's headers that it includes, its compiler flags, and the
-settings and version of clang-tidy. All checkouts of a user share these results."""
+settings and version of clang-tidy. All checkouts of a user share these results.
+
+A base commit that has passed vouches for the files that have the same hash there."""
 
 import functools
 import hashlib
 import json
 import re
+import runpy
 import shutil
+import subprocess
+import tempfile
 from pathlib import Path
 
-CONFIG = Path(__file__).resolve().parents[2] / ".clang-tidy"
+import exempt
+
+ROOT = Path(__file__).resolve().parents[2]
 INCLUDE = re.compile(rb'(?m)^\s*#\s*include\s*["<]([^">]+)[">]')
 # A header is checked as a file of its own, and the compiler has given its warnings already.
 OPTIONS = ["--quiet", "--header-filter=^$", "--extra-arg=-w"]
@@ -25,32 +32,76 @@ def scan(path: Path, folders: tuple[Path, ...]) -> tuple[bytes, list[Path]]:
     return hashlib.sha256(text).digest(), [place.resolve() for place in places if place.is_file()]
 
 
-def content_of(path: Path, folders: tuple[Path, ...]) -> bytes:
-    hashes, todo = {}, [path]
+def inputs_of(name: str, root: Path, build_dir: Path) -> dict[Path, bytes]:
+    """The file and all that it includes, each with its hash."""
+    hashes, todo = {}, [root / name]
     while todo:
         if (current := todo.pop()) not in hashes:
-            hashes[current], included = scan(current, folders)
+            hashes[current], included = scan(current, (root, build_dir, root / "client/include"))
             todo += included
-    return b"".join(hashes.values())
+    return hashes
 
 
-def commands(files: list[str], root: Path, build_dir: Path, passed: Path) -> list[list[str]]:
+def compile_commands(build_dir: Path) -> dict[str, dict[str, str]]:
     database = (build_dir / "compile_commands.json").read_text().replace(" -fno-ipa-icf", "")  # Only GCC knows it.
-    entries = {entry["file"]: entry for entry in json.loads(database)}
+    return {entry["file"]: entry for entry in json.loads(database)}
+
+
+def settings_in(tree: Path) -> bytes:
+    program = Path(shutil.which("clang-tidy-19") or __file__).stat()
+    options = runpy.run_path(str(tree / "tests/lint/tidy.py"))["OPTIONS"]
+    return (tree / ".clang-tidy").read_bytes() + f"{options} {program.st_size} {program.st_mtime}".encode()
+
+
+def hashes_of(files: list[str], root: Path, build_dir: Path, settings: bytes) -> dict[str, str]:
+    entries, hashes = compile_commands(build_dir), {}
+    for name in files:
+        flags = entries.get(str(root / name), {}).get("command", "")
+        flags = flags.replace(str(build_dir), "").replace(str(root), "")
+        content = b"".join(inputs_of(name, root, build_dir).values())
+        hashes[name] = hashlib.sha256(settings + f"{name} {flags}".encode() + content).hexdigest()[:32]
+    return hashes
+
+
+def hashes_at(commit: str, files: list[str], root: Path) -> dict[str, str]:
+    """Configures a copy of the commit for its compiler flags, and generates its headers."""
+    with tempfile.TemporaryDirectory() as folder:
+        tree = Path(folder).resolve()
+        build_dir = tree / "build/release"
+        run = functools.partial(subprocess.check_output, cwd=tree, stderr=subprocess.PIPE)
+        run(["tar", "-x"], input=run(["git", "-C", root, "archive", commit]))
+        run(["cmake", "--preset", "release"])
+        targets = run(["ninja", "-C", build_dir, "-t", "targets", "rule", "CUSTOM_COMMAND"], text=True).splitlines()
+        if headers := [target for target in targets if target.endswith(".h")]:
+            run(["ninja", "-C", build_dir, *headers])
+        unchecked = exempt.read(tree)
+        checked = [name for name in files if (tree / name).is_file() and name not in unchecked]
+        return hashes_of(checked, tree, build_dir, settings_in(tree))
+
+
+def changed_since(base: str, hashes: dict[str, str], root: Path) -> dict[str, str]:
+    try:
+        before = hashes_at(base, list(hashes), root)
+    except (OSError, subprocess.CalledProcessError) as error:
+        cause = error.stderr if isinstance(error, subprocess.CalledProcessError) else error
+        print(f'clang-tidy checks all files, because it cannot use the base commit "{base}": {cause!r}')
+        return hashes
+    changed = {name: digest for name, digest in hashes.items() if digest != before.get(name)}
+    print(f"clang-tidy: {len(hashes) - len(changed)} files have the same input as at {base}, which has passed")
+    return changed
+
+
+def commands(files: list[str], root: Path, build_dir: Path, passed: Path, base: str | None) -> list[list[str]]:
     folder = build_dir / "tests/lint"
     folder.mkdir(parents=True, exist_ok=True)
     passed.mkdir(parents=True, exist_ok=True)
-    (folder / "compile_commands.json").write_text(json.dumps(list(entries.values())))
+    (folder / "compile_commands.json").write_text(json.dumps(list(compile_commands(build_dir).values())))
 
-    program = Path(shutil.which("clang-tidy-19") or __file__).stat()
-    settings = CONFIG.read_bytes() + f"{OPTIONS} {program.st_size} {program.st_mtime}".encode()
-    tidy = ["clang-tidy-19", "-p", str(folder), f"--config-file={CONFIG}", *OPTIONS]
-    found = []
-    for name in sorted(files, key=lambda name: not name.endswith(".cc")):  # C++ takes longest.
-        flags = entries.get(str(root / name), {}).get("command", "")
-        flags = flags.replace(str(build_dir), "").replace(str(root), "")
-        content = content_of(root / name, (root, build_dir, root / "client/include"))
-        stamp = passed / hashlib.sha256(settings + f"{name} {flags}".encode() + content).hexdigest()[:32]
-        if not stamp.exists():
-            found.append(["sh", "-c", '"$@" && touch "$0"', str(stamp), *tidy, name])
-    return found
+    hashes = hashes_of(files, root, build_dir, settings_in(ROOT))
+    hashes = {name: digest for name, digest in hashes.items() if not (passed / digest).exists()}
+    if base and hashes:
+        hashes = changed_since(base, hashes, root)
+    print(f"clang-tidy: checking {len(hashes)} of {len(files)} files; the others have passed with the same input")
+    tidy = ["clang-tidy-19", "-p", str(folder), f"--config-file={ROOT}/.clang-tidy", *OPTIONS]
+    names = sorted(hashes, key=lambda name: not name.endswith(".cc"))  # C++ takes longest.
+    return [["sh", "-c", '"$@" && touch "$0"', str(passed / hashes[name]), *tidy, name] for name in names]
