@@ -1,4 +1,5 @@
 """Debian's Chromium, driven by selenium, and used by keyboard alone."""
+import fcntl
 import os
 import pathlib
 import shutil
@@ -44,8 +45,11 @@ def npm_package(build_dir, package):
     """The folder of NAME@VERSION. Each package has its own prefix, because tests run at the same time."""
     # npm ignores an argument that is also the relative path of its prefix.
     home = pathlib.Path(build_dir, "tests/console/npm", package).resolve()
-    if not (home / "node_modules/.package-lock.json").exists():  # npm writes it last
-        subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", home, package], check=True)
+    home.mkdir(parents=True, exist_ok=True)
+    with open(home / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (home / "node_modules/.package-lock.json").exists():  # npm writes it last
+            subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", home, package], check=True)
     return home / "node_modules" / package.partition("@")[0]
 
 

@@ -4,6 +4,7 @@ botocore checks the signatures."""
 import base64
 import contextlib
 import datetime
+import fcntl
 import http.server
 import importlib
 import json
@@ -92,10 +93,14 @@ class TokenEndpoint(Server):
 
 
 def install_botocore():
-    if not os.path.isdir(BOTOCORE):
-        partial = "%s.%d" % (BOTOCORE, os.getpid())
-        subprocess.run([sys.executable, "-m", "pip", "install", "-q", "-t", partial, "botocore==1.43.*"], check=True)
-        os.rename(partial, BOTOCORE)
+    os.makedirs(CACHE, exist_ok=True)
+    with open(BOTOCORE + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Tests that need it run at the same time.
+        if not os.path.isdir(BOTOCORE):
+            partial = "%s.%d" % (BOTOCORE, os.getpid())
+            install = [sys.executable, "-m", "pip", "install", "-q", "-t", partial, "botocore==1.43.*"]
+            subprocess.run(install, check=True)
+            os.rename(partial, BOTOCORE)
     sys.path.insert(0, BOTOCORE)
     importlib.import_module("botocore.credentials")
 
