@@ -16,14 +16,14 @@ foreach(release ${releases})
     set_tests_properties(compat_long_${release} PROPERTIES LABELS "compat;full" PROCESSORS 2)
     set_tests_properties(compat_interface_${release} PROPERTIES COST 100)
 endforeach()
-cairn_label(default compat_abi_93ee1c2a compat_scripts_93ee1c2a compat_data_93ee1c2a)
+cairn_label(default compat_abi_ca4e2198 compat_scripts_ca4e2198 compat_data_ca4e2198)
 set_tests_properties(compat_data_658a482 compat_data_a24dc40 compat_data_bd6ead7 PROPERTIES RESOURCE_LOCK compat-ports)
 add_test(NAME compat_sick_57a20aa8
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run sick 57a20aa8 --build-dir ${CMAKE_BINARY_DIR})
 set_tests_properties(compat_sick_57a20aa8 PROPERTIES LABELS "compat;full" TIMEOUT 3000 SKIP_RETURN_CODE 77 PROCESSORS 3 RESOURCE_LOCK confluent-kafka-2)
-add_test(NAME compat_previous_93ee1c2a
-         COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run previous 93ee1c2a --build-dir ${CMAKE_BINARY_DIR})
-set_tests_properties(compat_previous_93ee1c2a PROPERTIES LABELS "compat;full;previous" TIMEOUT 5400 RUN_SERIAL ON)
+add_test(NAME compat_previous_ca4e2198
+         COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run previous ca4e2198 --build-dir ${CMAKE_BINARY_DIR})
+set_tests_properties(compat_previous_ca4e2198 PROPERTIES LABELS "compat;full;previous" TIMEOUT 5400 RUN_SERIAL ON)
 add_test(NAME compat_self_check COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/test_compat.py ${CMAKE_BINARY_DIR})
 set_tests_properties(compat_self_check PROPERTIES LABELS compat TIMEOUT 600 PROCESSORS 2)
 add_test(NAME compat_worker_93ee1c2a

@@ -58,6 +58,7 @@ class Session(Cluster):
         self.ports = iter(range(first_port + 4, first_port + PORTS) if first_port else free_ports(PORTS))
         self.others, self.servers, self.variables = {}, [], {}
         self.streams_members = {}  # the arguments of do_streams(), by group
+        self.lock_holders = []  # the connections that do_lock() leaves open
         self.http_ports = dict(zip(self.nodes, free_ports(len(self.nodes)), strict=True))
         for node in self.nodes.values():
             node.peer_port = first_port + node.id if first_port else node.peer_port
@@ -79,6 +80,8 @@ class Session(Cluster):
             for other in self.others.values():
                 other.__exit__(kind, value, trace)
         finally:
+            for connection in self.lock_holders:
+                connection.close()
             for server in self.servers:
                 server.shutdown()
                 server.server_close()
@@ -295,6 +298,39 @@ class Session(Cluster):
             epoch = len(kinds)
             answer = door.ask("share_acknowledge", 2, **who, share_session_epoch=epoch, acknowledgement_batches=batch)
         return len(answer.errors()), "", str(answer)
+
+    def do_lock(self, group, topic):
+        """Uses stored locks, as libcairn does, in a share group that is ordered by partition. A member rejects the
+        first record and crashes with the second, which another member then holds until its node stops."""
+        where = {"group": group, "topic_id": self.topic_id(topic), "stored_locks": 1}
+
+        def try_to_take(member):
+            for node in self.running():
+                connection = wire.Native(node)
+                taken = connection.ask("queue_fetch", **where, member=member, max_records=1, max_wait_ms=1000, acks=[])
+                if taken.all("attempts"):
+                    check(taken.all("lock"), f"the lock is not stored: {taken}")
+                    return connection
+                connection.close()
+            return None
+
+        def take(member):
+            return wait_until(f"the share group {group} gets a record", lambda: try_to_take(member), LIMIT_S)
+
+        def sends_heartbeat(node, epoch):
+            with wire.Kafka(node) as connection:
+                beat = {"group_id": group, "member_id": "m", "member_epoch": epoch, "subscribed_topic_names": [topic]}
+                return not connection.ask("share_group_heartbeat", 1, **beat).errors()
+
+        def joins_and_leaves():
+            return any(sends_heartbeat(node, 0) and sends_heartbeat(node, -1) for node in self.running())
+
+        wait_until(f"the coordinator stores the share group {group}", joins_and_leaves, LIMIT_S)
+        with take("rejecting") as connection:
+            answer = connection.ask("queue_fetch", **where, member="rejecting", acks={"offset": 0, "type": REJECT})
+            check(not answer.all("error", "ack_error"), f"the record cannot be rejected: {answer}")
+        take("crashing").close()
+        self.lock_holders.append(take("holding"))
 
     def data_folders(self):
         return [Path(node.data_dir) for cluster in self.clusters() for node in cluster.nodes.values()] + sorted(

@@ -32,7 +32,7 @@ from crash_node import DIRS, History, Image, Node
 from crash_scenarios import SCENARIOS
 from release import RELEASES
 
-PREVIOUS_RELEASE = "93ee1c2a"
+PREVIOUS_RELEASE = "ca4e2198"
 MOUNTS = [Path(folder).parent for folder in DIRS]
 
 
