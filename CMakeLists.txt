@@ -126,6 +126,8 @@ if(CAIRN_MUTANTS)
 endif()
 if(CAIRN_FUZZ)
     add_compile_options(-fsanitize=fuzzer-no-link) # not for the code of tests: see tests/CMakeLists.txt
+    # The sanitizers' tables would need 20 MB of relocations in each program.
+    add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-no-pie>)
 endif()
 target_link_libraries(cairn_flags INTERFACE Threads::Threads)
 
@@ -144,6 +146,9 @@ endfunction()
 
 if(CAIRN_TESTS)
     enable_testing()
+    if(NOT Python3_EXECUTABLE) # The interpreter itself: a version manager's wrapper would slow down the start of each test.
+        execute_process(COMMAND python3 -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE Python3_EXECUTABLE)
+    endif()
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
     find_program(MOLD mold) # a faster linker, for the many test programs
     if(MOLD)

@@ -3,6 +3,9 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # libFuzzer needs no coverage of test code.
 set_directory_properties(PROPERTIES COMPILE_OPTIONS "")
 
+# Each test program contains most of the product, and hashing it for a build id takes a fifth of the link.
+add_link_options(LINKER:--build-id=none)
+
 # Each folder registers its own tests.
 foreach(part unit/proto/base unit/proto/record unit/proto/native unit/proto/auth unit/proto/kafka unit/proto/schema unit/proto/bucket unit/proto/tls
              unit/raft/env unit/raft/bucket unit/raft/stream unit/raft/core unit/raft/wal unit/raft/transport unit/raft/group
