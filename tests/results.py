@@ -1,6 +1,7 @@
 """Runs ctest for tests/run, records each result as soon as it is known, and prints the summary.
 
     results.py run FOLDER STAGE SOURCE BUILD_DIR CORES [CTEST_SELECTION...]
+    results.py programs BUILD_DIR [CTEST_SELECTION...]
     results.py summary FOLDER SOURCE STAGE:EXIT_STATUS:SECONDS...
     results.py limited SECONDS COMMAND...
     results.py watched SECONDS COMMAND...
@@ -17,6 +18,7 @@ import json
 import os
 import re
 import resource
+import shlex
 import signal
 import subprocess
 import sys
@@ -58,6 +60,24 @@ def select(build_dir, selection):
     """Maps the name of each selected test to ctest's description of it."""
     listing = subprocess.check_output(["ctest", "--test-dir", build_dir, "--show-only=json-v1", *selection])
     return {test["name"]: test for test in json.loads(listing)["tests"]}
+
+
+def ctest_tests(folder):
+    """Each test's name and the words of its command, which `ctest --show-only` omits if the program is not built."""
+    file = folder / "CTestTestfile.cmake"
+    text = file.read_text() if file.exists() else ""
+    for name, arguments in re.findall(r"^\s*add_test\((\S+) (.*)\)$", text, re.MULTILINE):
+        yield name.strip("[=]"), shlex.split(arguments)
+    for name in re.findall(r'^subdirs\("(.*)"\)$', text, re.MULTILINE):
+        yield from ctest_tests(folder / name)
+
+
+def programs(build_dir, *selection):
+    """Prints the programs of the build that the commands of the selected tests name, as targets for ninja."""
+    build, wanted = Path(build_dir).resolve(), select(build_dir, selection)
+    listing = subprocess.check_output(["ninja", "-C", build, "-t", "targets", "all"], text=True)
+    linked = {str(build / name): name for name in re.findall(r"(?m)^(.+): \w+_EXECUTABLE_LINKER", listing)}
+    print(*{linked[word] for name, words in ctest_tests(build) if name in wanted for word in words if word in linked})
 
 
 def quoted(*values):
@@ -125,7 +145,7 @@ def ctest_command(folder, tests, cores):
             seconds = properties.setdefault("TIMEOUT", DEFAULT_TIMEOUT)
             limiter, slowdown = ("limited", LOW_PRIORITY_SLOWDOWN) if pool == "cores" else ("watched", SLOWDOWN_MAX + 1)
             properties["TIMEOUT"] *= slowdown
-            command = [*TIMED, sys.executable, "-B", Path(__file__).resolve(), limiter, seconds, *command]
+            command = [*TIMED, sys.executable, "-BS", Path(__file__).resolve(), limiter, seconds, *command]
             print(f"add_test({quoted(test['name'], *command)})", file=f)
             print(f"set_tests_properties({quoted(test['name'], 'PROPERTIES', *chain(*properties.items()))})", file=f)
     options = ["-j", str(sum(slots.values())), "--resource-spec-file", (folder / "slots.json").resolve()]
@@ -148,7 +168,7 @@ def ended_tests(command):
 
 
 def record_times(path, seconds, linters):
-    """The @linters run beside the other tests, so their wall time is that of the slowest, and part of the tests' too."""
+    """The @linters run beside the other tests. Their wall time is that of the slowest."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     lint_seconds = max((result.get("seconds", 0) for result in linters), default=0)
     lint_cpu = sum(result.get("cpu_seconds", 0) for result in linters)
@@ -244,4 +264,5 @@ def summary(folder, source, *outcomes):
 
 
 if __name__ == "__main__":
-    sys.exit({"run": run, "summary": summary, "limited": limited, "watched": watched}[sys.argv[1]](*sys.argv[2:]))
+    commands = {command.__name__: command for command in (run, programs, summary, limited, watched)}
+    sys.exit(commands[sys.argv[1]](*sys.argv[2:]))

@@ -11,16 +11,19 @@ import collections
 import fnmatch
 import json
 import re
-import shlex
 import subprocess
 import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+
+from results import ctest_tests  # noqa: E402
+
 TABLES = ("TESTS", "SCENARIOS", "PARTS", "STEPS")  # in upper or lower case
 LISTING = ("tests/integration/run.py", "tests/interop/run.py")  # they collect scenarios, and print them with --list
 NOT_REGISTERED = {
-    "tests/run tests/run-in-container tests/results.py tests/stages.py": "they run ctest",
+    "tests/run tests/run-in-container tests/results.py tests/stages.py tests/affected.py": "they run ctest",
     "tests/sim/agree tests/sim/mutants/run tests/fuzz/run": "registered in the builds with ASan, mutants or libFuzzer",
     "tests/sim/campaign tests/repeat jepsen/campaign jepsen/mutants": "long campaigns, run by hand",
     "tests/bench/* tests/console/figures.py": "measurements, run by hand",
@@ -37,16 +40,6 @@ NOT_REGISTERED = {
         "started by their run script"
     ),
 }
-
-
-def ctest_commands(folder):
-    """The words of each test's command. `ctest --show-only` would omit those whose program is not built."""
-    file = folder / "CTestTestfile.cmake"
-    text = file.read_text() if file.exists() else ""
-    for arguments in re.findall(r"^\s*add_test\(\S+ (.*)\)$", text, re.MULTILINE):
-        yield shlex.split(arguments)
-    for name in re.findall(r'^subdirs\("(.*)"\)$', text, re.MULTILINE):
-        yield from ctest_commands(folder / name)
 
 
 def names_in(table):
@@ -117,7 +110,7 @@ def check_programs(files, commands, build):
 
 
 def main(build):
-    commands = list(ctest_commands(build))
+    commands = [words for _, words in ctest_tests(build)]
     paths = [path for top in ("tests", "jepsen") for path in sorted((ROOT / top).rglob("*")) if path.is_file()]
     files = {str(path.relative_to(ROOT)): path for path in paths if "node_modules" not in path.parts}
     problems = [*check_scripts(files, commands), *check_programs(files, commands, build)]
