@@ -95,11 +95,11 @@ function(scripts labels)
     endforeach()
 endfunction()
 
-scenarios(default kill_leader power_cut rolling_restart cluster_configs backup_directory recreate)
-scenarios("default;sanitized" group_failover queues trace exactly_once)
+scenarios(default kill_leader power_cut rolling_restart cluster_configs backup_directory recreate queues)
+scenarios("default;sanitized" group_failover exactly_once)
 scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors examples certificates bombs wiped_disk
-          client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated
-          io_threads_delegated_two_shards shards_auto roles)
+          client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated_two_shards shards_auto
+          roles)
 scenarios(sanitized worker_calls worker_documented worker_ledger)
 cairn_label(threads integration_io_threads_delegated_two_shards integration_worker_calls)
 scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails failure_detection mirror_readiness
@@ -108,14 +108,14 @@ scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails fai
           give_back kill_follower pause_leader slow_follower terminate start_orders start_deaths grow grow_from_one
           second_cluster schema_import schema_numbers schema_budget command record_files command_no_majority flood
           blocked_log closed_standard_files idle_clients audit_outage)
-scenarios("" unit_allows_system_calls admin_socket_comes_late pod_addresses rules_in_force)
+scenarios("" unit_allows_system_calls admin_socket_comes_late pod_addresses rules_in_force io_threads_delegated trace)
 scenarios(slow trial every_right logins quotas report_then_enforce grow_and_shrink replace_disk deaths no_room compaction
           rotten_table lost_majority only_copy_damaged rot_everywhere lost_disks leader_damaged listed_alone
           rotten_before_compaction metadata_damaged two_nodes_lost several_at_once mirror_sync restore_space locks
           safe_defaults rebalance stalled_moves throttled_table small_log keep_less many_commits full_log one_full_node
           two_full_nodes full_follower_retention deaf_readers mirror_switchover mirror_equal
           mirror_switchover_obstacles standby_permissions standby_pause standby_outage
-          standby_least_rights every_right_by_role roles_in_copies)
+          standby_least_rights roles_in_copies)
 scenarios("" unreachable_listener check_probes_listeners expired_certificate missing_listener)
 scenarios(full no_descriptors incomplete_chain missing_token_keys)
 scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit full_with_node_down)
@@ -131,9 +131,9 @@ endif()
 if(CAIRN_SANITIZE STREQUAL thread)
     set_tests_properties(integration_schema_budget PROPERTIES TIMEOUT 900) # its validation takes minutes of CPU time there
 endif()
-set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 scenarios("slow;full" restore_partial mirror_stopped mirror_hidden_groups two_disks_lost replacement_has_joined
-          new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections)
+          new_addresses zipf_load handshakes_hostile handshakes_crowd mirror_switchover_elections every_right_by_role)
+set_tests_properties(integration_every_right_by_role PROPERTIES TIMEOUT 900) # each of 21,000 calls crosses threads
 
 scripts("" issuers login)
 scripts("" size_check growth command_habits command_pattern command_limits command_terminal undelete_offsets)
@@ -150,8 +150,8 @@ integration_test(erase_restarts "slow;full" erase.py ${CMAKE_BINARY_DIR} restart
 integration_test(schedule_commands "" schedule_commands.py ${CMAKE_BINARY_DIR} commands)
 integration_test(schedule_timers "" schedule_timers.py ${CMAKE_BINARY_DIR})
 integration_test(schedule_late "slow;full" schedule_commands.py ${CMAKE_BINARY_DIR} late)
-integration_test(apply_one_node sanitized apply.py ${CMAKE_BINARY_DIR} one_node)
-integration_test(apply_three_nodes "" apply.py ${CMAKE_BINARY_DIR} three_nodes)
+integration_test(apply_one_node "" apply.py ${CMAKE_BINARY_DIR} one_node)
+integration_test(apply_three_nodes sanitized apply.py ${CMAKE_BINARY_DIR} three_nodes)
 integration_test(apply_search "" apply_search.py ${CMAKE_BINARY_DIR} 1 2)
 integration_test(apply_search_long "slow;full" apply_search.py ${CMAKE_BINARY_DIR} 3 100)
 foreach(name one_node identity_on_a_disk full_data_dir failed_disk)

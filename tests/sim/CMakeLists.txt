@@ -18,7 +18,12 @@ target_link_libraries(cairn-sim PRIVATE cairn_sim_cluster)
 target_link_options(cairn-sim PRIVATE -Wl,--wrap=group_found) # fleet/fleet_age.c
 
 # sim_test(<name> <labels> <option of run>...). The seeds begin at CAIRN_SIM_SEED, or else at 1.
+# CI's sanitizer build does not repeat the optimised build's runs: it has a fifth as many seeds, and other ones.
 function(sim_test name labels)
+    if(CAIRN_FUZZ AND NOT "--from" IN_LIST ARGN AND ARGN MATCHES "--seeds;([0-9]+)")
+        math(EXPR seeds "(${CMAKE_MATCH_1} + 4) / 5")
+        list(APPEND ARGN --seeds ${seeds} --from 501)
+    endif()
     add_test(NAME sim_${name}
              COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run --bin $<TARGET_FILE:cairn-sim> --jobs 1 ${ARGN})
     set_tests_properties(sim_${name} PROPERTIES LABELS "sim;${labels}" TIMEOUT 900)
@@ -50,7 +55,7 @@ else()
 endif()
 set_tests_properties(sim_cluster PROPERTIES COST 1000) # The longest test begins first.
 sim_long(cluster 40)
-sim_test(cluster_repeats heavy --seeds 2 --twice)
+sim_test(cluster_repeats heavy --seeds 1 --twice)
 sim_long(cluster_repeats 4 --twice)
 foreach(kind "light;--seconds=8;--extra=--light" "once;--extra=--once" "bank_old;--extra=--bank old"
              "bank_new;--extra=--bank new" "queues;--extra=--queues faults" "schedule;--extra=--schedule"
@@ -132,8 +137,8 @@ foreach(scene blocked_port wrong_address expired_certificate two_cuts all_ports_
 endforeach()
 # Without its Kafka clients, this mix would draw unused_port_blocked.
 sim_test(partial_kafka_in_use slow --from 668692710 --seeds 1 "--extra=--features partial,queues,schedule")
-sim_test(partial_cut_link default --from 2 --seeds 3 "--extra=--partial cut_link")
-sim_test(partial_flapping default --from 2 --seeds 2 "--extra=--partial flapping")
+sim_test(partial_cut_link "" --from 2 --seeds 3 "--extra=--partial cut_link")
+sim_test(partial_flapping "" --from 2 --seeds 2 "--extra=--partial flapping")
 sim_long(partial 40 "--extra=--partial any")
 # The cost grows with the square of the nodes. Nine are enough for a metadata group that outgrows a core's inline members.
 sim_test(zones "" --seeds 1 --seconds 7 "--extra=--zones --nodes 9")
@@ -156,3 +161,8 @@ if(CAIRN_SANITIZE MATCHES "address" AND NOT CAIRN_MUTANTS)
     set_tests_properties(sim_cluster_builds_agree PROPERTIES LABELS sim TIMEOUT 1200)
 endif()
 cairn_label(heavy test_sim_swarm)
+if(CAIRN_SANITIZE) # In CI, sim_partial, sim_erase_bank and sim_erase_backup stand for these.
+    get_directory_property(variants TESTS)
+    list(FILTER variants INCLUDE REGEX "^sim_(partial_.*|erase_(tier|once|moves)|zones)$")
+    cairn_label(heavy ${variants})
+endif()

@@ -33,3 +33,7 @@ cairn_test(test_client_name_pattern SOURCES test_name_pattern.c ${CMAKE_SOURCE_D
 cairn_test(test_client_replay_plan SOURCES test_replay_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/replay_plan.c LIBS cairn_base)
 cairn_test(test_client_switchover_plan SOURCES test_switchover_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/switchover_plan.c
            LIBS cairn_native_proto)
+cairn_label(heavy test_client_planner)
+if(CAIRN_SANITIZE) # quick only without sanitizers
+    cairn_label(heavy test_client_consumer test_client_group_storm)
+endif()

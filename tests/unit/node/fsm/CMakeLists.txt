@@ -10,4 +10,5 @@ cairn_test(test_streams_groups SOURCES test_streams_groups.c LIBS fsm_fixture)
 cairn_test(test_streams_topology SOURCES test_streams_topology.c LIBS fsm_fixture)
 cairn_test(test_group_memory SOURCES test_group_memory.c LIBS fsm_fixture
            LINK_OPTIONS -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc)
-cairn_label(heavy test_metadata_fsm test_partition_fsm test_restored)
+cairn_label(heavy test_group_model test_metadata_erasure test_metadata_fsm test_metadata_mirrors test_partition_fsm test_queue
+            test_registry test_restored)

@@ -12,3 +12,4 @@ foreach(source ${tests})
     endif()
 endforeach()
 set_tests_properties(test_mirror_erasure PROPERTIES LABELS "sim;heavy") # It simulates a year.
+cairn_label(heavy test_mirror_jobs test_mirror_readiness)

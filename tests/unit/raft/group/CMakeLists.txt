@@ -16,3 +16,4 @@ set_tests_properties(sim_group PROPERTIES LABELS "sim;heavy")
 # By hand: what many groups cost, what one can carry.
 add_executable(bench_groups bench_groups.c)
 target_link_libraries(bench_groups PRIVATE cairn_test_member)
+cairn_label(heavy test_group_sleep)
