@@ -161,6 +161,15 @@ groups:
           summary: "{{ $value }} moves get no further"
           description: "To see why: cairn rebalance describe"
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/move_stalled"
+      - alert: CairnRackMissing
+        # The hour leaves time for a rolling restart that introduces racks.
+        expr: max by (job, namespace) (cairn_check_finding{code="rack_missing"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Only some nodes have a rack"
+          description: "Set node.rack on the others, or the loss of one zone can take partitions offline. To see which: cairn cluster check"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/rack_missing"
       - alert: CairnLogFilling
         expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
         for: 15m

@@ -101,6 +101,38 @@ static json_t *too_hot(const struct plan *plan, const Cairn__Native__SurveyParti
                      (json_int_t)load, "top_key_share", share, "one_key", one_key, "text", text);
 }
 
+/* The planner must take a node without a rack for a rack of its own, although it may stand beside any other node. */
+static json_t *rack_warnings(const Cairn__Native__SurveyResponse *s, const struct plan *plan)
+{
+    json_t *warnings = json_array();
+    uint32_t first = 0;
+    uint32_t without = 0;
+    bool any_has_rack = false;
+    char others[32] = "";
+
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        if (plan->nodes[i].leaving || plan->nodes[i].closed) {
+            continue;
+        }
+        if (s->nodes[i]->rack[0] != '\0') {
+            any_has_rack = true;
+        } else {
+            first = without == 0 ? s->nodes[i]->node : first;
+            without++;
+        }
+    }
+    if (without > 1) {
+        (void)snprintf(others, sizeof others, " (and %u more)", without - 1);
+    }
+    if (any_has_rack && without > 0) {
+        json_array_append_new(warnings,
+                              json_sprintf("Node %u%s has no rack, so this plan may place a partition's majority in "
+                                           "one zone. Set node.rack on every node first.",
+                                           first, others));
+    }
+    return warnings;
+}
+
 void plan_explain(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *before,
                   const struct plan *after)
 {
@@ -120,6 +152,7 @@ void plan_explain(json_t *document, const Cairn__Native__SurveyResponse *s, cons
     }
     json_object_set_new(document, "reason", reason(s, before, after->served, copies));
     json_object_set_new(document, "too_hot", hot);
+    json_object_set_new(document, "warnings", rack_warnings(s, after));
     json_object_set_new(document, "new_leaders", json_integer(new_leaders));
     if (limit != INT64_MAX) {
         json_object_set_new(document, "load",

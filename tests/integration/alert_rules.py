@@ -81,6 +81,19 @@ def compaction_cases():
     return [case(series, fired, "99m", ['{instance="always"}'])]
 
 
+def rack_cases():
+    """A forgotten rack fires after an hour, even if the metadata leader changes. A rolling restart takes less."""
+    finding = 'cairn_check_finding{{severity="note",code="rack_missing",namespace="{}",instance="{}"}}'.format
+    series = {
+        'up{job="cairn"}': "1x70",
+        finding("forgotten", 1): "1x29 stale",
+        finding("forgotten", 2): "_x30 1x40",
+        finding("restarted", 1): "1x55 stale",
+    }
+    fired = 'count by (alertname, namespace) (count_over_time(ALERTS{alertstate="firing"}[70m]))'
+    return [case(series, fired, "70m", ['{alertname="CairnRackMissing",namespace="forgotten"}'])]
+
+
 def incident_cases():
     """Each incident lasts 20 minutes. It fires exactly one alert, which has ended 15 minutes later."""
 

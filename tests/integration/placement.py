@@ -63,6 +63,29 @@ def check_formats(operator):
         check("LEADERS" not in operator.run(f"{line} --dry-run"), f"{line} prints a plan into a pipe")
 
 
+def findings(operator):
+    """Waits until the check passes, as the gate of a rolling restart does."""
+
+    def passed():
+        report = operator.json("cluster check", None)
+        return report["healthy"] and report
+
+    return {f["code"]: f for f in wait_until("the check passes", passed, LIMIT_S, 0.2)["findings"]}
+
+
+def check_missing_rack(operator):
+    """Node 6 has no rack."""
+    found = findings(operator)
+    check(found["rack_missing"]["text"].startswith("Node 6 has no rack"), f"findings: {found}")
+    check(found["uneven"]["fix"].startswith("set node.rack"), f"the check advises a rebalance at once: {found}")
+    for line in "rebalance plan", "rebalance apply --dry-run", "node decommission 4 --dry-run":
+        operator.run(line, 0, "warning: Node 6 has no rack")
+        done = subprocess.run(operator.words(line + " --json"), capture_output=True, text=True, check=True)
+        check("Node 6 has no rack" in json.loads(done.stdout)["warnings"][0], f"{line}: {done.stdout}")
+        check("no rack" not in done.stderr, f"{line} --json: {done.stderr}")
+    operator.run("topic alter medium --replicas 5 --dry-run", 0, "warning: Node 6 has no rack")
+
+
 def three_to_six_and_back(env):
     with Cluster(env.cairnd) as cluster:
         for number, node in cluster.nodes.items():
@@ -78,9 +101,16 @@ def three_to_six_and_back(env):
             operator.run("node decommission 1 2 --dry-run", 1, text)
         for number in 4, 5, 6:
             node = cluster.add_node()
-            node.config["node.rack"] = rack_of(number)
+            node.config["node.rack"] = rack_of(number) if number < 6 else ""
             node.start()
         cluster.wait_formed(6)
+
+        say("a forgotten rack")
+        check_missing_rack(operator)
+        node.kill()
+        node.config["node.rack"] = rack_of(6)
+        node.start()
+        wait_until("node 6 has its rack", lambda: "rack_missing" not in findings(operator), LIMIT_S, 0.2)
 
         say("grow")
         some = whole_plan(operator, f"{COUNTS} --topic *e* --exclude-topic idle --exclude-topic __* --max-copy 9M")

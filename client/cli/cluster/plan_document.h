@@ -6,10 +6,12 @@
 #include "proto/api/plan.h"
 #include "proto/api/planner.h"
 
+/* Prints the array "warnings" to standard error. With --json it prints nothing: the command's result has them. */
+void plan_warn(const struct cli *cli, const json_t *document);
 /* The tables of moves and of nodes, only on a terminal. */
 void plan_preview(const struct cli *cli, const json_t *document);
-/* The tables and a summary. Without moves, @if_empty replaces the summary, unless it is NULL. Scripts rely on the format,
- * so standard output has the reasons, fills and unmet goals only on a terminal, or if @wide. */
+/* The tables, warnings and a summary. Without moves, @if_empty replaces the summary, unless it is NULL. Scripts rely on the
+ * format, so standard output has the reasons, fills and unmet goals only on a terminal, or if @wide. */
 void plan_print(const struct cli *cli, const json_t *document, bool wide, const char *if_empty);
 /* Why a move was chosen cannot be computed again, so the printed moves take that from the file. */
 void plan_copy_reasons(const json_t *saved, const json_t *shown);

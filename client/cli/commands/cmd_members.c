@@ -26,6 +26,7 @@ struct change {
     uint32_t node;
     struct cairn_node_list *list; /* the answer to the newest ask() */
     json_t *results;              /* collects the JSON if the command names several nodes; NULL: it names one */
+    json_t *warnings;             /* of the plan of a decommission, for the JSON; NULL: it is another command */
 };
 
 /* Without its first three rows, it is the table of `node replace`. */
@@ -95,9 +96,9 @@ static int tell(const struct change *c, const char *state, const char *text)
     for (size_t i = 0; i < c->list->lost_name_count; i++) {
         json_array_append_new(lost, json_string(c->list->lost_names[i]));
     }
-    result = json_pack("{s:I, s:s, s:b, s:I, s:I, s:o}", "node", (json_int_t)c->node, "state", state, "dry_run",
+    result = json_pack("{s:I, s:s, s:b, s:I, s:I, s:o, s:O*}", "node", (json_int_t)c->node, "state", state, "dry_run",
                        c->dry_run, "bytes", (json_int_t)c->list->bytes, "lost", (json_int_t)c->list->lost,
-                       "lost_partitions", lost);
+                       "lost_partitions", lost, "warnings", c->warnings);
     if (c->results != NULL) {
         json_array_append_new(c->results, result);
     } else {
@@ -310,6 +311,8 @@ static int check_plan(const struct removal *r, const struct cairn_survey *s)
     if (plan != NULL && (fullest->dry_run || !fullest->yes)) {
         plan_preview(r->cli, plan);
     }
+    plan_warn(r->cli, plan);
+    (void)json_array_extend(fullest->warnings, json_object_get(plan, "warnings"));
     int rv = planning_check(plan, fullest->force);
     if (rv != EXIT_OK && fullest->list->bytes > 0) {
         fprintf(stderr, "  To shrink the largest topic: cairn topic alter %s --config retention.bytes=BYTES\n",
@@ -477,6 +480,7 @@ static int run_decommission(struct cli *cli, const struct command *command, int 
         return EXIT_FAILED;
     }
     options.results = r.count > 1 ? json_array() : NULL;
+    options.warnings = json_array();
     rv = parse_nodes(&r, &options, argv + first);
     if (rv == EXIT_OK) {
         rv = cli_open(cli);
@@ -489,6 +493,7 @@ static int run_decommission(struct cli *cli, const struct command *command, int 
         json_print(json_incref(options.results));
     }
     json_decref(options.results);
+    json_decref(options.warnings);
     for (size_t i = 0; i < r.count; i++) {
         cairn_node_list_free(r.nodes[i].list);
     }

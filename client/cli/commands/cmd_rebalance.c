@@ -323,7 +323,8 @@ static const struct arg apply_table[] = {
     {0},
 };
 
-static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cairn_move *moves, size_t n)
+static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cairn_move *moves, size_t n,
+                     json_t *warnings)
 {
     json_t *skipped = json_array();
     bool waits = !a->dry_run && !a->no_wait;
@@ -344,7 +345,8 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
         }
     }
     if (rv == EXIT_OK && cli->json) {
-        json_print(json_pack("{s:I, s:O, s:b}", "moves", (json_int_t)begun, "skipped", skipped, "arrived", waits));
+        json_print(json_pack("{s:I, s:O, s:b, s:O}", "moves", (json_int_t)begun, "skipped", skipped, "arrived", waits,
+                             "warnings", warnings));
     }
     json_decref(skipped);
     return rv;
@@ -399,7 +401,7 @@ static int apply(struct cli *cli, const struct rebalance_args *a, const char *fi
         rv = planning_check_fit(shown, a->force);
     }
     if (rv == EXIT_OK) {
-        rv = carry_out(cli, a, moves, n);
+        rv = carry_out(cli, a, moves, n, json_object_get(shown, "warnings"));
     }
     json_decref(shown);
     free(moves);

@@ -94,7 +94,7 @@ const rebalance = () => change({
         plan.unmet.length && ['Goals not met', plan.unmet.slice(0, CHANGES_SHOWN).map(u => u.text).join(' ')],
         plan.unfinished && ['Afterwards', 'Rebalance again: further moves need the space that these free.']],
       obstacle: !plan.moves.length && `No move would improve the balance. ${leftOut || ''}`,
-      warning: leftOut,
+      warning: [...plan.warnings, leftOut].filter(Boolean).join(' '),
       command: 'cairn rebalance apply',
       run: () => begin(plan.moves),
     }

@@ -359,6 +359,47 @@ void check_programs(struct check *c)
     }
 }
 
+/* The nodes that lack a rack while others have one. A founder tells its rack only after the cluster has formed. */
+static struct node_names nodes_without_rack(const struct metadata_fsm *m)
+{
+    struct node_names without = {0};
+    bool any_has_rack = false;
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(m, i);
+        if (n->leaving || !n->told) {
+            continue;
+        }
+        if (n->rack[0] == '\0') {
+            names_add(&without, n->node);
+        } else {
+            any_has_rack = true;
+        }
+    }
+    return any_has_rack ? without : (struct node_names){0};
+}
+
+const char *check_rebalance_fix(const struct check *c)
+{
+    if (nodes_without_rack(service_metadata(c->service)).count > 0) {
+        return "set node.rack on every node, and only then: cairn rebalance apply";
+    }
+    return "cairn rebalance apply";
+}
+
+/* Only a note, because a rolling restart that introduces racks passes through this state. */
+static void check_racks(struct check *c)
+{
+    struct node_names without = nodes_without_rack(service_metadata(c->service));
+
+    if (without.count > 0) {
+        check_add(c, CHECK_NOTE, "rack_missing",
+                  "set node.rack on every node that lacks it, restart those nodes, and then: cairn rebalance apply",
+                  "%s %s %s no rack, although other nodes have one, so a partition's majority may be placed in one zone",
+                  without.count == 1 ? "Node" : "Nodes", without.text, without.count == 1 ? "has" : "have");
+    }
+}
+
 void check_nodes(struct check *c)
 {
     const struct metadata_fsm *m = service_metadata(c->service);
@@ -372,6 +413,7 @@ void check_nodes(struct check *c)
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         check_node(c, metadata_fsm_node_at(m, i), lacking);
     }
+    check_racks(c);
 }
 
 static void check_settings(struct check *c, const struct metadata_fsm *m)

@@ -209,7 +209,7 @@ static uint32_t count_racks(const struct metadata_node *const *nodes, uint32_t n
     return racks;
 }
 
-static void check_places(struct check *c, const struct metadata_partition *p, uint32_t racks)
+static void check_places(struct check *c, const struct metadata_partition *p, uint32_t racks, const char *rebalance)
 {
     static const char more[] = "cairn topic alter TOPIC --replicas 3; for every topic: cairn topic alter --all "
                                "--replicas 3";
@@ -231,8 +231,7 @@ static void check_places(struct check *c, const struct metadata_partition *p, ui
     } else if (n == 2) {
         f = check_add(c, CHECK_NOTE, "two_replicas", more, "Partitions with two replicas go offline if either fails");
     } else if (count_racks(nodes, n) < (n < racks ? n : racks)) {
-        f = check_add(c, CHECK_WARNING, "racks_shared", "cairn rebalance apply",
-                      "Replicas share a rack, although another rack has none");
+        f = check_add(c, CHECK_WARNING, "racks_shared", rebalance, "Replicas share a rack, although another rack has none");
     } else if (racks == 2 && n > racks && count_racks(nodes, n) == racks) {
         f = check_add(c, CHECK_NOTE, "too_few_racks", "add a node in a third rack, then: cairn rebalance apply",
                       "There are more replicas than racks, so losing one rack takes partitions offline");
@@ -270,6 +269,7 @@ void check_partitions(struct check *c)
 {
     const struct metadata_node *nodes[METADATA_NODES_MAX];
     uint32_t racks = count_racks(nodes, usable_nodes(c, nodes));
+    const char *rebalance = check_rebalance_fix(c);
     struct survey_partition part;
 
     metadata_for_each_partition (p, service_metadata(c->service)) {
@@ -287,7 +287,7 @@ void check_partitions(struct check *c)
             survey_partition(c->survey, p, &part);
             check_move(c, &part);
         }
-        check_places(c, p, racks);
+        check_places(c, p, racks, rebalance);
     }
     metadata_for_each_stored_partition (p, service_metadata(c->service)) {
         if (p->topic->deleted_ms != 0 && service_leader_of(c->service, p->group, NULL) == 0) {
@@ -326,7 +326,7 @@ void check_evenness(struct check *c)
             /* Racks of different sizes cannot be even. */
             bool comparable = strcmp(nodes[i]->rack, nodes[k]->rack) == 0 || replicas[k] == 0;
             if (comparable && replicas[i] > replicas[k] + 2 + replicas[i] * UNEVEN_PERCENT / 100) {
-                check_add(c, CHECK_NOTE, "uneven", "cairn rebalance apply",
+                check_add(c, CHECK_NOTE, "uneven", check_rebalance_fix(c),
                           "Node %u has %u replicas, and node %u only %u", nodes[i]->node, replicas[i], nodes[k]->node,
                           replicas[k]);
                 return;

@@ -85,6 +85,7 @@ void check_mirrors(struct check *c);
 void check_logs(struct check *c);
 void check_programs(struct check *c);
 void check_nodes(struct check *c);
+const char *check_rebalance_fix(const struct check *c); /* a rebalance does harm while a node's rack is missing */
 void check_metadata(struct check *c);
 void check_metadata_copy(struct check *c);
 /* check_ports.c */

@@ -230,6 +230,34 @@ static void a_plan_keeps_to_its_topics_and_its_limit(void **state)
     assert_int_equal(most_of_first_topic(3), 12);
 }
 
+static void assert_warning(struct plan_params params, const char *text)
+{
+    const json_t *plan = model_plan(params);
+
+    assert_int_equal(model_count(plan, "warnings"), 1);
+    assert_non_null(strstr(json_string_value(json_array_get(json_object_get(plan, "warnings"), 0)), text));
+}
+
+static void every_plan_names_a_node_without_a_rack(void **state)
+{
+    static const uint32_t nodes[] = {1, 2, 3, 4, 5};
+
+    model_begin(1);
+    add_nodes(3);
+    add_topic(12, 3, GB);
+    assert_int_equal(model_count(model_plan(all_goals), "warnings"), 0);
+    model_add_node("", LOG_BYTES);
+    assert_warning(all_goals, "Node 4 has no rack");
+    assert_warning((struct plan_params){.removed = nodes, .n_removed = 1}, "Node 4 has no rack");
+    model_add_node("", LOG_BYTES);
+    assert_warning(all_goals, "Node 4 (and 1 more) has no rack");
+
+    /* Afterwards, all nodes have a rack, or none has. */
+    assert_int_equal(model_count(model_plan((struct plan_params){.removed = nodes + 3, .n_removed = 2}), "warnings"),
+                     0);
+    assert_int_equal(model_count(model_plan((struct plan_params){.removed = nodes, .n_removed = 3}), "warnings"), 0);
+}
+
 static const json_t *timed_plan(const char *what, struct plan_params params)
 {
     clock_t begin = clock();
@@ -264,6 +292,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_replicas_of_a_dead_node_may_fill_their_target),
         cmocka_unit_test(given_moves_and_more_replicas_must_fit),
         cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
+        cmocka_unit_test(every_plan_names_a_node_without_a_rack),
     };
 
     if (argc == 2 && strcmp(argv[1], "large") == 0) {
