@@ -13,6 +13,7 @@ from operating import Operator
 LIMIT_S = 90
 COUNTS = "--goals racks,replicas,bytes,leaders"  # load_balance.py tests the remaining goal
 CRAWL = "config set copy.max.bytes.per.second=1000 copy.unthrottled.bytes=1024"
+LIFT = "To lift it: cairn config alter copy.max.bytes.per.second="
 
 
 def places(operator, topic):
@@ -88,6 +89,7 @@ def rebalance(env):
         apply.send_signal(signal.SIGINT)
         ends(apply, 130, "cairn rebalance describe --wait")
         operator.run("cluster check", 1, "cairn rebalance resume")
+        check(" 0 B/s" not in operator.run("rebalance describe", 0, "Left to copy"), "waiting moves have no rate")
         check(operator.json("rebalance cancel --yes")["cancelled"] >= 6, "the moves outlive the command")
         operator.run("rebalance status --wait", 0, "No partition moves")
         check(list(map(sorted, places(operator, "t"))) == list(map(sorted, before)), "the old nodes are back")
@@ -102,7 +104,8 @@ def rebalance(env):
         operator.run("rebalance apply plan.json --yes --concurrency 3 --throttle 10M", 0, "Skipped " + name)
         operator.run("rebalance status --wait")
         whole_plan(operator)
-        operator.run("rebalance apply plan.json --yes")
+        operator.run("rebalance apply plan.json --yes --throttle 10M", 0,
+                     "10.5 MB/s stays after the moves, and also limits repairs. " + LIFT)
 
         after = places(operator, "t")
         for what in (sum(after, []), [nodes[0] for nodes in after]):
@@ -125,8 +128,13 @@ def throttled_table(env):
         operator.run("partition move table/0 --to %d" % (places(operator, "table")[0][0] % 3 + 1))
         wait_until("the copy has begun, and most of it waits", lambda: any(
             m["state"] == "copying" and m["bytes_left"] > 1e6 for m in operator.json("rebalance status")["moves"]), LIMIT_S, 0.2)
-        operator.run("rebalance resume --throttle 20M")
-        operator.run("rebalance status --wait")
+        limited = "A throttle limits copies, including repairs, to 1 kB/s per node. " + LIFT
+        wait_until("describe names the throttle", lambda: operator.json("rebalance describe")["warnings"] == [limited], LIMIT_S, 0.2)
+        follow = in_background(operator, "rebalance describe --wait")
+        check(any(limited in line for line in follow.stderr), "a command that waits names the throttle")
+        operator.run("rebalance resume --throttle 20M", 0, "The throttle of 21.0 MB/s stays")
+        ends(follow, 0, "")
+        check(operator.json("rebalance describe")["warnings"] == [], "nothing waits for the throttle any more")
         check(len(table.read()) == 1000, "all records have moved")
 
 

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cluster/throttle.h"
+
 #define LOOK_MS 500
 
 /* A throttle that Kafka's tools have left on a node would hide the new one. */
@@ -173,6 +175,7 @@ static int verify(struct cli *cli, const struct follower *f)
 int moves_follow(struct cli *cli, struct cairn_move *moves, size_t n)
 {
     struct follower f = {.moves = moves, .n = n};
+    struct throttle_watch throttle = {0};
     struct cairn_survey *s;
     int rv;
 
@@ -189,6 +192,7 @@ int moves_follow(struct cli *cli, struct cairn_move *moves, size_t n)
         if (ended) {
             break;
         }
+        throttle_watch(&throttle, cli, &f.progress);
         (void)poll(NULL, 0, LOOK_MS);
     }
     progress_end(&f.progress);

@@ -216,16 +216,6 @@ static void print_tables(const struct cli *cli, const json_t *document, bool wid
     printf("\n");
 }
 
-void plan_warn(const struct cli *cli, const json_t *document)
-{
-    const json_t *warnings = json_object_get(document, "warnings");
-
-    (void)fflush(stdout);
-    for (size_t i = 0; i < json_array_size(warnings) && !cli->json; i++) {
-        cli_warn(json_string_value(json_array_get(warnings, i)));
-    }
-}
-
 void plan_preview(const struct cli *cli, const json_t *document)
 {
     if (!cli->json && isatty(STDOUT_FILENO)) {
@@ -243,7 +233,7 @@ void plan_print(const struct cli *cli, const json_t *document, bool wide, const 
     FILE *notes = wide ? stdout : stderr;
     print_tables(cli, document, wide);
     print_load(document);
-    plan_warn(cli, document);
+    warnings_print(cli, json_object_get(document, "warnings"));
     for (size_t i = 0; i < json_array_size(unmet); i++) {
         const json_t *item = json_array_get(unmet, i);
         fprintf(notes, "The goal \"%s\" is not met. %s\n", json_string_value(json_object_get(item, "goal")),

@@ -6,8 +6,6 @@
 #include "proto/api/plan.h"
 #include "proto/api/planner.h"
 
-/* Prints the array "warnings" to standard error. With --json it prints nothing: the command's result has them. */
-void plan_warn(const struct cli *cli, const json_t *document);
 /* The tables of moves and of nodes, only on a terminal. */
 void plan_preview(const struct cli *cli, const json_t *document);
 /* The tables, warnings and a summary. Without moves, @if_empty replaces the summary, unless it is NULL. Scripts rely on the

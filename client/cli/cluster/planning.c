@@ -149,7 +149,7 @@ int planning_set_replicas(struct cli *cli, struct cairn_move *moves, size_t n, b
         if (dry_run) {
             plan_preview(cli, plan);
         }
-        plan_warn(cli, plan);
+        warnings_print(cli, json_object_get(plan, "warnings"));
         rv = planning_check(plan, force);
     }
     json_decref(plan);

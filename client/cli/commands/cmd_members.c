@@ -6,6 +6,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cluster/plan_document.h"
 #include "client/cli/cluster/planning.h"
+#include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "proto/api/plan.h"
@@ -113,6 +114,7 @@ static int tell(const struct change *c, const char *state, const char *text)
 static int wait_removed(struct change *c)
 {
     struct cli *cli = c->cli;
+    struct throttle_watch throttle = {0};
     char told[400] = "";
     int rv = -1;
 
@@ -144,6 +146,7 @@ static int wait_removed(struct change *c)
             if (strcmp(line, told) != 0 && (cli->terminal_err || waits[0] != '\0')) {
                 fputs(strcpy(told, line), stderr);
             }
+            throttle_watch(&throttle, cli, NULL);
             (void)poll(&(struct pollfd){.fd = cli->stop_fd, .events = POLLIN}, 1, LOOK_MS);
         }
         cairn_node_list_free(list);
@@ -311,8 +314,8 @@ static int check_plan(const struct removal *r, const struct cairn_survey *s)
     if (plan != NULL && (fullest->dry_run || !fullest->yes)) {
         plan_preview(r->cli, plan);
     }
-    plan_warn(r->cli, plan);
     (void)json_array_extend(fullest->warnings, json_object_get(plan, "warnings"));
+    warnings_print(r->cli, fullest->warnings);
     int rv = planning_check(plan, fullest->force);
     if (rv != EXIT_OK && fullest->list->bytes > 0) {
         fprintf(stderr, "  To shrink the largest topic: cairn topic alter %s --config retention.bytes=BYTES\n",

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/cli/cluster/moves.h"
+#include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 
 struct moves_args {
@@ -43,10 +44,12 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
     }
     table_print(t, cli);
     table_free(t);
-    printf("\nMoves: %zu. Left to copy: %s, at %s/s. Time left: %s.\n", s->partition_count,
-           all_measured || left_bytes > 0 ? human_bytes(left_bytes, cells[0]) : "not known",
-           human_bytes(bytes_per_s, cells[1]),
-           bytes_per_s >= 1000 ? human_time(left_bytes / bytes_per_s, cells[2]) : "not known");
+    printf("\nMoves: %zu. Left to copy: %s", s->partition_count,
+           all_measured || left_bytes > 0 ? human_bytes(left_bytes, cells[0]) : "not known");
+    if (bytes_per_s > 0) { /* a copy that waits for its turn has no rate */
+        printf(", at %s/s", human_bytes(bytes_per_s, cells[1]));
+    }
+    printf(". Time left: %s.\n", bytes_per_s >= 1000 ? human_time(left_bytes / bytes_per_s, cells[2]) : "not known");
     for (const struct cairn_survey_partition *p = s->partitions; p < end; p++) {
         if (p->why[0] != '\0' && ++stalled <= CLI_REPEATED_LINES_MAX) {
             printf("%s/%u is stalled, because %s.\n  To do: %s\n", p->topic, p->partition, p->why, p->fix);
@@ -109,16 +112,22 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
 
     output_wrap(cli);
     if (rv >= 0 || (a.wait && (rv = moves_follow(cli, NULL, 0)) != EXIT_OK) ||
-        (rv = survey_ask(cli, CAIRN_SURVEY_MOVING, &s)) != EXIT_OK) {
+        (rv = survey_ask(cli, CAIRN_SURVEY_MOVING | CAIRN_SURVEY_FINDINGS, &s)) != EXIT_OK) {
         return rv;
     }
+    if (survey_check_view(s->node_count, s->stale) != EXIT_OK) {
+        cairn_survey_free(s);
+        return EXIT_FAILED;
+    }
+    json_t *warnings = throttle_warnings(s);
     for (size_t i = 0; i < s->partition_count; i++) {
         left_bytes += (json_int_t)s->partitions[i].left_bytes;
         bytes_per_s += (json_int_t)s->partitions[i].bytes_per_s;
     }
     if (cli->json) {
-        json_print(json_pack("{s:I, s:I, s:o, s:o}", "bytes_left", left_bytes, "bytes_per_s", bytes_per_s, "moves",
-                             survey_partitions_json(s), "automatic", automatic_json(admin_answer_of(s))));
+        json_print(json_pack("{s:I, s:I, s:o, s:o, s:O}", "bytes_left", left_bytes, "bytes_per_s", bytes_per_s, "moves",
+                             survey_partitions_json(s), "automatic", automatic_json(admin_answer_of(s)), "warnings",
+                             warnings));
     } else if (s->partition_count > 0) {
         status_text(cli, s, (double)left_bytes, (double)bytes_per_s);
     } else {
@@ -127,6 +136,8 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     if (!cli->json) {
         automatic_text(cli, admin_answer_of(s));
     }
+    warnings_print(cli, warnings);
+    json_decref(warnings);
     cairn_survey_free(s);
     return EXIT_OK;
 }
@@ -159,14 +170,17 @@ static int run_pace(struct cli *cli, const struct command *command, int argc, ch
         (a.wait && (rv = moves_follow(cli, NULL, 0)) != EXIT_OK)) {
         return rv;
     }
+    json_t *warnings = a.pace.throttle != 0 ? json_pack("[o]", throttle_stays(a.pace.throttle)) : json_array();
     if (cli->json) {
-        json_print(json_pack("{s:b}", "paused", pause));
+        json_print(json_pack("{s:b, s:O}", "paused", pause, "warnings", warnings));
     } else if (a.wait) {
         printf("The moves have finished.\n");
     } else {
         printf(pause ? "Moves are paused. To resume: cairn rebalance resume\n"
                      : "Moves are resumed. To follow them: cairn rebalance describe --wait\n");
     }
+    warnings_print(cli, warnings);
+    json_decref(warnings);
     return EXIT_OK;
 }
 

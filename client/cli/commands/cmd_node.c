@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
 #include "client/src/admin/admin_answer.h"
@@ -300,6 +301,7 @@ static int run_undrain(struct cli *cli, const struct command *command, int argc,
             return rv;
         }
         if (!is_level(info)) {
+            (void)throttle_warn(cli, NULL);
             fprintf(stderr,
                     "cairn: %u of %u replicas on node %lld are not in sync yet%s. They may still be copying, or their "
                     "partitions may be offline: see cairn cluster check\n",

@@ -7,6 +7,7 @@
 #include "client/cli/cluster/moves.h"
 #include "client/cli/cluster/plan_document.h"
 #include "client/cli/cluster/planning.h"
+#include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "proto/api/change_review.h"
 #include "proto/api/plan.h"
@@ -323,15 +324,20 @@ static const struct arg apply_table[] = {
     {0},
 };
 
+/* @warnings are those of the plan, which people have seen already. */
 static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cairn_move *moves, size_t n,
                      json_t *warnings)
 {
     json_t *skipped = json_array();
+    json_t *last_warnings = json_array();
     bool waits = !a->dry_run && !a->no_wait;
     int rv = cli_confirm(cli, a->yes || a->dry_run || n == 0, "Start these moves?");
     size_t begun;
 
     rv = rv != EXIT_OK ? rv : moves_set_pace(cli, &a->pace, NULL, a->dry_run);
+    if (rv == EXIT_OK && a->pace.throttle != 0 && !a->dry_run) {
+        json_array_append_new(last_warnings, throttle_stays(a->pace.throttle));
+    }
     rv = rv != EXIT_OK ? rv : moves_begin(cli, moves, n, a->dry_run, skipped);
     begun = n - json_array_size(skipped);
     if (rv == EXIT_OK && !cli->json && n > 0) {
@@ -345,9 +351,12 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
         }
     }
     if (rv == EXIT_OK && cli->json) {
+        json_array_extend(warnings, last_warnings);
         json_print(json_pack("{s:I, s:O, s:b, s:O}", "moves", (json_int_t)begun, "skipped", skipped, "arrived", waits,
                              "warnings", warnings));
     }
+    warnings_print(cli, last_warnings);
+    json_decref(last_warnings);
     json_decref(skipped);
     return rv;
 }

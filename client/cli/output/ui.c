@@ -326,7 +326,11 @@ static void progress_line(const struct progress *p, double seconds, uint64_t don
         part_add(line, columns, human_time(seconds, number));
     }
     if (p->partitions) {
-        snprintf(part, sizeof part, "%s/s  %u moving", human_bytes(rate, number), (unsigned)records);
+        if (rate >= 1) {
+            snprintf(part, sizeof part, "%s/s", human_bytes(rate, number));
+            part_add(line, columns, part);
+        }
+        snprintf(part, sizeof part, "%u moving", (unsigned)records);
         part_add(line, columns, part);
         return;
     }

@@ -105,7 +105,8 @@ static uint32_t lagging_node(const struct survey_partition *part)
     return found;
 }
 
-static void check_replication(struct check *c, const struct survey_partition *part)
+/* @lift: the command that lifts a throttle on repairs; NULL: there is none. */
+static void check_replication(struct check *c, const struct survey_partition *part, const char *lift)
 {
     const struct metadata_replica *refilled = metadata_refilled_replica(part->p);
     uint32_t node = lagging_node(part);
@@ -129,7 +130,8 @@ static void check_replication(struct check *c, const struct survey_partition *pa
         return;
     }
     snprintf(start, sizeof start, is_full ? "free space on node %u, and wait" : "start node %u, and wait", node);
-    snprintf(fix, sizeof fix, "%s; to list the partitions: cairn partition list --under-replicated",
+    int at = lift != NULL && is_alive && !is_full ? snprintf(fix, sizeof fix, "lift the throttle: %s; ", lift) : 0;
+    snprintf(fix + at, sizeof fix - at, "%s; to list the partitions: cairn partition list --under-replicated",
              is_full ? start : advice_for_node(c->service, node, start, other));
     if (part->at_risk) {
         check_concerns(check_add(c, CHECK_WARNING, "at_risk", fix, "One more failure takes partitions offline"),
@@ -166,6 +168,8 @@ static void check_writers(struct check *c, const struct metadata_partition *p, u
 
 void check_led_partitions(struct check *c)
 {
+    char command[ERRMSG_SIZE];
+    const char *lift = check_throttle_fix(c, command, sizeof command) ? command : NULL;
     struct survey_partition part;
     uint32_t hung;
 
@@ -181,7 +185,7 @@ void check_led_partitions(struct check *c)
         } else if (part.under_replicated && lagging_node(&part) == 0) {
             check_recovered(c, &part);
         } else if (part.under_replicated) {
-            check_replication(c, &part);
+            check_replication(c, &part, lift);
         }
         if (part.size != NULL) {
             check_move(c, &part);

@@ -96,6 +96,10 @@ void check_ports(struct check *c);
 void check_refusals(struct check *c);
 /* This node has refused a Kafka client because @what is too old. Does nothing on an I/O thread. */
 void service_report_old_client(struct service *s, const struct service_context *ctx, const char *what);
+/* check_throttle.c */
+void check_throttle(struct check *c);
+/* Writes the command that resets the throttles, as many as fit. False: none limits this node's repairs. */
+bool check_throttle_fix(const struct check *c, char *fix, size_t size);
 /* check_tier.c */
 void check_tier(struct check *c);
 /* check_queues.c */

@@ -22,7 +22,8 @@
 #include "tests/unit/node/fixture/door.h"
 
 /* The findings about disks, space and moves. Each needs a scene, but log_dir_on_system_disk looks at real mounts. */
-#define KINDS "^(disk_|log_f|mov|replicas_|at_risk|under_repl|leaderless|majority_lost|uneven)|awaits_disk|emptied"
+#define KINDS                                                                                                          \
+    "^(disk_|log_f|mov|replicas_|at_risk|under_repl|leaderless|majority_lost|uneven)|awaits_disk|emptied|^copy_"
 #define OTHER_DISK "another disk has room: "
 #define LOG_SIZE "The log holds ([0-9]+) MiB"
 #define MIB (UINT64_C(1) << 20)
@@ -58,11 +59,13 @@ static const struct scene {
     {"target_dies", "move_stalled", "start node 4; write 20; begin a copy; stop node 2; speed up", {0}},
     {"disk_move_waits", "move_stalled", "cairn node drain 3; move t/0 to /b", {0}},
     {"throttle_is_low", "move_stalled", "start node 4; slow copies; load 80; wait 2; move to 1,2,4", {0}},
+    {"healing_is_throttled", "copy_throttled", "write 20; slow copies; start node 4; heal soon; stop node 2", {0}},
+    {"catching_up_is_throttled", "copy_throttled", "slow leaders; stop node 2; write 20; start node 2", {0}},
     {"moves_are_paused", "moves_paused", "start node 4; cairn rebalance pause; move to 1,2,4", {0}},
     {"replica_moves", "moving at_risk", "write 20; begin a copy", {0}},
     {"node_is_new", "uneven", "start node 4", {0}},
     {"five_replicas", "under_replicated", "start node 4; start node 5; move to 1,2,3,4,5 --wait; stop node 2", {0}},
-    {"node_is_dead", "node_not_emptied", "cairn config alter heal.after.ms=1000; stop node 2", {0}},
+    {"node_is_dead", "node_not_emptied", "heal soon; stop node 2", {0}},
     {"node_awaits_disk", "node_awaits_disk", "stop node 2; cairn node replace 2", {0}},
     {"one_replica_is_left", "replicas_missing", "cairn partition move t/1 --to 1 --wait", {0}},
     {"all_disks_fail", "majority_lost", "move to 1,2 --wait; cairn node replace --help", {0}},
@@ -87,6 +90,8 @@ static const char *const phrases[][2] = {
     {"begin a copy", "slow copies; move t/0 to /b; wait 3"},
     {"move (t/.) to /b", "cairn partition move $ --node 2 --dir /b"},
     {"move to ", "cairn partition move t/0 --to "},
+    {"heal soon", "cairn config alter heal.after.ms=1000"},
+    {"slow leaders", "slow copies; cairn config alter node.1.leader.replication.throttled.rate=20000"},
     {"slow copies", "cairn config alter copy.max.bytes.per.second=50000 copy.unthrottled.bytes=1024"},
     {"lose /b", "lose /b; cairn node replace 2; start it"},
     /* What the operator understands. */
@@ -100,6 +105,7 @@ static const char *const phrases[][2] = {
     {"speed up|and raise the throttle if it is slow", "cairn rebalance resume --throttle 1M"},
     {"cairn node replace --help", "stop node 2; lose all; cairn node replace 2; start it"},
     {"add a node", "start node 5"},
+    {"lift the throttle", ""},
     {"bring back the missing nodes", "start it"},
     {"start (it(, with its certificate if the nodes use TLS)?|(the|any) nodes that are down)", "start node 2"},
     {"stop that node with kill -9", "kill node 2; sync 1"},
