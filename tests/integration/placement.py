@@ -86,6 +86,80 @@ def check_missing_rack(operator):
     operator.run("topic alter medium --replicas 5 --dry-run", 0, "warning: Node 6 has no rack")
 
 
+def reassignment(*entries, **fields):
+    """The JSON of kafka-reassign-partitions. Each entry changes the fields of one valid entry."""
+    valid = {"topic": "idle", "partition": 0, "replicas": [4, 5, 6]}
+    return json.dumps({"version": 1, "partitions": [valid | entry for entry in entries]} | fields, indent=1)
+
+
+def apply_input(operator, content, options, status=0):
+    """Returns the standard output, and the standard error."""
+    words = operator.words(f"rebalance apply - {options}")
+    done = subprocess.run(words, input=content, capture_output=True, cwd=operator.cluster.dir)
+    check(done.returncode == status, f"{content!r}: {done}")
+    return done.stdout.decode(), done.stderr.decode()
+
+
+def check_wrong_reassignments(operator):
+    generated = "Current partition replica assignment\n{0}\n\nProposed partition reassignment configuration\n{0}\n"
+    before = places(operator)
+    for content, error in (
+        (reassignment({}, {"partition": 1, "replicas": [0, 1, 2]}), 'entry 2 of "partitions": node 0 is not part'),
+        (reassignment({}, {}), "idle/0 is listed twice"),
+        (reassignment({"partition": 18}), 'no partition 18 of topic "idle"'),
+        (reassignment({"partition": 1 << 32}), "missing or invalid"),
+        (reassignment({"partition": "0"}), "numbers take no quotes"),
+        (reassignment({"topic": "\x1b[2J"}), "no partition 0 of topic"),
+        (reassignment({"replicas": []}), "1 to 7 nodes"),
+        (reassignment({"replicas": ["1"]}), "numbers take no quotes"),
+        (reassignment({"replicas": [1, 2, 1]}), "node 1 is named twice"),
+        (reassignment({"log_dirs": ["any"]}), "one item for each replica"),
+        (reassignment({"log_dirs": ["any", "/disk2", "any"]}), "--dir DIR"),
+        (reassignment({}, version=2), '"version": 1'),
+        (reassignment(), "not empty"),
+        (generated.format(reassignment({})), "keep only the JSON below"),
+        ('{"version": 1, "topics": [{"topic": "idle"}]}', "neither"),
+        ("", "line 1"),
+    ):
+        _, said = apply_input(operator, content.encode(), "--yes", 1)
+        check(said.startswith("cairn: standard input") and error in said and "\x1b" not in said, f"{content}: {said}")
+    check(places(operator) == before, "a refused file has moved a partition")
+
+
+def check_reassignments(operator):
+    """Kafka's JSON takes a replica from a partition of the topic "idle", and gives it back."""
+    idle = places(operator)["idle"]
+    fewer = reassignment({"replicas": idle[0][:2], "log_dirs": ["any"] * 2}, {"partition": 1, "replicas": idle[1]})
+    lowers = "This plan lowers the replication factor of 1 partition: idle/0 from 3 to 2."
+    for encoding in "utf-8", "utf-8-sig", "utf-16", "utf-16-be":
+        out, said = apply_input(operator, fewer.replace("\n", "\r\n").encode(encoding), "--dry-run --json")
+        check(json.loads(out) == {"moves": 1, "skipped": [], "arrived": False, "warnings": [lowers]}, out)
+        check(said == "", f"--json prints {said}")
+    _, said = apply_input(operator, fewer.encode(), "", 2)
+    check(lowers in said and "confirm with --yes" in said, f"the warning does not precede the question: {said}")
+
+    operator.run("rebalance pause")
+    apply_input(operator, reassignment({}).encode(), "--yes --no-wait")
+    _, said = apply_input(operator, fewer.encode(), "--yes --no-wait")
+    check("replaces moves that were in progress: 1" in said, said)
+    operator.run("rebalance resume --wait")
+    check(places(operator)["idle"] == [idle[0][:2], *idle[1:]], f"idle is on {places(operator)['idle']}")
+    back = reassignment({"replicas": idle[0]}).encode()
+    check("lowers" not in apply_input(operator, back, "--yes")[1], "more replicas get a warning")
+    check("No partition changes" in apply_input(operator, back, "--yes")[0], "the same file moves something again")
+
+
+def check_piped_plan(operator):
+    plan = json.loads(operator.run(f"rebalance plan {COUNTS} --output -"))
+    check(not pathlib.Path(operator.cluster.dir, "-").exists(), 'a file is named "-"')
+    manual = operator.run("rebalance plan --help")
+    for field in *plan, *plan["moves"][0]:
+        check(f'"{field}"' in manual, f"the field {field} is not documented")
+    plan["moves"][0]["to"].pop()
+    _, said = apply_input(operator, json.dumps(plan).encode(), "--dry-run")
+    check("lowers the replication factor of 1 partition" in said, f"an edited plan gets no warning: {said}")
+
+
 def three_to_six_and_back(env):
     with Cluster(env.cairnd) as cluster:
         for number, node in cluster.nodes.items():
@@ -112,12 +186,17 @@ def three_to_six_and_back(env):
         node.start()
         wait_until("node 6 has its rack", lambda: "rack_missing" not in findings(operator), LIMIT_S, 0.2)
 
+        say("other kinds of plans")
+        check_wrong_reassignments(operator)
+        check_reassignments(operator)
+
         say("grow")
         some = whole_plan(operator, f"{COUNTS} --topic *e* --exclude-topic idle --exclude-topic __* --max-copy 9M")
         check({move["topic"] for move in some["moves"]} <= {"large", "medium"}, f"other topics move: {some}")
         check(0 < some["bytes"] <= 9 << 20 and some["unfinished"], f"the limit is not kept: {some}")
         whole_plan(operator, COUNTS)
         check_formats(operator)
+        check_piped_plan(operator)
         operator.run("rebalance apply plan.json --yes")
         check_spread(operator, range(1, 7))
         check(not whole_plan(operator, COUNTS)["moves"], "a second plan is not empty")

@@ -101,6 +101,29 @@ void plan_copy_reasons(const json_t *saved, const json_t *shown)
     }
 }
 
+void plan_warn_of_fewer_replicas(const json_t *document)
+{
+    const json_t *first = NULL;
+    size_t lowered = 0;
+    json_t *move;
+    size_t i;
+
+    json_array_foreach (json_object_get(document, "moves"), i, move) {
+        if (json_array_size(json_object_get(move, "to")) < json_array_size(json_object_get(move, "from"))) {
+            first = first != NULL ? first : move;
+            lowered++;
+        }
+    }
+    if (first != NULL) {
+        json_array_append_new(json_object_get(document, "warnings"),
+                              json_sprintf("This plan lowers the replication factor of %zu partition%s: %s/%lld from %zu to %zu%s.",
+                                           lowered, lowered == 1 ? "" : "s",
+                                           json_string_value(json_object_get(first, "topic")), number(first, "partition"),
+                                           json_array_size(json_object_get(first, "from")),
+                                           json_array_size(json_object_get(first, "to")), lowered == 1 ? "" : ", and others"));
+    }
+}
+
 static void print_moves(const struct cli *cli, const json_t *moves, bool wide)
 {
     static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES", "REASON"};

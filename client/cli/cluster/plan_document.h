@@ -13,6 +13,8 @@ void plan_preview(const struct cli *cli, const json_t *document);
 void plan_print(const struct cli *cli, const json_t *document, bool wide, const char *if_empty);
 /* Why a move was chosen cannot be computed again, so the printed moves take that from the file. */
 void plan_copy_reasons(const json_t *saved, const json_t *shown);
+/* Adds a warning to @document if it lowers a replication factor, which is easy to overlook in an edited file. */
+void plan_warn_of_fewer_replicas(const json_t *document);
 /* The goals and the nodes to empty that @saved was made for. If it names no goals, all count. */
 struct plan_params plan_saved_request(const json_t *saved, uint32_t removed[PLAN_NODES_MAX]);
 /* The moves of a document, which they borrow from; free() them. NULL: it is no plan, or there is no memory. */

@@ -6,20 +6,19 @@
 
 #include "client/cli/cluster/moves.h"
 #include "client/cli/cluster/plan_document.h"
+#include "client/cli/cluster/plan_file.h"
 #include "client/cli/cluster/planning.h"
 #include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "proto/api/change_review.h"
 #include "proto/api/plan.h"
 #include "proto/api/plan_explain.h"
-#include "proto/base/text.h"
 
 #define GOALS_HELP "what to balance: racks, load, topics, replicas, bytes, leaders (all of them)"
 #define WIDE_HELP "show the reasons and how full the logs get, as on a terminal"
 
-#define PLAN_MAX_BYTES (1u << 30)
-#define PLAN_ADVICE "To make one: cairn rebalance plan --output FILE\n"
 #define BALANCED "No move would improve the cluster's balance."
+#define UNCHANGED "No partition changes."
 #define NO_COPY_LIMIT UINT64_MAX
 
 struct rebalance_args {
@@ -59,40 +58,6 @@ static unsigned parse_goals(const char *text)
         text += length;
     } while (*text++ == ',');
     return goals;
-}
-
-/* NULL: the reason was printed. */
-static json_t *read_plan(const char *file)
-{
-    char errmsg[ERRMSG_SIZE];
-    json_error_t error;
-    json_t *document;
-    char *text;
-
-    if (text_read_file(file, PLAN_MAX_BYTES, &text, errmsg) != 0) {
-        fprintf(stderr, "cairn: %s: %s. " PLAN_ADVICE, escaped(file), errmsg);
-        return NULL;
-    }
-    text_blank_json_comments(text);
-    document = json_loads(text, JSON_REJECT_DUPLICATES, &error);
-    free(text);
-    if (document == NULL) {
-        fprintf(stderr, "cairn: %s, line %d: %s. " PLAN_ADVICE, escaped(file), error.line, escaped(error.text));
-    }
-    return document;
-}
-
-static bool is_for_cluster(const json_t *document, const char *file, const struct cairn_survey *s)
-{
-    const char *cluster = json_string_value(json_object_get(document, "cluster_id"));
-    char id[37];
-
-    id_text(s->cluster_id, id);
-    if (cluster == NULL || strcmp(cluster, id) != 0) {
-        fprintf(stderr, "cairn: %s: this is not a plan for this cluster. " PLAN_ADVICE, escaped(file));
-        return false;
-    }
-    return true;
 }
 
 /* ---- a new plan -------------------------------------------------------------------------------------------------- */
@@ -257,7 +222,8 @@ static const struct arg plan_table[] = {
      "do not move this topic; may contain wildcards; can be repeated"},
     {"max-copy", 0, ARG_SIZE, offsetof(struct rebalance_args, max_copy), "BYTES", "copy at most so much, such as 200G"},
     {"wide", 0, ARG_FLAG, offsetof(struct rebalance_args, wide), NULL, WIDE_HELP},
-    {"output", 'o', ARG_TEXT, offsetof(struct rebalance_args, file), "FILE", "save the plan for \"rebalance apply\""},
+    {"output", 'o', ARG_TEXT, offsetof(struct rebalance_args, file), "FILE",
+     "save the plan for \"rebalance apply\"; - is standard output"},
     {"throttle", 0, ARG_SIZE, offsetof(struct rebalance_args, pace.throttle), "BYTES",
      "estimate the duration with this throttle"},
     {0},
@@ -269,17 +235,21 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
     json_t *document = NULL;
     int rv = cli_begin(cli, command, argc, argv, &a, NULL, NULL);
 
-    output_wrap(cli);
     if (rv >= 0 || (rv = make_plan(cli, &a, &document)) != EXIT_OK) {
         return rv;
     }
-    if (a.file != NULL && json_dump_file(document, a.file, JSON_INDENT(2)) != 0) {
+    if (a.file != NULL && strcmp(a.file, "-") == 0) {
+        json_print(json_incref(document));
+        warnings_print(cli, json_object_get(document, "warnings"));
+        rv = cli->json ? EXIT_OK : planning_check_fit(document, true);
+    } else if (a.file != NULL && json_dump_file(document, a.file, JSON_INDENT(2)) != 0) {
         fprintf(stderr, "cairn: %s cannot be written: %s\n", a.file, strerror(errno));
         rv = EXIT_FAILED;
     } else if (cli->json) {
         json_print(json_incref(document));
     } else {
-        plan_print(cli, document, a.wide, only_required(&a) ? "No partition changes." : BALANCED);
+        output_wrap(cli);
+        plan_print(cli, document, a.wide, only_required(&a) ? UNCHANGED : BALANCED);
         if (json_array_size(json_object_get(document, "moves")) > 0) {
             printf("To run it%s: cairn rebalance apply %s\n",
                    a.file != NULL ? "" : ", save it with --output FILE, and then", a.file != NULL ? a.file : "FILE");
@@ -302,7 +272,18 @@ const struct command command_rebalance_plan = {
     .notes = "It changes nothing. The goals, by priority: free disk space, racks, load, the spread of each topic, replica "
              "counts, bytes, leaders. The plan copies only what they require. With --remove-node or --replicas, it makes "
              "only that change, unless you also give --goals. The first node of a partition is its preferred leader. FILL, "
-             "PEAK and AFTER show how full each log is now, at worst during the moves, and afterwards.",
+             "PEAK and AFTER show how full each log is now, at worst during the moves, and afterwards.\n\n"
+             "In the JSON, each item of \"moves\" has a \"topic\" and a \"partition\", its nodes in \"from\" and "
+             "\"to\", the \"copies\" and \"bytes\" that it needs, and a \"reason\". Its \"id\" and \"revision\" let "
+             "\"rebalance apply\" notice that the partition has changed. You can delete moves, and edit \"to\".\n\n"
+             "\"cluster_id\", \"goals\" and \"removed_nodes\" say what the plan was made for, and \"reason\" says why "
+             "it is needed. Its totals are \"copies\", \"bytes\" and \"seconds\". Each item of \"nodes\" and "
+             "\"racks\" has figures for \"before\" and \"after\", and a node's \"fill_percent\" counts its live data. "
+             "\"load\" compares the busiest node with the mean, and \"too_hot\" lists the partitions that would "
+             "overload any node.\n\n"
+             "\"obstacles\" lists why the plan would be refused, \"unmet\" the goals that it misses, and \"warnings\" "
+             "other risks. \"left_out\" counts the partitions that are moving or unhealthy, and \"new_leaders\" those "
+             "whose load is not known yet. If there are any, or if \"unfinished\" is true, plan again later.",
     .args = plan_table,
     .run = run_plan,
 };
@@ -324,6 +305,19 @@ static const struct arg apply_table[] = {
     {0},
 };
 
+/* Only Kafka's JSON can name a partition that is moving. */
+static void warn_of_replaced_moves(const struct cairn_move *moves, size_t n, json_t *warnings)
+{
+    size_t replaced = 0;
+
+    for (const struct cairn_move *m = moves; m < moves + n; m++) {
+        replaced += m->result.code == 0 && m->was_moving;
+    }
+    if (replaced > 0) {
+        json_array_insert_new(warnings, 0, json_sprintf("This plan replaces moves that were in progress: %zu.", replaced));
+    }
+}
+
 /* @warnings are those of the plan, which people have seen already. */
 static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cairn_move *moves, size_t n,
                      json_t *warnings)
@@ -340,6 +334,7 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
     }
     rv = rv != EXIT_OK ? rv : moves_begin(cli, moves, n, a->dry_run, skipped);
     begun = n - json_array_size(skipped);
+    warn_of_replaced_moves(moves, n, last_warnings);
     if (rv == EXIT_OK && !cli->json && n > 0) {
         printf("Moves that %s: %zu of %zu.%s\n", a->dry_run ? "would begin" : "have begun", begun, n,
                a->no_wait ? " To follow them: cairn rebalance describe --wait" : "");
@@ -362,58 +357,59 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
 }
 
 /* Of a saved plan, only the moves count: it may be old or edited, so its figures are computed again. */
-static int review_file(struct cli *cli, const struct rebalance_args *a, const char *file, const json_t *saved,
-                       const struct cairn_move *moves, size_t n, json_t **review)
+static json_t *review(const struct rebalance_args *a, const struct cairn_survey *s, const json_t *saved,
+                      const struct cairn_move *moves, size_t n)
 {
-    struct cairn_survey *s;
+    uint32_t removed[PLAN_NODES_MAX];
+    struct plan_params request = plan_saved_request(saved, removed);
 
-    cli_answered(cli); /* the time to read a large plan is not the cluster's */
-    int rv = ask_cluster(cli, &s);
-    if (rv != EXIT_OK) {
-        return rv;
-    }
-    if (is_for_cluster(saved, file, s)) {
-        uint32_t removed[PLAN_NODES_MAX];
-        struct plan_params request = plan_saved_request(saved, removed);
-        request.throttle = a->pace.throttle;
-        *review = planning_describe(s, moves, n, request);
-        plan_copy_reasons(saved, *review);
-    } else {
-        rv = EXIT_FAILED;
-    }
-    cairn_survey_free(s);
-    return rv;
+    request.throttle = a->pace.throttle;
+    json_t *shown = planning_describe(s, moves, n, request);
+    plan_copy_reasons(saved, shown);
+    plan_warn_of_fewer_replicas(shown);
+    return shown;
 }
 
-/* @file: where @document is from; NULL: it is new. */
-static int apply(struct cli *cli, const struct rebalance_args *a, const char *file, json_t *document)
+/* @s: the cluster that a saved @document is reviewed for; NULL: it is new. */
+static int apply(struct cli *cli, const struct rebalance_args *a, const struct cairn_survey *s, json_t *document)
 {
     size_t n;
     struct cairn_move *moves = plan_moves(document, &n);
-    json_t *shown = NULL;
-    int rv = EXIT_OK;
 
     if (moves == NULL) {
         fprintf(stderr, "cairn: the moves of this plan cannot be read. To make a new one: cairn rebalance plan\n");
         return EXIT_FAILED;
     }
-    if (file != NULL) {
-        rv = review_file(cli, a, file, document, moves, n, &shown);
-    } else {
-        shown = json_incref(document);
-    }
+    json_t *shown = s != NULL ? review(a, s, document, moves, n) : json_incref(document);
+    const char *if_empty = json_array_size(json_object_get(shown, "goals")) > 0 ? BALANCED : UNCHANGED;
     if (shown != NULL && !cli->json) {
-        plan_print(cli, shown, a->wide, n == 0 ? BALANCED : NULL);
+        plan_print(cli, shown, a->wide, n == 0 ? if_empty : NULL);
         fflush(stdout);
     }
-    if (rv == EXIT_OK) {
-        rv = planning_check_fit(shown, a->force);
-    }
+    int rv = planning_check_fit(shown, a->force);
     if (rv == EXIT_OK) {
         rv = carry_out(cli, a, moves, n, json_object_get(shown, "warnings"));
     }
     json_decref(shown);
     free(moves);
+    return rv;
+}
+
+static int apply_file(struct cli *cli, const struct rebalance_args *a, const char *path)
+{
+    struct cairn_survey *s;
+
+    cli_limit(0); /* the time to read a large plan, or to wait for a pipe, is not the cluster's */
+    json_t *content = plan_file_read(path);
+    cli_answered(cli);
+    int rv = content != NULL ? ask_cluster(cli, &s) : EXIT_FAILED;
+    if (rv == EXIT_OK) {
+        json_t *plan = plan_file_resolve(content, path, s);
+        rv = plan != NULL ? apply(cli, a, s, plan) : EXIT_FAILED;
+        json_decref(plan);
+        cairn_survey_free(s);
+    }
+    json_decref(content);
     return rv;
 }
 
@@ -431,15 +427,12 @@ static int run_apply(struct cli *cli, const struct command *command, int argc, c
     if (rv != EXIT_OK) {
         return rv;
     }
-    const char *file = operands < argc ? argv[operands] : NULL;
-    if (file != NULL) {
-        document = read_plan(file);
-        rv = document != NULL ? EXIT_OK : EXIT_FAILED;
-    } else {
-        rv = make_plan(cli, &a, &document);
+    if (operands < argc) {
+        return apply_file(cli, &a, argv[operands]);
     }
+    rv = make_plan(cli, &a, &document);
     if (rv == EXIT_OK) {
-        rv = apply(cli, &a, file, document);
+        rv = apply(cli, &a, NULL, document);
     }
     json_decref(document);
     return rv;
@@ -449,11 +442,15 @@ const struct command command_rebalance_apply = {
     .name = "rebalance apply",
     .summary = "Run a plan, and follow its moves",
     .operands = "[FILE]",
-    .examples = "  cairn rebalance apply --yes\n  cairn rebalance apply plan.json --throttle 100M --concurrency 4\n",
+    .examples = "  cairn rebalance apply --yes\n  cairn rebalance apply plan.json --throttle 100M --concurrency 4\n"
+                "  cairn rebalance plan --output - | cairn rebalance apply - --yes\n",
     .notes =
         "Without a file it makes a plan. It shows the plan with current figures, and asks. A plan that does not fit "
         "the disks is refused. Partitions that have changed since the plan was "
-        "made are skipped and reported. The moves run in the cluster, so Ctrl-C stops only the progress display.",
+        "made are skipped and reported. The moves run in the cluster, so Ctrl-C stops only the progress display.\n\n"
+        "FILE is a saved plan, or the JSON of kafka-reassign-partitions; - is standard input. You get a warning if it "
+        "lowers a replication factor. Kafka's JSON lists \"partitions\", each with \"topic\", \"partition\" and "
+        "\"replicas\"; \"log_dirs\" may only contain \"any\". One wrong entry there refuses the whole file.",
     .args = apply_table,
     .run = run_apply,
 };
