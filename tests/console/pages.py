@@ -742,6 +742,7 @@ class Tour:
         b.shows(s.nodes[2].kafka_address, s.api("status")["node_version"], where="table")
         b.press("Rebalance")
         b.shows("Bytes moved 0 B")
+        b.shows("Used space now", "Live data now", "Live data after", "→", where=".forecast")
         self.judge("rebalance")
         b.press("Start")
         b.shows("Started")
@@ -749,6 +750,66 @@ class Tour:
         b.shows("move to other nodes")
         b.press("Drain")
         b.shows("drained", where="table")
+
+    def forecast(self):
+        """The figures are made up, so that each has its own value."""
+        b = self.b
+        node = {"node": 1, "rack": MARKUP, "before": {"replicas": 9, "leaders": 3, "bytes": 12e6},
+                "after": {"replicas": 7, "leaders": 3, "bytes": 8e6}, "fill_percent": {"before": 12, "peak": 14, "after": 8}}
+        silent = {"node": 2, "rack": "", "before": node["after"], "after": node["before"]}
+        rows = b.js("""(async (nodes, status) => {
+            const [{forecast}, {show}] = await Promise.all([import('./forecast.js'), import('./html.js')]), box = document.createElement('div')
+            show(box, forecast(nodes, status))
+            return [...box.querySelectorAll('tr')].map(row => [...row.cells].map(cell => cell.textContent.replace(/\\s+/g, ' ').trim()))
+        })(...arguments)""", [node, silent], {"nodes": [{"node": 1, "log_percent": 35, "log_bytes": 35e6}]})
+        same("the forecast", rows, [["Node", "Replicas", "Leaders", "Used space now", "Live data now", "Live data after"],
+                                    ["1 (%s)" % MARKUP, "9 → 7", "3", "35 % (35 MB)", "12 % (12 MB)", "8 % (8 MB, peak 14 %)"],
+                                    ["2", "7 → 9", "3", "unknown", "unknown", "unknown"]])
+
+    def reassignments(self):
+        b, s = self.b, self.s
+
+        def change(button, *says):
+            b.press(button)
+            b.shows(*says, where="dialog")
+            b.submit()
+
+        def move():
+            s.api("moves", "POST", {"goals": [{"topic": "slow", "partition": 0, "nodes": [home % 3 + 1]}]})
+            b.shows("slow/0", where="[aria-label=Reassignments]")
+
+        def nodes_of_slow():
+            return next(p["replicas"] for p in s.api("survey?partitions&limit=0")["partitions"] if p["topic"] == "slow")
+        s.run("topic create slow --partitions 1 --replication 1")
+        s.write("slow", [{"value": os.urandom(50000).hex()} for _ in range(20)])
+        (home,) = nodes_of_slow()
+        b.visit("nodes")
+        b.shows("No partitions are moving")
+        change("Pause", "cairn rebalance pause")
+        b.shows("Moves are paused", "Resume", where="main")
+        move()
+        change("Cancel moves", "1 partition will stay", "Keep them")
+        b.shows("Cancelled 1 move.", "No partitions are moving")
+        same("after the cancel", nodes_of_slow(), [home])
+
+        s.run("config alter copy.unthrottled.bytes=1024 node.%d.leader.replication.throttled.rate=9000000" % home)
+        b.press("Throttle")
+        b.fill("Bytes per second", "fast")
+        b.shows("copy.max.bytes.per.second", where="dialog .note")
+        b.replace("Bytes per second", "1kB")
+        b.shows("33.6 MB/s by default", "1 throttle of single nodes", "stays after the moves", where="dialog")
+        b.submit()
+        b.shows("The throttle is set")
+        move()
+        wait_until("the node has the rate", lambda: s.api("survey", node=home)["throttle_bytes_per_s"] == 1000, 90, 0.2)
+        change("Resume", "cairn rebalance resume")
+        b.shows("to 1 kB/s per node. To lift it: cairn config alter copy.max.bytes.per.second=", "Pause", where="main")
+        self.judge("reassignments")
+        change("Throttle", "1 kB/s, also for repairs")
+        b.shows("The throttle is lifted", "No partitions are moving")
+        same("after the move", nodes_of_slow(), [home % 3 + 1])
+        s.run("config alter copy.unthrottled.bytes=")
+        s.run("topic delete slow --purge")
 
     def log_dirs(self):
         b = self.b
@@ -870,7 +931,7 @@ def served_bytes(s, files):
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
-               commands_in_findings subjects_of_findings navigation field_columns undelete settings share_group backup erasure produce resend transactions mirrors nodes log_dirs dead_letters
+               commands_in_findings subjects_of_findings navigation field_columns undelete settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")

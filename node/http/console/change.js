@@ -9,10 +9,10 @@ const TYPING_MS = 300
 const dialog = document.querySelector('dialog')
 let current = null, cluster
 
-// preview(values) returns {facts, command, run}, and perhaps `warning`, `obstacle`, or `confirm`: the name that must be
-// typed, because data would be lost. run() returns a sentence that says what was done.
-export function change({title, verb, values = {}, fields = () => '', preview}) {
-  current = {title, verb, values, fields, preview}
+// preview(values) returns {facts, command, run}, and perhaps `picture`, `warning`, `obstacle`, or `confirm`: the name that
+// must be typed, because data would be lost. run() returns a sentence that says what was done.
+export function change({title, verb, dismiss = 'Cancel', values = {}, fields = () => '', preview}) {
+  current = {title, verb, dismiss, values, fields, preview}
   dialog.replaceChildren()
   draw()
   dialog.showModal()
@@ -63,7 +63,7 @@ async function run(c) {
   redraw()
 }
 
-const outlook = plan => html`${plan.facts && facts(plan.facts)}${note(plan.obstacle || plan.warning)}
+const outlook = plan => html`${plan.facts && facts(plan.facts)}${plan.picture}${note(plan.obstacle || plan.warning)}
   ${plan.command && same(plan.command)}`
 
 export function paintChange() {
@@ -72,7 +72,7 @@ export function paintChange() {
     <h2 id="change-title">${c.title}</h2><p class="soft">${cluster?.cluster_name && html`<b>${cluster.cluster_name}</b> · `}Cluster ${cluster?.cluster_id} at ${location.host}</p><div class="fields">${c.fields(c.values)}</div>
     <div aria-live="polite">${plan ? outlook(plan) : html`<p class="apart soft">Checking…</p>`}${note(c.error, 'bad')}</div>
     <div class="apart">${plan?.confirm && !plan.obstacle && field(html`<span>To confirm, type <b>${plan.confirm}</b></span>`, 'typed')}</div>
-    <div class="row">${button(c.running ? 'Close' : 'Cancel', () => dialog.close(), 'sp')}
+    <div class="row">${button(c.running ? 'Close' : c.dismiss, () => dialog.close(), 'sp')}
       <button class="go ${plan?.confirm && 'risk'}" ${!isReady(c) && 'disabled'}>${c.running ? 'Working…' : c.verb}</button></div></form>`)
 }
 

@@ -1,16 +1,14 @@
 // Nodes with their disks and leaders; drain and rebalance.
-import {action, actions, bar, button, bytes, capped, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note, paged,
-  paging, post, remove, same, seconds, table, unknown, use} from './common.js'
+import {action, actions, bar, button, bytes, capped, change, column, count, dot, empty, filter, get, head, html, loaded, many, none, note,
+  post, remove, same, table, unknown, use} from './common.js'
+import {reassignments, rebalance, useMoves} from './rebalance.js'
 import {needsOnCluster} from './rights.js'
 
 const LOG_WARNS_PERCENT = 80
-const MOVES_AT_ONCE = 500
 const SMALL_CLUSTER_NODES = 16
-const CHANGES_SHOWN = 8
 
 export const isLarge = nodes => nodes.length > SMALL_CLUSTER_NODES
 export const nodeLink = id => html`<a href="#/nodes/${id}">${id}</a>`
-export const useMoves = () => use(`survey?moving=true&${paging()}`)
 export const stateOf = n => !n.alive ? dot('error', 'down') : n.leaving ? dot('warning', 'decommissioning')
   : n.drained ? dot('warning', 'drained') : dot('ok', 'up')
 
@@ -33,15 +31,6 @@ const logColumn = of => ['Log', 'n', item => [of(item).text, bar(of(item).share,
 export const capacity = html`<p class="soft apart">A log's capacity is its room for records: <code>log.max.bytes</code> minus
   <code>log.reserve.bytes</code> for each shard, or what the disk has left. For example, 1 GiB minus the default reserve of 512 MiB is 537 MB.</p>`
 
-export const moves = ({data, total}) => html`<div>${total > 0 && html`<h2>Reassignments</h2>${paged('Reassignments', [
-  ['Partition', '', p => `${p.topic}/${p.partition}`, 'topic'],
-  ['From', '', p => p.origin.join(', ')],
-  ['To', '', p => p.replicas.join(', ')],
-  ['State', 'rest', p => p.why ? dot('warning', p.why) : p.move],
-  ['Remaining', 'n', p => bytes(p.led ? p.left_bytes : null), 'left_bytes'],
-  ['Time left', 'n', p => seconds(p.bytes_per_s ? p.left_bytes / p.bytes_per_s : null)],
-], data.partitions, total)}`}</div>`
-
 const drain = ({node, drained}) => change({
   title: `${drained ? 'Undrain' : 'Drain'} node ${node}`,
   verb: drained ? 'Undrain' : 'Drain',
@@ -60,46 +49,6 @@ const drain = ({node, drained}) => change({
 })
 
 export const drainButton = n => action(n.drained ? 'Undrain' : 'Drain', 'node ' + n.node, needsOnCluster('alter', () => drain(n)))
-
-// A partition that has changed since the plan was shown stays where it is.
-async function begin(moves) {
-  const goals = moves.map(m => ({topic: m.topic, partition: m.partition, nodes: m.to, if_group: m.id, if_revision: m.revision}))
-  const refused = []
-  while (goals.length) refused.push(...(await post('moves', {goals: goals.splice(0, MOVES_AT_ONCE)})).results.filter(r => r.error))
-  if (refused.length) throw new Error(`${count(refused.length)} of ${many(moves.length, 'move')} did not start: ${refused[0].text}`)
-  return `Started ${many(moves.length, 'move')}.`
-}
-
-// Of a large cluster, only the nodes that change most.
-function changes(nodes) {
-  const by = ({before: a, after: b}) => Math.abs(a.replicas - b.replicas) + Math.abs(a.leaders - b.leaders), changed = nodes.filter(by)
-  const shown = isLarge(nodes) ? changed.sort((a, b) => by(b) - by(a)).slice(0, CHANGES_SHOWN) : nodes
-  return [...shown.map(({node, before: a, after: b, fill_percent: fill}) => [`Node ${node}`,
-    `${a.replicas} → ${b.replicas} replicas, ${a.leaders} → ${b.leaders} leaders, ${bytes(a.bytes)} → ${bytes(b.bytes)}` +
-    (fill ? `, ${fill.before} → ${fill.after} % full (at most ${fill.peak} %)` : '')]),
-  changed.length > shown.length && ['Other nodes', `${changed.length - shown.length} change less`]]
-}
-
-const rebalance = () => change({
-  title: 'Rebalance replicas across nodes',
-  verb: 'Start',
-  async preview() {
-    const plan = await get('rebalance'), topics = [...new Set(plan.moves.map(m => m.topic))]
-    const leftOut = plan.left_out > 0 && `Skipped (moving or under-replicated): ${many(plan.left_out, 'partition')}.`
-    return {
-      facts: [['Moves', count(plan.moves.length)], ['Bytes moved', `${bytes(plan.bytes)}, in about ${seconds(plan.seconds)}`],
-        topics.length && ['Topics', topics.slice(0, 8).join(', ') + (topics.length > 8 ? ` and ${topics.length - 8} more` : '')],
-        plan.moves.length && ['Reasons', [...new Set(plan.moves.map(m => m.reason))].join(', ')],
-        ...changes(plan.nodes),
-        plan.unmet.length && ['Goals not met', plan.unmet.slice(0, CHANGES_SHOWN).map(u => u.text).join(' ')],
-        plan.unfinished && ['Afterwards', 'Rebalance again: further moves need the space that these free.']],
-      obstacle: !plan.moves.length && `No move would improve the balance. ${leftOut || ''}`,
-      warning: [...plan.warnings, leftOut].filter(Boolean).join(' '),
-      command: 'cairn rebalance apply',
-      run: () => begin(plan.moves),
-    }
-  },
-})
 
 // A filter is a rack, a node or a state. If it is none of these, it is a part of an address.
 function matching(all, text) {
@@ -138,5 +87,5 @@ export function nodes({q}) {
       ['Release', '', n => own(n)?.node_version ?? unknown],
       actions(drainButton),
     ], matching(all, q.find)))}</div><p class="soft apart">Leaders and replicas include the internal partitions, which store consumer offsets and transactions.</p>
-    ${capacity}${logDirs(matching(list.data ?? [], q.find).map(own))}${moves(survey)}${same('cairn node list')}`
+    ${capacity}${logDirs(matching(list.data ?? [], q.find).map(own))}${reassignments(survey)}${same('cairn node list')}`
 }

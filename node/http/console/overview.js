@@ -3,7 +3,8 @@ import {bar, count, dot, figure, head, html, loaded, many, none, note, perSecond
   useHistory} from './common.js'
 import {countLettersOnce, findingList} from './findings.js'
 import {groupLink} from './groups.js'
-import {capacity, diskOf, isLarge, moves, stateOf, useMoves} from './nodes.js'
+import {capacity, diskOf, isLarge, stateOf} from './nodes.js'
+import {reassignments, useMoves} from './rebalance.js'
 
 const CELLS_MAX = 96
 const latency = ms => ms == null ? unknown : ms === 0 ? 'no writes' : `${+ms.toPrecision(2)} ms`
@@ -89,5 +90,5 @@ export function overview() {
     <h2>Needs attention</h2>${loaded(check, data => problems(data, all))}
     <h2>Replica placement</h2>${loaded(use('nodes'), nodes => (isLarge(nodes) ? rackMap : map)(nodes, status, survey))}
     <details><summary>Why a log holds less than log.max.bytes</summary>${capacity}</details>
-    ${moves(survey)}${same('cairn cluster check')}`
+    <div>${survey.total > 0 && reassignments(survey)}</div>${same('cairn cluster check')}`
 }

@@ -77,7 +77,7 @@ function sorted(columns, items) {
 export const column = (title, kind, key, format = plain) => [title, kind, item => format(item[key]), key]
 
 function heading([title, kind, , key]) {
-  const {sort, desc} = place().q, isSorted = title === sort, descends = isSorted ? !desc : /^n\b/.test(kind)
+  const {sort, desc} = place().q, isSorted = key && title === sort, descends = isSorted ? !desc : /^n\b/.test(kind)
   return html`<th class="${kind.replace('mono', '')}" ${isSorted && html`aria-sort="${desc ? 'de' : 'a'}scending"`}>${
     key ? html`<a href="${linkWith({sort: title, desc: descends || null, skip: null})}">${title}</a>` : title}</th>`
 }
