@@ -65,6 +65,8 @@ uint32_t control_former_shards(const struct control *c, uint64_t group);
 /* Whether @n leaves or is dead, and something keeps the cluster from emptying it. @why says what, and @help is the
  * command that helps; both have ERRMSG_SIZE. */
 bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help);
+/* The same if the cause is a lack of room for its replicas. Only the leader of the metadata group knows that. */
+bool control_node_lacks_room(const struct control *c, const struct metadata_node *n, char *why, char *help);
 
 /* The nodes that are being emptied, because they leave or are dead. */
 struct control_evacuation {
@@ -79,6 +81,8 @@ struct control_target {
     uint64_t revision;                     /* of the partition, when the plan was made */
     uint32_t nodes[METADATA_REPLICAS_MAX]; /* the preferred leader first */
     uint32_t n_nodes;
+    uint64_t missing_bytes; /* not 0: the size of a replica. @nodes keeps one that should leave, because no copy fits */
+    bool is_stalled;        /* its move was waiting for room */
 };
 /* Takes over @targets, which are from malloc(). */
 void control_set_targets(struct control *c, uint64_t evacuation_id, struct control_target *targets, size_t n);

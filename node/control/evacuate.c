@@ -1,7 +1,8 @@
 /* Empties nodes that are being decommissioned or are dead. The leader of the metadata group gives their partitions new
  * goals, a few at a time, and they move like any others. It removes a decommissioned node when nothing is left there.
  * Each round looks at the metadata anew. It follows the targets of a plan that knows the sizes and the free space, and
- * where it has none, it ranks the nodes without these. */
+ * where it has none, it ranks the nodes without these. A replica for which the plan has found no room stays. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,8 @@
 #include "node/control/placement.h"
 #include "node/control/recover.h"
 #include "node/fsm/metadata/cluster_config.h"
+
+#define MB 1000000
 
 /* The nodes as one round sees them. A node counts as alive only if it can take replicas. */
 struct round {
@@ -238,6 +241,10 @@ static bool extend(struct round *r, const struct metadata_partition *p, struct c
         m->nodes[m->n_nodes++] = planned;
         return true;
     }
+    const struct control_target *target = target_of(r, p);
+    if (target != NULL && target->missing_bytes > 0) {
+        return false;
+    }
     return placement_extend(r->nodes, r->n, m->n_nodes, m->n_nodes + 1, p->group, m->nodes) &&
            find(r, m->nodes[m->n_nodes++])->alive;
 }
@@ -343,33 +350,69 @@ static void propose_moves(struct control *c, struct control_move *moves, uint32_
     cairn__command__metadata_command__free_unpacked(command, NULL);
 }
 
-static void move_some(struct control *c, struct round *r)
+/* A move that waits for a node or for room keeps no other partition waiting. */
+static bool is_running(struct round *r, const struct metadata_partition *p)
 {
+    if (!p->automatic || !is_led(r->control, p) || stuck_target(r, p) != NULL) {
+        return false;
+    }
+    const struct control_target *target = target_of(r, p);
+    return target == NULL || !target->is_stalled || target->revision != p->revision;
+}
+
+/* Whether the next failure would take @p offline. */
+static bool is_at_risk(const struct control *c, const struct metadata_partition *p)
+{
+    uint32_t nodes[METADATA_REPLICAS_MAX];
+    uint32_t n = metadata_partition_origin(p, nodes);
+    uint32_t alive = 0;
+
+    for (uint32_t i = 0; i < n; i++) {
+        alive += cluster_node_alive(c->cluster, nodes[i]);
+    }
+    return alive <= n / 2 + 1;
+}
+
+struct batch {
     struct control_move moves[CONTROL_EVACUATE_BATCH];
+    uint32_t n;
+    uint32_t running; /* moves that have begun earlier */
+};
+
+/* Adds the partitions that are @at_risk, or the others. */
+static void fill_batch(struct round *r, struct batch *b, bool at_risk)
+{
+    const struct control *c = r->control;
     const struct metadata_topic *counted = NULL;
-    uint32_t running = 0;
-    uint32_t n = 0;
 
     metadata_for_each_stored_partition (p, c->metadata) {
-        running += p->automatic && is_led(c, p) && stuck_target(r, p) == NULL;
-        if (p->replicas[0].node != p->preferred_node) {
-            find(r, p->replicas[0].node)->leaders++; /* it will be preferred after the move */
-        }
-    }
-    metadata_for_each_stored_partition (p, c->metadata) {
-        uint32_t node = n + (p->moves ? 0 : running) < CONTROL_EVACUATE_BATCH ? next_to_go(r, p) : 0;
-        if (node == 0 || !is_led(c, p)) {
+        uint32_t node = b->n + (p->moves ? 0 : b->running) < CONTROL_EVACUATE_BATCH ? next_to_go(r, p) : 0;
+        if (node == 0 || !is_led(c, p) || is_at_risk(c, p) != at_risk) {
             continue;
         }
         if (counted != p->topic) {
             counted = p->topic;
             placement_begin_topic(r->nodes, r->n, counted);
         }
-        if (goal_without(r, p, node, &moves[n])) {
-            n++;
+        if (goal_without(r, p, node, &b->moves[b->n])) {
+            b->n++;
         }
     }
-    propose_moves(c, moves, n);
+}
+
+static void move_some(struct control *c, struct round *r)
+{
+    struct batch b = {.n = 0};
+
+    metadata_for_each_stored_partition (p, c->metadata) {
+        b.running += is_running(r, p);
+        if (p->replicas[0].node != p->preferred_node) {
+            find(r, p->replicas[0].node)->leaders++; /* it will be preferred after the move */
+        }
+    }
+    fill_batch(r, &b, true);
+    fill_batch(r, &b, false);
+    propose_moves(c, b.moves, b.n);
 }
 
 /* True: the removal of a node is proposed. */
@@ -428,6 +471,7 @@ bool evacuate_needless(const struct control *c, const struct metadata_partition 
     return needless;
 }
 
+#define RAISE_LIMIT "; or, at the risk of full logs: cairn config alter copy.max.fill.percent=PERCENT"
 #define CHECK_MACHINE "check the machine and the network (firewall, MTU) of node %u"
 
 /* A decommission is no remedy for a network fault. */
@@ -479,6 +523,35 @@ static bool partition_waits(struct round *r, const struct metadata_partition *p,
     return true;
 }
 
+bool control_node_lacks_room(const struct control *c, const struct metadata_node *n, char *why, char *help)
+{
+    int64_t percent = cluster_config_number(c->metadata, CLUSTER_CONFIG_COPY_FILL);
+    uint64_t bytes = 0;
+    uint32_t replicas = 0;
+
+    if (!n->leaving && !control_node_dead(c, n)) {
+        return false;
+    }
+    for (size_t i = 0; i < c->evacuate.n_targets; i++) {
+        const struct control_target *target = &c->evacuate.targets[i];
+        if (target->missing_bytes > 0 && target_has(target, n->node)) {
+            bytes += target->missing_bytes;
+            replicas++;
+        }
+    }
+    if (replicas == 0) {
+        return false;
+    }
+    (void)snprintf(why, ERRMSG_SIZE,
+                   "the other nodes lack %" PRIu64 " MB for %u of its replicas, because copies fill a log only up to "
+                   "%" PRId64 " %%",
+                   (bytes + MB - 1) / MB, replicas, percent);
+    (void)snprintf(help, ERRMSG_SIZE, "%sadd a node; or: free space on the other nodes%s",
+                   n->leaving ? "" : "bring back the missing nodes; or: ",
+                   percent < 100 ? RAISE_LIMIT : "");
+    return true;
+}
+
 bool control_node_waits(const struct control *c, const struct metadata_node *n, char *why, char *help)
 {
     struct round r;
@@ -490,6 +563,9 @@ bool control_node_waits(const struct control *c, const struct metadata_node *n, 
     if (!must_go(&r, n->node) && find(&r, n->node)->replicas > 0) {
         snprintf(why, ERRMSG_SIZE, "%s", r.held);
         snprintf(help, ERRMSG_SIZE, may_be_cut_off(c, n->node) ? CHECK_MACHINE : "cairn node decommission %u", n->node);
+        return true;
+    }
+    if (control_node_lacks_room(c, n, why, help)) {
         return true;
     }
     metadata_for_each_stored_partition (p, c->metadata) {

@@ -13,8 +13,8 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/shard/partition/partition_lag.h"
+#include "proto/base/copy_limit.h"
 #include "proto/base/mutant.h"
-#include "raft/wal/wal.h"
 
 #define RENEWAL_DELAY_MAX_MS 1000 /* no voter is removed if its copy would wait longer for the throttle */
 
@@ -50,7 +50,6 @@ struct members_op {
     bool taken; /* the step was taken, or is confirmed by a majority */
     bool probing; /* the step waits for @probe */
     uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
-    bool is_urgent; /* the partition loses a replica on a dead node, or takes no records because logs are full */
 };
 
 /* ---- on the shard of the group --------------------------------------------------------------------------------- */
@@ -261,16 +260,6 @@ static void pace(struct members_op *op, struct group *g)
                   (health.left_bytes == 0 || health.vain_ms >= CONTROL_MOVES_VAIN_MS);
 }
 
-static bool replaces_dead_replica(const struct members_op *op)
-{
-    for (const struct metadata_replica *r = op->view.listed; r < op->view.listed + op->view.n_listed; r++) {
-        if (r->removing && !r->adding && find_living(op, r->node) == NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Chooses another step if the replica that would be added has no space reserved. Coordinators need none, because they
  * can use the reserve of a full log (I8), and a partition without records is like a new one. */
 static void check_room(struct members_op *op, struct shard *shard, struct group *g)
@@ -278,7 +267,6 @@ static void check_room(struct members_op *op, struct shard *shard, struct group 
     struct replica_size size = replica_size_of(shard, op->group);
 
     op->copy_bytes = op->reserves && size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
-    op->is_urgent = replaces_dead_replica(op) || group_full_voter(g) != 0 || wal_accepts(shard_wal(shard)) != 0;
     if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
         return;
     }
@@ -382,6 +370,27 @@ static bool report(struct members_op *op)
     return op->step.kind == MOVE_CANCEL && propose_cancel(op);
 }
 
+static bool replaces_dead_replica(const struct members_op *op)
+{
+    for (const struct metadata_replica *r = op->view.listed; r < op->view.listed + op->view.n_listed; r++) {
+        if (r->removing && !r->adding && find_living(op, r->node) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint32_t max_percent(const struct members_op *op, const struct metadata_replica *r)
+{
+    const struct metadata_fsm *m = op->control->metadata;
+    const struct metadata_node *target = metadata_fsm_node(m, r->node);
+    struct copy_facts copy = {.is_in_place = !r->adding,
+                              .replaces_dead = replaces_dead_replica(op),
+                              .to_substitute = target != NULL && target->is_substitute};
+
+    return (uint32_t)copy_max_percent((int)cluster_config_number(m, CLUSTER_CONFIG_COPY_FILL), copy);
+}
+
 /* For the copies that are under way, and for those that wait only for space. */
 static void reserve_space(struct members_op *op)
 {
@@ -391,7 +400,7 @@ static void reserve_space(struct members_op *op)
                                     .replica = r->replica,
                                     .node = r->node,
                                     .bytes = op->copy_bytes,
-                                    .max_percent = r->adding && !op->is_urgent ? WAL_LEVEL_MOVE : WAL_LEVEL_REPAIR,
+                                    .max_percent = max_percent(op, r),
                                     .has_begun = member_of(&op->view, r) != NULL};
         if (!r->removing && !is_voter(&op->view, r) && (copy.has_begun || op->view.lacks_room[i])) {
             reserve_request(op->control, &copy);

@@ -2,7 +2,7 @@
 #ifndef CAIRN_FSM_CLUSTER_FEATURES_H
 #define CAIRN_FSM_CLUSTER_FEATURES_H
 
-#define METADATA_COMMAND_VERSION 13 /* newest command version that this program knows */
+#define METADATA_COMMAND_VERSION 14 /* newest command version that this program knows */
 
 enum cluster_feature_version {
 #define X(NAME, version, description) NAME = (version),

@@ -62,6 +62,7 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
         nodes[i].alive = service_node_presumed_alive(s, from->node);
         nodes[i].leaving = from->leaving;
         nodes[i].drained = from->drained;
+        nodes[i].substitute = from->is_substitute;
         out->nodes[out->n_nodes++] = &nodes[i];
     }
     return out->n_nodes == n;
@@ -189,6 +190,8 @@ static bool list_decisions(struct survey_request *r, Cairn__Native__SurveyRespon
 
     out->margin_percent =
         (uint32_t)cluster_config_number(service_metadata(r->survey.service), CLUSTER_CONFIG_REBALANCE_MARGIN);
+    out->max_fill_percent =
+        (uint32_t)cluster_config_number(service_metadata(r->survey.service), CLUSTER_CONFIG_COPY_FILL);
     out->auto_state = (char *)(uintptr_t)status->state;
     out->auto_why = (char *)(uintptr_t)status->why;
     out->decisions = take(r, status->n_decisions, sizeof *out->decisions);

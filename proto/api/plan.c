@@ -5,10 +5,12 @@
 #include <sys/param.h>
 
 #include "proto/api/plan_explain.h"
+#include "proto/base/mutant.h"
 #include "proto/base/uuid.h"
 
 #define MOVES_PER_S 8 /* that a node finishes if there is nothing to copy */
 #define LOG_MAX_BYTES (INT64_C(1) << 55) /* an unlimited log counts as this large, so that sums do not overflow */
+#define SUBSTITUTE_FILL_PERCENT 95 /* up to which a substitute is filled even if the other nodes are emptier */
 #define OLD_NODES_MARGIN_PERCENT 15 /* they do not know rebalance.margin.percent */
 
 /* ---- from the survey to the planner ------------------------------------------------------------------------------ */
@@ -158,6 +160,7 @@ static bool take_survey(struct plan *plan, const Cairn__Native__SurveyResponse *
 {
     *plan = (struct plan){.partitions = calloc(s->n_partitions + 1, sizeof *plan->partitions),
                           .margin_percent = s->margin_percent != 0 ? s->margin_percent : OLD_NODES_MARGIN_PERCENT,
+                          .max_fill_percent = s->max_fill_percent != 0 ? (int)s->max_fill_percent : ROOM_FIT_PERCENT,
                           .limits_copies = request->limits_copies,
                           .copy_bytes_max = request->copy_bytes_max};
     if (plan->partitions == NULL) {
@@ -169,7 +172,59 @@ static bool take_survey(struct plan *plan, const Cairn__Native__SurveyResponse *
     }
     plan_count(plan);
     count_lacking_bytes(plan, s);
+    for (uint32_t i = 0; i < plan->n_nodes; i++) { /* the metadata marks an empty node only once another is missing */
+        struct plan_node *n = &plan->nodes[i];
+        n->substitute = s->nodes[i]->substitute || n->replicas[0] + n->replicas[1] == 0;
+    }
     return true;
+}
+
+/* The size of a dead node's log is not known. Its substitute is taken to be smaller if it would be filled beyond the
+ * limit and still leave replicas without a place, or if it would be almost full although no other node is. */
+static bool has_too_small_substitute(const struct plan *plan)
+{
+    int others_percent = SUBSTITUTE_FILL_PERCENT - PLAN_NOISE_PERCENT;
+    int substitute_percent = 0;
+    bool lacks_room = false;
+
+    for (const struct plan_node *n = plan->nodes; n < plan->nodes + plan->n_nodes; n++) {
+        if (n->usable && n->substitute) {
+            substitute_percent = MAX(substitute_percent, plan_fill_percent(n, 0));
+        } else if (n->usable) {
+            others_percent = MAX(others_percent, plan_fill_percent(n, 0));
+        }
+    }
+    for_each_partition (p, plan) {
+        lacks_room |= p->lacks_room;
+    }
+    return substitute_percent > plan->max_fill_percent &&
+           (lacks_room || substitute_percent > others_percent + PLAN_NOISE_PERCENT) &&
+           !MUTANT(HEAL_FILLS_SMALL_SUBSTITUTE);
+}
+
+bool plan_evacuation(struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *nodes, size_t n_nodes)
+{
+    const struct plan_params request = {.removed = nodes, .n_removed = n_nodes};
+
+    if (!take_survey(plan, s, &request)) {
+        return false;
+    }
+    plan->only_fitting = true;
+    if (!plan_make(plan, 0)) {
+        return false;
+    }
+    if (!has_too_small_substitute(plan)) {
+        return true;
+    }
+    free(plan->partitions);
+    if (!take_survey(plan, s, &request)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        plan->nodes[i].substitute = false;
+    }
+    plan->only_fitting = true;
+    return plan_make(plan, 0);
 }
 
 /* The cluster refuses a move that names a node twice, or an unknown one. */

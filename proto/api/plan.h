@@ -27,4 +27,10 @@ struct plan_params {
 /* @s is merged, and has all partitions. The plan fits if its array "obstacles" is empty. NULL: out of memory. */
 json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request);
 
+/* Where self-healing and decommissioning put the replicas of @nodes, and which of them do not fit (@lacks_room). The
+ * nodes and partitions of @plan are in the order of @s. To learn what the loss of a running node would do, clear its
+ * "alive" and "answered" in @s. The caller frees plan.partitions, also after a failure. False: out of memory. */
+struct plan;
+bool plan_evacuation(struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *nodes, size_t n_nodes);
+
 #endif

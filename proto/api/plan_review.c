@@ -71,8 +71,8 @@ static uint32_t bypassed_node(const struct plan *plan, const struct plan_partiti
         return PLAN_NODES_MAX;
     }
     set128_for_each (i, plan_better_racks(plan, p, added) & ~p->had) {
-        if (plan_room(&plan->nodes[i], ROOM_FIT_PERCENT) > most) {
-            most = plan_room(&plan->nodes[i], ROOM_FIT_PERCENT);
+        if (plan_room(&plan->nodes[i], plan->max_fill_percent) > most) {
+            most = plan_room(&plan->nodes[i], plan->max_fill_percent);
             roomiest = i;
         }
     }
@@ -111,28 +111,22 @@ static void review_node(const struct review *r, uint32_t node, bool receives, in
     }
 }
 
-static bool replaces_dead_replica(const struct plan *plan, const struct plan_partition *p)
-{
-    set128_for_each (i, p->had & ~p->nodes) {
-        if (plan->nodes[i].down) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void review_room(const struct review *r, unsigned goals)
 {
     int64_t bypassed_bytes[PLAN_NODES_MAX] = {0};
     struct tally unmeasured = {0};
     set128 receivers = 0;
-    set128 ordinary_receivers = 0;
+    int max_percent[PLAN_NODES_MAX]; /* the lowest limit of a receiver's copies */
 
+    for (uint32_t i = 0; i < r->plan->n_nodes; i++) {
+        max_percent[i] = 100;
+    }
     for_each_partition (p, r->plan) {
         set128 added = p->nodes & ~p->had;
         set128 bypassed = 0;
         set128_for_each (i, added) {
             uint32_t node = bypassed_node(r->plan, p, i);
+            max_percent[i] = MIN(max_percent[i], plan_max_percent(r->plan, i, p->had & ~p->nodes));
             if (node != PLAN_NODES_MAX && !set128_has(bypassed, node)) {
                 bypassed |= set128_of(node);
                 bypassed_bytes[node] += plan_log_bytes(p);
@@ -142,13 +136,11 @@ static void review_room(const struct review *r, unsigned goals)
             tally_add(r, &unmeasured, p);
         }
         receivers |= added;
-        ordinary_receivers |= replaces_dead_replica(r->plan, p) ? 0 : added;
     }
     for (uint32_t i = 0; i < r->plan->n_nodes; i++) {
         if (set128_has(receivers, i) || bypassed_bytes[i] > 0 || ((goals & PLAN_BYTES) && r->plan->nodes[i].usable)) {
-            bool only_repairs = !set128_has(ordinary_receivers, i) && bypassed_bytes[i] == 0;
             review_node(r, i, set128_has(receivers, i), bypassed_bytes[i],
-                        only_repairs ? ROOM_REPAIR_PERCENT : ROOM_FIT_PERCENT);
+                        bypassed_bytes[i] > 0 ? r->plan->max_fill_percent : max_percent[i]);
         }
     }
     add_tally(r, PLAN_ROOM, &unmeasured, "Partitions of unknown size, because no leader has answered");

@@ -42,6 +42,7 @@ struct plan_node {
     bool drained; /* it takes nothing, unless a required change has no better node */
     bool closed;  /* it is being decommissioned, and takes nothing at all */
     bool leaving; /* the plan empties it */
+    bool substitute; /* see struct copy_facts */
     int64_t log_bytes; /* that it cannot free by itself; then the result */
     int64_t log_bytes_max;
     int64_t fragmented_bytes; /* of @log_bytes: dead, but in files that the cleaner leaves alone */
@@ -73,6 +74,7 @@ struct plan_partition {
     int64_t burst_leader_load;
     /* results */
     uint32_t had_leader;
+    bool lacks_room;       /* with plan.only_fitting: it keeps a replica that should leave, because no copy fits */
     enum plan_goal reason; /* of its first copy, or else of its change of leader */
 };
 
@@ -83,6 +85,8 @@ struct plan {
     uint32_t n_partitions;
     uint32_t n_topics;
     uint32_t margin_percent; /* how far a node's load may be above the mean */
+    int max_fill_percent;    /* copy.max.fill.percent */
+    bool only_fitting;       /* required changes that do not fit are left out */
     bool only_keeps_topics;  /* PLAN_TOPICS restricts the other goals, and copies nothing itself */
     bool limits_copies;      /* to @copy_bytes_max */
     int64_t copy_bytes_max;
@@ -101,6 +105,8 @@ void plan_count(struct plan *plan);
 void plan_assign(struct plan *plan, struct plan_partition *p, set128 nodes, uint32_t leader);
 /* What the node can take until its log is @percent full. Negative: it is fuller. */
 int64_t plan_room(const struct plan_node *n, int percent);
+/* How full @node may become if it gets a replica in place of those on the nodes @gone. */
+int plan_max_percent(const struct plan *plan, uint32_t node, set128 gone);
 /* The usable nodes that would spread @p over more racks, in place of its replica on @from. */
 set128 plan_better_racks(const struct plan *plan, const struct plan_partition *p, uint32_t from);
 /* Of the usable nodes. */
@@ -110,8 +116,8 @@ int64_t plan_mean_load(const struct plan *plan);
 int64_t plan_load_limit(const struct plan *plan, int thirds);
 /* How many bytes each node has beyond its share, which goes by the size of its log. Returns the margin. */
 int64_t plan_surpluses(const struct plan *plan, int64_t out[PLAN_NODES_MAX]);
-/* @goals: a sum of enum plan_goal; 0: only the required changes. These are made even if they do not fit, as far as there
- * are nodes. False: out of memory. */
+/* @goals: a sum of enum plan_goal; 0: only the required changes. These are made as far as there are nodes, and
+ * unless plan.only_fitting is set, even if they do not fit. False: out of memory. */
 bool plan_make(struct plan *plan, unsigned goals);
 
 static inline int64_t plan_log_bytes(const struct plan_partition *p)

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "proto/api/planner_internal.h"
+#include "proto/base/mutant.h"
 
 static node_rank replica_rank(const struct plan *plan, const struct plan_partition *p, set128 nodes, uint32_t node)
 {
@@ -42,26 +43,39 @@ static uint32_t worst_node(const struct plan *plan, const struct plan_partition 
 
 /* ---- required changes -------------------------------------------------------------------------------------------- */
 
-/* A copy to a node without room would never begin, and a replica in a shared rack is better than none. */
-static uint32_t node_to_add(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
+/* A copy to a node without room would never begin, and a replica in a shared rack is better than none. Nodes reserve no
+ * space for coordinators and empty partitions. PLAN_NO_NODE: the replica is left out. */
+static uint32_t node_to_add(const struct plan *plan, struct plan_partition *p, set128 nodes, set128 candidates)
 {
+    set128 running = 0;
     set128 fitting = 0;
 
     set128_for_each (i, candidates) {
         const struct plan_node *n = &plan->nodes[i];
-        if (!n->down && (!n->usable || plan_log_bytes(p) <= plan_room(n, ROOM_FIT_PERCENT))) {
-            fitting |= set128_of(i);
-        }
+        bool fits = !n->usable || plan_log_bytes(p) <= plan_room(n, plan_max_percent(plan, i, p->nodes & ~nodes));
+        running |= (set128)!n->down << i;
+        fitting |= (set128)(!n->down && fits) << i;
     }
-    return best_node(plan, p, nodes, fitting != 0 ? fitting : candidates);
+    if (fitting != 0) {
+        return best_node(plan, p, nodes, fitting);
+    }
+    if (!plan->only_fitting) {
+        return best_node(plan, p, nodes, candidates);
+    }
+    p->lacks_room = running != 0 && !p->coordinator && plan_log_bytes(p) > 0;
+    return p->lacks_room ? PLAN_NO_NODE : best_node(plan, p, nodes, running);
 }
 
 static void require(struct plan *plan, struct plan_partition *p, int replication, set128 staying, set128 open)
 {
     set128 nodes = p->nodes & staying;
 
-    while (set128_count(nodes) < replication && (open & ~nodes) != 0) {
-        nodes |= set128_of(node_to_add(plan, p, nodes, open & ~nodes));
+    while (set128_count(nodes) < replication) {
+        uint32_t node = node_to_add(plan, p, nodes, open & ~nodes);
+        if (node == PLAN_NO_NODE) {
+            break;
+        }
+        nodes |= set128_of(node);
     }
     if (set128_count(nodes) < replication) {
         nodes |= p->nodes; /* too few nodes stay, and no replica is given up for that */
@@ -77,21 +91,37 @@ static void require(struct plan *plan, struct plan_partition *p, int replication
     }
 }
 
-/* Large partitions go first, because small ones still fit into the room that is left. */
+/* How many more nodes @p can lose before it goes offline. */
+static int spare_replicas(const struct plan_partition *p, set128 down)
+{
+    int majority = set128_count(p->had) / 2 + 1;
+
+    return MUTANT(HEAL_IGNORES_RISK) ? 0 : MAX(set128_count(p->had & ~down) - majority, 0);
+}
+
+/* If the room is not enough for all, those most at risk get it. Among equals, large partitions go first, because small
+ * ones still fit into the room that is left. */
 void plan_make_required(struct plan *plan)
 {
     set128 staying = 0;
     set128 closed = 0;
+    set128 down = 0;
+    int spare_max = 0;
 
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         staying |= (set128)!plan->nodes[i].leaving << i;
         closed |= (set128)plan->nodes[i].closed << i;
+        down |= (set128)plan->nodes[i].down << i;
     }
-    for (uint32_t i = 0; i < plan->n_partitions; i++) {
-        struct plan_partition *p = plan->work->by_size[i];
-        int replication = p->replication != 0 ? (int)p->replication : set128_count(p->nodes);
-        if (!p->excluded) {
-            require(plan, p, replication, staying, staying & ~closed);
+    for (int spare = 0; spare <= spare_max; spare++) {
+        for (uint32_t i = 0; i < plan->n_partitions; i++) {
+            struct plan_partition *p = plan->work->by_size[i];
+            int replication = p->replication != 0 ? (int)p->replication : set128_count(p->nodes);
+            int turn = plan->only_fitting ? spare_replicas(p, down) : 0;
+            spare_max = MAX(spare_max, turn);
+            if (!p->excluded && turn == spare) {
+                require(plan, p, replication, staying, staying & ~closed);
+            }
         }
     }
 }

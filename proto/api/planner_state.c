@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "proto/api/planner_internal.h"
+#include "proto/base/copy_limit.h"
 
 static size_t index_words(const struct plan *plan)
 {
@@ -135,6 +136,7 @@ bool plan_work_open(struct plan *plan)
     if (w == NULL) {
         return false;
     }
+    assert(plan->max_fill_percent > 0);
     w->all.end = plan->n_partitions;
     w->topics = calloc(plan->n_topics + 1, sizeof *w->topics);
     w->weights = calloc(plan->n_topics + 1, sizeof *w->weights);
@@ -260,6 +262,16 @@ int64_t plan_room(const struct plan_node *n, int percent)
     return n->log_bytes_max / 100 * percent - n->log_bytes;
 }
 
+int plan_max_percent(const struct plan *plan, uint32_t node, set128 gone)
+{
+    struct copy_facts copy = {.to_substitute = plan->nodes[node].substitute};
+
+    set128_for_each (i, gone) {
+        copy.replaces_dead |= plan->nodes[i].down;
+    }
+    return copy_max_percent(plan->max_fill_percent, copy);
+}
+
 /* Replicas share files, so the first ones that leave only turn into fragmented bytes, and a later one frees them all.
  * Goals that counted these bytes would relieve a node in plan after plan, and then fill it again. */
 int64_t plan_live_room(const struct plan_node *n)
@@ -275,13 +287,13 @@ int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n)
     return n->log_bytes_max / 100 * PLAN_NOISE_PERCENT;
 }
 
-static enum rank_room room_for(const struct plan_node *n, int64_t bytes)
+static enum rank_room room_for(const struct plan *plan, const struct plan_node *n, int64_t bytes)
 {
     if (!n->usable) {
         return RANK_ROOM_TIGHT; /* it is not known */
     }
     int64_t live_bytes = n->log_bytes - n->fragmented_bytes + n->deleted_bytes;
-    return node_rank_room(bytes <= plan_room(n, ROOM_FIT_PERCENT), live_bytes + bytes, n->log_bytes_max);
+    return node_rank_room(bytes <= plan_room(n, plan->max_fill_percent), live_bytes + bytes, n->log_bytes_max);
 }
 
 struct rank_facts plan_facts(const struct plan *plan, const struct plan_partition *p, set128 others, uint32_t node)
@@ -292,7 +304,7 @@ struct rank_facts plan_facts(const struct plan *plan, const struct plan_partitio
 
     return (struct rank_facts){.state = node_rank_state(!n->down, n->leaving || n->closed),
                                .in_rack = (uint32_t)set128_count(others & n->rack),
-                               .room = room_for(n, holds ? 0 : plan_log_bytes(p)),
+                               .room = room_for(plan, n, holds ? 0 : plan_log_bytes(p)),
                                .drained = n->drained,
                                .leads = leads,
                                .topic_replicas = (uint32_t)plan->work->replicas[node].of_topic[p->topic] - holds,
@@ -375,8 +387,8 @@ static bool target_takes(const struct plan *plan, const struct plan_step *step)
 
     /* Unless the replica moves on, the required change shares a rack or does not fit. */
     if (plan->work->only_required &&
-        (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], ROOM_FIT_PERCENT) < 0)) {
-        room = plan_room(n, ROOM_FIT_PERCENT);
+        (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], plan->max_fill_percent) < 0)) {
+        room = plan_room(n, plan->max_fill_percent);
     }
     if (log_bytes >= 0 && log_bytes > room) {
         return false;
@@ -397,7 +409,7 @@ static bool fits_at_peak(const struct plan *plan, const struct plan_step *step)
     if (step->back != NULL && !set128_has(step->back->had, step->to)) {
         bytes -= plan_log_bytes(step->back);
     }
-    return set128_has(step->p->had, step->to) || bytes <= plan_room(n, ROOM_FIT_PERCENT);
+    return set128_has(step->p->had, step->to) || bytes <= plan_room(n, plan->max_fill_percent);
 }
 
 bool plan_allows(const struct plan *plan, const struct plan_step *step)

@@ -517,6 +517,11 @@
     X(REMEDY_KEEPS_THROTTLE, "the throttle that the check advises ignores the rate of new records")                    \
     X(ROOM_NOT_CHECKED, "a copy begins although its target has no room for it")                                        \
     X(ROOM_PROMISED_TWICE, "a target does not count the copies that are under way")                                    \
+    X(HEAL_FILLS_SURVIVORS, "the replicas of a dead node may fill any node")                                           \
+    X(HEAL_IGNORES_RISK, "healing gives the room to the largest partitions, not to those most at risk")                \
+    X(HEAL_FILLS_SMALL_SUBSTITUTE, "an empty node is filled although it is too small to replace the dead one")         \
+    X(SUBSTITUTE_FORGOTTEN, "a node that replaces a dead one counts as such only while it is empty")                   \
+    X(REBUILD_OBEYS_LIMIT, "a replica is not rebuilt in its own place on a nearly full node")                          \
     X(PASS_RESTARTS_COPY, "in a nearly full log, compaction does not wait for a copy")                                 \
     X(PASS_WAITS_UNTIL_FULL, "compaction waits for a copy until the log is full")                                      \
     X(RESTARTED_COPY_THROTTLED, "a copy that compaction has restarted keeps the default throttle")                     \

@@ -10,9 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ROOM_TIGHT_PERCENT 75   /* a log with more live data gets only the replicas that have no better place */
-#define ROOM_FIT_PERCENT 90     /* nodes begin no copy that would fill a log beyond this, ... */
-#define ROOM_REPAIR_PERCENT 100 /* ... or beyond this if it replaces a replica on a dead node */
+#define ROOM_TIGHT_PERCENT 75 /* a log with more live data gets only the replicas that have no better place */
+#define ROOM_FIT_PERCENT 90   /* ... and with more than this, it has no room. The default of copy.max.fill.percent */
 
 enum rank_state { RANK_UP, RANK_DOWN, RANK_LEAVING };
 

@@ -1,4 +1,5 @@
-/* Every percentage that decides about the space of a log. ARCHITECTURE.md explains the order of the rows. */
+/* Every fixed percentage that decides about the space of a log. ARCHITECTURE.md explains the order of the rows. The limit
+ * for the copies of replicas is a config: see proto/base/copy_limit.h. */
 #ifndef CAIRN_WAL_SHARES_H
 #define CAIRN_WAL_SHARES_H
 
@@ -27,11 +28,9 @@ enum wal_level {
     WAL_LEVEL_BEHIND = 87,     /* sorting ends, and producers wait for a cleaner that has much to free */
     WAL_LEVEL_COPY = 90,       /* mirrors stop only here if the directory has tiered replicas */
     WAL_LEVEL_PURGE_USED = 90, /* deleted topics are purged early, even if the cleaner could free enough */
-    WAL_LEVEL_MOVE = 90,       /* without what can be freed: no move begins a copy that would end above it */
     WAL_LEVEL_HOLD = 93,       /* compaction and the cutting of logs no longer wait for copies and backups */
     WAL_LEVEL_AGAIN = 95,      /* below it, a log that was full has room again */
     WAL_LEVEL_HOLD_PASS = 98,  /* WAL_LEVEL_HOLD for backups while compaction runs, which writes before it frees */
-    WAL_LEVEL_REPAIR = 100,    /* like WAL_LEVEL_MOVE, to replace a lost replica, or if writes wait for the copy */
 };
 
 /* Which files the cleaner empties, in percent. */

@@ -396,6 +396,10 @@ int metadata_fsm_apply(struct metadata_fsm *m, const struct entry *entry, struct
     rv = c->version > METADATA_COMMAND_VERSION ? ERR_VERSION : apply_command(m, c, entry->index, reply);
     if (rv == 0 && reply->error == 0) {
         metadata_changes_after(m, c);
+        if (c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_REGISTER_NODE ||
+            c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_NODE) {
+            metadata_mark_substitutes(m);
+        }
     }
     /* A restore that is cancelled takes back the users and configs that it has added. */
     bool concerns_access = c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ACCESS ||
@@ -533,6 +537,9 @@ static uint32_t digest_node(uint32_t crc, const struct metadata_node *n)
     uint64_t words[] = {n->node,    n->metadata_replica, n->version_max, n->told,       n->founder, n->n_listeners,
                         n->drained, n->leaving,          n->replacing,   n->missing_ms, n->new_logs};
     crc = crc32c(crc, words, sizeof words);
+    if (n->is_substitute) { /* other states keep the digest that older programs give them */
+        crc = digest_text(crc, "substitute");
+    }
     crc = crc32c(crc, &n->disk_id, sizeof n->disk_id);
     crc = digest_text(digest_text(crc, n->peer_address), n->rack);
     return digest_settings(crc, n->listeners, n->n_listeners);

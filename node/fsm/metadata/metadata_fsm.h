@@ -72,6 +72,7 @@ struct metadata_node {
     bool drained;        /* it must lead nothing */
     bool leaving;        /* it is emptied, and then removed */
     bool replacing;      /* an operator allows it to come with an empty disk, once */
+    bool is_substitute;  /* it was empty while a node with replicas was missing or leaving, as one still is */
     uint64_t new_logs;   /* RegisterNode.new_logs, when it was allowed last */
     uint64_t missing_ms; /* for how long most living nodes have missed it, as the metadata's leaders have counted */
 };

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/metadata_disk_moves.h"
 #include "node/fsm/metadata/metadata_state.h"
 #include "proto/base/mutant.h"
@@ -133,6 +134,25 @@ void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node 
         r->replica = m->replica_next++;
         r->disk_id = n->disk_id;
         r->founder = r->returning = r->renew = false;
+    }
+}
+
+/* Once a substitute has its first replicas, nothing else tells it from the nodes that had their own before. */
+void metadata_mark_substitutes(struct metadata_fsm *m)
+{
+    bool lacks_node = false;
+
+    if (m->cluster_version < COPY_FILL_VERSION) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        const struct metadata_node *n = m->nodes[i];
+        lacks_node |= (n->missing_ms > 0 || n->leaving) && metadata_node_load(m, n->node).replicas > 0;
+    }
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        struct metadata_node *n = m->nodes[i];
+        bool stays = n->is_substitute && !MUTANT(SUBSTITUTE_FORGOTTEN);
+        n->is_substitute = lacks_node && (stays || metadata_node_load(m, n->node).replicas == 0);
     }
 }
 

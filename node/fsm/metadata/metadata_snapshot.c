@@ -113,6 +113,7 @@ static int put_node(const struct metadata_node *n, struct snapshot *s)
     node.leaving = n->leaving;
     node.replacing = n->replacing;
     node.missing_ms = n->missing_ms;
+    node.is_substitute = n->is_substitute;
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_NODE;
     item.node = &node;
     return snapshot_put(s, &item.base);

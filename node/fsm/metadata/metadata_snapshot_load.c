@@ -86,6 +86,7 @@ static int take_node(struct metadata_fsm *m, const Cairn__State__MetadataNode *f
     n->leaving = from->leaving;
     n->replacing = from->replacing;
     n->missing_ms = from->missing_ms;
+    n->is_substitute = from->is_substitute;
     return 0;
 }
 

@@ -130,6 +130,7 @@ void metadata_node_free(struct metadata_node *n);
 int metadata_add_tombstone(struct metadata_fsm *m, uint32_t node, const struct uuid *disk_id) MUST_USE; /* ERR_NOMEM */
 /* @n has a new disk. Its replicas get empty successors. */
 void metadata_renew_replicas(struct metadata_fsm *m, const struct metadata_node *n, uint64_t index);
+void metadata_mark_substitutes(struct metadata_fsm *m); /* after each command that adds or changes a node */
 
 /* Every command of the metadata, one row each: X(NAME, name, since).
  *

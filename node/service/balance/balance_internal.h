@@ -18,7 +18,7 @@ struct balance_feature {
     uint64_t leading_ms;   /* when the job last started, because this node leads the metadata group */
 };
 
-/* A round of either job. */
+/* A round of any of the jobs. */
 struct balance_round {
     Cairn__Native__SurveyResponse *whole; /* this node's status, into which those of the others are merged */
     size_t next_node;                     /* of whole->nodes; they are read one after the other */
@@ -27,13 +27,13 @@ struct balance_round {
     json_t *plan;
     struct service_move move;
     struct control_evacuation evacuation;
+    struct control_target *targets; /* for it, until node/control takes them over */
+    size_t n_targets;
 };
 
 task_hook balance_round_free;
 void balance_round_check(const struct task *t);
 task_hook balance_read_status; /* the first step */
-/* Reads "to" of a plan's move. Returns how many nodes there are. */
-uint32_t balance_nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX]);
 
 /* The hooks of the instance of automatic rebalancing. */
 task_hook balance_job_init;

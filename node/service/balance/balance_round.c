@@ -20,6 +20,7 @@ void balance_round_free(struct task *t)
     message_free(r->pass.answer);
     message_free(r->whole);
     json_decref(r->plan);
+    free(r->targets);
 }
 
 void balance_round_check(const struct task *t)
@@ -66,7 +67,7 @@ static void moves_begun(struct service_move *m)
     }
 }
 
-uint32_t balance_nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX])
+static uint32_t nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX])
 {
     const json_t *to = json_object_get(move, "to");
     uint32_t n = 0;
@@ -94,7 +95,7 @@ static void begin_moves(struct task *t, const json_t *moves)
         move->partition = (uint32_t)number(item, "partition");
         move->if_group = (uint64_t)number(item, "id");
         move->if_revision = (uint64_t)number(item, "revision");
-        move->n_nodes = balance_nodes_of_move(item, move->nodes);
+        move->n_nodes = nodes_of_move(item, move->nodes);
     }
     m->timeout_ms = MOVE_TIMEOUT_MS;
     m->done = moves_begun;

@@ -1,16 +1,13 @@
-/* While nodes are decommissioned or healed, this job plans where their replicas go, exactly as `cairn node
- * decommission` has shown it. node/control/evacuate.c makes the moves, and does not know the sizes by itself. */
+/* While nodes are decommissioned or healed, this job plans where their replicas go, and which do not fit.
+ * node/control/evacuate.c makes the moves, and does not know the sizes by itself. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
-#include "proto/base/node_rank.h"
-#include "raft/wal/wal_shares.h"
+#include "proto/api/planner.h"
 
 #define REPLAN_MS 30000
-
-_Static_assert(ROOM_FIT_PERCENT == WAL_LEVEL_MOVE && ROOM_REPAIR_PERCENT == WAL_LEVEL_REPAIR,
-               "a plan must not contain moves that the nodes refuse");
 
 static uint64_t generation(struct service *s, uint64_t key)
 {
@@ -20,12 +17,41 @@ static uint64_t generation(struct service *s, uint64_t key)
     return evacuation.id;
 }
 
+static struct control_target target_of(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint32_t i)
+{
+    const Cairn__Native__SurveyPartition *from = s->partitions[i];
+    const struct plan_partition *p = &plan->partitions[i];
+    struct control_target target = {.group = from->group,
+                                    .revision = from->revision,
+                                    .nodes = {s->nodes[p->leader]->node},
+                                    .n_nodes = 1,
+                                    .is_stalled = strcmp(from->move, "no_room") == 0};
+
+    assert(set128_count(p->nodes) <= METADATA_REPLICAS_MAX);
+    set128_for_each (k, p->nodes & ~set128_of(p->leader)) {
+        target.nodes[target.n_nodes++] = s->nodes[k]->node;
+    }
+    if (p->lacks_room) {
+        target.missing_bytes = (uint64_t)plan_log_bytes(p);
+    }
+    return target;
+}
+
 static void plan_on_worker(void *data)
 {
     struct balance_round *r = data;
-    struct plan_params request = {.removed = r->evacuation.nodes, .n_removed = r->evacuation.n_nodes};
+    struct plan plan;
 
-    r->plan = document_plan(r->whole, &request);
+    if (plan_evacuation(&plan, r->whole, r->evacuation.nodes, r->evacuation.n_nodes)) {
+        r->targets = calloc(plan.n_partitions + 1, sizeof *r->targets);
+    }
+    for (uint32_t i = 0; r->targets != NULL && i < plan.n_partitions; i++) {
+        const struct plan_partition *p = &plan.partitions[i];
+        if (p->nodes != p->had || p->lacks_room) {
+            r->targets[r->n_targets++] = target_of(r->whole, &plan, i);
+        }
+    }
+    free(plan.partitions);
 }
 
 static void make_plan(struct task *t)
@@ -38,21 +64,14 @@ static void make_plan(struct task *t)
 
 static void set_targets(struct task *t)
 {
-    const struct balance_round *r = t->state;
-    const json_t *moves = json_object_get(r->plan, "moves");
-    struct control_target *targets = calloc(json_array_size(moves) + 1, sizeof *targets);
+    struct balance_round *r = t->state;
 
-    if (targets == NULL) {
+    if (r->targets == NULL) {
         job_fail(t, "out of memory");
         return;
     }
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        const json_t *item = json_array_get(moves, i);
-        targets[i].group = (uint64_t)json_integer_value(json_object_get(item, "id"));
-        targets[i].revision = (uint64_t)json_integer_value(json_object_get(item, "revision"));
-        targets[i].n_nodes = balance_nodes_of_move(item, targets[i].nodes);
-    }
-    control_set_targets(service_control(t->service), r->evacuation.id, targets, json_array_size(moves));
+    control_set_targets(service_control(t->service), r->evacuation.id, r->targets, r->n_targets);
+    r->targets = NULL;
 }
 
 static const struct job_step steps[] = {

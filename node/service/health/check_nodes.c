@@ -300,6 +300,26 @@ static void report_down(struct check *c, const struct metadata_node *node, uint3
     }
 }
 
+static void report_not_emptied(struct check *c, const struct metadata_node *n, const char *why, const char *fix)
+{
+    check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
+}
+
+/* Each node looks, because only the leader of the metadata group has the plan. */
+void check_evacuation_room(struct check *c)
+{
+    const struct metadata_fsm *m = service_metadata(c->service);
+    char why[ERRMSG_SIZE];
+    char fix[ERRMSG_SIZE];
+
+    for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
+        const struct metadata_node *n = metadata_fsm_node_at(m, i);
+        if (control_node_lacks_room(service_control(c->service), n, why, fix)) {
+            report_not_emptied(c, n, why, fix);
+        }
+    }
+}
+
 static void check_node(struct check *c, const struct metadata_node *n, uint32_t lacking)
 {
     int64_t off_ms = service_clock_off_ms(c->service, n->node);
@@ -314,7 +334,7 @@ static void check_node(struct check *c, const struct metadata_node *n, uint32_t 
                   "Node %u and another running node cannot reach each other", n->node);
     }
     if (control_node_waits(service_control(c->service), n, why, fix)) {
-        check_add(c, CHECK_WARNING, "node_not_emptied", fix, "Node %u cannot be emptied: %s", n->node, why);
+        report_not_emptied(c, n, why, fix);
     }
     if (n->leaving) {
         check_add(c, CHECK_NOTE, "node_leaving", "cairn node list", "Node %u is being decommissioned", n->node);

@@ -83,6 +83,7 @@ struct Cairn__Native__DescribeMirrorsResponse *survey_mirrors(const struct servi
 void check_mirrors(struct check *c);
 /* check_nodes.c */
 void check_logs(struct check *c);
+void check_evacuation_room(struct check *c);
 void check_programs(struct check *c);
 void check_nodes(struct check *c);
 const char *check_rebalance_fix(const struct check *c); /* a rebalance does harm while a node's rack is missing */

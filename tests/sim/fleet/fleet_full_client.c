@@ -6,6 +6,7 @@
 
 #include "node/cluster/cluster.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/node_rank.h"
 #include "proto/native/queue.pb-c.h"
 #include "proto/record/record_builder.h"
 #include "raft/wal/wal.h"
@@ -189,7 +190,7 @@ static void take(struct lane *lane, unsigned number, unsigned leader, struct uui
                                 lane) == 0;
 }
 
-/* Whether a copy of @part would take the files of a node that still awaits it above WAL_LEVEL_MOVE. */
+/* Whether a copy of @part would take the files of a node that still awaits it above ROOM_FIT_PERCENT. */
 static bool move_lacks_room(const struct full *f, const struct metadata_partition *part)
 {
     unsigned leader = full_leader(f, part->partition);
@@ -202,7 +203,7 @@ static bool move_lacks_room(const struct full *f, const struct metadata_partitio
             continue;
         }
         wal_space(shard_wal(p->replica.shard), &space);
-        if (space.used_bytes + (uint64_t)partition_fsm_bytes(source->fsm) > space.limit_bytes / 100 * WAL_LEVEL_MOVE) {
+        if (space.used_bytes + (uint64_t)partition_fsm_bytes(source->fsm) > space.limit_bytes / 100 * ROOM_FIT_PERCENT) {
             return true;
         }
     }

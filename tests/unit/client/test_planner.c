@@ -23,7 +23,7 @@ static uint32_t draw(uint32_t low, uint32_t high)
 /* Node i is in rack i % @racks. */
 static void begin(uint32_t nodes, uint32_t racks)
 {
-    plan = (struct plan){.n_nodes = nodes, .partitions = partitions, .margin_percent = 15};
+    plan = (struct plan){.n_nodes = nodes, .partitions = partitions, .margin_percent = 15, .max_fill_percent = 90};
     for (uint32_t i = 0; i < nodes; i++) {
         plan.nodes[i] = (struct plan_node){.usable = true, .log_bytes_max = 100000 * GB};
         for (uint32_t k = i % racks; k < nodes; k += racks) {

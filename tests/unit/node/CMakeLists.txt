@@ -98,6 +98,7 @@ cairn_test(sim_remedies LIBS cairn_test_door $<TARGET_PROPERTY:cairn_cli,LINK_LI
 target_compile_definitions(sim_remedies PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
+cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
 cairn_test(sim_worker LIBS queue_calls
     SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)

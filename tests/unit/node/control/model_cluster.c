@@ -205,7 +205,7 @@ static bool drops_dead_replica(const ModelPartition *p, const json_t *to)
     return dead > 0;
 }
 
-/* @is_ordinary: whether the node gets a copy that replaces no dead replica. */
+/* @is_ordinary: whether the node had replicas before, or gets a copy that replaces no dead replica. */
 static void follow_move(const json_t *move, int64_t incoming[MODEL_IDS], bool is_ordinary[MODEL_IDS])
 {
     ModelPartition *p = &partitions[model_number(move, "id")].message;
@@ -232,6 +232,9 @@ void model_follow(const json_t *plan)
     bool is_ordinary[MODEL_IDS] = {0};
 
     assert_int_equal(model_count(plan, "obstacles"), 0);
+    for (size_t id = 0; id < MODEL_IDS; id++) {
+        is_ordinary[id] = totals[id].replicas > 0;
+    }
     for (size_t i = 0; i < model_count(plan, "moves"); i++) {
         follow_move(json_array_get(json_object_get(plan, "moves"), i), incoming, is_ordinary);
     }

@@ -3,10 +3,12 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
 
+#include "proto/api/plan_explain.h"
 #include "tests/unit/node/control/model_cluster.h"
 
 #include <cmocka.h>
@@ -172,7 +174,7 @@ static void a_removal_must_fit_into_the_rack(void **state)
     assert_int_equal(model_count(plan, "unmet"), 1); /* the deleted topics are purged */
 }
 
-static void the_replicas_of_a_dead_node_may_fill_their_target(void **state)
+static void the_replicas_of_a_dead_node_may_fill_an_empty_one(void **state)
 {
     const uint32_t node = 3;
     const struct plan_params removal = {.removed = &node, .n_removed = 1};
@@ -188,6 +190,113 @@ static void the_replicas_of_a_dead_node_may_fill_their_target(void **state)
     assert_int_equal(model_number(plan, "copies"), 10);
     model_node(4)->log_bytes_max = 900 * GB;
     assert_obstacle(model_plan(removal), "Node 4 would be 106 % full, and takes copies only up to 100 %");
+}
+
+static void the_replicas_of_a_dead_node_fill_survivors_only_to_the_limit(void **state)
+{
+    const uint32_t node = 4;
+    const struct plan_params removal = {.removed = &node, .n_removed = 1};
+
+    model_begin(1);
+    for (size_t i = 0; i < 4; i++) {
+        model_add_node("", LOG_BYTES);
+    }
+    add_topic(48, 3, 20 * GB);
+    model_node(node)->alive = model_node(node)->answered = false;
+    assert_obstacle(model_plan(removal), "would be 96 % full, and takes copies only up to 90 %");
+    model.max_fill_percent = 97;
+    assert_int_equal(model_count(model_plan(removal), "obstacles"), 0);
+}
+
+static struct plan healing; /* the result of heal() */
+
+/* Returns how many partitions find no room. */
+static uint32_t heal(uint32_t dead)
+{
+    uint32_t lacking = 0;
+
+    model_node(dead)->alive = model_node(dead)->answered = false;
+    model_measure();
+    free(healing.partitions);
+    assert_true(plan_evacuation(&healing, &model, &dead, 1));
+    for_each_partition (p, &healing) {
+        assert_int_equal(set128_count(p->nodes), set128_count(p->had));
+        assert_int_equal(p->lacks_room, set128_has(p->nodes, dead - 1));
+        lacking += p->lacks_room;
+    }
+    return lacking;
+}
+
+static int fill_after_healing(uint32_t node)
+{
+    return plan_fill_percent(&healing.nodes[node - 1], 0);
+}
+
+/* Gives the partitions [begin, end) the first nodes, and in their last place @last. */
+static void place(size_t begin, size_t end, uint32_t last)
+{
+    for (size_t i = begin; i < end; i++) {
+        ModelPartition *p = model.partitions[i];
+        for (uint32_t r = 0; r < p->n_replicas; r++) {
+            p->replicas[r] = r + 1 < p->n_replicas ? r + 1 : last;
+        }
+    }
+}
+
+static void healing_gives_the_room_to_the_partitions_most_at_risk(void **state)
+{
+    model_begin(1);
+    for (size_t i = 0; i < 6; i++) {
+        model_add_node("", LOG_BYTES);
+    }
+    add_topic(2, 5, 100 * GB);
+    add_topic(4, 3, 50 * GB);
+    add_topic(1, 1, 680 * GB);
+    place(0, 6, 6);
+    place(6, 7, 5);
+    model_node(3)->log_bytes_max = model_node(4)->log_bytes_max = 230 * GB;
+    assert_int_equal(heal(6), 2);
+    assert_true(healing.partitions[0].lacks_room);
+    assert_true(healing.partitions[1].lacks_room);
+    assert_int_equal(fill_after_healing(5), 88);
+}
+
+static void healing_keeps_the_racks_as_far_as_there_is_room(void **state)
+{
+    uint32_t sharing = 0;
+
+    model_begin(1);
+    add_nodes(6);
+    add_topic(24, 3, 50 * GB);
+    assert_int_equal(heal(4), 0);
+    assert_int_equal(fill_after_healing(1), 90);
+    for_each_partition (p, &healing) {
+        sharing += !set128_has(p->nodes, 0);
+    }
+    assert_int_equal(sharing, 6);
+}
+
+static void healing_fills_a_substitute_only_if_that_completes_it(void **state)
+{
+    model_begin(1);
+    add_nodes(3);
+    add_topic(19, 3, 50 * GB);
+    ModelNode *substitute = model_add_node("c", LOG_BYTES);
+    assert_int_equal(heal(3), 0);
+    assert_int_equal(fill_after_healing(4), 95);
+
+    place(0, 10, 4); /* it has some of the replicas by now */
+    assert_int_equal(heal(3), 1);
+    substitute->substitute = true;
+    assert_int_equal(heal(3), 0);
+
+    model_node(1)->log_bytes_max = model_node(2)->log_bytes_max = 2 * LOG_BYTES;
+    assert_int_equal(heal(3), 0);
+    substitute->log_bytes_max = 960 * GB; /* it would be the only full node */
+    assert_int_equal(heal(3), 2);
+    substitute->log_bytes_max = 800 * GB;
+    assert_int_equal(heal(3), 5);
+    assert_int_equal(fill_after_healing(4), 88);
 }
 
 static void given_moves_and_more_replicas_must_fit(void **state)
@@ -289,7 +398,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
         cmocka_unit_test(only_an_operator_starts_copies_for_the_spread_of_topics),
         cmocka_unit_test(a_removal_must_fit_into_the_rack),
-        cmocka_unit_test(the_replicas_of_a_dead_node_may_fill_their_target),
+        cmocka_unit_test(the_replicas_of_a_dead_node_may_fill_an_empty_one),
+        cmocka_unit_test(the_replicas_of_a_dead_node_fill_survivors_only_to_the_limit),
+        cmocka_unit_test(healing_gives_the_room_to_the_partitions_most_at_risk),
+        cmocka_unit_test(healing_keeps_the_racks_as_far_as_there_is_room),
+        cmocka_unit_test(healing_fills_a_substitute_only_if_that_completes_it),
         cmocka_unit_test(given_moves_and_more_replicas_must_fit),
         cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
         cmocka_unit_test(every_plan_names_a_node_without_a_rack),

@@ -1,11 +1,12 @@
 /* Moves, repairs and backups on simulated nodes with little space: test_copy_space [SEED [PATTERN]].
  *
- * The oracles, after each step: no copy takes its target beyond WAL_LEVEL_MOVE, no update lacks space, and a copy that
+ * The oracles, after each step: no copy takes its target beyond ROOM_FIT_PERCENT, no update lacks space, and a copy that
  * has room to wait in is not restarted. */
 #include <stdlib.h>
 
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/shard/partition/partition_internal.h"
+#include "proto/base/node_rank.h"
 #include "proto/record/record_builder.h"
 #include "raft/group/internal.h"
 #include "raft/wal/wal.h"
@@ -92,7 +93,7 @@ static void update(void)
 static void step(void)
 {
     door_run(&d, STEP_MS);
-    assert_true(d.nodes[TARGET - 1].node == NULL || used_percent(TARGET) <= WAL_LEVEL_MOVE);
+    assert_true(d.nodes[TARGET - 1].node == NULL || used_percent(TARGET) <= ROOM_FIT_PERCENT);
     if (updates > 0) {
         update();
         assert_true(may_restart || health().restarts == 0);
@@ -195,22 +196,22 @@ static void of_two_copies_from_different_leaders_only_one_fits(void **state)
     assert_false(has_finding("move_stalled", "", ""));
 }
 
-/* The steps run without the oracle of 90 %, which is for partitions that have all their replicas. */
-static void a_copy_that_replaces_a_dead_replica_may_fill_its_target(void **state)
+static void a_copy_that_replaces_a_dead_replica_fills_its_target_only_on_request(void **state)
 {
     set_config("copy.max.bytes.per.second", "10000000");
     fill_node("t", "123", 30);
     fill_node("old", "4", 65);
     move("t", "124");
-    pass_seconds(15);
+    door_kill(&d, 3);
+    pass_seconds(20);
     assert_true(has_finding("move_stalled", "beyond 90 %", "free space"));
 
-    door_kill(&d, 3);
-    for (unsigned steps = 0; is_moving("t"); steps++) {
+    set_config("copy.max.fill.percent", "100");
+    for (unsigned steps = 0; is_moving("t"); steps++) { /* without the oracle of 90 % */
         assert_true(steps < STEPS_MAX);
         door_run(&d, STEP_MS);
     }
-    assert_in_range(used_percent(TARGET), WAL_LEVEL_MOVE + 1, WAL_LEVEL_REPAIR);
+    assert_in_range(used_percent(TARGET), ROOM_FIT_PERCENT + 1, 100);
 }
 
 static void replica_replaced(struct cluster_proposal *proposal, int error, const struct metadata_reply *reply)
@@ -343,7 +344,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         SMALL(of_two_copies_from_different_leaders_only_one_fits),
-        SMALL(a_copy_that_replaces_a_dead_replica_may_fill_its_target),
+        SMALL(a_copy_that_replaces_a_dead_replica_fills_its_target_only_on_request),
         SMALL(a_repair_in_place_waits_for_room),
         SMALL(new_partitions_avoid_a_nearly_full_node_but_it_leads_its_share),
         SMALL(a_move_ends_at_85_percent),

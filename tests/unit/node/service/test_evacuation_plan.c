@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "node/cluster/cluster.h"
+#include "node/control/control.h"
+#include "node/service/service_internal.h"
 #include "node/service/task/job.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
@@ -41,11 +43,6 @@ static bool is_emptied_directly(void *data)
 {
     assert_int_equal(replicas_on(SMALL), 0);
     return is_emptied(data);
-}
-
-static bool has_small_target(void *data)
-{
-    return replicas_on(SMALL) == PARTITIONS;
 }
 
 static bool was_cancelled(void *service)
@@ -98,6 +95,16 @@ static struct service *metadata_leader(void)
     return node_service(d.nodes[cluster_leader_of(node_cluster(d.nodes[0].node), METADATA_GROUP, NULL) - 1].node);
 }
 
+static bool lacks_room(void *data)
+{
+    struct service *s = metadata_leader();
+    char why[ERRMSG_SIZE];
+    char help[ERRMSG_SIZE];
+
+    assert_int_equal(replicas_on(SMALL), 0);
+    return control_node_lacks_room(service_control(s), metadata_fsm_node(service_metadata(s), EMPTIED), why, help);
+}
+
 static void healing_avoids_a_node_without_room_even_if_its_job_is_cancelled(void **state)
 {
     struct door_conn *c = door_connect_admin(&d, 1);
@@ -117,7 +124,7 @@ static void healing_avoids_a_node_without_room_even_if_its_job_is_cancelled(void
 static void a_decommission_that_waits_for_room_turns_to_a_new_node(void **state)
 {
     decommission();
-    assert_true(door_until(&d, has_small_target, NULL, LIMIT_MS));
+    assert_true(door_until(&d, lacks_room, NULL, LIMIT_MS));
     join(LARGE);
     assert_true(door_until(&d, is_emptied, NULL, LIMIT_MS));
     assert_int_equal(replicas_on(LARGE), PARTITIONS);
