@@ -68,6 +68,7 @@ bool control_node_waits(const struct control *c, const struct metadata_node *n, 
 /* The same if the cause is a lack of room for its replicas. Only the leader of the metadata group knows that. */
 bool control_node_lacks_room(const struct control *c, const struct metadata_node *n, char *why, char *help);
 
+bool control_plans_evacuations(const struct control *c); /* see struct control_params */
 /* The nodes that are being emptied, because they leave or are dead. */
 struct control_evacuation {
     uint64_t id; /* changes with the set of nodes. 0: no plan is needed */

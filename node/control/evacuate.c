@@ -110,6 +110,11 @@ static bool has_work(const struct control *c)
     return false;
 }
 
+bool control_plans_evacuations(const struct control *c)
+{
+    return c->evacuate.is_planned;
+}
+
 void control_evacuation(const struct control *c, struct control_evacuation *out)
 {
     struct round r;

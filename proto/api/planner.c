@@ -39,7 +39,7 @@ static bool pass(struct plan *plan, bool may_copy, bool strict)
     plan->served = 0;
     w->strict = strict;
     lift_limits(plan);
-    if (may_copy && begin(plan, PLAN_BYTES, PLAN_ROOM)) {
+    if (may_copy && begin(plan, PLAN_BYTES | PLAN_ROOM, PLAN_ROOM)) {
         plan_make_room(plan);
     }
     if (may_copy && begin(plan, PLAN_RACKS, PLAN_RACKS)) {

@@ -29,7 +29,7 @@ enum plan_goal {
     PLAN_TOPICS = 32,
     PLAN_ALL = 63,
     /* Further reasons for a move. */
-    PLAN_ROOM = 64, /* a part of PLAN_BYTES */
+    PLAN_ROOM = 64, /* a part of PLAN_BYTES, and a goal by itself */
     PLAN_REMOVAL = 128,
     PLAN_REPLICATION = 256,
 };

@@ -522,6 +522,9 @@
     X(HEAL_FILLS_SMALL_SUBSTITUTE, "an empty node is filled although it is too small to replace the dead one")         \
     X(SUBSTITUTE_FORGOTTEN, "a node that replaces a dead one counts as such only while it is empty")                   \
     X(REBUILD_OBEYS_LIMIT, "a replica is not rebuilt in its own place on a nearly full node")                          \
+    X(RELIEF_IGNORES_FULL_LOGS, "replicas stay on full nodes although another node has room")                          \
+    X(RELIEF_IGNORES_RETURN, "a node that returns after healing gets no replicas back")                                \
+    X(RELIEF_BEFORE_HEALING, "full nodes are relieved with the room that healing needs")                               \
     X(PASS_RESTARTS_COPY, "in a nearly full log, compaction does not wait for a copy")                                 \
     X(PASS_WAITS_UNTIL_FULL, "compaction waits for a copy until the log is full")                                      \
     X(RESTARTED_COPY_THROTTLED, "a copy that compaction has restarted keeps the default throttle")                     \

@@ -34,6 +34,7 @@ struct balance_round {
 task_hook balance_round_free;
 void balance_round_check(const struct task *t);
 task_hook balance_read_status; /* the first step */
+task_hook balance_begin_moves; /* those of @plan, if it has any */
 
 /* The hooks of the instance of automatic rebalancing. */
 task_hook balance_job_init;

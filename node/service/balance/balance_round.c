@@ -78,11 +78,15 @@ static uint32_t nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLIC
     return n;
 }
 
-static void begin_moves(struct task *t, const json_t *moves)
+void balance_begin_moves(struct task *t)
 {
     struct balance_round *r = t->state;
+    const json_t *moves = json_object_get(r->plan, "moves");
     struct service_move *m = &r->move;
 
+    if (json_array_size(moves) == 0) {
+        return;
+    }
     m->n = json_array_size(moves) < SERVICE_MOVES_MAX ? (uint32_t)json_array_size(moves) : SERVICE_MOVES_MAX;
     m->moves = task_alloc(t, m->n, sizeof *m->moves);
     if (m->moves == NULL) {
@@ -116,7 +120,7 @@ static void apply_plan(struct task *t)
     if (reason_of(r)[0] == '\0' || json_array_size(moves) == 0) {
         balance_set_state(t->service->balance, "watching", "%s", too_hot != NULL ? too_hot : "no move is needed");
     } else {
-        begin_moves(t, moves);
+        balance_begin_moves(t);
     }
 }
 

@@ -2,6 +2,7 @@
  * partition may refuse a record at any time. */
 #include <stdlib.h>
 
+#include "node/service/task/job.h"
 #include "proto/base/node_rank.h"
 #include "tests/unit/node/fixture/steady_load.h"
 
@@ -37,13 +38,13 @@ static void heal_what_fits(void)
     assert_in_range(fullest_percent(), 80, ROOM_FIT_PERCENT + NOISE_PERCENT);
 }
 
-static void healing_stops_at_the_limit_and_ends_when_the_node_returns(void **state)
+static void healing_stops_at_the_limit_and_is_undone_when_the_node_returns(void **state)
 {
     heal_what_fits();
     assert_true(has_finding("node_not_emptied", "only up to 90 %", "copy.max.fill.percent"));
     write_for(20);
     door_start(&d, LOST);
-    WRITE_UNTIL(is_fully_replicated())
+    WRITE_UNTIL(fullest_percent() <= 82 && is_fully_replicated())
     assert_false(healing_lacks_room());
 }
 
@@ -106,16 +107,93 @@ static void an_empty_node_replaces_a_dead_one(void **state)
     assert_false(metadata_fsm_node(metadata(), substitute)->is_substitute);
 }
 
+/* The survivors have been without room for longer than heal.after.ms when the new node joins. */
+static void full_nodes_leave_a_new_node_to_healing(void **state)
+{
+    begin(4, 88);
+    set_topic_config("t", "retention.bytes", "-1");
+    while (cluster_node_room(node_cluster(d.nodes[0].node), 1) != RANK_ROOM_NONE) {
+        (void)try_round();
+        door_run(&d, 1000);
+    }
+    set_config("heal.after.ms", "30000");
+    door_run(&d, 30000);
+    lose_node(LOST);
+    unsigned substitute = add_node(LOG_BYTES);
+    door_run(&d, 15000);
+    assert_int_equal(replicas_on(substitute), 0);
+    IDLE_UNTIL(replicas_on(LOST) == 0)
+    assert_int_equal(replicas_on(substitute), REPLICAS_OF_NODE);
+}
+
+/* ---- full clusters ---- */
+
+static bool was_cancelled(void *service)
+{
+    return !jobs_cancel_is_pending(service);
+}
+
+/* As release 0.7.0 left them: healing has filled the survivors, and they refuse all records. */
+static void fill_survivors(void)
+{
+    begin(4, 76);
+    set_config("copy.max.fill.percent", "100");
+    set_topic_config("t", "retention.bytes", "-1");
+    lose_node(LOST);
+    door_run(&d, 20000);
+    while (try_round() < PARTITIONS) {
+        door_run(&d, 1000);
+    }
+    set_config("copy.max.fill.percent", "");
+    load.phase = "after the recovery";
+}
+
+static void await_recovery(void)
+{
+    IDLE_UNTIL(fullest_percent() <= ROOM_FIT_PERCENT && is_fully_replicated())
+    door_run(&d, 5000);
+    write_round();
+}
+
+static void filled_survivors_recover_after_the_node_has_returned(void **state)
+{
+    fill_survivors();
+    set_config("heal.enable", "false"); /* so that the job does not see the return, as after an upgrade */
+    set_config("heal.after.ms", "");
+    door_start(&d, LOST);
+    door_run(&d, 30000);
+    assert_int_equal(try_round(), PARTITIONS);
+    struct service *leader =
+        node_service(d.nodes[cluster_leader_of(node_cluster(d.nodes[0].node), METADATA_GROUP, NULL) - 1].node);
+    for (uint32_t step = 0; relief_job.steps[step].run != NULL; step++) {
+        jobs_cancel_at(leader, &relief_job, step);
+        set_config("heal.enable", "true");
+        assert_true(door_until(&d, was_cancelled, leader, LIMIT_MS));
+    }
+    await_recovery();
+}
+
+static void filled_survivors_recover_with_a_new_node(void **state)
+{
+    fill_survivors();
+    (void)add_node(LOG_BYTES);
+    await_recovery();
+    assert_int_equal(replicas_on(LOST), 0);
+}
+
 #define SCENE(name) cmocka_unit_test_teardown(name, teardown_backup)
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        SCENE(healing_stops_at_the_limit_and_ends_when_the_node_returns),
+        SCENE(healing_stops_at_the_limit_and_is_undone_when_the_node_returns),
         SCENE(healing_goes_on_when_retention_frees_space),
         SCENE(healing_goes_on_when_the_limit_is_raised),
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
+        SCENE(full_nodes_leave_a_new_node_to_healing),
+        SCENE(filled_survivors_recover_after_the_node_has_returned),
+        SCENE(filled_survivors_recover_with_a_new_node),
     };
 
     seed = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
