@@ -50,6 +50,7 @@ struct members_op {
     bool taken; /* the step was taken, or is confirmed by a majority */
     bool probing; /* the step waits for @probe */
     uint64_t copy_bytes; /* to reserve for each new replica; 0: nothing */
+    uint64_t spare_bytes; /* that its log then keeps free for compaction */
 };
 
 /* ---- on the shard of the group --------------------------------------------------------------------------------- */
@@ -267,6 +268,7 @@ static void check_room(struct members_op *op, struct shard *shard, struct group 
     struct replica_size size = replica_size_of(shard, op->group);
 
     op->copy_bytes = op->reserves && size.bytes > 0 ? (uint64_t)size.required_bytes : 0;
+    op->spare_bytes = (uint64_t)size.spare_bytes;
     if (op->step.kind != MOVE_ADD || op->held || op->copy_bytes == 0 || MUTANT(ROOM_NOT_CHECKED)) {
         return;
     }
@@ -400,6 +402,7 @@ static void reserve_space(struct members_op *op)
                                     .replica = r->replica,
                                     .node = r->node,
                                     .bytes = op->copy_bytes,
+                                    .spare_bytes = op->spare_bytes,
                                     .max_percent = max_percent(op, r),
                                     .has_begun = member_of(&op->view, r) != NULL};
         if (!r->removing && !is_voter(&op->view, r) && (copy.has_begun || op->view.lacks_room[i])) {

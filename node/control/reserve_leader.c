@@ -85,6 +85,7 @@ void reserve_request(struct control *c, const struct reserve_copy *copy)
     m.group = copy->group;
     m.replica = copy->replica;
     m.bytes = copy->bytes;
+    m.spare_bytes = copy->spare_bytes;
     m.max_percent = copy->max_percent;
     m.has_begun = copy->has_begun;
     cluster_ask(c->cluster, &r->ask, bytes, cairn__native__reserve_request__pack(&m, bytes));

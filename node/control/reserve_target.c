@@ -28,6 +28,7 @@ struct reservation {
 
 struct disk_fill {
     uint64_t limit_bytes;
+    uint64_t kept_bytes;     /* by which compaction has lowered the limit */
     uint64_t required_bytes; /* in use, and not freed when space is short */
     uint64_t reserved_bytes; /* still to arrive */
 };
@@ -81,11 +82,23 @@ static void respond(struct control *c, uint32_t leader, uint64_t id, bool grante
 
 /* ---- deciding ---------------------------------------------------------------------------------------------------- */
 
+/* A compacted replica lowers the limit by the room for its passes, which on a small disk can be all that the percentage
+ * leaves. A copy that may use the whole disk is not held back for it. */
+static uint64_t max_fill_bytes(const struct reserve_copy *copy, const struct disk_fill *disk)
+{
+    uint64_t limit_bytes = disk->limit_bytes;
+
+    if (copy->max_percent < 100 && copy->spare_bytes > disk->kept_bytes && !MUTANT(COPY_IGNORES_COMPACTION)) {
+        limit_bytes -= MIN(limit_bytes, copy->spare_bytes - disk->kept_bytes);
+    }
+    return limit_bytes / 100 * copy->max_percent;
+}
+
 /* A copy that is refused only because of reservations is tried again: these count partly copied extracts twice, and
  * their moves may be cancelled. */
 static void decide(struct control *c, struct reservation *r, struct disk_fill *disk)
 {
-    uint64_t max_bytes = disk->limit_bytes / 100 * r->copy.max_percent;
+    uint64_t max_bytes = max_fill_bytes(&r->copy, disk);
     uint64_t bytes = disk->required_bytes + r->copy.bytes;
 
     r->is_granted = bytes + disk->reserved_bytes <= max_bytes || (bytes <= max_bytes && MUTANT(ROOM_PROMISED_TWICE));
@@ -143,6 +156,7 @@ static void measure_done(struct shard_op *op)
     free(m->sizes);
     m->sizes = NULL;
     disk->limit_bytes = m->space.limit_bytes;
+    disk->kept_bytes = m->space.kept_bytes;
     disk->required_bytes += m->space.own_bytes - MIN(m->space.own_bytes, m->freeable_bytes);
     m->shard++;
     if (m->shard < shards_count(c->shards) && !c->closing) {
@@ -199,6 +213,7 @@ static struct reservation *replace(struct control *c, const Cairn__Native__Reser
     r->copy = (struct reserve_copy){.group = m->group,
                                     .replica = m->replica,
                                     .bytes = MIN(m->bytes, COPY_BYTES_MAX),
+                                    .spare_bytes = m->spare_bytes,
                                     .max_percent = MIN(m->max_percent, 100)};
     r->disk = disk_of(c, l->shard);
     r->until_ms = env_now_ms(c->env) + RESERVE_EXPIRY_MS;

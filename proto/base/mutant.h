@@ -517,6 +517,7 @@
     X(REMEDY_KEEPS_THROTTLE, "the throttle that the check advises ignores the rate of new records")                    \
     X(ROOM_NOT_CHECKED, "a copy begins although its target has no room for it")                                        \
     X(ROOM_PROMISED_TWICE, "a target does not count the copies that are under way")                                    \
+    X(COPY_IGNORES_COMPACTION, "a copy begins although its target lacks the room to compact it")                       \
     X(HEAL_FILLS_SURVIVORS, "the replicas of a dead node may fill any node")                                           \
     X(HEAL_IGNORES_RISK, "healing gives the room to the largest partitions, not to those most at risk")                \
     X(HEAL_FILLS_SMALL_SUBSTITUTE, "an empty node is filled although it is too small to replace the dead one")         \

@@ -126,6 +126,36 @@ static void full_nodes_leave_a_new_node_to_healing(void **state)
     assert_int_equal(replicas_on(substitute), REPLICAS_OF_NODE);
 }
 
+/* ---- other work ---- */
+
+static void start_with_segments(uint32_t segment_bytes)
+{
+    small_logs(seed);
+    d.snapshots.segment_bytes = segment_bytes;
+    start_nodes(3);
+}
+
+static void a_compacted_replica_is_healed_only_with_room_for_its_passes(void **state)
+{
+    struct uuid other;
+
+    start_with_segments(3 * MIB / 2);
+    create_loaded_topic(1);
+    set_topic_config("t", "cleanup.policy", "compact,delete");
+    fill_to(35);
+    unsigned target = add_node(LOG_BYTES);
+    assert_int_equal(door_create_topic(&d, "other", 1, 1, &other), 0);
+    assert_int_equal(door_leader(&d, &other, 0), target);
+    struct door_conn *c = door_connect(&d, target);
+    while (fill_percent(target) < 50) {
+        assert_int_equal(door_produce(c, &other, 0, VALUE_BYTES), 0);
+    }
+    lose_node(3);
+    door_run(&d, 30000);
+    assert_int_equal(door_produce(c, &other, 0, VALUE_BYTES), 0);
+    assert_true(has_finding("move_stalled", "has no room", ""));
+}
+
 /* ---- full clusters ---- */
 
 static bool was_cancelled(void *service)
@@ -192,6 +222,7 @@ int main(int argc, char **argv)
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),
+        SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
     };
