@@ -137,7 +137,8 @@ static bool yields(struct compactor *c)
            !group_extract_disturbs(c->partition->replica.group, 0);
 }
 
-/* What a head has freed is free only when the cleaner has dropped its files. */
+/* What a head has freed is free only when the cleaner has dropped its files. Passes are faster than the cleaner, so
+ * they would fill the log, whether one has many segments or many follow each other. */
 static bool awaits_cleaner(struct compactor *c)
 {
     struct shard *shard = shard_of(c);
@@ -145,7 +146,8 @@ static bool awaits_cleaner(struct compactor *c)
     struct wal_space space;
 
     wal_space(shard->wal, &space);
-    if (c->head_ms == 0 || space.used_bytes + (uint64_t)c->segment_bytes <= space.limit_bytes) {
+    uint64_t percent = MUTANT(PASSES_OUTRUN_CLEANER) ? 100 : WAL_LEVEL_AGAIN;
+    if (c->head_ms == 0 || space.used_bytes + (uint64_t)c->segment_bytes <= space.limit_bytes / 100 * percent) {
         return false;
     }
     if (!group_extract_has_room(c->partition->replica.group)) {
@@ -294,7 +296,6 @@ static void begin(struct compactor *c, struct partition *p)
     c->status = 0;
     c->singly_end = 0;
     c->written_bytes = 0;
-    c->head_ms = 0;
     c->awaits_head = false;
     c->log = (struct compactor_range){first < p->index.n ? p->index.parts[first].index : UINT64_MAX, UINT64_MAX};
     c->learn_next = has_plain ? p->index.parts[0].index : c->log.begin;
@@ -323,6 +324,7 @@ static int finish(struct compactor *c)
     }
     if (rv == 0) {
         shard_of(c)->stats.compactions++;
+        c->head_ms = c->segment_bytes != 0 ? env_now_ms(shard_of(c)->env) : 0;
         p->salvages = p->salvages && d->old.extract.front.end != 0; /* it has not read the earlier segments */
         p->overdue_bytes = 0;
     }

@@ -33,7 +33,7 @@ struct compactor {
     struct extract_room extract_room;
     int64_t written_bytes;       /* by @pass, since its last head */
     int64_t segment_bytes;       /* after so many, it writes a head; 0: only at its end */
-    uint64_t head_ms;            /* when it last did; 0: not yet */
+    uint64_t head_ms;            /* when it or an earlier pass last did; 0: not yet */
     bool awaits_head;            /* that is not durable yet */
     struct partition *partition; /* of @pass; NULL: it was closed */
     struct compaction_pass *pass;

@@ -99,6 +99,7 @@ target_compile_definitions(sim_remedies PRIVATE CAIRN_SOURCE_DIR="${CMAKE_SOURCE
 cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
 cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
+cairn_test(sim_harm SOURCES service/sim_harm.c LIBS queue_calls)
 cairn_test(sim_worker LIBS queue_calls
     SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)

@@ -156,6 +156,16 @@ static void a_compacted_replica_is_healed_only_with_room_for_its_passes(void **s
     assert_true(has_finding("move_stalled", "has no room", ""));
 }
 
+static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state)
+{
+    begin(3, 80);
+    set_topic_config("t", "segment.ms", "1000");
+    set_topic_config("t", "cleanup.policy", "compact,delete");
+    IDLE_UNTIL(leader_partition(&topic)->index.extract.bytes > 0)
+    door_run(&d, 20000);
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* ---- full clusters ---- */
 
 static bool was_cancelled(void *service)
@@ -223,6 +233,7 @@ int main(int argc, char **argv)
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
+        SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
     };
