@@ -526,6 +526,7 @@
     X(RELIEF_IGNORES_FULL_LOGS, "replicas stay on full nodes although another node has room")                          \
     X(RELIEF_IGNORES_RETURN, "a node that returns after healing gets no replicas back")                                \
     X(RELIEF_BEFORE_HEALING, "full nodes are relieved with the room that healing needs")                               \
+    X(ERASE_TAKES_PRODUCERS_ROOM, "an erasure keeps room for its copy although that makes the log full")               \
     X(PASSES_OUTRUN_CLEANER, "a pass of compaction does not wait until the cleaner has freed what the last one left")  \
     X(PASS_RESTARTS_COPY, "in a nearly full log, compaction does not wait for a copy")                                 \
     X(PASS_WAITS_UNTIL_FULL, "compaction waits for a copy until the log is full")                                      \

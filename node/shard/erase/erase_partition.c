@@ -7,6 +7,7 @@
 #include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/queue/queue.h"
+#include "node/shard/log_space.h"
 #include "node/shard/once/once.h"
 #include "node/shard/partition/partition_internal.h"
 #include "proto/base/mutant.h"
@@ -72,13 +73,19 @@ struct entry *erase_partition_command(struct partition *p, const struct erase_ro
 
 /* ---- becoming clean ---------------------------------------------------------------------------------------------- */
 
+/* Above WAL_LEVEL_CLEAN, the cleaner is already doing what it can. To count on the bytes that are still dead would make
+ * the log refuse records, unless it does so anyway. */
 static bool has_room_to_copy(const struct partition *p, int64_t end)
 {
     struct wal_space space;
 
     wal_space(p->replica.shard->wal, &space);
-    return space.used_bytes - space.dead_bytes + (uint64_t)compactor_copy_bytes(p, end) <=
-           space.limit_bytes + space.kept_bytes;
+    uint64_t needed_bytes = space.used_bytes + (uint64_t)compactor_copy_bytes(p, end);
+    if (log_space_is_below(p->replica.shard, WAL_LEVEL_CLEAN) || space.used_bytes > space.limit_bytes ||
+        MUTANT(ERASE_TAKES_PRODUCERS_ROOM)) {
+        needed_bytes -= space.dead_bytes;
+    }
+    return needed_bytes <= space.limit_bytes + space.kept_bytes;
 }
 
 /* A pass that was only disturbed, or could not begin, does not wait for the partition's next checks. */

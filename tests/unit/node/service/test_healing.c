@@ -166,6 +166,17 @@ static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state
     assert_int_equal(d.full_lines, 0);
 }
 
+/* The padding in these logs counts as dead, but the cleaner cannot free it. */
+static void an_erasure_waits_instead_of_filling_the_log(void **state)
+{
+    start_with_segments(MIB);
+    create_loaded_topic(1);
+    fill_to(84);
+    erase_key("7");
+    IDLE_UNTIL(has_finding("erasure_blocked", "no room", "") || d.full_lines > 0)
+    assert_int_equal(d.full_lines, 0);
+}
+
 /* ---- full clusters ---- */
 
 static bool was_cancelled(void *service)
@@ -234,6 +245,7 @@ int main(int argc, char **argv)
         SCENE(full_nodes_leave_a_new_node_to_healing),
         SCENE(a_compacted_replica_is_healed_only_with_room_for_its_passes),
         SCENE(the_passes_of_many_partitions_do_not_outrun_the_cleaner),
+        SCENE(an_erasure_waits_instead_of_filling_the_log),
         SCENE(filled_survivors_recover_after_the_node_has_returned),
         SCENE(filled_survivors_recover_with_a_new_node),
     };
