@@ -172,6 +172,27 @@ static struct move_step renew_voter(const struct move_view *v)
     return next;
 }
 
+/* Whether the voters are still those with which the move began. */
+static bool untouched(const struct move_view *v)
+{
+    for (uint32_t i = 0; i < v->n_listed; i++) {
+        const struct move_member *m = member(v, v->listed[i].replica);
+        if ((m != NULL && m->voter) == v->listed[i].adding) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A replica that has left must be copied again if the move is cancelled. So, as in Kafka, none leaves before all new ones
+ * are in sync. A repair does not wait for that, and an exchange that has begun goes on. */
+static bool awaits_other_copies(const struct move_view *v, const struct survey *s)
+{
+    uint32_t staying = s->voters - s->leaving;
+
+    return s->leaving > 0 && s->dead == NULL && untouched(v) && staying + s->ready < s->wanted;
+}
+
 /* All wanted replicas are members. Exchange voters. */
 static struct move_step exchange(const struct move_view *v)
 {
@@ -180,6 +201,9 @@ static struct move_step exchange(const struct move_view *v)
     if (s.living != NULL && ((s.ready == 0 && s.voters < v->n_members && MUTANT(MOVE_REMOVES_EARLY)) ||
                              (s.dead != NULL && MUTANT(MOVE_REMOVES_LIVING)))) {
         return step(MOVE_REMOVE, s.living->replica, s.living->node);
+    }
+    if (awaits_other_copies(v, &s)) {
+        return wait("the new replicas are not in sync yet");
     }
     if (s.dead != NULL && !dead_voter_stays(v, &s) && (s.ready > 0 || may_rest(&s, s.voters - 1) || may_remove(&s)) &&
         majority_level(v, s.dead)) {
@@ -200,18 +224,6 @@ static struct move_step exchange(const struct move_view *v)
     }
     return wait(s.ready > 0 || s.voters > s.wanted ? "no majority of the new members is alive and in sync"
                                                    : "the new replicas are not in sync yet");
-}
-
-/* Whether the voters are still those with which the move began. */
-static bool untouched(const struct move_view *v)
-{
-    for (uint32_t i = 0; i < v->n_listed; i++) {
-        const struct move_member *m = member(v, v->listed[i].replica);
-        if ((m != NULL && m->voter) == v->listed[i].adding) {
-            return false;
-        }
-    }
-    return true;
 }
 
 struct move_step move_plan(const struct move_view *v)

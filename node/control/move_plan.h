@@ -1,7 +1,7 @@
 /* The next step on the way from the members that a group has to the replicas that the metadata wants. Pure: it compares
  * the two and remembers nothing, so any leader can continue after any step.
  *
- * The order of a move: add the new replicas as learners; wait until they are level; then promote one and remove one,
+ * The order of a move: add the new replicas as learners; wait until all are level; then promote one and remove one,
  * directly after each other. Dead replicas are removed before living ones, and before their successors are promoted,
  * unless that would leave two voters. A leader that has to go hands over last.
  *

@@ -411,6 +411,26 @@ static void a_voter_whose_data_is_gone_leaves_before_its_successor_votes(void **
     assert_step(&v, MOVE_REMOVE, 1);
 }
 
+/* Learners 4 and 5 replace the voters 2 and 3, and only 4 is level. */
+static void no_living_voter_leaves_before_all_new_replicas_are_in_sync(void **state)
+{
+    struct move_view v = {.n_listed = 5, .issued = 6, .n_members = 5, .self = 1};
+
+    for (uint32_t i = 1; i <= 5; i++) {
+        v.listed[i - 1] =
+            (struct metadata_replica){.replica = i, .node = i, .removing = i == 2 || i == 3, .adding = i > 3};
+        v.members[i - 1] = (struct move_member){i, i, i <= 3, true, i != 5, true, true};
+    }
+    assert_step(&v, MOVE_WAIT, 0);
+    v.members[1].alive = v.members[1].level = false;
+    assert_step(&v, MOVE_PROMOTE, 4);
+    v.members[1].alive = v.members[1].level = v.members[4].level = true;
+    assert_step(&v, MOVE_PROMOTE, 5);
+    v.members[4].voter = true;
+    v.members[3].level = false;
+    assert_step(&v, MOVE_REMOVE, 3);
+}
+
 /* Voters 1, 2 and 3, of which 1 leads. Bit i of @marks: replica i + 1 is to be renewed. */
 static struct move_view renewing(unsigned marks)
 {
@@ -452,6 +472,7 @@ int main(void)
         cmocka_unit_test(every_move_ends_and_never_costs_a_majority),
         cmocka_unit_test(the_leader_that_leaves_hands_over_to_a_node_that_may_lead),
         cmocka_unit_test(a_voter_is_renewed_only_while_the_others_can_do_without_it),
+        cmocka_unit_test(no_living_voter_leaves_before_all_new_replicas_are_in_sync),
         cmocka_unit_test(a_dead_voter_of_three_stays_until_its_successor_votes),
         cmocka_unit_test(a_voter_whose_data_is_gone_leaves_before_its_successor_votes),
     };
