@@ -171,6 +171,7 @@ bool plan_make(struct plan *plan, unsigned goals)
     if (!make(plan, goals, PASSES_MAX)) {
         return false;
     }
+    plan_check(plan);
     if (!plan->unfinished) {
         return true;
     }

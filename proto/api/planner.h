@@ -119,6 +119,8 @@ int64_t plan_surpluses(const struct plan *plan, int64_t out[PLAN_NODES_MAX]);
 /* @goals: a sum of enum plan_goal; 0: only the required changes. These are made as far as there are nodes, and
  * unless plan.only_fitting is set, even if they do not fit. False: out of memory. */
 bool plan_make(struct plan *plan, unsigned goals);
+/* Asserts the invariants of a finished plan. plan_make() calls it, so it runs in every test and simulation. */
+void plan_check(const struct plan *plan);
 
 static inline int64_t plan_log_bytes(const struct plan_partition *p)
 {
