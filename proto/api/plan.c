@@ -1,5 +1,6 @@
 #include "proto/api/plan.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -387,22 +388,41 @@ static void add_request(json_t *document, const struct plan_params *request)
     json_object_set_new(document, "removed_nodes", removed);
 }
 
-json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+json_t *document_plan_of(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
-    json_t *document = NULL;
-    struct plan plan;
-
-    if (!take_survey(&plan, s, request)) {
+    if (!take_survey(plan, s, request)) {
         return NULL;
     }
-    const struct plan before = plan;
-    if (choose_moves(&plan, s, request)) {
-        document = describe(s, &plan, request->throttle);
-        add_request(document, request);
-        add_loads(document, s, &before, &plan);
-        plan_explain(document, s, &before, &plan);
-        plan_review(document, s, &plan, request);
+    const struct plan before = *plan;
+    if (!choose_moves(plan, s, request)) {
+        return NULL;
     }
+    json_t *document = describe(s, plan, request->throttle);
+    add_request(document, request);
+    add_loads(document, s, &before, plan);
+    plan_explain(document, s, &before, plan);
+    plan_review(document, s, plan, request);
+    return document;
+}
+
+json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+{
+    struct plan plan;
+    json_t *document = document_plan_of(&plan, s, request);
+
     free(plan.partitions);
     return document;
+}
+
+uint32_t plan_node_ids(const Cairn__Native__SurveyResponse *s, const struct plan_partition *p, uint32_t *ids,
+                       uint32_t n_max)
+{
+    uint32_t n = 1;
+
+    assert((uint32_t)set128_count(p->nodes) <= n_max);
+    ids[0] = s->nodes[p->leader]->node;
+    set128_for_each (i, p->nodes & ~set128_of(p->leader)) {
+        ids[n++] = s->nodes[i]->node;
+    }
+    return n;
 }

@@ -4,6 +4,9 @@
 
 #include "proto/api/documents.h"
 
+struct plan;
+struct plan_partition;
+
 /* What the operator wants for one partition. Zeroed: whatever the goals need. */
 struct plan_option {
     bool excluded;
@@ -26,11 +29,16 @@ struct plan_params {
 
 /* @s is merged, and has all partitions. The plan fits if its array "obstacles" is empty. NULL: out of memory. */
 json_t *document_plan(const Cairn__Native__SurveyResponse *s, const struct plan_params *request);
+/* The same, for a caller that makes the moves. The nodes and partitions of @plan are in the order of @s. The caller
+ * frees plan.partitions, also after a failure. */
+json_t *document_plan_of(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request);
+/* Writes the ids of the nodes that @p gets, the preferred leader first. Returns how many there are. */
+uint32_t plan_node_ids(const Cairn__Native__SurveyResponse *s, const struct plan_partition *p, uint32_t *ids,
+                       uint32_t n_max);
 
-/* Where self-healing and decommissioning put the replicas of @nodes, and which of them do not fit (@lacks_room). The
- * nodes and partitions of @plan are in the order of @s. To learn what the loss of a running node would do, clear its
- * "alive" and "answered" in @s. The caller frees plan.partitions, also after a failure. False: out of memory. */
-struct plan;
+/* Where self-healing and decommissioning put the replicas of @nodes, and which of them do not fit (@lacks_room). @plan
+ * is as above. To learn what the loss of a running node would do, clear its "alive" and "answered" in @s.
+ * False: out of memory. */
 bool plan_evacuation(struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *nodes, size_t n_nodes);
 
 #endif

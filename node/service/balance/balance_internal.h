@@ -9,6 +9,7 @@
 #include "node/service/console/service_console.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
+#include "proto/api/planner.h"
 
 struct balance_feature {
     struct service *service;
@@ -24,7 +25,8 @@ struct balance_round {
     size_t next_node;                     /* of whole->nodes; they are read one after the other */
     struct task_op op;                    /* of @pass or @move */
     struct service_pass pass;
-    json_t *plan;
+    struct plan plan;
+    json_t *document; /* of @plan, for its texts; NULL: there is no plan */
     struct service_move move;
     struct control_evacuation evacuation;
     struct control_target *targets; /* for it, until node/control takes them over */

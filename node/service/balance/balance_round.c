@@ -1,10 +1,10 @@
 /* The job of automatic rebalancing: read the status of all nodes, plan on a worker thread, and begin the moves. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
-#include "proto/api/planner.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
 
@@ -19,7 +19,8 @@ void balance_round_free(struct task *t)
 
     message_free(r->pass.answer);
     message_free(r->whole);
-    json_decref(r->plan);
+    json_decref(r->document);
+    free(r->plan.partitions);
     free(r->targets);
 }
 
@@ -28,17 +29,34 @@ void balance_round_check(const struct task *t)
     const struct balance_round *r = t->state;
 
     assert(r->whole != NULL ? r->next_node <= r->whole->n_nodes : r->next_node == 0);
-    assert(r->move.n <= SERVICE_MOVES_MAX && (r->move.n == 0 || r->plan != NULL));
+    assert(r->move.n <= SERVICE_MOVES_MAX && (r->move.n == 0 || r->document != NULL));
 }
 
-static json_int_t number(const json_t *object, const char *name)
+/* The first partition from @i on that the plan changes; plan.n_partitions: there is none. */
+static uint32_t next_move(const struct plan *plan, uint32_t i)
 {
-    return json_integer_value(json_object_get(object, name));
+    for (; i < plan->n_partitions; i++) {
+        const struct plan_partition *p = &plan->partitions[i];
+        if (p->nodes != p->had || p->leader != p->had_leader) {
+            break;
+        }
+    }
+    return i;
+}
+
+static uint32_t count_moves(const struct plan *plan)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = next_move(plan, 0); i < plan->n_partitions; i = next_move(plan, i + 1)) {
+        n++;
+    }
+    return n;
 }
 
 static const char *reason_of(const struct balance_round *r)
 {
-    return json_string_value(json_object_get(r->plan, "reason"));
+    return json_string_value(json_object_get(r->document, "reason"));
 }
 
 /* The moves are recorded even if the job was cancelled meanwhile, so that the next leader sees them. */
@@ -49,13 +67,14 @@ static void moves_begun(struct service_move *m)
     bool running = task_op_end(&r->op);
     struct balance_decision decision = {.time_ms = service_wall_ms(b->service)};
 
-    for (uint32_t i = 0; i < m->n; i++) {
-        const json_t *item = json_array_get(json_object_get(r->plan, "moves"), i);
+    for (uint32_t i = 0, at = next_move(&r->plan, 0); i < m->n; i++, at = next_move(&r->plan, at + 1)) {
+        const struct plan_partition *p = &r->plan.partitions[at];
+        uint32_t copies = (uint32_t)set128_count(p->nodes & ~p->had);
         /* A move whose outcome is unknown may have begun, so it is recorded and starts the cool-down. */
         if (m->moves[i].error == 0 || m->moves[i].error == ERR_UNKNOWN_OUTCOME) {
             decision.partitions++;
-            decision.copies += (uint32_t)number(item, "copies");
-            decision.bytes += (uint64_t)number(item, "bytes");
+            decision.copies += copies;
+            decision.bytes += copies * (uint64_t)p->bytes;
         }
     }
     if (decision.partitions > 0) {
@@ -67,39 +86,28 @@ static void moves_begun(struct service_move *m)
     }
 }
 
-static uint32_t nodes_of_move(const json_t *move, uint32_t nodes[METADATA_REPLICAS_MAX])
-{
-    const json_t *to = json_object_get(move, "to");
-    uint32_t n = 0;
-
-    for (; n < json_array_size(to) && n < METADATA_REPLICAS_MAX; n++) {
-        nodes[n] = (uint32_t)json_integer_value(json_array_get(to, n));
-    }
-    return n;
-}
-
 void balance_begin_moves(struct task *t)
 {
     struct balance_round *r = t->state;
-    const json_t *moves = json_object_get(r->plan, "moves");
     struct service_move *m = &r->move;
+    uint32_t n = r->document != NULL ? count_moves(&r->plan) : 0;
 
-    if (json_array_size(moves) == 0) {
+    if (n == 0) {
         return;
     }
-    m->n = json_array_size(moves) < SERVICE_MOVES_MAX ? (uint32_t)json_array_size(moves) : SERVICE_MOVES_MAX;
+    m->n = MIN(n, SERVICE_MOVES_MAX);
     m->moves = task_alloc(t, m->n, sizeof *m->moves);
     if (m->moves == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < m->n; i++) {
-        const json_t *item = json_array_get(moves, i);
+    for (uint32_t i = 0, at = next_move(&r->plan, 0); i < m->n; i++, at = next_move(&r->plan, at + 1)) {
+        const Cairn__Native__SurveyPartition *from = r->whole->partitions[at];
         struct control_move *move = &m->moves[i];
-        move->topic = json_string_value(json_object_get(item, "topic"));
-        move->partition = (uint32_t)number(item, "partition");
-        move->if_group = (uint64_t)number(item, "id");
-        move->if_revision = (uint64_t)number(item, "revision");
-        move->n_nodes = nodes_of_move(item, move->nodes);
+        move->topic = from->topic;
+        move->partition = from->partition;
+        move->if_group = from->group;
+        move->if_revision = from->revision;
+        move->n_nodes = plan_node_ids(r->whole, &r->plan.partitions[at], move->nodes, METADATA_REPLICAS_MAX);
     }
     m->timeout_ms = MOVE_TIMEOUT_MS;
     m->done = moves_begun;
@@ -110,14 +118,13 @@ void balance_begin_moves(struct task *t)
 static void apply_plan(struct task *t)
 {
     struct balance_round *r = t->state;
-    const json_t *moves = json_object_get(r->plan, "moves");
     const char *too_hot =
-        json_string_value(json_object_get(json_array_get(json_object_get(r->plan, "too_hot"), 0), "text"));
+        json_string_value(json_object_get(json_array_get(json_object_get(r->document, "too_hot"), 0), "text"));
 
     if (reason_of(r) == NULL || !balance_may_act(t->service->balance)) {
         return;
     }
-    if (reason_of(r)[0] == '\0' || json_array_size(moves) == 0) {
+    if (reason_of(r)[0] == '\0' || count_moves(&r->plan) == 0) {
         balance_set_state(t->service->balance, "watching", "%s", too_hot != NULL ? too_hot : "no move is needed");
     } else {
         balance_begin_moves(t);
@@ -154,7 +161,7 @@ static void plan_on_worker(void *data)
 {
     struct balance_round *r = data;
 
-    r->plan = document_plan(r->whole, &(struct plan_params){.goals = PLAN_ALL, .automatic = true});
+    r->document = document_plan_of(&r->plan, r->whole, &(struct plan_params){.goals = PLAN_ALL, .automatic = true});
 }
 
 static void make_plan(struct task *t)

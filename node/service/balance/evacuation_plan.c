@@ -5,7 +5,6 @@
 
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
-#include "proto/api/planner.h"
 
 #define REPLAN_MS 30000
 
@@ -21,16 +20,10 @@ static struct control_target target_of(const Cairn__Native__SurveyResponse *s, c
 {
     const Cairn__Native__SurveyPartition *from = s->partitions[i];
     const struct plan_partition *p = &plan->partitions[i];
-    struct control_target target = {.group = from->group,
-                                    .revision = from->revision,
-                                    .nodes = {s->nodes[p->leader]->node},
-                                    .n_nodes = 1,
-                                    .is_stalled = strcmp(from->move, "no_room") == 0};
+    struct control_target target = {
+        .group = from->group, .revision = from->revision, .is_stalled = strcmp(from->move, "no_room") == 0};
 
-    assert(set128_count(p->nodes) <= METADATA_REPLICAS_MAX);
-    set128_for_each (k, p->nodes & ~set128_of(p->leader)) {
-        target.nodes[target.n_nodes++] = s->nodes[k]->node;
-    }
+    target.n_nodes = plan_node_ids(s, p, target.nodes, METADATA_REPLICAS_MAX);
     if (p->lacks_room) {
         target.missing_bytes = (uint64_t)plan_log_bytes(p);
     }

@@ -9,7 +9,6 @@
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/service/balance/balance_internal.h"
 #include "proto/api/plan.h"
-#include "proto/api/planner.h"
 #include "proto/base/mutant.h"
 
 #define ROUND_EVERY_MS 10000
@@ -108,7 +107,8 @@ static void plan_on_worker(void *data)
     for (size_t i = 0; i < r->whole->n_partitions; i++) {
         options[i].excluded = r->whole->partitions[i]->n_replicas < HEALED_REPLICAS_MIN;
     }
-    r->plan = document_plan(r->whole, &(struct plan_params){.goals = PLAN_ROOM | PLAN_RACKS, .options = options});
+    const struct plan_params request = {.goals = PLAN_ROOM | PLAN_RACKS, .options = options};
+    r->document = document_plan_of(&r->plan, r->whole, &request);
     free(options);
 }
 
