@@ -114,7 +114,7 @@ cairn_label(heavy test_kafka_retention test_kafka_retention_days test_kafka_bulk
             test_tier_life sim_access sim_replay sim_space test_backup test_backup_verify test_conn test_control_formation
             test_control_large test_control_leaders test_control_members test_control_topics test_copy_space
             test_disk_space test_failed_disk test_group_status test_job_cancel test_move_plan test_schedule
-            test_tier_write test_upgrade sim_worker)
+            test_tier_write test_upgrade sim_worker sim_harm test_healing)
 cairn_label(full test_kafka_retention_days)
 if(CAIRN_SANITIZE) # quick only without sanitizers
     cairn_label(heavy test_alert_week test_sessions)
