@@ -1,5 +1,5 @@
-/* Every fixed percentage that decides about the space of a log. ARCHITECTURE.md explains the order of the rows. The limit
- * for the copies of replicas is a config: see proto/base/copy_limit.h. */
+/* Every fixed percentage that decides about the space of a log. ARCHITECTURE.md explains the order of the rows. The
+ * limit for the copies of replicas is a config: see proto/base/copy_limit.h. */
 #ifndef CAIRN_WAL_SHARES_H
 #define CAIRN_WAL_SHARES_H
 

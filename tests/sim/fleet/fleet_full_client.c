@@ -203,7 +203,8 @@ static bool move_lacks_room(const struct full *f, const struct metadata_partitio
             continue;
         }
         wal_space(shard_wal(p->replica.shard), &space);
-        if (space.used_bytes + (uint64_t)partition_fsm_bytes(source->fsm) > space.limit_bytes / 100 * ROOM_FIT_PERCENT) {
+        if (space.used_bytes + (uint64_t)partition_fsm_bytes(source->fsm) >
+            space.limit_bytes / 100 * ROOM_FIT_PERCENT) {
             return true;
         }
     }

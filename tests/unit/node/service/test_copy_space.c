@@ -1,7 +1,7 @@
 /* Moves, repairs and backups on simulated nodes with little space: test_copy_space [SEED [PATTERN]].
  *
- * The oracles, after each step: no copy takes its target beyond ROOM_FIT_PERCENT, no update lacks space, and a copy that
- * has room to wait in is not restarted. */
+ * The oracles, after each step: no copy takes its target beyond ROOM_FIT_PERCENT, no update lacks space, and a copy
+ * that has room to wait in is not restarted. */
 #include <stdlib.h>
 
 #include "node/fsm/metadata/metadata_changes.h"
