@@ -1,8 +1,9 @@
 /* Moves replicas off nodes that are nearly full, once another node has room. Self-healing leaves such nodes behind: the
  * survivors have taken the replicas of a dead node, which then returns almost empty. So this job belongs to healing,
- * and runs without rebalance.auto.enable. It only makes room and separates replicas that share a rack. */
+ * and runs without rebalance.auto.enable. It only makes room. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/cluster/leaders.h"
 #include "node/fsm/metadata/cluster_config.h"
@@ -12,13 +13,15 @@
 #include "proto/base/mutant.h"
 
 #define ROUND_EVERY_MS 10000
+#define PAUSE_MAX_MS 600000
 #define AFTER_RETURN_MS 600000 /* for so long after a dead node is back, every round makes a plan */
 #define HEALED_REPLICAS_MIN 3  /* healing needs a majority, so it has never moved a partition with fewer */
 
 struct relief {
     uint64_t had_room_ms;       /* when every running node last had room */
     uint64_t returned_until_ms; /* see AFTER_RETURN_MS */
-    uint64_t resume_ms;         /* no round begins before this time */
+    uint64_t began_ms;          /* when the last round began */
+    uint64_t pause_ms;          /* between rounds. It doubles with each plan while the cause lasts */
 };
 
 struct node_counts {
@@ -36,8 +39,10 @@ static struct node_counts count_nodes(struct service *s)
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         const struct metadata_node *n = metadata_fsm_node_at(m, i);
         if (service_node_alive(s, n->node) && !n->leaving) {
-            counts.full += cluster_node_full(service_cluster(s), n->node);
-            counts.by_room[cluster_node_room(service_cluster(s), n->node)]++;
+            const struct cluster *c = service_cluster(s);
+            /* A node whose disk only stalls also reports that it is full. */
+            counts.full += cluster_node_full(c, n->node) && !cluster_node_has_still_log(c, n->node);
+            counts.by_room[cluster_node_room(c, n->node)]++;
         } else {
             counts.dead += control_node_dead(service_control(s), n);
             counts.absent += metadata_node_load(m, n->node).replicas > 0;
@@ -74,9 +79,11 @@ static void tick(struct job *job)
     if (counts.dead > 0) {
         relief->returned_until_ms = now_ms + AFTER_RETURN_MS;
     }
-    if (job->round == NULL && now_ms >= relief->resume_ms && counts.by_room[RANK_ROOM_ENOUGH] > 0 &&
-        cluster_config_number(service_metadata(s), CLUSTER_CONFIG_MOVES_PAUSED) == 0 && is_due(s, relief, &counts)) {
-        relief->resume_ms = now_ms + ROUND_EVERY_MS;
+    if (counts.by_room[RANK_ROOM_ENOUGH] == 0 || !is_due(s, relief, &counts) ||
+        cluster_config_number(service_metadata(s), CLUSTER_CONFIG_MOVES_PAUSED) != 0) {
+        relief->pause_ms = ROUND_EVERY_MS;
+    } else if (job->round == NULL && now_ms >= relief->began_ms + relief->pause_ms) {
+        relief->began_ms = now_ms;
         job_schedule(job, 0);
     }
 }
@@ -86,6 +93,7 @@ static void init(struct task *t)
     struct relief *relief = t->state;
 
     relief->had_room_ms = env_now_ms(t->service->env);
+    relief->pause_ms = ROUND_EVERY_MS;
     job_schedule(job_of(t), JOB_NEVER);
 }
 
@@ -107,23 +115,30 @@ static void plan_on_worker(void *data)
     for (size_t i = 0; i < r->whole->n_partitions; i++) {
         options[i].excluded = r->whole->partitions[i]->n_replicas < HEALED_REPLICAS_MIN;
     }
-    const struct plan_params request = {.goals = PLAN_ROOM | PLAN_RACKS, .options = options};
+    const struct plan_params request = {.goals = PLAN_ROOM, .options = options};
     r->document = document_plan_of(&r->plan, r->whole, &request);
     free(options);
+}
+
+static bool is_running(const char *move)
+{
+    return strcmp(move, "queued") == 0 || strcmp(move, "copying") == 0 || strcmp(move, "throttled") == 0 ||
+           strcmp(move, "slow") == 0;
 }
 
 /* A plan does not count the room that running moves will free, so it would move too much. */
 static void make_plan(struct task *t)
 {
     struct balance_round *r = t->state;
+    struct relief *relief = job_of(t)->instance->state;
 
     for (size_t i = 0; i < r->whole->n_partitions; i++) {
-        const char *move = r->whole->partitions[i]->move;
-        if (strcmp(move, "queued") == 0 || strcmp(move, "copying") == 0) {
+        if (is_running(r->whole->partitions[i]->move)) {
             job_end_round(t);
             return;
         }
     }
+    relief->pause_ms = MIN(2 * relief->pause_ms, PAUSE_MAX_MS);
     task_on_worker(t, plan_on_worker, NULL, r);
 }
 
