@@ -190,6 +190,7 @@ int metadata_add_node(struct metadata_fsm *m, const Cairn__Command__RegisterNode
         n->founder = old->founder;
         n->drained = old->drained;
         n->leaving = old->leaving;
+        n->is_substitute = old->is_substitute;
         n->new_logs = old->new_logs;
         metadata_node_free(old);
     } else {
