@@ -13,6 +13,7 @@
 #include "raft/transport/quality.h"
 #include "node/control/placement.h"
 #include "node/control/recover.h"
+#include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 
 #define MB 1000000
@@ -302,15 +303,16 @@ static uint32_t dead_target(struct round *r, const struct metadata_partition *p)
 static uint32_t next_to_go(struct round *r, const struct metadata_partition *p)
 {
     const struct cluster *cluster = r->control->cluster;
-    const struct control_target *target = p->automatic ? target_of(r, p) : NULL;
+    const struct control_target *target = target_of(r, p);
     uint32_t node = dead_target(r, p);
 
     if (node != 0) {
         return node;
     }
     for (const struct metadata_replica *k = p->replicas; k < p->replicas + metadata_partition_wanted(p); k++) {
-        bool is_replanned = target != NULL && !target_has(target, k->node);
-        bool no_room = p->automatic && k->adding && (is_replanned || cluster_node_full(cluster, k->node));
+        /* The plan changes the target of an operator's move only if that waits for room and so holds up a repair. */
+        bool is_replanned = target != NULL && (p->automatic || target->is_stalled) && !target_has(target, k->node);
+        bool no_room = k->adding && (is_replanned || (p->automatic && cluster_node_full(cluster, k->node)));
         if ((must_go(r, k->node) || no_room) && (node == 0 || !cluster_node_alive(cluster, k->node))) {
             node = k->node;
         }
@@ -553,7 +555,7 @@ bool control_node_lacks_room(const struct control *c, const struct metadata_node
                    (bytes + MB - 1) / MB, replicas, percent);
     (void)snprintf(help, ERRMSG_SIZE, "%sadd a node; or: free space on the other nodes%s",
                    n->leaving ? "" : "bring back the missing nodes; or: ",
-                   percent < 100 ? RAISE_LIMIT : "");
+                   percent < 100 && metadata_fsm_version(c->metadata) >= COPY_FILL_VERSION ? RAISE_LIMIT : "");
     return true;
 }
 

@@ -121,12 +121,28 @@ static void take_load(struct plan_partition *p, const Cairn__Native__SurveyParti
     }
 }
 
+/* A move whose target has no room gets another one if the cluster has chosen it, or if the move holds up a repair. */
+static bool needs_other_target(const struct plan *plan, const Cairn__Native__SurveyResponse *s,
+                               const Cairn__Native__SurveyPartition *from)
+{
+    uint32_t first = 0;
+
+    if (strcmp(from->move, "no_room") != 0) {
+        return false;
+    }
+    set128_for_each (i, nodes_of(plan, s, from->origin, from->n_origin, &first)) {
+        if (plan->nodes[i].leaving && plan->nodes[i].down) {
+            return true;
+        }
+    }
+    return from->automatic;
+}
+
 static void take_partition(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
     const Cairn__Native__SurveyPartition *from = s->partitions[plan->n_partitions];
     struct plan_partition *p = &plan->partitions[plan->n_partitions];
-    /* If the cluster has chosen a target that has no room, it chooses again. */
-    bool starts_over = request->n_removed > 0 && from->automatic && strcmp(from->move, "no_room") == 0;
+    bool starts_over = request->n_removed > 0 && needs_other_target(plan, s, from);
     size_t n_replicas = starts_over ? from->n_origin : from->n_replicas;
 
     if (request->options != NULL) {

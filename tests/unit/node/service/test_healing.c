@@ -68,6 +68,39 @@ static void healing_goes_on_when_the_limit_is_raised(void **state)
     assert_true(fullest_percent() > ROOM_FIT_PERCENT);
 }
 
+static void move_first_partition(uint32_t last)
+{
+    Cairn__Native__MovePartitionsRequest m = CAIRN__NATIVE__MOVE_PARTITIONS_REQUEST__INIT;
+    Cairn__Native__PartitionGoal goal = CAIRN__NATIVE__PARTITION_GOAL__INIT;
+
+    goal.topic = TEXT("t");
+    goal.nodes = (uint32_t[]){1, 2, last};
+    goal.n_nodes = 3;
+    m.goals = (Cairn__Native__PartitionGoal *[]){&goal};
+    m.n_goals = 1;
+    m.timeout_ms = 10000;
+    Cairn__Native__MovePartitionsResponse *r =
+        ask_node(1, CALL_MOVE_PARTITIONS, &m, &cairn__native__move_partitions_response__descriptor);
+    assert_int_equal(r->results[0]->error, 0);
+    message_free(r);
+}
+
+static void a_move_that_waits_for_room_does_not_hold_up_healing(void **state)
+{
+    small_logs(seed);
+    d.spare_nodes = 2;
+    start_nodes(3);
+    create_loaded_topic(1);
+    fill_to(60);
+    unsigned small = add_node(LOG_BYTES / 2);
+    unsigned large = add_node(LOG_BYTES);
+    move_first_partition(small);
+    IDLE_UNTIL(has_finding("move_stalled", "has no room", ""))
+    lose_node(3);
+    IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
+    assert_int_equal(replicas_on(large), 1);
+}
+
 /* ---- what must complete, however full the cluster is ---- */
 
 static void begin_beyond_limit(void)
@@ -240,6 +273,7 @@ int main(int argc, char **argv)
         SCENE(healing_stops_at_the_limit_and_is_undone_when_the_node_returns),
         SCENE(healing_goes_on_when_retention_frees_space),
         SCENE(healing_goes_on_when_the_limit_is_raised),
+        SCENE(a_move_that_waits_for_room_does_not_hold_up_healing),
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),
