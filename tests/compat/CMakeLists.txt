@@ -18,7 +18,8 @@ foreach(release ${releases})
 endforeach()
 cairn_label(default compat_abi_ca4e2198 compat_scripts_ca4e2198 compat_data_ca4e2198)
 # The newest release's session has nearly all of these sessions' steps.
-cairn_label(full compat_interface_57a20aa8 compat_interface_65db719f compat_interface_bfa84f50 compat_interface_93ee1c2a)
+cairn_label(full compat_interface_a24dc40 compat_interface_bd6ead7 compat_interface_57a20aa8 compat_interface_65db719f
+            compat_interface_bfa84f50 compat_interface_93ee1c2a)
 set_tests_properties(compat_data_658a482 compat_data_a24dc40 compat_data_bd6ead7 PROPERTIES RESOURCE_LOCK compat-ports)
 add_test(NAME compat_sick_57a20aa8
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/run sick 57a20aa8 --build-dir ${CMAKE_BINARY_DIR})

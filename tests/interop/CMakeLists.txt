@@ -13,7 +13,7 @@ endfunction()
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 set(build --build-dir ${CMAKE_BINARY_DIR})
 
-# .ci/run gives each client these scenarios, and tests/run --full gives it all.
+# Each client has a short test with these scenarios, and one for tests/run --full with all.
 set(scenarios_confluent-kafka-python codecs offsets admin groups static_members transactions box)
 set(scenarios_confluent-kafka-2 new_groups)
 set(scenarios_kafka-python codecs admin)
@@ -29,6 +29,7 @@ foreach(name confluent-kafka-python confluent-kafka-2 kafka-python kcat kafkajs 
     set_tests_properties(interop_${name} interop_${name}_all PROPERTIES RESOURCE_LOCK ${name}) # They share its files.
 endforeach()
 set_tests_properties(interop_java-3 interop_java-3_all interop_java-4 interop_java-4_all PROPERTIES PROCESSORS 2)
+cairn_label(full interop_java-3)
 interop_test(librdkafka Python3::Interpreter ${here}/run.py ${build} --client confluent-kafka-python --scenario=leader_loss)
 set_tests_properties(interop_librdkafka PROPERTIES LABELS "interop;default")
 interop_test(once /usr/bin/python3 ${here}/once.py ${build} rules files)
@@ -41,7 +42,7 @@ interop_test(kafkajs_aborts Python3::Interpreter ${here}/kafkajs_transactions.py
 set_tests_properties(interop_kafkajs_aborts PROPERTIES RESOURCE_LOCK kafkajs)
 interop_test(field_encryption Python3::Interpreter ${here}/schema/encryption.py ${CMAKE_BINARY_DIR} restores moves)
 interop_test(field_encryption_more Python3::Interpreter ${here}/schema/encryption.py ${CMAKE_BINARY_DIR} conflicts export mirrors failover)
-cairn_label(full interop_field_encryption_more)
+cairn_label(full interop_field_encryption interop_field_encryption_more)
 set_tests_properties(interop_field_encryption interop_field_encryption_more PROPERTIES RESOURCE_LOCK confluent-rules PROCESSORS 2)
 set(search_schemas Python3::Interpreter ${here}/schema/compatibility.py $<TARGET_FILE:schema_verdicts>)
 interop_test(schema_compatibility ${search_schemas} 700 1)

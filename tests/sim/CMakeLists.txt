@@ -51,7 +51,7 @@ if(CAIRN_SANITIZE)
     set(short_seeds 10)
 else()
     sim_test(cluster slow --from 50 --seeds 16 --require)
-    set(short_seeds 50)
+    set(short_seeds 25)
 endif()
 set_tests_properties(sim_cluster PROPERTIES COST 1000) # The longest test begins first.
 sim_long(cluster 40)

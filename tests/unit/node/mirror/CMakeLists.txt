@@ -11,5 +11,5 @@ foreach(source ${tests})
         cairn_test(${name} SOURCES ${source} LIBS cairn_test_mirror TIMEOUT 600)
     endif()
 endforeach()
-set_tests_properties(test_mirror_erasure PROPERTIES LABELS "sim;heavy") # It simulates a year.
+set_tests_properties(test_mirror_erasure PROPERTIES LABELS "sim;heavy;full") # It simulates a year.
 cairn_label(heavy test_mirror_jobs test_mirror_readiness)
