@@ -25,7 +25,7 @@ cmake_dependent_option(CAIRN_TESTS "Build the tests, the simulator and the bench
 option(CAIRN_STATIC "Link cairnd and cairn statically; deploy/static-build provides the archives" OFF)
 option(CAIRN_STATIC_RAFT "Link libraft into cairnd, as the packages do" OFF)
 option(CAIRN_FUZZ "Build the fuzz targets (needs clang)" OFF)
-option(CAIRN_MUTANTS "Compile the bugs of proto/base/mutant.h in, to be selected by name: for the simulator only" OFF)
+option(CAIRN_MUTANTS "Compile the bugs of proto/base/mutants.def in, to be selected by name: for the simulator only" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as in -fsanitize=: address,undefined or thread")
 if(CAIRN_TESTS AND NOT CAIRN_SANITIZE AND NOT CAIRN_MUTANTS)
     set(examples_default ON)

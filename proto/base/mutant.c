@@ -8,7 +8,7 @@ struct mutant_state mutant_state;
 static const char *const names[MUTANT_COUNT] = {
     [MUTANT_NONE] = "",
 #define X(name, what) [MUTANT_##name] = #name,
-    MUTANT_TABLE(X)
+#include "proto/base/mutants.def"
 #undef X
 };
 

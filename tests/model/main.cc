@@ -264,7 +264,7 @@ int main(int argc, char **argv)
         for (const char *habit : habits) {
             fprintf(stderr, "  client=%s\n", habit);
         }
-        fprintf(stderr, "  mutant=NAME, from proto/base/mutant.h\n");
+        fprintf(stderr, "  mutant=NAME, from proto/base/mutants.def\n");
         for (const char *rule : rules) {
             fprintf(stderr, "  without=%s\n", rule);
         }

@@ -33,7 +33,7 @@ int mutants_choose(const char *name)
 int mutants_list(void)
 {
 #define X(name, what) printf("%s\t%s\n", #name, what);
-    MUTANT_TABLE(X)
+#include "proto/base/mutants.def"
 #undef X
     return 0;
 }
