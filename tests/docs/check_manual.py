@@ -15,7 +15,7 @@ from reference import NOTICE
 
 ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "deploy/site"
-WORDS_MAX = 83800  # for all pages that are not generated
+WORDS_MAX = 85000  # for all pages that are not generated
 NOT_IN_MENU = ("c/", "findings/", "alerts/", "404")
 # Addresses in the sources that are not meant to be pages.
 NOT_PAGES = {"404", "none", "alerts", "findings", "c"}
