@@ -185,10 +185,10 @@ function(cairn_test name)
 endfunction()
 
 # A folder may use only those before it (ARCHITECTURE.md).
-set(rooms proto/base proto/record proto/native proto/auth proto/kafka proto/schema proto/api proto/bucket proto/tls proto/net raft/env raft/bucket raft/stream raft/core raft/wal raft/transport raft/group
+set(rooms proto/base proto/record proto/native proto/auth proto/kafka proto/schema proto/api proto/plan proto/bucket proto/tls proto/net raft/env raft/bucket raft/stream raft/core raft/wal raft/transport raft/group
              node/fsm node/shard node/cluster node/control node/mirror node/service node/registry node/proxy node/native node/kafka node/http node/conn node/config node client)
 if(CAIRN_CLIENT_ONLY)
-    list(FILTER rooms EXCLUDE REGEX "^(raft|node|proto/schema|proto/api|proto/bucket)")
+    list(FILTER rooms EXCLUDE REGEX "^(raft|node|proto/schema|proto/api|proto/plan|proto/bucket)")
 endif()
 foreach(room ${rooms})
     add_subdirectory(${room})

@@ -84,7 +84,7 @@ endif()
 file(GLOB_RECURSE cli CONFIGURE_DEPENDS cli/*.c)
 add_executable(cairn_cli ${cli})
 set_target_properties(cairn_cli PROPERTIES OUTPUT_NAME cairn)
-target_link_libraries(cairn_cli PRIVATE cairn_client cairn_api cairn_oidc cairn_schema
+target_link_libraries(cairn_cli PRIVATE cairn_client cairn_api cairn_plan cairn_oidc cairn_schema
                       PkgConfig::ZLIB PkgConfig::LIBCURL PkgConfig::YAML)
 install(TARGETS cairn_cli RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 

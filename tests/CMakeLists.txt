@@ -7,7 +7,7 @@ set_directory_properties(PROPERTIES COMPILE_OPTIONS "")
 add_link_options(LINKER:--build-id=none)
 
 # Each folder registers its own tests.
-foreach(part unit/proto/base unit/proto/record unit/proto/native unit/proto/auth unit/proto/kafka unit/proto/schema unit/proto/bucket unit/proto/tls
+foreach(part unit/proto/base unit/proto/record unit/proto/native unit/proto/auth unit/proto/kafka unit/proto/schema unit/proto/plan unit/proto/bucket unit/proto/tls
              unit/raft/env unit/raft/bucket unit/raft/stream unit/raft/core unit/raft/wal unit/raft/transport unit/raft/group
              unit/node/fsm unit/node unit/node/http unit/node/mirror unit/client unit/jepsen
              sim/core sim sim/mutants model layering lint docs fuzz integration console interop s3 differential mirror examples compat packages kubernetes machines bench)

@@ -6,8 +6,8 @@
 
 #include "node/http/api_internal.h"
 #include "node/service/console/history.h"
-#include "proto/api/plan.h"
-#include "proto/api/planner.h"
+#include "proto/plan/plan.h"
+#include "proto/plan/planner.h"
 
 void *api_page(struct api_call *c, void *message, const char *list)
 {

@@ -1,5 +1,5 @@
-/* How full a copy may make the disk that receives it. Plans (proto/api) and the reservations of node/control both ask
- * here, whatever the reason for the copy is.
+/* How full a copy may make the disk that receives it. Plans (proto/plan) and the reservations of node/control both
+ * ask here, whatever the reason for the copy is.
  *
  * A copy never takes the space that producers need, so it ends below copy.max.fill.percent. Only a copy that puts back
  * what a fault has taken may use the whole disk: that space was never the producers'. */

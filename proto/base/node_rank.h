@@ -1,5 +1,5 @@
 /* The order in which nodes get a replica, or the leadership, of a partition. Everything that places partitions uses it:
- * node/control/placement.c, which knows the metadata and which nodes have room, and the planner of proto/api, which
+ * node/control/placement.c, which knows the metadata and which nodes have room, and the planner of proto/plan, which
  * also knows the sizes.
  *
  * Racks come first, then room, then the spread of the partition's own topic, and last the nodes' totals. The topic goes

@@ -17,6 +17,7 @@ TLS = {"proto/tls"}
 RAFT = TLS | {"proto/bucket", "raft/env", "raft/bucket", "raft/stream", "raft/core", "raft/wal", "raft/transport", "raft/group"}
 SCHEMA = {"proto/schema"}  # not for state machines: they must not depend on what a parser says
 API = {"proto/api"}
+PLAN = {"proto/plan"}
 DOORS = {"node/native", "node/kafka", "node/http"}
 CLUSTER = PROTO | RAFT | {"node/fsm", "node/shard", "node/cluster"}
 CONTROL = CLUSTER | {"node/control"}
@@ -32,6 +33,7 @@ ARROWS = {
     "proto/kafka": {"proto/base", "proto/record"},
     "proto/schema": {"proto/base"},
     "proto/api": PROTO | SCHEMA,
+    "proto/plan": PROTO | API,
     "proto/bucket": {"proto/base", "proto/record", "proto/native"},
     "proto/tls": {"proto/base"},
     "proto/net": {"proto/base"},
@@ -44,7 +46,7 @@ ARROWS = {
     "raft/group": PROTO | RAFT,
     "node/fsm": PROTO | {"proto/bucket"},
     "node/shard": PROTO | RAFT | {"node/fsm"},
-    "node/service": SERVICE | SCHEMA | API,
+    "node/service": SERVICE | SCHEMA | API | PLAN,
     "node/cluster": CLUSTER,
     "node/control": CONTROL,
     "node/mirror": CLUSTER,
@@ -52,11 +54,11 @@ ARROWS = {
     "node/proxy": VERBS | SCHEMA | API | {"node/registry"},
     "node/native": VERBS - {"proto/kafka"} | {"node/registry"},
     "node/kafka": VERBS - {"proto/native"},
-    "node/http": VERBS | API | {"node/registry", "node/proxy"},
+    "node/http": VERBS | API | PLAN | {"node/registry", "node/proxy"},
     "node/conn": SERVICE | DOORS,
     "node/config": CONTROL,
     "node": SERVICE | DOORS | {"node/conn", "node/config", "node/registry"},  # main.c, node.c
-    "client": PROTO | TLS | SCHEMA | API | {"proto/net"},
+    "client": PROTO | TLS | SCHEMA | API | PLAN | {"proto/net"},
 }
 
 # System headers that only some places may include: pattern, places (folders, or files in full), reason.

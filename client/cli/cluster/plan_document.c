@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proto/api/plan_explain.h"
+#include "proto/plan/plan_explain.h"
 
 #define MOVES_SHOWN_MAX 50
 

@@ -3,8 +3,8 @@
 #define CAIRN_CLI_PLAN_DOCUMENT_H
 
 #include "client/cli/cluster/survey.h"
-#include "proto/api/plan.h"
-#include "proto/api/planner.h"
+#include "proto/plan/plan.h"
+#include "proto/plan/planner.h"
 
 /* The tables of moves and of nodes, only on a terminal. */
 void plan_preview(const struct cli *cli, const json_t *document);

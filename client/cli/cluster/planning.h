@@ -4,7 +4,7 @@
 #define CAIRN_CLI_PLANNING_H
 
 #include "client/cli/cluster/survey.h"
-#include "proto/api/plan.h"
+#include "proto/plan/plan.h"
 
 #define PLANNING_FORCE_HELP "start even if the plan does not fit; copies then wait for room, or share a rack"
 

@@ -9,7 +9,7 @@
 #include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/output/json.h"
-#include "proto/api/plan.h"
+#include "proto/plan/plan.h"
 
 #define LOOK_MS 500
 #define STOP_MS 2000 /* after Ctrl-C */

@@ -11,8 +11,8 @@
 #include "client/cli/cluster/throttle.h"
 #include "client/cli/commands/commands.h"
 #include "proto/api/change_review.h"
-#include "proto/api/plan.h"
-#include "proto/api/plan_explain.h"
+#include "proto/plan/plan.h"
+#include "proto/plan/plan_explain.h"
 
 #define GOALS_HELP "what to balance: racks, load, topics, replicas, bytes, leaders (all of them)"
 #define WIDE_HELP "show the reasons and how full the logs get, as on a terminal"

@@ -9,7 +9,7 @@
 #include "node/service/console/service_console.h"
 #include "node/service/service_internal.h"
 #include "node/service/task/job.h"
-#include "proto/api/planner.h"
+#include "proto/plan/planner.h"
 
 struct balance_feature {
     struct service *service;

@@ -4,9 +4,9 @@
 #include <sys/param.h>
 
 #include "node/service/balance/balance_internal.h"
-#include "proto/api/plan.h"
 #include "proto/native/calls.h"
 #include "proto/native/merge.h"
+#include "proto/plan/plan.h"
 
 #define MOVE_TIMEOUT_MS 10000
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/service/balance/balance_internal.h"
-#include "proto/api/plan.h"
+#include "proto/plan/plan.h"
 
 #define REPLAN_MS 30000
 

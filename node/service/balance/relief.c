@@ -9,8 +9,8 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/service/balance/balance_internal.h"
-#include "proto/api/plan.h"
 #include "proto/base/mutant.h"
+#include "proto/plan/plan.h"
 
 #define ROUND_EVERY_MS 10000
 #define PAUSE_MAX_MS 600000

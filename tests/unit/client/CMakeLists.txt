@@ -27,13 +27,11 @@ if(NOT CAIRN_SANITIZE AND NOT CAIRN_FUZZ)
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_symbols.py $<TARGET_FILE:cairn_shared> ${CMAKE_SOURCE_DIR}/client/include)
     set_tests_properties(client_symbols PROPERTIES TIMEOUT 60 LABELS unit)
 endif()
-cairn_test(test_client_planner SOURCES test_planner.c LIBS cairn_api)
 cairn_test(test_client_problems SOURCES test_problems.c LIBS cairn_api)
 cairn_test(test_client_name_pattern SOURCES test_name_pattern.c ${CMAKE_SOURCE_DIR}/client/cli/records/name_pattern.c LIBS cairn_schema)
 cairn_test(test_client_replay_plan SOURCES test_replay_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/replay_plan.c LIBS cairn_base)
 cairn_test(test_client_switchover_plan SOURCES test_switchover_plan.c ${CMAKE_SOURCE_DIR}/client/cli/mirror/switchover_plan.c
            LIBS cairn_native_proto)
-cairn_label(heavy test_client_planner)
 if(CAIRN_SANITIZE) # quick only without sanitizers
     cairn_label(heavy test_client_consumer test_client_group_storm)
 endif()

@@ -3,8 +3,8 @@
 #ifndef CAIRN_TESTS_MODEL_CLUSTER_H
 #define CAIRN_TESTS_MODEL_CLUSTER_H
 
-#include "proto/api/plan.h"
-#include "proto/api/planner.h"
+#include "proto/plan/plan.h"
+#include "proto/plan/planner.h"
 
 #define GB (INT64_C(1) << 30)
 #define MODEL_IDS 256 /* node ids are below it */

@@ -8,7 +8,7 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "proto/api/plan_explain.h"
+#include "proto/plan/plan_explain.h"
 #include "tests/unit/node/control/model_cluster.h"
 
 #include <cmocka.h>

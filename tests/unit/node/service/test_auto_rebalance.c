@@ -12,7 +12,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/service/balance/service_balance.h"
 #include "node/service/task/job.h"
-#include "proto/api/planner.h"
+#include "proto/plan/planner.h"
 #include "tests/unit/node/fixture/access_calls.h"
 
 #define NODES 5

@@ -1,9 +1,9 @@
 /* Says why a plan is needed, and what no plan can mend. */
-#ifndef CAIRN_API_PLAN_EXPLAIN_H
-#define CAIRN_API_PLAN_EXPLAIN_H
+#ifndef CAIRN_PLAN_PLAN_EXPLAIN_H
+#define CAIRN_PLAN_PLAN_EXPLAIN_H
 
-#include "proto/api/plan.h"
-#include "proto/api/planner.h"
+#include "proto/plan/plan.h"
+#include "proto/plan/planner.h"
 
 /* Adds "reason", "too_hot", "new_leaders" and, unless the cluster is nearly idle, "load" to @document. The reason is
  * empty if the cluster is within all margins, or if no move helps. Of @before, only the nodes count. */

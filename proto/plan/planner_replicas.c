@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "proto/api/planner_internal.h"
 #include "proto/base/mutant.h"
+#include "proto/plan/planner_internal.h"
 
 static node_rank replica_rank(const struct plan *plan, const struct plan_partition *p, set128 nodes, uint32_t node)
 {

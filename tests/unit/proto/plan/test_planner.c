@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "proto/api/planner.h"
+#include "proto/plan/planner.h"
 
 #include <cmocka.h>
 

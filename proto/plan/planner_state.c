@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "proto/api/planner_internal.h"
 #include "proto/base/copy_limit.h"
+#include "proto/plan/planner_internal.h"
 
 static size_t index_words(const struct plan *plan)
 {

@@ -1,6 +1,6 @@
 /* A plan of moves as one document, for the command, the console, and the jobs that move replicas by themselves. */
-#ifndef CAIRN_API_PLAN_H
-#define CAIRN_API_PLAN_H
+#ifndef CAIRN_PLAN_PLAN_H
+#define CAIRN_PLAN_PLAN_H
 
 #include "proto/api/documents.h"
 

@@ -1,13 +1,13 @@
-#include "proto/api/plan.h"
+#include "proto/plan/plan.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-#include "proto/api/plan_explain.h"
 #include "proto/base/mutant.h"
 #include "proto/base/uuid.h"
+#include "proto/plan/plan_explain.h"
 
 #define MOVES_PER_S 8 /* that a node finishes if there is nothing to copy */
 #define LOG_MAX_BYTES (INT64_C(1) << 55) /* an unlimited log counts as this large, so that sums do not overflow */

@@ -5,7 +5,7 @@
  * that gains less than one third is dropped, or a partition that is too hot for any node would cause moves for ever. */
 #include <string.h>
 
-#include "proto/api/planner_internal.h"
+#include "proto/plan/planner_internal.h"
 
 #define TRIES_MAX 5000000 /* partitions that one search examines */
 

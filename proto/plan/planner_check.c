@@ -1,7 +1,7 @@
 /* The invariants of a finished plan. The figures are counted again, independently of the planner's own account. */
 #include <assert.h>
 
-#include "proto/api/planner.h"
+#include "proto/plan/planner.h"
 
 static void check_partition(const struct plan *plan, const struct plan_partition *p)
 {

@@ -4,8 +4,8 @@
  * takes steps towards its goals, which have ranks: room on the disks, racks, load, the spread of each topic, numbers of
  * replicas, bytes, leaders. No step makes a higher goal worse, and load and bytes count only beyond a margin. It ends when
  * it finds no further step, so a cluster that has followed a plan needs no second one. */
-#ifndef CAIRN_API_PLANNER_H
-#define CAIRN_API_PLANNER_H
+#ifndef CAIRN_PLAN_PLANNER_H
+#define CAIRN_PLAN_PLANNER_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /* Spreads the preferred leaders: those of each topic, and then all together. This copies nothing. */
 #include <sys/param.h>
 
-#include "proto/api/planner_internal.h"
+#include "proto/plan/planner_internal.h"
 
 #define TOPIC_WEIGHT (INT64_C(1) << 24) /* more than any difference between the nodes' totals */
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "proto/api/planner_internal.h"
+#include "proto/plan/planner_internal.h"
 
 /* Evenly spread topics can still fill the disks unevenly, if a partition is huge or a disk is small. So a node that has
  * this much of its share is relieved even at the cost of the topics and of the numbers of replicas, ... */

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "proto/api/plan_explain.h"
+#include "proto/plan/plan_explain.h"
 
 #define MB 1000000
 

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "proto/api/planner_internal.h"
+#include "proto/plan/planner_internal.h"
 
 #define PASSES_MAX 40
 #define BURST_ROUNDS_MAX 4

@@ -1,4 +1,4 @@
-#include "proto/api/plan_explain.h"
+#include "proto/plan/plan_explain.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* Shared by the planner's files. */
-#ifndef CAIRN_API_PLANNER_INTERNAL_H
-#define CAIRN_API_PLANNER_INTERNAL_H
+#ifndef CAIRN_PLAN_PLANNER_INTERNAL_H
+#define CAIRN_PLAN_PLANNER_INTERNAL_H
 
 #include <stddef.h>
 
-#include "proto/api/planner.h"
+#include "proto/plan/planner.h"
 
 #define PLAN_NO_NODE PLAN_NODES_MAX
 

@@ -1,0 +1,1 @@
+cairn_room(cairn_plan FOLDERS . LIBS cairn_api)
