@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <xxhash.h>
 
 #include "node/control/control_internal.h"
@@ -26,11 +25,11 @@ struct round {
     const char *held; /* why dead nodes are not healed; NULL: they are */
 };
 
-static bool rack_is_missing(const struct round *r, const char *rack)
+static bool rack_is_missing(const struct round *r, uint32_t rack)
 {
     uint32_t nodes = 0;
-    for (uint32_t i = 0; i < r->n && rack[0] != '\0'; i++) {
-        if (strcmp(r->nodes[i].rack, rack) == 0) {
+    for (uint32_t i = 0; i < r->n && rack != 0; i++) {
+        if (r->nodes[i].rack == rack) {
             if (r->nodes[i].alive) {
                 return false;
             }

@@ -13,214 +13,7 @@
 
 #define RECOUNT_MS 10000 /* the nodes' load is read from the metadata at least this often */
 
-/* How many of the chosen nodes are in the same rack as @node. */
-static uint32_t rack_uses(const struct placement_node *nodes, uint32_t node, const uint32_t *chosen, uint32_t n_chosen)
-{
-    uint32_t uses = 0;
-    if (nodes[node].rack[0] == '\0') {
-        return 0;
-    }
-    for (uint32_t i = 0; i < n_chosen; i++) {
-        uses += strcmp(nodes[chosen[i]].rack, nodes[node].rack) == 0;
-    }
-    return uses;
-}
-
-static bool is_chosen(const uint32_t *chosen, uint32_t n, uint32_t node)
-{
-    for (uint32_t i = 0; i < n; i++) {
-        if (chosen[i] == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static struct rank_facts facts_of(const struct placement_node *p)
-{
-    return (struct rank_facts){.state = node_rank_state(p->alive, p->leaving),
-                               .room = p->room,
-                               .drained = p->drained,
-                               .topic_replicas = p->topic_replicas,
-                               .topic_leaders = p->topic_leaders,
-                               .replicas = p->replicas,
-                               .leaders = p->leaders};
-}
-
-static node_rank leader_rank(const struct placement_node *p)
-{
-    struct rank_facts facts = facts_of(p);
-
-    return node_rank_leader(&facts);
-}
-
-static inline node_rank replica_rank(const struct placement_node *nodes, uint32_t node, const uint32_t *others,
-                              uint32_t n_others, bool leads)
-{
-    struct rank_facts facts = facts_of(&nodes[node]);
-
-    facts.in_rack = rack_uses(nodes, node, others, n_others);
-    facts.leads = leads;
-    return node_rank_replica(&facts);
-}
-
-static void count_replica(struct placement_node *p, int change)
-{
-    p->replicas += (uint32_t)change;
-    p->topic_replicas += (uint32_t)change;
-}
-
-static uint32_t best_node(const struct placement_node *nodes, uint32_t n, const uint32_t *chosen, uint32_t n_chosen,
-                          uint64_t salt)
-{
-    uint32_t best = UINT32_MAX;
-    node_rank best_rank = NODE_RANK_WORST;
-    uint32_t first = (uint32_t)(salt % n); /* among equal nodes the first wins, so begin at another one each time */
-
-    for (uint32_t k = first; k < first + n; k++) {
-        uint32_t i = k < n ? k : k - n;
-        if (is_chosen(chosen, n_chosen, i)) {
-            continue;
-        }
-        if (n_chosen > 0 && replica_rank(nodes, i, chosen, 0, false) > best_rank) {
-            continue; /* even in a rack of its own; comparing the racks takes longer */
-        }
-        struct rank_facts facts = facts_of(&nodes[i]);
-        node_rank rank = n_chosen == 0 ? node_rank_first(&facts) : replica_rank(nodes, i, chosen, n_chosen, false);
-        if (rank < best_rank || (rank == best_rank && nodes[i].leaders < nodes[best].leaders)) {
-            best = i;
-            best_rank = rank;
-        }
-    }
-    return best;
-}
-
-bool placement_choose(struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt,
-                      uint32_t out[METADATA_REPLICAS_MAX])
-{
-    return placement_extend(nodes, n, 0, replication, salt, out);
-}
-
-static uint32_t index_of(const struct placement_node *nodes, uint32_t n, uint32_t node)
-{
-    uint32_t i = 0;
-    while (i < n && nodes[i].node != node) {
-        i++;
-    }
-    return i;
-}
-
-bool placement_extend(struct placement_node *nodes, uint32_t n, uint32_t kept, uint32_t replication, uint64_t salt,
-                      uint32_t out[METADATA_REPLICAS_MAX])
-{
-    uint32_t chosen[METADATA_REPLICAS_MAX];
-    uint32_t alive = 0;
-
-    for (uint32_t i = 0; i < n; i++) {
-        alive += nodes[i].alive;
-    }
-    if (replication == 0 || replication > METADATA_REPLICAS_MAX || replication > n || alive < replication / 2 + 1) {
-        return false;
-    }
-    for (uint32_t r = 0; r < kept; r++) {
-        chosen[r] = index_of(nodes, n, out[r]);
-    }
-    for (uint32_t r = kept; r < replication; r++) {
-        uint32_t best = best_node(nodes, n, chosen, r, salt);
-        chosen[r] = best;
-        count_replica(&nodes[best], 1);
-        out[r] = nodes[best].node;
-    }
-    if (kept == 0) { /* leading takes no room, so the only node that has some must not lead the whole topic */
-        placement_prefer(nodes, n, out, replication);
-    }
-    return true;
-}
-
-/* The places in @nodes of all @replicas except the one at @skipped. */
-static void list_others(const struct placement_node *nodes, uint32_t n, const uint32_t *replicas, uint32_t n_replicas,
-                        uint32_t skipped, uint32_t others[METADATA_REPLICAS_MAX])
-{
-    for (uint32_t i = 0; i < n_replicas - 1; i++) {
-        others[i] = index_of(nodes, n, replicas[i + (i >= skipped)]);
-    }
-}
-
-bool placement_improve(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
-{
-    bool improved = false;
-
-    for (uint32_t r = 1; r < replication; r++) {
-        uint32_t others[METADATA_REPLICAS_MAX];
-        uint32_t own = index_of(nodes, n, replicas[r]);
-
-        list_others(nodes, n, replicas, replication, r, others);
-        count_replica(&nodes[own], -1);
-        uint32_t best = best_node(nodes, n, others, replication - 1, 0);
-        if (replica_rank(nodes, best, others, replication - 1, false) <
-            replica_rank(nodes, own, others, replication - 1, false)) {
-            own = best;
-            improved = true;
-        }
-        count_replica(&nodes[own], 1);
-        replicas[r] = nodes[own].node;
-    }
-    return improved;
-}
-
-void placement_prefer(struct placement_node *nodes, uint32_t n, uint32_t *replicas, uint32_t replication)
-{
-    struct placement_node *first = &nodes[index_of(nodes, n, replicas[0])];
-
-    for (uint32_t i = 1; i < replication; i++) {
-        struct placement_node *other = &nodes[index_of(nodes, n, replicas[i])];
-        if (leader_rank(other) < leader_rank(first)) {
-            replicas[0] = other->node;
-            replicas[i] = first->node;
-            first = other;
-        }
-    }
-    first->leaders++;
-    first->topic_leaders++;
-}
-
-uint32_t placement_shrink(struct placement_node *nodes, uint32_t n, uint32_t replicas[METADATA_REPLICAS_MAX],
-                          uint32_t n_replicas, uint32_t replication)
-{
-    uint32_t leader = replicas[0];
-
-    while (n_replicas > replication) {
-        uint32_t worst = 0;
-        node_rank worst_rank = 0;
-        for (uint32_t i = 0; i < n_replicas; i++) {
-            uint32_t others[METADATA_REPLICAS_MAX];
-            list_others(nodes, n, replicas, n_replicas, i, others);
-            node_rank rank =
-                replica_rank(nodes, index_of(nodes, n, replicas[i]), others, n_replicas - 1, replicas[i] == leader);
-            if (rank > worst_rank) {
-                worst = i;
-                worst_rank = rank;
-            }
-        }
-        count_replica(&nodes[index_of(nodes, n, replicas[worst])], -1);
-        n_replicas--;
-        memmove(&replicas[worst], &replicas[worst + 1], (n_replicas - worst) * sizeof replicas[0]);
-    }
-    if (replicas[0] != leader) {
-        placement_prefer(nodes, n, replicas, n_replicas);
-    }
-    return n_replicas;
-}
-
-void placement_count_in_topic(struct placement_node *nodes, uint32_t n, uint32_t node, bool leads)
-{
-    uint32_t i = index_of(nodes, n, node);
-
-    if (i < n) {
-        nodes[i].topic_replicas++;
-        nodes[i].topic_leaders += leads;
-    }
-}
+_Static_assert(PLACEMENT_REPLICAS_MAX == METADATA_REPLICAS_MAX, "the planner fills the lists of the metadata");
 
 void placement_begin_topic(struct placement_node *nodes, uint32_t n, const struct metadata_topic *t)
 {
@@ -237,6 +30,20 @@ void placement_begin_topic(struct placement_node *nodes, uint32_t n, const struc
 
 /* ---- from the metadata to a command -------------------------------------------------------------------------- */
 
+/* One more than the position of the rack's first node. 0: the node has no rack. */
+static uint32_t rack_number(const struct metadata_fsm *m, const char *rack)
+{
+    uint32_t first = 0;
+
+    if (rack[0] == '\0') {
+        return 0;
+    }
+    while (strcmp(metadata_fsm_node_at(m, first)->rack, rack) != 0) {
+        first++;
+    }
+    return first + 1;
+}
+
 uint32_t placement_gather(const struct control *c, struct placement_node nodes[METADATA_NODES_MAX])
 {
     const struct metadata_fsm *m = c->metadata;
@@ -246,7 +53,7 @@ uint32_t placement_gather(const struct control *c, struct placement_node nodes[M
         const struct metadata_node *node = metadata_fsm_node_at(m, i);
         struct metadata_node_load load = metadata_node_load(m, node->node);
         nodes[i] = (struct placement_node){.node = node->node,
-                                           .rack = node->rack,
+                                           .rack = rack_number(m, node->rack),
                                            .alive = cluster_node_alive(c->cluster, node->node),
                                            .drained = node->drained,
                                            .room = cluster_node_room(c->cluster, node->node),
@@ -309,8 +116,8 @@ static Cairn__Command__MetadataCommand *command_new(struct control *c, const cha
     return command;
 }
 
-static int add_partition(Cairn__Command__PartitionPlacement **placements, size_t *n_placements,
-                         struct placement_node *nodes, uint32_t n, uint32_t replication, uint64_t salt)
+static int add_partition(Cairn__Command__PartitionPlacement **placements, size_t *n_placements, const uint32_t *nodes,
+                         uint32_t replication)
 {
     Cairn__Command__PartitionPlacement *placement = calloc(1, sizeof *placement);
     if (placement == NULL) {
@@ -322,9 +129,7 @@ static int add_partition(Cairn__Command__PartitionPlacement **placements, size_t
     if (placement->nodes == NULL) {
         return ERR_NOMEM;
     }
-    if (!placement_choose(nodes, n, replication, salt, placement->nodes)) {
-        return ERR_INVALID_REPLICAS;
-    }
+    memcpy(placement->nodes, nodes, replication * sizeof nodes[0]);
     placement->n_nodes = replication;
     return 0;
 }
@@ -345,18 +150,20 @@ static void shuffle(Cairn__Command__PartitionPlacement **placements, size_t n, u
 static int add_partitions(Cairn__Command__PartitionPlacement **placements, size_t *n_placements, uint32_t count,
                           struct placement_load *load, uint32_t replication, uint64_t salt)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        int rv = add_partition(placements, n_placements, load->nodes, load->n, replication, salt + i);
-        if (rv != 0) {
-            return rv;
-        }
+    uint32_t(*chosen)[METADATA_REPLICAS_MAX] = calloc(count, sizeof *chosen);
+
+    if (chosen == NULL) {
+        return ERR_NOMEM;
     }
-    for (uint32_t i = 0, unchanged = 0; unchanged < count; i = (i + 1) % count) {
-        bool improved = placement_improve(load->nodes, load->n, placements[i]->nodes, replication);
-        unchanged = improved ? 0 : unchanged + 1;
+    int rv = placement_choose_many(load->nodes, load->n, replication, salt, chosen, count) ? 0 : ERR_INVALID_REPLICAS;
+    for (uint32_t i = 0; i < count && rv == 0; i++) {
+        rv = add_partition(placements, n_placements, chosen[i], replication);
     }
-    shuffle(placements, count, load->n, salt);
-    return 0;
+    free(chosen);
+    if (rv == 0) {
+        shuffle(placements, count, load->n, salt);
+    }
+    return rv;
 }
 
 /* Nodes that are being decommissioned take no new replicas. */

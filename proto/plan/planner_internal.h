@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 
+#include "proto/plan/placement.h"
 #include "proto/plan/planner.h"
 
 #define PLAN_NO_NODE PLAN_NODES_MAX
@@ -81,8 +82,8 @@ struct plan_partition *plan_next(const struct plan *plan, const struct plan_inde
 /* What the goals may add to a node. Negative: they should relieve it. */
 int64_t plan_live_room(const struct plan_node *n);
 int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n); /* by which a strict pass doubts that */
-/* Of @node for @p, without what it has of @p. @others: the partition's other nodes. */
-struct rank_facts plan_facts(const struct plan *plan, const struct plan_partition *p, set128 others, uint32_t node);
+/* @node as a candidate for @p, without what it has of @p. Its id is its place in the plan. */
+struct placement_node plan_candidate(const struct plan *plan, const struct plan_partition *p, uint32_t node);
 /* Where the replica of @p on @from may go, if there is room. */
 set128 plan_targets(const struct plan *plan, const struct plan_partition *p, uint32_t from);
 set128 plan_all_targets(const struct plan *plan, uint32_t from, struct plan_range range); /* of any of its replicas */

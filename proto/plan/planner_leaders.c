@@ -7,17 +7,15 @@
 
 uint32_t plan_best_leader(const struct plan *plan, const struct plan_partition *p, set128 candidates)
 {
-    node_rank best_rank = NODE_RANK_WORST;
-    uint32_t best = PLAN_NO_NODE;
+    struct placement_node best = {.node = PLAN_NO_NODE};
 
     set128_for_each (i, candidates) {
-        struct rank_facts facts = plan_facts(plan, p, 0, i);
-        if (node_rank_leader(&facts) < best_rank) {
-            best = i;
-            best_rank = node_rank_leader(&facts);
+        struct placement_node candidate = plan_candidate(plan, p, i);
+        if (best.node == PLAN_NO_NODE || placement_leads_better(&candidate, &best)) {
+            best = candidate;
         }
     }
-    return best;
+    return best.node;
 }
 
 set128 plan_successors(const struct plan *plan, const struct plan_partition *p)

@@ -5,40 +5,50 @@
 #include "proto/base/mutant.h"
 #include "proto/plan/planner_internal.h"
 
-static node_rank replica_rank(const struct plan *plan, const struct plan_partition *p, set128 nodes, uint32_t node)
-{
-    struct rank_facts facts = plan_facts(plan, p, nodes & ~set128_of(node), node);
+/* Some nodes, in the form that the ranking takes. */
+struct candidates {
+    struct placement_node nodes[PLAN_NODES_MAX];
+    uint32_t positions[PLAN_NODES_MAX];
+    uint32_t n;
+};
 
-    return node_rank_replica(&facts);
+/* Lists the nodes of @first, and then those of @then. */
+static void list(const struct plan *plan, const struct plan_partition *p, set128 first, set128 then,
+                 struct candidates *c)
+{
+    const set128 sets[] = {first, then & ~first};
+
+    c->n = 0;
+    for (size_t k = 0; k < 2; k++) {
+        set128_for_each (i, sets[k]) {
+            c->nodes[c->n] = plan_candidate(plan, p, i);
+            c->positions[c->n] = c->n;
+            c->n++;
+        }
+    }
 }
 
 /* Of @candidates, to join @nodes. */
 static uint32_t best_node(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
 {
-    node_rank best_rank = NODE_RANK_WORST;
-    uint32_t best = PLAN_NO_NODE;
+    struct candidates c;
 
-    set128_for_each (i, candidates) {
-        node_rank rank = replica_rank(plan, p, nodes, i);
-        if (rank < best_rank) {
-            best = i;
-            best_rank = rank;
-        }
-    }
-    return best;
+    list(plan, p, nodes, candidates, &c);
+    uint32_t best = placement_best(c.nodes, c.n, c.positions, (uint32_t)set128_count(nodes), 0);
+    return best < c.n ? c.nodes[best].node : PLAN_NO_NODE;
 }
 
 /* Of @candidates, to leave @nodes. */
 static uint32_t worst_node(const struct plan *plan, const struct plan_partition *p, set128 nodes, set128 candidates)
 {
-    uint32_t worst = set128_first(candidates);
+    struct candidates c;
+    uint32_t leader = 0;
 
-    set128_for_each (i, candidates) {
-        if (replica_rank(plan, p, nodes, i) > replica_rank(plan, p, nodes, worst)) {
-            worst = i;
-        }
+    list(plan, p, candidates, nodes, &c);
+    while (leader < c.n && c.nodes[leader].node != p->leader) {
+        leader++;
     }
-    return worst;
+    return c.nodes[placement_worst(c.nodes, c.positions, c.n, (uint32_t)set128_count(candidates), leader)].node;
 }
 
 /* ---- required changes -------------------------------------------------------------------------------------------- */

@@ -296,21 +296,23 @@ static enum rank_room room_for(const struct plan *plan, const struct plan_node *
     return node_rank_room(bytes <= plan_room(n, plan->max_fill_percent), live_bytes + bytes, n->log_bytes_max);
 }
 
-struct rank_facts plan_facts(const struct plan *plan, const struct plan_partition *p, set128 others, uint32_t node)
+struct placement_node plan_candidate(const struct plan *plan, const struct plan_partition *p, uint32_t node)
 {
     const struct plan_node *n = &plan->nodes[node];
+    const struct plan_work *w = plan->work;
     bool holds = set128_has(p->nodes, node);
     bool leads = p->leader == node;
 
-    return (struct rank_facts){.state = node_rank_state(!n->down, n->leaving || n->closed),
-                               .in_rack = (uint32_t)set128_count(others & n->rack),
-                               .room = room_for(plan, n, holds ? 0 : plan_log_bytes(p)),
-                               .drained = n->drained,
-                               .leads = leads,
-                               .topic_replicas = (uint32_t)plan->work->replicas[node].of_topic[p->topic] - holds,
-                               .topic_leaders = (uint32_t)plan->work->leaders[node].of_topic[p->topic] - leads,
-                               .replicas = (uint32_t)(n->replicas[0] + n->replicas[1]) - holds,
-                               .leaders = (uint32_t)(n->leaders[0] + n->leaders[1]) - leads};
+    return (struct placement_node){.node = node,
+                                   .rack = set128_first(n->rack) + 1,
+                                   .alive = !n->down,
+                                   .drained = n->drained,
+                                   .leaving = n->leaving || n->closed,
+                                   .room = room_for(plan, n, holds ? 0 : plan_log_bytes(p)),
+                                   .replicas = (uint32_t)(n->replicas[0] + n->replicas[1]) - holds,
+                                   .leaders = (uint32_t)(n->leaders[0] + n->leaders[1]) - leads,
+                                   .topic_replicas = (uint32_t)w->replicas[node].of_topic[p->topic] - holds,
+                                   .topic_leaders = (uint32_t)w->leaders[node].of_topic[p->topic] - leads};
 }
 
 set128 plan_better_racks(const struct plan *plan, const struct plan_partition *p, uint32_t from)

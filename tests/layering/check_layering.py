@@ -48,7 +48,7 @@ ARROWS = {
     "node/shard": PROTO | RAFT | {"node/fsm"},
     "node/service": SERVICE | SCHEMA | API | PLAN,
     "node/cluster": CLUSTER,
-    "node/control": CONTROL,
+    "node/control": CONTROL | PLAN,
     "node/mirror": CLUSTER,
     "node/registry": VERBS | SCHEMA,
     "node/proxy": VERBS | SCHEMA | API | {"node/registry"},

@@ -110,6 +110,7 @@ static ModelPartition *new_partition(size_t first, size_t at, uint32_t replicati
 
 size_t model_add_partitions(size_t first, uint32_t count, uint32_t replication)
 {
+    static uint32_t chosen[METADATA_PARTITIONS_MAX][METADATA_REPLICAS_MAX];
     struct placement_node ranked[MODEL_IDS];
     uint32_t n = (uint32_t)model.n_nodes;
     size_t end = model_topic_end(first);
@@ -118,7 +119,7 @@ size_t model_add_partitions(size_t first, uint32_t count, uint32_t replication)
     for (uint32_t i = 0; i < n; i++) {
         ranked[i] = totals[model.nodes[i]->node];
         ranked[i].node = model.nodes[i]->node;
-        ranked[i].rack = model.nodes[i]->rack;
+        ranked[i].rack = (uint32_t)model.nodes[i]->rack[0];
         ranked[i].alive = true;
     }
     for (size_t i = first; i < end; i++) {
@@ -128,16 +129,9 @@ size_t model_add_partitions(size_t first, uint32_t count, uint32_t replication)
     }
     memmove((void *)&partition_list[end + count], (void *)&partition_list[end],
             (model.n_partitions - end) * sizeof partition_list[0]);
+    assert_true(placement_choose_many(ranked, n, replication, salt, chosen, count));
     for (size_t i = end; i < end + count; i++) {
-        assert_true(placement_choose(ranked, n, replication, salt + i, new_partition(first, i, replication)->replicas));
-    }
-    for (bool improved = true; improved;) {
-        improved = false;
-        for (size_t i = end; i < end + count; i++) {
-            improved |= placement_improve(ranked, n, model.partitions[i]->replicas, replication);
-        }
-    }
-    for (size_t i = end; i < end + count; i++) {
+        memcpy(new_partition(first, i, replication)->replicas, chosen[i - end], sizeof chosen[0]);
         count_in_totals(model.partitions[i], 1);
     }
     return end;

@@ -15,7 +15,7 @@ extern Cairn__Native__SurveyResponse model;
 
 void model_begin(unsigned seed);
 uint32_t model_draw(uint32_t low, uint32_t high);
-ModelNode *model_add_node(const char *rack, int64_t log_bytes_max); /* ids begin at 1 */
+ModelNode *model_add_node(const char *rack, int64_t log_bytes_max); /* ids begin at 1; a rack has one letter */
 ModelNode *model_node(uint32_t id);
 void model_remove_node(uint32_t id);
 /* Adds @count empty partitions to the topic that begins at @first, or to a new one if that is model.n_partitions.

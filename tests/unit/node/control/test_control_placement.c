@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -15,7 +16,7 @@ static void make(struct placement_node *nodes, uint32_t n, const char *const *ra
     memset(nodes, 0, n * sizeof *nodes);
     for (uint32_t i = 0; i < n; i++) {
         nodes[i].node = i + 1;
-        nodes[i].rack = racks == NULL ? "" : racks[i];
+        nodes[i].rack = racks == NULL ? 0 : (uint32_t)racks[i][0];
         nodes[i].alive = true;
     }
 }
@@ -50,15 +51,12 @@ static void a_second_pass_leaves_no_difference(void **state)
     for (uint32_t run = 0; run < 2 * 6 * 6 * 6; run++) {
         make(nodes, 6, run % 2 == 0 ? racks : NULL);
         for (uint32_t count = 6, salt = run / 2; count <= 18; count += 6, salt /= 6) {
+            assert_true(placement_choose_many(nodes, 6, 3, salt, out, count));
             for (uint32_t p = 0; p < count; p++) {
-                assert_true(placement_choose(nodes, 6, 3, salt + p, out[p]));
-            }
-            for (uint32_t p = 0; p < count; p++) {
-                placement_improve(nodes, 6, out[p], 3);
                 for (uint32_t i = 0; i < 3; i++) {
                     const struct placement_node *a = &nodes[out[p][i] - 1];
                     const struct placement_node *b = &nodes[out[p][(i + 1) % 3] - 1];
-                    assert_true(a != b && (a->rack[0] == '\0' || a->rack[0] != b->rack[0]));
+                    assert_true(a != b && (a->rack == 0 || a->rack != b->rack));
                 }
             }
             for (uint32_t i = 0; i < 6; i++) {
@@ -66,6 +64,63 @@ static void a_second_pass_leaves_no_difference(void **state)
                 assert_int_equal(nodes[i].replicas, 3 * nodes[i].leaders);
             }
         }
+    }
+}
+
+/* The fewest and the most partitions that two nodes of different racks have in common. */
+static void count_pairs(const struct placement_node *nodes, uint32_t n, uint32_t (*out)[METADATA_REPLICAS_MAX],
+                        uint32_t count, uint32_t *fewest, uint32_t *most)
+{
+    uint32_t pairs[12][12] = {{0}};
+
+    for (uint32_t p = 0; p < count; p++) {
+        for (uint32_t i = 0; i < 3 * 3; i++) {
+            pairs[out[p][i / 3] - 1][out[p][i % 3] - 1]++;
+        }
+    }
+    *fewest = count;
+    *most = 0;
+    for (uint32_t a = 0; a < n; a++) {
+        for (uint32_t b = 0; b < a; b++) {
+            if (nodes[a].rack != 0 && nodes[a].rack == nodes[b].rack) {
+                assert_int_equal(pairs[a][b], 0);
+            } else {
+                *fewest = MIN(*fewest, pairs[a][b]);
+                *most = MAX(*most, pairs[a][b]);
+            }
+        }
+    }
+}
+
+/* As one large topic or as many small ones, with and without racks, and also after half of the nodes have joined. */
+static void new_partitions_get_varied_sets_of_nodes(void **state)
+{
+    enum { COUNT = 2400 };
+    static const char *const racks[12] = {"a", "b", "c", "a", "b", "c", "a", "b", "c", "a", "b", "c"};
+    static const uint32_t topic_sizes[] = {COUNT, 12, 3, 1};
+    static uint32_t out[COUNT][METADATA_REPLICAS_MAX];
+    struct placement_node nodes[12];
+    unsigned seed = 1;
+
+    for (uint32_t run = 0; run < 3 * 2 * 4 * 2; run++) {
+        uint32_t n = 6 + run % 3 * 3;
+        uint32_t size = topic_sizes[run / 6 % 4];
+        uint32_t fewest;
+        uint32_t most;
+        make(nodes, n, run / 3 % 2 == 0 ? racks : NULL);
+        for (uint32_t i = 0; i < 3 && run >= 24; i++) {
+            nodes[i].replicas = 90;
+            nodes[i].leaders = 30;
+        }
+        for (uint32_t p = 0; p < COUNT; p += size) {
+            placement_begin_topic(nodes, n, NULL);
+            assert_true(placement_choose_many(nodes, n, 3, (uint64_t)rand_r(&seed), &out[p], size));
+        }
+        count_pairs(nodes, n, out, COUNT, &fewest, &most);
+        uint32_t partners = nodes[0].rack != 0 ? n - n / 3 : n - 1;
+        uint32_t mean = COUNT * 3 * 2 / n / partners;
+        assert_in_range(fewest, size >= 12 ? mean * 2 / 3 : mean / 3, mean);
+        assert_in_range(most, mean, size >= 12 ? mean * 4 / 3 : mean * 5 / 2);
     }
 }
 
@@ -95,12 +150,7 @@ static void an_empty_node_gets_only_its_share_of_a_new_topic(void **state)
         nodes[i].replicas = 90;
         nodes[i].leaders = 30;
     }
-    for (uint32_t p = 0; p < 12; p++) {
-        assert_true(placement_choose(nodes, 4, 3, p, out[p]));
-    }
-    for (uint32_t p = 0; p < 12; p++) {
-        placement_improve(nodes, 4, out[p], 3);
-    }
+    assert_true(placement_choose_many(nodes, 4, 3, 0, out, 12));
     assert_int_equal(nodes[3].leaders, 3);
     assert_int_equal(nodes[3].replicas, 9);
 }
@@ -227,6 +277,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_and_replicas_are_even),
         cmocka_unit_test(a_second_pass_leaves_no_difference),
+        cmocka_unit_test(new_partitions_get_varied_sets_of_nodes),
         cmocka_unit_test(new_topics_go_where_there_is_less),
         cmocka_unit_test(an_empty_node_gets_only_its_share_of_a_new_topic),
         cmocka_unit_test(fewer_replicas_keep_all_racks_and_the_leader),
