@@ -8,6 +8,7 @@
 #include "node/control/control_internal.h"
 #include "node/control/reserve.h"
 #include "node/shard/partition/partition_lag.h"
+#include "proto/base/copy_limit.h"
 #include "proto/base/mutant.h"
 #include "proto/native/recover.pb-c.h"
 #include "raft/wal/wal.h"
@@ -82,23 +83,11 @@ static void respond(struct control *c, uint32_t leader, uint64_t id, bool grante
 
 /* ---- deciding ---------------------------------------------------------------------------------------------------- */
 
-/* A compacted replica lowers the limit by the room for its passes, which on a small disk can be all that the percentage
- * leaves. A copy that may use the whole disk is not held back for it. */
-static uint64_t max_fill_bytes(const struct reserve_copy *copy, const struct disk_fill *disk)
-{
-    uint64_t limit_bytes = disk->limit_bytes;
-
-    if (copy->max_percent < 100 && copy->spare_bytes > disk->kept_bytes && !MUTANT(COPY_IGNORES_COMPACTION)) {
-        limit_bytes -= MIN(limit_bytes, copy->spare_bytes - disk->kept_bytes);
-    }
-    return limit_bytes / 100 * copy->max_percent;
-}
-
 /* A copy that is refused only because of reservations is tried again: these count partly copied extracts twice, and
  * their moves may be cancelled. */
 static void decide(struct control *c, struct reservation *r, struct disk_fill *disk)
 {
-    uint64_t max_bytes = max_fill_bytes(&r->copy, disk);
+    uint64_t max_bytes = copy_max_bytes(disk->limit_bytes, disk->kept_bytes, r->copy.spare_bytes, r->copy.max_percent);
     uint64_t bytes = disk->required_bytes + r->copy.bytes;
 
     r->is_granted = bytes + disk->reserved_bytes <= max_bytes || (bytes <= max_bytes && MUTANT(ROOM_PROMISED_TWICE));

@@ -116,6 +116,7 @@ static void describe(const struct service *s, struct listed_partition *l)
         m->leading_ms = l->part.size->traffic.leading_ms;
         m->top_key_share = l->part.size->top_key_share;
         m->disk_bytes = l->part.size->disk_bytes;
+        m->spare_bytes = l->part.size->spare_bytes;
         if (l->part.size->tier.tiered && l->part.size->bytes > l->part.size->tier.lag_bytes) {
             m->uploaded_bytes = (uint64_t)(l->part.size->bytes - l->part.size->tier.lag_bytes);
         }
@@ -278,6 +279,9 @@ static void surveyed(struct service_survey *v)
         response.log_deleted_bytes += deleted_bytes(v->service, &v->shards[i]);
         response.log_dead_bytes += v->shards[i].freeable_bytes;
         response.log_fragmented_bytes += v->shards[i].stats.stats.log_dead_bytes - v->shards[i].freeable_bytes;
+        if (i == 0 || v->shards[i].kept_bytes < response.log_kept_bytes) {
+            response.log_kept_bytes = v->shards[i].kept_bytes;
+        }
     }
     if ((m->whole && !list_nodes(r, &response)) ||
         ((m->partitions || m->moving) && !(list_partitions(r, m, &response) && list_decisions(r, &response))) ||

@@ -7,6 +7,7 @@
 #define CAIRN_BASE_COPY_LIMIT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "proto/base/mutant.h"
 
@@ -26,6 +27,18 @@ static inline int copy_max_percent(int limit_percent, struct copy_facts copy)
         return 100;
     }
     return limit_percent;
+}
+
+/* How many bytes the disk may hold after a copy. A compacted replica needs @spare_bytes for its passes. They lower the
+ * disk's limit, except for the @kept_bytes by which other replicas have lowered it already. On a small disk that can be
+ * all that the percentage leaves. A copy that may use the whole disk is not held back for it. */
+static inline uint64_t copy_max_bytes(uint64_t limit_bytes, uint64_t kept_bytes, uint64_t spare_bytes, uint32_t percent)
+{
+    if (percent < 100 && spare_bytes > kept_bytes && !MUTANT(COPY_IGNORES_COMPACTION)) {
+        uint64_t lowered_bytes = spare_bytes - kept_bytes;
+        limit_bytes = limit_bytes > lowered_bytes ? limit_bytes - lowered_bytes : 0;
+    }
+    return limit_bytes / 100 * percent;
 }
 
 #endif

@@ -291,6 +291,7 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
     node->log_dead_bytes = answer != NULL ? (int64_t)answer->log_dead_bytes : 0;
     node->log_fragmented_bytes = answer != NULL ? (int64_t)answer->log_fragmented_bytes : 0;
     node->log_deleted_bytes = answer != NULL ? (int64_t)answer->log_deleted_bytes : 0;
+    node->log_kept_bytes = answer != NULL ? (int64_t)answer->log_kept_bytes : 0;
     node->throttle_bytes_per_s = answer != NULL ? answer->throttle_bytes_per_s : 0;
 }
 

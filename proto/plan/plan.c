@@ -33,6 +33,7 @@ static void take_log(struct plan_node *n, const Cairn__Native__SurveyNode *from)
 {
     n->log_bytes_max = from->log_bytes_max > 0 ? MIN(from->log_bytes_max, LOG_MAX_BYTES) : LOG_MAX_BYTES;
     n->log_bytes = from->log_bytes;
+    n->kept_bytes = (uint64_t)from->log_kept_bytes;
     if (!is_full(from)) { /* a full log refuses records, however much of it could be freed */
         n->log_bytes -= from->log_dead_bytes + from->log_deleted_bytes;
         n->fragmented_bytes = from->log_fragmented_bytes;
@@ -155,6 +156,7 @@ static void take_partition(struct plan *plan, const Cairn__Native__SurveyRespons
     p->coordinator = strcmp(from->topic, "__consumer_offsets") == 0;
     p->bytes = (int64_t)from->bytes;
     p->extra_log_bytes = (int64_t)(MAX(from->disk_bytes, from->bytes) - from->bytes) - (int64_t)from->uploaded_bytes;
+    p->spare_bytes = from->spare_bytes;
     take_load(p, from);
     p->nodes = p->had = nodes_of(plan, s, starts_over ? from->origin : from->replicas, n_replicas, &p->leader);
     p->had_leader = p->leader;

@@ -71,8 +71,9 @@ static uint32_t bypassed_node(const struct plan *plan, const struct plan_partiti
         return PLAN_NODES_MAX;
     }
     set128_for_each (i, plan_better_racks(plan, p, added) & ~p->had) {
-        if (plan_room(&plan->nodes[i], plan->max_fill_percent) > most) {
-            most = plan_room(&plan->nodes[i], plan->max_fill_percent);
+        int64_t room = plan_room_for(&plan->nodes[i], plan->max_fill_percent, p);
+        if (room > most) {
+            most = room;
             roomiest = i;
         }
     }
@@ -84,11 +85,12 @@ static void add_lack_of_room(const struct review *r, uint32_t node, int64_t bypa
     const Cairn__Native__SurveyNode *named = r->s->nodes[node];
     const struct plan_node *n = &r->plan->nodes[node];
     int64_t lack_mb = (bypassed_bytes - plan_room(n, max_percent)) / MB + 1;
+    int64_t compaction_bytes = n->log_bytes_max / 100 * max_percent - n->log_bytes - plan_room(n, max_percent);
 
     json_array_append_new(r->obstacles,
                           json_sprintf("Node %u would be %d %% full%s, and takes copies only up to %d %%. Free %" PRId64
                                        " MB on it, enlarge its log by %" PRId64 " MB, or add a node%s.",
-                                       named->node, plan_fill_percent(n, bypassed_bytes),
+                                       named->node, plan_fill_percent(n, bypassed_bytes + compaction_bytes),
                                        bypassed_bytes > 0 ? " unless replicas share a rack" : "", max_percent, lack_mb,
                                        lack_mb * 100 / max_percent + 1, named->rack[0] != '\0' ? " in its rack" : ""));
 }
@@ -114,6 +116,7 @@ static void review_node(const struct review *r, uint32_t node, bool receives, in
 static void review_room(const struct review *r, unsigned goals)
 {
     int64_t bypassed_bytes[PLAN_NODES_MAX] = {0};
+    int64_t compaction_bytes[PLAN_NODES_MAX] = {0}; /* the most that one of these replicas would need */
     struct tally unmeasured = {0};
     set128 receivers = 0;
     int max_percent[PLAN_NODES_MAX]; /* the lowest limit of a receiver's copies */
@@ -128,6 +131,9 @@ static void review_room(const struct review *r, unsigned goals)
             uint32_t node = bypassed_node(r->plan, p, i);
             max_percent[i] = MIN(max_percent[i], plan_max_percent(r->plan, i, p->had & ~p->nodes));
             if (node != PLAN_NODES_MAX && !set128_has(bypassed, node)) {
+                const struct plan_node *n = &r->plan->nodes[node];
+                int percent = r->plan->max_fill_percent;
+                compaction_bytes[node] = MAX(compaction_bytes[node], plan_room(n, percent) - plan_room_for(n, percent, p));
                 bypassed |= set128_of(node);
                 bypassed_bytes[node] += plan_log_bytes(p);
             }
@@ -139,7 +145,7 @@ static void review_room(const struct review *r, unsigned goals)
     }
     for (uint32_t i = 0; i < r->plan->n_nodes; i++) {
         if (set128_has(receivers, i) || bypassed_bytes[i] > 0 || ((goals & PLAN_BYTES) && r->plan->nodes[i].usable)) {
-            review_node(r, i, set128_has(receivers, i), bypassed_bytes[i],
+            review_node(r, i, set128_has(receivers, i), bypassed_bytes[i] + compaction_bytes[i],
                         bypassed_bytes[i] > 0 ? r->plan->max_fill_percent : max_percent[i]);
         }
     }

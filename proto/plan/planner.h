@@ -47,12 +47,14 @@ struct plan_node {
     int64_t log_bytes_max;
     int64_t fragmented_bytes; /* of @log_bytes: dead, but in files that the cleaner leaves alone */
     int64_t deleted_bytes; /* of restorable topics, in addition. Only a required change may have them purged */
+    uint64_t kept_bytes;      /* by which compaction has lowered @log_bytes_max */
     /* plan_count() sets the rest. Coordinators are spread by themselves: [1] counts them, and [0] all others. */
     int32_t replicas[2];
     int32_t leaders[2];
     int64_t bytes;
     int64_t load;
     int64_t outgoing_bytes; /* in its log, of the replicas that leave. They may be there until all others have arrived */
+    uint64_t spare_bytes;   /* the most that one of the replicas that arrive needs */
 };
 
 /* Those of a topic follow each other. */
@@ -63,6 +65,7 @@ struct plan_partition {
     uint32_t topic;  /* below plan.n_topics */
     int64_t bytes;
     int64_t extra_log_bytes; /* that a replica needs beyond @bytes. Negative if it can leave some to the bucket */
+    uint64_t spare_bytes;    /* that a log must keep free to compact a replica */
     int64_t load;            /* on each of its nodes */
     int64_t leader_load;     /* on its leader, in addition */
     uint32_t replication;    /* required; 0: as many replicas as it has */
@@ -105,6 +108,8 @@ void plan_count(struct plan *plan);
 void plan_assign(struct plan *plan, struct plan_partition *p, set128 nodes, uint32_t leader);
 /* What the node can take until its log is @percent full. Negative: it is fuller. */
 int64_t plan_room(const struct plan_node *n, int percent);
+/* The same, if it must also be able to compact @p. The bytes of @p are not subtracted. */
+int64_t plan_room_for(const struct plan_node *n, int percent, const struct plan_partition *p);
 /* How full @node may become if it gets a replica in place of those on the nodes @gone. */
 int plan_max_percent(const struct plan *plan, uint32_t node, set128 gone);
 /* The usable nodes that would spread @p over more racks, in place of its replica on @from. */

@@ -1,5 +1,6 @@
 /* The invariants of a finished plan. The figures are counted again, independently of the planner's own account. */
 #include <assert.h>
+#include <sys/param.h>
 
 #include "proto/plan/planner.h"
 
@@ -31,6 +32,7 @@ void plan_check(const struct plan *plan)
     int64_t bytes[PLAN_NODES_MAX] = {0};
     int32_t replicas[PLAN_NODES_MAX] = {0};
     int32_t leaders[PLAN_NODES_MAX] = {0};
+    uint64_t spare_bytes[PLAN_NODES_MAX] = {0};
     int64_t copy_bytes = 0;
 
     for_each_partition (p, plan) {
@@ -39,12 +41,16 @@ void plan_check(const struct plan *plan)
             bytes[i] += p->bytes;
             replicas[i]++;
         }
+        set128_for_each (i, p->nodes & ~p->had) {
+            spare_bytes[i] = MAX(spare_bytes[i], p->spare_bytes);
+        }
         leaders[p->leader]++;
         copy_bytes += set128_count(p->nodes & ~p->had) * p->bytes;
     }
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         const struct plan_node *n = &plan->nodes[i];
         assert(n->bytes == bytes[i]);
+        assert(n->spare_bytes == spare_bytes[i]);
         assert(n->replicas[0] + n->replicas[1] == replicas[i]);
         assert(n->leaders[0] + n->leaders[1] == leaders[i]);
     }

@@ -62,7 +62,7 @@ static uint32_t node_to_add(const struct plan *plan, struct plan_partition *p, s
 
     set128_for_each (i, candidates) {
         const struct plan_node *n = &plan->nodes[i];
-        bool fits = !n->usable || plan_log_bytes(p) <= plan_room(n, plan_max_percent(plan, i, p->nodes & ~nodes));
+        bool fits = !n->usable || plan_log_bytes(p) <= plan_room_for(n, plan_max_percent(plan, i, p->nodes & ~nodes), p);
         running |= (set128)!n->down << i;
         fitting |= (set128)(!n->down && fits) << i;
     }

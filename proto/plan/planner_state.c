@@ -29,6 +29,7 @@ static void count(struct plan *plan, const struct plan_partition *p, int sign)
         plan->nodes[i].load += sign * p->load;
         if (!set128_has(p->had, i)) {
             plan->copy_bytes += sign * p->bytes;
+            plan->nodes[i].spare_bytes = MAX(plan->nodes[i].spare_bytes, p->spare_bytes); /* see recount_spare() */
         }
         if (plan->work != NULL) {
             count_in_index(plan, &plan->work->replicas[i], p, sign);
@@ -56,6 +57,7 @@ void plan_count(struct plan *plan)
     for (uint32_t i = 0; i < plan->n_nodes; i++) {
         struct plan_node *n = &plan->nodes[i];
         n->load = n->bytes = n->outgoing_bytes = 0;
+        n->spare_bytes = 0;
         n->replicas[0] = n->replicas[1] = n->leaders[0] = n->leaders[1] = 0;
         if (plan->work != NULL) {
             index_clear(plan, &plan->work->replicas[i]);
@@ -67,8 +69,28 @@ void plan_count(struct plan *plan)
     }
 }
 
+/* After the plan has taken back a copy to @node that needed the most room for compaction. */
+static void recount_spare(struct plan *plan, uint32_t node)
+{
+    struct plan_node *n = &plan->nodes[node];
+    struct plan_scan scan = {.now = plan->work->all};
+    uint64_t most = 0;
+
+    for_each_indexed (p, plan, &plan->work->replicas[node], &scan) {
+        if (!set128_has(p->had, node)) {
+            most = MAX(most, p->spare_bytes);
+        }
+        if (most == n->spare_bytes) {
+            break;
+        }
+    }
+    n->spare_bytes = most;
+}
+
 void plan_assign(struct plan *plan, struct plan_partition *p, set128 nodes, uint32_t leader)
 {
+    set128 taken_back = p->nodes & ~p->had & ~nodes;
+
     assert(set128_has(nodes, leader));
     set128_for_each (i, p->nodes ^ nodes) {
         plan->nodes[i].log_bytes += set128_has(nodes, i) ? plan_log_bytes(p) : -plan_log_bytes(p);
@@ -77,6 +99,11 @@ void plan_assign(struct plan *plan, struct plan_partition *p, set128 nodes, uint
     p->nodes = nodes;
     p->leader = leader;
     count(plan, p, 1);
+    set128_for_each (i, taken_back) {
+        if (p->spare_bytes > 0 && p->spare_bytes == plan->nodes[i].spare_bytes) {
+            recount_spare(plan, i);
+        }
+    }
 }
 
 void plan_reassign(struct plan *plan, struct plan_partition *p, set128 nodes, uint32_t leader)
@@ -257,9 +284,19 @@ uint32_t plan_lowest(set128 set, const int64_t values[PLAN_NODES_MAX])
 
 /* ---- what a step may do ------------------------------------------------------------------------------------------ */
 
+static int64_t room_with(const struct plan_node *n, int percent, uint64_t spare_bytes)
+{
+    return (int64_t)copy_max_bytes((uint64_t)n->log_bytes_max, n->kept_bytes, spare_bytes, (uint32_t)percent) - n->log_bytes;
+}
+
 int64_t plan_room(const struct plan_node *n, int percent)
 {
-    return n->log_bytes_max / 100 * percent - n->log_bytes;
+    return room_with(n, percent, n->spare_bytes);
+}
+
+int64_t plan_room_for(const struct plan_node *n, int percent, const struct plan_partition *p)
+{
+    return room_with(n, percent, MAX(n->spare_bytes, p->spare_bytes));
 }
 
 int plan_max_percent(const struct plan *plan, uint32_t node, set128 gone)
@@ -287,13 +324,17 @@ int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n)
     return n->log_bytes_max / 100 * PLAN_NOISE_PERCENT;
 }
 
-static enum rank_room room_for(const struct plan *plan, const struct plan_node *n, int64_t bytes)
+static enum rank_room rate_room(const struct plan *plan, const struct plan_node *n, const struct plan_partition *p, bool holds)
 {
     if (!n->usable) {
         return RANK_ROOM_TIGHT; /* it is not known */
     }
     int64_t live_bytes = n->log_bytes - n->fragmented_bytes + n->deleted_bytes;
-    return node_rank_room(bytes <= plan_room(n, plan->max_fill_percent), live_bytes + bytes, n->log_bytes_max);
+    if (holds) {
+        return node_rank_room(plan_room(n, plan->max_fill_percent) >= 0, live_bytes, n->log_bytes_max);
+    }
+    int64_t bytes = plan_log_bytes(p);
+    return node_rank_room(bytes <= plan_room_for(n, plan->max_fill_percent, p), live_bytes + bytes, n->log_bytes_max);
 }
 
 struct placement_node plan_candidate(const struct plan *plan, const struct plan_partition *p, uint32_t node)
@@ -308,7 +349,7 @@ struct placement_node plan_candidate(const struct plan *plan, const struct plan_
                                    .alive = !n->down,
                                    .drained = n->drained,
                                    .leaving = n->leaving || n->closed,
-                                   .room = room_for(plan, n, holds ? 0 : plan_log_bytes(p)),
+                                   .room = rate_room(plan, n, p, holds),
                                    .replicas = (uint32_t)(n->replicas[0] + n->replicas[1]) - holds,
                                    .leaders = (uint32_t)(n->leaders[0] + n->leaders[1]) - leads,
                                    .topic_replicas = (uint32_t)w->replicas[node].of_topic[p->topic] - holds,
@@ -385,12 +426,12 @@ static bool target_takes(const struct plan *plan, const struct plan_step *step)
     const struct plan_node *n = &plan->nodes[step->to];
     int64_t log_bytes = plan_log_bytes(step->p) - plan_log_bytes(back);
     int64_t bytes = step->p->bytes - back->bytes;
-    int64_t room = plan_live_room(n) - n->deleted_bytes - plan_noise_bytes(plan, n);
+    int64_t room = plan_room_for(n, ROOM_TIGHT_PERCENT, step->p) + n->fragmented_bytes - n->deleted_bytes - plan_noise_bytes(plan, n);
 
     /* Unless the replica moves on, the required change shares a rack or does not fit. */
     if (plan->work->only_required &&
         (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], plan->max_fill_percent) < 0)) {
-        room = plan_room(n, plan->max_fill_percent);
+        room = plan_room_for(n, plan->max_fill_percent, step->p);
     }
     if (log_bytes >= 0 && log_bytes > room) {
         return false;
@@ -411,7 +452,7 @@ static bool fits_at_peak(const struct plan *plan, const struct plan_step *step)
     if (step->back != NULL && !set128_has(step->back->had, step->to)) {
         bytes -= plan_log_bytes(step->back);
     }
-    return set128_has(step->p->had, step->to) || bytes <= plan_room(n, plan->max_fill_percent);
+    return set128_has(step->p->had, step->to) || bytes <= plan_room_for(n, plan->max_fill_percent, step->p);
 }
 
 bool plan_allows(const struct plan *plan, const struct plan_step *step)

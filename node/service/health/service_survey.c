@@ -45,7 +45,10 @@ static int by_group(const void *a, const void *b)
 static void run_on_shard(struct shard *shard, struct shard_op *op)
 {
     struct survey_shard *part = container_of(op, struct survey_shard, stats.op);
+    struct wal_space space;
 
+    wal_space(shard_wal(shard), &space);
+    part->kept_bytes = space.kept_bytes;
     wal_stats(shard_wal(shard), &part->wal);
     part->freeable_bytes = wal_freeable_bytes(shard_wal(shard));
     group_host_stats(shard_host(shard), &part->host);

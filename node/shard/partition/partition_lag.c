@@ -358,6 +358,7 @@ struct partition_size *partition_sizes(struct shard *shard, uint32_t *n)
             aborted += size->n_aborted;
             FEATURES_TELL(describe, p, size);
             size->disk_bytes = (uint64_t)size_of(p, size).disk_bytes;
+            size->spare_bytes = (uint64_t)compactor_spare_bytes(p);
             size->sustained = sustained_rates(p->sustained, (int64_t)env_now_ms(shard->env));
             if (r->ready) {
                 size->traffic = traffic_rates(&p->traffic, (int64_t)env_now_ms(shard->env));

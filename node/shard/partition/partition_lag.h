@@ -76,6 +76,7 @@ struct partition_size {
     struct traffic_rates traffic; /* zero until the leader is ready */
     struct sustained_rates sustained;
     uint64_t disk_bytes; /* of all that it has in the log */
+    uint64_t spare_bytes; /* see struct replica_size */
     struct heavy_key *keys;       /* in: room for HEAVY_KEYS, or NULL */
     uint32_t n_keys;
     float top_key_share;

@@ -299,6 +299,52 @@ static void healing_fills_a_substitute_only_if_that_completes_it(void **state)
     assert_int_equal(fill_after_healing(4), 88);
 }
 
+/* Node 4 has fewer replicas, and room for the bytes of the replica. Node 5 has also room to compact it. */
+static void a_compacted_replica_goes_only_where_it_can_be_compacted(void **state)
+{
+    const uint32_t node = 3;
+    const struct plan_params removal = {.removed = &node, .n_removed = 1};
+
+    model_begin(1);
+    for (size_t i = 0; i < 5; i++) {
+        model_add_node("", LOG_BYTES);
+    }
+    add_topic(1, 3, 100 * GB);
+    add_topic(1, 1, 700 * GB);
+    add_topic(2, 1, 330 * GB);
+    place(0, 1, 3);
+    place(1, 2, 4);
+    place(2, 4, 5);
+    assert_int_equal(heal(3), 0);
+    assert_int_equal(fill_after_healing(4), 80);
+
+    model.partitions[0]->spare_bytes = 130 * GB;
+    assert_int_equal(heal(3), 0);
+    assert_int_equal(fill_after_healing(5), 76);
+    model.partitions[0]->spare_bytes = 200 * GB;
+    assert_int_equal(heal(3), 1);
+    assert_obstacle(model_plan(removal), "Node 4 would be 98 % full, and takes copies only up to 90 %");
+    model_node(5)->log_kept_bytes = 100 * GB; /* for another compacted replica */
+    assert_int_equal(heal(3), 0);
+    assert_int_equal(fill_after_healing(5), 76);
+    assert_int_equal(model_count(model_plan(removal), "obstacles"), 0);
+}
+
+static void a_rebalance_leaves_room_for_compaction(void **state)
+{
+    model_begin(1);
+    add_nodes(3);
+    add_topic(12, 3, 50 * GB);
+    add_nodes(3);
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        model.partitions[i]->spare_bytes = 700 * GB;
+    }
+    model_follow(model_plan(all_goals));
+    for (uint32_t id = 4; id <= 6; id++) {
+        assert_int_equal(model_node(id)->log_bytes, 200 * GB); /* 75 % of 300 GB is for four replicas */
+    }
+}
+
 static void given_moves_and_more_replicas_must_fit(void **state)
 {
     static const uint32_t to[] = {1};
@@ -403,6 +449,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(healing_gives_the_room_to_the_partitions_most_at_risk),
         cmocka_unit_test(healing_keeps_the_racks_as_far_as_there_is_room),
         cmocka_unit_test(healing_fills_a_substitute_only_if_that_completes_it),
+        cmocka_unit_test(a_compacted_replica_goes_only_where_it_can_be_compacted),
+        cmocka_unit_test(a_rebalance_leaves_room_for_compaction),
         cmocka_unit_test(given_moves_and_more_replicas_must_fit),
         cmocka_unit_test(a_plan_keeps_to_its_topics_and_its_limit),
         cmocka_unit_test(every_plan_names_a_node_without_a_rack),

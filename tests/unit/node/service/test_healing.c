@@ -165,6 +165,7 @@ static void start_with_segments(uint32_t segment_bytes)
 {
     small_logs(seed);
     d.snapshots.segment_bytes = segment_bytes;
+    d.spare_nodes = 2;
     start_nodes(3);
 }
 
@@ -186,7 +187,12 @@ static void a_compacted_replica_is_healed_only_with_room_for_its_passes(void **s
     lose_node(3);
     door_run(&d, 30000);
     assert_int_equal(door_produce(c, &other, 0, VALUE_BYTES), 0);
-    assert_true(has_finding("move_stalled", "has no room", ""));
+    assert_false(has_finding("move_stalled", "", "")); /* the plan has not asked for what the node would refuse */
+    assert_int_equal(replicas_on(3), 1);
+
+    unsigned roomy = add_node(LOG_BYTES);
+    IDLE_UNTIL(replicas_on(3) == 0)
+    assert_int_equal(replicas_on(roomy), 1);
 }
 
 static void the_passes_of_many_partitions_do_not_outrun_the_cleaner(void **state)
