@@ -11,6 +11,7 @@
 
 #define MOVES_PER_S 8 /* that a node finishes if there is nothing to copy */
 #define LOG_MAX_BYTES (INT64_C(1) << 55) /* an unlimited log counts as this large, so that sums do not overflow */
+#define PLACES_SLOTS 509 /* a prime, about four times PLAN_NODES_MAX */
 #define SUBSTITUTE_FILL_PERCENT 95 /* up to which a substitute is filled even if the other nodes are emptier */
 #define OLD_NODES_MARGIN_PERCENT 15 /* they do not know rebalance.margin.percent */
 
@@ -62,21 +63,62 @@ static void take_nodes(struct plan *plan, const Cairn__Native__SurveyResponse *s
     }
 }
 
+/* Finds the places of nodes in the plan by their ids. It is a hash table with linear probing. */
+struct places {
+    uint32_t ids[PLACES_SLOTS];
+    set128 nodes[PLACES_SLOTS]; /* the set of that one node; 0: the slot is free */
+};
+
+static uint32_t slot_of(const struct places *places, uint32_t id)
+{
+    uint32_t slot = id % PLACES_SLOTS;
+
+    while (places->nodes[slot] != 0 && places->ids[slot] != id) {
+        slot = (slot + 1) % PLACES_SLOTS;
+    }
+    return slot;
+}
+
+static void places_init(struct places *places, const struct plan *plan, const Cairn__Native__SurveyResponse *s)
+{
+    memset(places, 0, sizeof *places);
+    for (uint32_t i = 0; i < plan->n_nodes; i++) {
+        uint32_t slot = slot_of(places, s->nodes[i]->node);
+        places->ids[slot] = s->nodes[i]->node;
+        places->nodes[slot] = set128_of(i);
+    }
+}
+
+/* The set of those @ids that the plan knows. */
+static set128 nodes_of(const struct places *places, const uint32_t *ids, size_t n)
+{
+    set128 nodes = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        nodes |= places->nodes[slot_of(places, ids[i])];
+    }
+    return nodes;
+}
+
+/* The place of the first of @ids. 0 if the plan does not know it. */
+static uint32_t leader_of(const struct places *places, const uint32_t *ids, size_t n)
+{
+    set128 first = nodes_of(places, ids, MIN(n, 1));
+
+    return first != 0 ? set128_first(first) : 0;
+}
+
 /* Such replicas never catch up by themselves, and only a move makes the partition healthy. */
-static set128 stuck_replicas(const struct plan *plan, const Cairn__Native__SurveyResponse *s,
+static set128 stuck_replicas(const struct places *places, const Cairn__Native__SurveyResponse *s,
                              const Cairn__Native__SurveyPartition *from)
 {
     set128 stuck = 0;
 
-    if (!from->led || from->move[0] != '\0' || from->n_level <= from->n_replicas / 2) {
+    if (!from->led || from->move[0] != '\0' || from->n_level <= from->n_replicas / 2 || from->n_level == from->n_replicas) {
         return 0;
     }
-    for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        uint32_t node = s->nodes[i]->node;
-        if (has_node(from->replicas, from->n_replicas, node) && !has_node(from->level, from->n_level, node) &&
-            is_full(s->nodes[i])) {
-            stuck |= set128_of(i);
-        }
+    set128_for_each (i, nodes_of(places, from->replicas, from->n_replicas) & ~nodes_of(places, from->level, from->n_level)) {
+        stuck |= (set128)is_full(s->nodes[i]) << i;
     }
     return from->n_level + (size_t)set128_count(stuck) == from->n_replicas ? stuck : 0;
 }
@@ -89,21 +131,6 @@ static void count_lacking_bytes(struct plan *plan, const Cairn__Native__SurveyRe
             plan->nodes[i].log_bytes = MAX(plan->nodes[i].log_bytes, plan->nodes[i].bytes);
         }
     }
-}
-
-/* The set of those @ids that the plan knows. Sets *@first, if it knows the first one. */
-static set128 nodes_of(const struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *ids, size_t n,
-                       uint32_t *first)
-{
-    set128 nodes = 0;
-
-    for (uint32_t i = 0; i < plan->n_nodes; i++) {
-        if (has_node(ids, n, s->nodes[i]->node)) {
-            nodes |= set128_of(i);
-            *first = ids[0] == s->nodes[i]->node ? i : *first;
-        }
-    }
-    return nodes;
 }
 
 static int64_t leader_load(size_t replicas, uint64_t bytes_in_per_s, uint64_t bytes_out_per_s, float requests_per_s)
@@ -123,15 +150,13 @@ static void take_load(struct plan_partition *p, const Cairn__Native__SurveyParti
 }
 
 /* A move whose target has no room gets another one if the cluster has chosen it, or if the move holds up a repair. */
-static bool needs_other_target(const struct plan *plan, const Cairn__Native__SurveyResponse *s,
+static bool needs_other_target(const struct plan *plan, const struct places *places,
                                const Cairn__Native__SurveyPartition *from)
 {
-    uint32_t first = 0;
-
     if (strcmp(from->move, "no_room") != 0) {
         return false;
     }
-    set128_for_each (i, nodes_of(plan, s, from->origin, from->n_origin, &first)) {
+    set128_for_each (i, nodes_of(places, from->origin, from->n_origin)) {
         if (plan->nodes[i].leaving && plan->nodes[i].down) {
             return true;
         }
@@ -139,11 +164,12 @@ static bool needs_other_target(const struct plan *plan, const Cairn__Native__Sur
     return from->automatic;
 }
 
-static void take_partition(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
+static void take_partition(struct plan *plan, const struct places *places, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
     const Cairn__Native__SurveyPartition *from = s->partitions[plan->n_partitions];
     struct plan_partition *p = &plan->partitions[plan->n_partitions];
-    bool starts_over = request->n_removed > 0 && needs_other_target(plan, s, from);
+    bool starts_over = request->n_removed > 0 && needs_other_target(plan, places, from);
+    const uint32_t *replicas = starts_over ? from->origin : from->replicas;
     size_t n_replicas = starts_over ? from->n_origin : from->n_replicas;
 
     if (request->options != NULL) {
@@ -158,10 +184,10 @@ static void take_partition(struct plan *plan, const Cairn__Native__SurveyRespons
     p->extra_log_bytes = (int64_t)(MAX(from->disk_bytes, from->bytes) - from->bytes) - (int64_t)from->uploaded_bytes;
     p->spare_bytes = from->spare_bytes;
     take_load(p, from);
-    p->nodes = p->had = nodes_of(plan, s, starts_over ? from->origin : from->replicas, n_replicas, &p->leader);
-    p->had_leader = p->leader;
+    p->nodes = p->had = nodes_of(places, replicas, n_replicas);
+    p->leader = p->had_leader = leader_of(places, replicas, n_replicas);
     p->excluded |= (size_t)set128_count(p->had) != n_replicas; /* a node has joined during the survey */
-    p->stuck = p->excluded ? 0 : stuck_replicas(plan, s, from);
+    p->stuck = p->excluded ? 0 : stuck_replicas(places, s, from);
     p->fixed = p->excluded || !from->led || from->under_replicated || from->move[0] != '\0';
     set128_for_each (i, p->had) {
         struct plan_node *n = &plan->nodes[i];
@@ -186,8 +212,10 @@ static bool take_survey(struct plan *plan, const Cairn__Native__SurveyResponse *
         return false;
     }
     take_nodes(plan, s, request);
+    struct places places;
+    places_init(&places, plan, s);
     while (plan->n_partitions < s->n_partitions) {
-        take_partition(plan, s, request);
+        take_partition(plan, &places, s, request);
     }
     plan_count(plan);
     count_lacking_bytes(plan, s);
@@ -249,11 +277,13 @@ bool plan_evacuation(struct plan *plan, const Cairn__Native__SurveyResponse *s, 
 /* The cluster refuses a move that names a node twice, or an unknown one. */
 static void take_moves(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_option *options)
 {
+    struct places places;
+
+    places_init(&places, plan, s);
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
-        uint32_t leader = 0;
-        set128 nodes = nodes_of(plan, s, options[i].nodes, options[i].n_nodes, &leader);
+        set128 nodes = nodes_of(&places, options[i].nodes, options[i].n_nodes);
         if (nodes != 0 && (size_t)set128_count(nodes) == options[i].n_nodes) {
-            plan_assign(plan, &plan->partitions[i], nodes, leader);
+            plan_assign(plan, &plan->partitions[i], nodes, leader_of(&places, options[i].nodes, options[i].n_nodes));
         }
     }
 }
@@ -325,13 +355,16 @@ static double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct 
 {
     double seconds[PLAN_NODES_MAX] = {0};
     double longest = 0;
+    struct places places;
 
+    places_init(&places, plan, s);
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         const struct plan_partition *p = &plan->partitions[i];
-        uint32_t sender = 0;
-        if (p->nodes == p->had || nodes_of(plan, s, &s->partitions[i]->leader_node, 1, &sender) == 0) {
+        set128 leader = nodes_of(&places, &s->partitions[i]->leader_node, 1);
+        if (p->nodes == p->had || leader == 0) {
             continue;
         }
+        uint32_t sender = set128_first(leader);
         uint64_t rate = throttle != 0 ? throttle : s->nodes[sender]->throttle_bytes_per_s;
         seconds[sender] +=
             set128_count(p->nodes & ~p->had) * ((rate != 0 ? (double)p->bytes / (double)rate : 0) + 1.0 / MOVES_PER_S);

@@ -13,13 +13,19 @@
 #define BREADTH_MAX 512
 #define TRIES_PER_BREADTH 2000
 #define TRIES_MIN 150000
+/* The time of a plan is bounded by how many partitions it may visit, so that its result does not depend on a clock. */
+#define VISITS_MAX 60000000
+#define LOAD_VISITS_MAX 20000000 /* a load that cannot be evened out must not use up the visits of the other goals */
+#define PASS_VISITS 10           /* for each partition: what a pass costs besides its searches */
+#define REVISION_VISITS 100      /* for each partition that must change, in a plan without goals, ... */
+#define REVISION_SEARCHES 16     /* ... and so many times work.tries_max */
 
 /* Whether one of @goals is wanted. The next steps are then taken for @reason. */
 static bool begin(const struct plan *plan, unsigned goals, enum plan_goal reason)
 {
     plan->work->goal = reason;
     plan->work->tries_left = plan->work->tries_max;
-    return (plan->work->goals & goals) != 0;
+    return (plan->work->goals & goals) != 0 && plan->work->visits_left > 0;
 }
 
 static void lift_limits(const struct plan *plan)
@@ -38,6 +44,7 @@ static bool pass(struct plan *plan, bool may_copy, bool strict)
 
     plan->served = 0;
     w->strict = strict;
+    w->visits_left -= PASS_VISITS * (int64_t)plan->n_partitions;
     lift_limits(plan);
     if (may_copy && begin(plan, PLAN_BYTES | PLAN_ROOM, PLAN_ROOM)) {
         plan_make_room(plan);
@@ -139,29 +146,103 @@ static bool pursue_goals(struct plan *plan)
     return true;
 }
 
-/* Sets plan.unfinished if that may be so. */
-static bool make(struct plan *plan, unsigned goals, int passes_max)
+/* @plan has its work. @n_partitions: of the whole cluster. Sets plan.unfinished if that may be so. */
+static bool take_steps(struct plan *plan, unsigned goals, int passes_max, uint32_t n_partitions)
 {
-    bool ok = plan_work_open(plan);
     struct plan_work *w = plan->work;
 
+    plan_make_required(plan);
+    if (plan->n_partitions == 0 || w->takers == 0) {
+        return true;
+    }
+    w->only_required = goals == 0;
+    w->goals = w->only_required ? PLAN_ALL & ~PLAN_LOAD : goals;
+    w->passes_max = passes_max;
+    w->breadth = MIN(MAX(BREADTH_PARTITIONS / n_partitions, BREADTH_MIN), BREADTH_MAX);
+    w->tries_max = MAX((int64_t)w->breadth * TRIES_PER_BREADTH, TRIES_MIN);
+    w->visits_left = VISITS_MAX;
+    if (w->only_required) {
+        w->visits_left = REVISION_VISITS * (int64_t)plan->n_partitions + REVISION_SEARCHES * w->tries_max;
+    }
+    w->load_visits_left = LOAD_VISITS_MAX;
+    bool ok = pursue_goals(plan);
+    plan->unfinished |= (w->was_limited || w->visits_left <= 0) && !w->only_required;
+    return ok;
+}
+
+/* Fills @part with the partitions that must change, and counts the others in its nodes. @topics has room for those of
+ * @plan, and gets their numbers in @part, plus one. */
+static bool open_part(const struct plan *plan, struct plan *part, uint32_t *topics)
+{
+    part->n_partitions = part->n_topics = 0;
+    for_each_partition (p, plan) {
+        if (!plan_must_change(plan, p)) {
+            continue;
+        }
+        if (topics[p->topic] == 0) {
+            topics[p->topic] = ++part->n_topics;
+        }
+        part->partitions[part->n_partitions] = *p;
+        part->partitions[part->n_partitions++].topic = topics[p->topic] - 1;
+    }
+    if (!plan_work_open(part)) {
+        return false;
+    }
+    for_each_partition (p, plan) {
+        if (!plan_must_change(plan, p)) {
+            plan_count_other(part, p, topics[p->topic] != 0 ? topics[p->topic] - 1 : part->n_topics);
+        }
+    }
+    return true;
+}
+
+static void merge_part(struct plan *plan, struct plan *part)
+{
+    const struct plan_partition *changed = part->partitions;
+
+    for_each_partition (p, plan) {
+        if (plan_must_change(plan, p)) {
+            uint32_t topic = p->topic;
+            *p = *changed++;
+            p->topic = topic;
+        }
+    }
+    memcpy(plan->nodes, part->nodes, sizeof plan->nodes);
+    plan->copy_bytes = part->copy_bytes;
+    plan->served = part->served;
+    plan->unfinished = part->unfinished;
+}
+
+/* Without goals, no other partitions move than those that must change. They get a plan of their own, so that the steps
+ * for one node of a large cluster do not search all partitions. */
+static bool make_only_required(struct plan *plan, int passes_max)
+{
+    struct plan part = *plan;
+    uint32_t *topics = calloc(plan->n_topics + 1, sizeof *topics);
+
+    part.partitions = malloc((plan->n_partitions + 1) * sizeof *part.partitions);
+    bool ok = topics != NULL && part.partitions != NULL && open_part(plan, &part, topics) &&
+              take_steps(&part, 0, passes_max, plan->n_partitions);
+    if (ok) {
+        merge_part(plan, &part);
+    }
+    plan_work_close(&part);
+    free(part.partitions);
+    free(topics);
+    return ok;
+}
+
+static bool make(struct plan *plan, unsigned goals, int passes_max)
+{
     plan->served = 0;
     plan->unfinished = false;
     for_each_partition (p, plan) {
         p->had_leader = p->leader;
     }
-    if (ok) {
-        plan_make_required(plan);
+    if (goals == 0) {
+        return make_only_required(plan, passes_max);
     }
-    if (ok && plan->n_partitions > 0 && w->takers != 0) {
-        w->only_required = goals == 0;
-        w->goals = w->only_required ? PLAN_ALL & ~PLAN_LOAD : goals;
-        w->passes_max = passes_max;
-        w->breadth = MIN(MAX(BREADTH_PARTITIONS / plan->n_partitions, BREADTH_MIN), BREADTH_MAX);
-        w->tries_max = MAX((int64_t)w->breadth * TRIES_PER_BREADTH, TRIES_MIN);
-        ok = pursue_goals(plan);
-        plan->unfinished |= w->was_limited && !w->only_required;
-    }
+    bool ok = plan_work_open(plan) && take_steps(plan, goals, passes_max, plan->n_partitions);
     plan_work_close(plan);
     return ok;
 }

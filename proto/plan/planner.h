@@ -3,7 +3,8 @@
  * It first makes the changes that are required: it empties the nodes that leave, and adds or removes replicas. Then it
  * takes steps towards its goals, which have ranks: room on the disks, racks, load, the spread of each topic, numbers of
  * replicas, bytes, leaders. No step makes a higher goal worse, and load and bytes count only beyond a margin. It ends when
- * it finds no further step, so a cluster that has followed a plan needs no second one. */
+ * it finds no further step, so a cluster that has followed a plan needs no second one, or when it has examined as many
+ * steps as it may. */
 #ifndef CAIRN_PLAN_PLANNER_H
 #define CAIRN_PLAN_PLANNER_H
 
@@ -96,7 +97,7 @@ struct plan {
     /* results */
     int64_t copy_bytes;
     unsigned served; /* the goals for which something moves */
-    bool unfinished; /* @copy_bytes_max, or the room at the peak, leaves moves to a second plan */
+    bool unfinished; /* @copy_bytes_max, the room at the peak, or the bound on work leaves moves to a second plan */
     struct plan_work *work; /* during plan_make() */
 };
 

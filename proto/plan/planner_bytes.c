@@ -11,6 +11,7 @@
 #define EMPTY_LOG_PERCENT 25 /* ... unless its log is emptier than this */
 #define SMALL_LOG_PERCENT 50 /* a small log takes as much as the others until it is this full */
 #define TOPIC_LOSS_MAX 512
+#define SKIPS_PER_VISIT 16 /* partitions of other nodes, which are skipped in the time of one visit */
 #define TRIES_PER_STEP 16 /* a search goes on while it finds a step for one in so many replicas */
 
 /* ---- room -------------------------------------------------------------------------------------------------------- */
@@ -237,6 +238,7 @@ static bool shift_between(struct plan *plan, struct shift *s, uint32_t from, uin
 
     for (uint32_t i = 0; i < plan->n_partitions; i++) {
         struct plan_partition *p = w->by_size[i];
+        w->visits_left -= i % SKIPS_PER_VISIT == 0;
         if (!plan_index_has(plan, &w->replicas[from], p) || p->coordinator ||
             !set128_has(plan_targets(plan, p, from), to)) {
             continue;
@@ -274,7 +276,7 @@ static void shift(struct plan *plan, struct shift *s)
         }
     }
     plan->work->tries_left = w->tries_max;
-    while (givers != 0 && w->tries_left > 0) {
+    while (givers != 0 && w->tries_left > 0 && w->visits_left > 0) {
         uint32_t from = plan_highest(givers, s->surplus);
         uint32_t to = plan_lowest(targets[from] | set128_of(from), s->surplus);
         if (!is_uneven(plan, s, from, to)) {

@@ -43,6 +43,8 @@ struct plan_work {
     uint32_t breadth;   /* how many partitions are compared for one step */
     int64_t tries_max;  /* how many steps one search may examine in vain */
     int passes_max;
+    int64_t visits_left;      /* of partitions, by all searches together. Then they find nothing more */
+    int64_t load_visits_left; /* the part of them that the searches for the load may use */
     /* of the present pass */
     bool strict;                       /* see settle() */
     enum plan_goal goal;               /* for which steps are taken */
@@ -72,10 +74,13 @@ static inline bool plan_index_has(const struct plan *plan, const struct plan_ind
 
 bool plan_work_open(struct plan *plan); /* False: out of memory */
 void plan_work_close(struct plan *plan);
+/* Adds a partition that is not in plan.partitions to the nodes' figures. @topic: its topic here, or plan.n_topics. */
+void plan_count_other(struct plan *plan, const struct plan_partition *p, uint32_t topic);
 /* All of @range, beginning at @first if that is in it. */
 struct plan_scan plan_scan_from(struct plan_range range, uint32_t first);
 /* The same for a search among the replicas of @node that compares only the first work.breadth. */
 struct plan_scan plan_sample(const struct plan *plan, struct plan_range range, uint32_t node);
+/* NULL at the end, and when work.visits_left is used up. */
 struct plan_partition *plan_next(const struct plan *plan, const struct plan_index *index, struct plan_scan *scan);
 #define for_each_indexed(p, plan, index, scan)                                                                         \
     for (struct plan_partition *p = plan_next(plan, index, scan); (p) != NULL; (p) = plan_next(plan, index, scan))
@@ -107,6 +112,7 @@ uint32_t plan_lowest(set128 set, const int64_t values[PLAN_NODES_MAX]);
 
 /* ---- the steps ---- */
 
+bool plan_must_change(const struct plan *plan, const struct plan_partition *p);
 void plan_make_required(struct plan *plan);
 void plan_spread_racks(struct plan *plan);
 void plan_spread_topics(struct plan *plan);

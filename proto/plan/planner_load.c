@@ -4,6 +4,7 @@
  * search goes on until all nodes are within one third, and the other goals may fill a node up to two thirds. A result
  * that gains less than one third is dropped, or a partition that is too hot for any node would cause moves for ever. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "proto/plan/planner_internal.h"
 
@@ -160,11 +161,13 @@ static void search(struct plan *plan, unsigned method)
     if (displaced != NULL) {
         displaced->fixed = true;
     }
-    plan->work->tries_left = TRIES_MAX;
+    int64_t tries = MIN(TRIES_MAX, plan->work->load_visits_left);
+    plan->work->tries_left = tries;
     while (stepped && plan->work->tries_left > 0 && excess(plan, target) > 0) {
         /* Relieving a node that is only a little above the mean can make room for a busier one. */
         stepped = relieve(plan, mean, false) || ((method & COPY) != 0 && relieve(plan, target, true));
     }
+    plan->work->load_visits_left -= tries - plan->work->tries_left;
     if (displaced != NULL) {
         displaced->fixed = false;
     }
@@ -192,6 +195,9 @@ void plan_even_load(struct plan *plan, bool may_copy)
     unsigned last = may_copy ? DISPLACE + COPY : DISPLACE;
 
     for (unsigned method = 0; method <= last && excess(plan, plan_load_limit(plan, 3)) > 0; method++) {
+        if (plan->work->load_visits_left <= 0 || plan->work->visits_left <= 0) {
+            return;
+        }
         search_or_undo(plan, method);
     }
 }

@@ -101,6 +101,16 @@ static void require(struct plan *plan, struct plan_partition *p, int replication
     }
 }
 
+bool plan_must_change(const struct plan *plan, const struct plan_partition *p)
+{
+    bool must = p->replication != 0 && (int)p->replication != set128_count(p->nodes);
+
+    set128_for_each (i, p->nodes) {
+        must |= plan->nodes[i].leaving;
+    }
+    return must && !p->excluded;
+}
+
 /* How many more nodes @p can lose before it goes offline. */
 static int spare_replicas(const struct plan_partition *p, set128 down)
 {

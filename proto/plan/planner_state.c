@@ -12,6 +12,19 @@ static size_t index_words(const struct plan *plan)
     return plan->n_partitions / 64 + 1;
 }
 
+static struct plan_partition *next_in(const struct plan *plan, const struct plan_index *index, struct plan_range *range)
+{
+    for (uint32_t at = range->begin; at < range->end; at = (at / 64 + 1) * 64) {
+        uint64_t bits = index->partitions[at / 64] >> at % 64;
+        if (bits != 0) {
+            at += (uint32_t)__builtin_ctzll(bits);
+            range->begin = at + 1;
+            return at < range->end ? &plan->partitions[at] : NULL;
+        }
+    }
+    return NULL;
+}
+
 static void count_in_index(const struct plan *plan, const struct plan_index *index, const struct plan_partition *p,
                            int sign)
 {
@@ -21,7 +34,7 @@ static void count_in_index(const struct plan *plan, const struct plan_index *ind
     index->of_topic[p->topic] += sign;
 }
 
-static void count(struct plan *plan, const struct plan_partition *p, int sign)
+static void count_in_nodes(struct plan *plan, const struct plan_partition *p, int sign)
 {
     set128_for_each (i, p->nodes) {
         plan->nodes[i].replicas[p->coordinator] += sign;
@@ -31,17 +44,33 @@ static void count(struct plan *plan, const struct plan_partition *p, int sign)
             plan->copy_bytes += sign * p->bytes;
             plan->nodes[i].spare_bytes = MAX(plan->nodes[i].spare_bytes, p->spare_bytes); /* see recount_spare() */
         }
-        if (plan->work != NULL) {
-            count_in_index(plan, &plan->work->replicas[i], p, sign);
-        }
     }
     set128_for_each (i, p->had & ~p->nodes) {
         plan->nodes[i].outgoing_bytes += sign * plan_log_bytes(p);
     }
     plan->nodes[p->leader].leaders[p->coordinator] += sign;
     plan->nodes[p->leader].load += sign * p->leader_load;
+}
+
+static void count(struct plan *plan, const struct plan_partition *p, int sign)
+{
+    count_in_nodes(plan, p, sign);
     if (plan->work != NULL) {
+        set128_for_each (i, p->nodes) {
+            count_in_index(plan, &plan->work->replicas[i], p, sign);
+        }
         count_in_index(plan, &plan->work->leaders[p->leader], p, sign);
+    }
+}
+
+void plan_count_other(struct plan *plan, const struct plan_partition *p, uint32_t topic)
+{
+    count_in_nodes(plan, p, 1);
+    if (topic < plan->n_topics) {
+        set128_for_each (i, p->nodes) {
+            plan->work->replicas[i].of_topic[topic]++;
+        }
+        plan->work->leaders[p->leader].of_topic[topic]++;
     }
 }
 
@@ -73,15 +102,16 @@ void plan_count(struct plan *plan)
 static void recount_spare(struct plan *plan, uint32_t node)
 {
     struct plan_node *n = &plan->nodes[node];
-    struct plan_scan scan = {.now = plan->work->all};
+    struct plan_range left = plan->work->all;
     uint64_t most = 0;
 
-    for_each_indexed (p, plan, &plan->work->replicas[node], &scan) {
+    while (most < n->spare_bytes) {
+        const struct plan_partition *p = next_in(plan, &plan->work->replicas[node], &left);
+        if (p == NULL) {
+            break;
+        }
         if (!set128_has(p->had, node)) {
             most = MAX(most, p->spare_bytes);
-        }
-        if (most == n->spare_bytes) {
-            break;
         }
     }
     n->spare_bytes = most;
@@ -214,19 +244,6 @@ void plan_work_close(struct plan *plan)
     plan->work = NULL;
 }
 
-static struct plan_partition *next_in(const struct plan *plan, const struct plan_index *index, struct plan_range *range)
-{
-    for (uint32_t at = range->begin; at < range->end; at = (at / 64 + 1) * 64) {
-        uint64_t bits = index->partitions[at / 64] >> at % 64;
-        if (bits != 0) {
-            at += (uint32_t)__builtin_ctzll(bits);
-            range->begin = at + 1;
-            return at < range->end ? &plan->partitions[at] : NULL;
-        }
-    }
-    return NULL;
-}
-
 struct plan_scan plan_scan_from(struct plan_range range, uint32_t first)
 {
     first = MIN(MAX(first, range.begin), range.end);
@@ -249,8 +266,11 @@ struct plan_scan plan_sample(const struct plan *plan, struct plan_range range, u
 
 struct plan_partition *plan_next(const struct plan *plan, const struct plan_index *index, struct plan_scan *scan)
 {
+    if (plan->work->visits_left <= 0) {
+        return NULL;
+    }
+    plan->work->visits_left--;
     struct plan_partition *p = next_in(plan, index, &scan->now);
-
     if (p == NULL) {
         *scan = (struct plan_scan){.now = scan->then};
         p = next_in(plan, index, &scan->now);

@@ -413,14 +413,52 @@ static void every_plan_names_a_node_without_a_rack(void **state)
     assert_int_equal(model_count(model_plan((struct plan_params){.removed = nodes, .n_removed = 3}), "warnings"), 0);
 }
 
+static double cpu_seconds_since(clock_t begin)
+{
+    return (double)(clock() - begin) / CLOCKS_PER_SEC;
+}
+
 static const json_t *timed_plan(const char *what, struct plan_params params)
 {
     clock_t begin = clock();
     const json_t *plan = model_plan(params);
 
-    print_message("%s: %zu moves in %.1f s of CPU time\n", what, model_count(plan, "moves"),
-                  (double)(clock() - begin) / CLOCKS_PER_SEC);
+    print_message("%s: %zu moves in %.1f s of CPU time\n", what, model_count(plan, "moves"), cpu_seconds_since(begin));
     return plan;
+}
+
+static void timed_healing(uint32_t dead)
+{
+    clock_t begin = clock();
+
+    assert_int_equal(heal(dead), 0);
+    print_message("healing node %u: %.2f s of CPU time\n", dead, cpu_seconds_since(begin));
+    model_node(dead)->alive = model_node(dead)->answered = true;
+}
+
+static bool is_unmet(const json_t *plan, const char *goal)
+{
+    for (size_t i = 0; i < model_count(plan, "unmet"); i++) {
+        const json_t *item = json_array_get(json_object_get(plan, "unmet"), i);
+        if (strcmp(json_string_value(json_object_get(item, "goal")), goal) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The search for the load uses up its visits, and the other goals are still pursued. */
+static void a_large_cluster_has_a_partition_that_is_too_hot(void **state)
+{
+    model_begin(1);
+    add_nodes(50);
+    add_skewed_topics(100000, -0.8);
+    add_nodes(50);
+    model.partitions[5]->bytes_in_per_s = model.partitions[5]->sustained_bytes_in_per_s = 20000000;
+    const json_t *plan = timed_plan("with a partition that is too hot", all_goals);
+    assert_true(is_unmet(plan, "load"));
+    assert_true(json_is_false(json_object_get(plan, "unfinished")));
+    assert_in_range(model_number(plan, "copies"), 140000, 160000);
 }
 
 static void a_large_cluster_grows_and_shrinks(void **state)
@@ -433,12 +471,17 @@ static void a_large_cluster_grows_and_shrinks(void **state)
     add_nodes(50);
     model_follow(timed_plan("from 50 to 100 nodes", all_goals));
     assert_int_equal(model_count(timed_plan("again", all_goals), "moves"), 0);
+    timed_healing(1);
+    timed_healing(100);
     model_follow(timed_plan("to 90 nodes", (struct plan_params){.removed = removed, .n_removed = 10}));
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest large[] = {cmocka_unit_test(a_large_cluster_grows_and_shrinks)};
+    const struct CMUnitTest large[] = {
+        cmocka_unit_test(a_large_cluster_grows_and_shrinks),
+        cmocka_unit_test(a_large_cluster_has_a_partition_that_is_too_hot),
+    };
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(skewed_clusters_grow_evenly),
         cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
