@@ -142,20 +142,33 @@ static bool is_renewed_next(const struct control *c, const struct metadata_parti
     return r->renew && marks == 1 && control_node_steady(c, c->node);
 }
 
-/* Another node that can lead @p. 0: there is none. Successors differ from partition to partition. A new replica that
- * leads ends its move first: a replica that leaves would only hand the leadership back. */
-static uint32_t successor(const struct control *c, const struct metadata_partition *p)
+/* Among the nodes of the metadata. */
+static uint32_t position_of(const struct control *c, uint32_t node)
+{
+    uint32_t i = 0;
+
+    while (i + 1 < metadata_fsm_nodes(c->metadata) && metadata_fsm_node_at(c->metadata, i)->node != node) {
+        i++;
+    }
+    return i;
+}
+
+/* Another node that can lead @p: the one that was @given the fewest leaderships in this round. 0: there is none. A new
+ * replica that leads ends its move first: a replica that leaves would only hand the leadership back. */
+static uint32_t successor(const struct control *c, const struct metadata_partition *p, const uint32_t *given)
 {
     const struct metadata_replica *own = metadata_replica_on(p, c->node);
     bool ends_move = own != NULL && own->adding;
+    uint32_t best = 0;
 
     for (uint32_t i = 0; i < p->n_replicas; i++) {
         const struct metadata_replica *r = &p->replicas[(i + p->partition) % p->n_replicas];
-        if (!r->adding && !(r->removing && ends_move) && !is_renewed_next(c, p, r) && is_fitter(c, r->node, p->group)) {
-            return r->node;
+        if (!r->adding && !(r->removing && ends_move) && !is_renewed_next(c, p, r) && is_fitter(c, r->node, p->group) &&
+            (best == 0 || given[position_of(c, r->node)] < given[position_of(c, best)])) {
+            best = r->node;
         }
     }
-    return 0;
+    return best;
 }
 
 /* False: no node could be asked to take over. */
@@ -203,6 +216,7 @@ static const char *why_leaving(const struct control *c)
 static void leave(struct control *c)
 {
     bool is_cut = fitness(c, c->node, METADATA_GROUP) != UNFIT; /* then groups work, and need not wait */
+    uint32_t given[METADATA_NODES_MAX] = {0};
     bool has_offered = false;
     const struct leader *at = NULL;
     uint64_t group;
@@ -215,8 +229,9 @@ static void leave(struct control *c)
     while (n < CONTROL_LEAVE_BATCH && cluster_led_next(c->cluster, &at, &group)) {
         const struct metadata_partition *p =
             group == METADATA_GROUP ? NULL : metadata_fsm_stored_partition(c->metadata, group);
-        uint32_t node = p == NULL ? 0 : successor(c, p);
+        uint32_t node = p == NULL ? 0 : successor(c, p, given);
         if (node != 0) {
+            given[position_of(c, node)]++;
             transfer(c, p, node, fitness(c, c->node, group) == UNFIT ? TRANSFER_NOW : TRANSFER_IF_LEVEL);
             n++;
         }

@@ -428,6 +428,30 @@ static void one_broken_link_makes_no_node_missing(void **state)
     fleet_close(&cl);
 }
 
+static void the_leaderships_of_a_drained_node_spread_over_all_others(void **state)
+{
+    struct fleet cl;
+    uint32_t before[6];
+
+    fleet_init(&cl, 9, 6);
+    cluster_seeds(&cl, 3);
+    begin(&cl, 6);
+    assert_int_equal(fleet_create_topic(&cl, 1, "wide", 150, 3), 0);
+    assert_true(fleet_run_until(&cl, fleet_matches, NULL, MINUTE_MS));
+    fleet_run(&cl, 10000);
+    for (uint32_t id = 1; id <= 6; id++) {
+        before[id - 1] = cluster_led(fleet_node(&cl, id)->control->cluster);
+    }
+    drain(&cl, 6);
+    fleet_run(&cl, 3000);
+    assert_int_equal(cluster_led(fleet_node(&cl, 6)->control->cluster), 0);
+    for (uint32_t id = 1; id <= 5; id++) {
+        uint32_t gained = cluster_led(fleet_node(&cl, id)->control->cluster) - before[id - 1];
+        assert_in_range(gained, before[5] / 5 - 2, before[5] / 5 + 2);
+    }
+    fleet_close(&cl);
+}
+
 static void fill_log(struct env *env, void *cluster)
 {
     leaders_note_full(cluster, 0, true);
@@ -474,6 +498,7 @@ int main(void)
         cmocka_unit_test(healing_begins_after_15_minutes_whatever_leaders_and_clocks_do),
         cmocka_unit_test(a_paused_node_that_goes_on_keeps_its_replicas),
         cmocka_unit_test(healing_waits_if_many_nodes_or_a_rack_are_missing),
+        cmocka_unit_test(the_leaderships_of_a_drained_node_spread_over_all_others),
         cmocka_unit_test(drained_metadata_leader_hands_over_although_its_log_is_full),
         cmocka_unit_test(one_broken_link_makes_no_node_missing),
         cmocka_unit_test(voters_spread_over_racks),
