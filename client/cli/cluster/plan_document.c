@@ -263,7 +263,8 @@ void plan_print(const struct cli *cli, const json_t *document, bool wide, const 
                json_string_value(json_object_get(item, "text")));
     }
     if (json_is_true(json_object_get(document, "unfinished"))) {
-        fprintf(notes, "Further moves would exceed --max-copy, or need the space that this plan frees. Plan again afterwards.\n");
+        fprintf(notes, "Further moves would exceed --max-copy, need the space that this plan frees, or take too long to "
+                       "find. Plan again afterwards.\n");
         if_empty = "No move is within that limit.";
     }
     if (number(document, "left_out") > 0) {
