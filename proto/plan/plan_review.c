@@ -133,7 +133,8 @@ static void review_room(const struct review *r, unsigned goals)
             if (node != PLAN_NODES_MAX && !set128_has(bypassed, node)) {
                 const struct plan_node *n = &r->plan->nodes[node];
                 int percent = r->plan->max_fill_percent;
-                compaction_bytes[node] = MAX(compaction_bytes[node], plan_room(n, percent) - plan_room_for(n, percent, p));
+                compaction_bytes[node] =
+                    MAX(compaction_bytes[node], plan_room(n, percent) - plan_room_for(n, percent, p));
                 bypassed |= set128_of(node);
                 bypassed_bytes[node] += plan_log_bytes(p);
             }

@@ -12,7 +12,7 @@
 #define SMALL_LOG_PERCENT 50 /* a small log takes as much as the others until it is this full */
 #define TOPIC_LOSS_MAX 512
 #define SKIPS_PER_VISIT 16 /* partitions of other nodes, which are skipped in the time of one visit */
-#define TRIES_PER_STEP 16 /* a search goes on while it finds a step for one in so many replicas */
+#define TRIES_PER_STEP 16  /* a search goes on while it finds a step for one in so many replicas */
 
 /* ---- room -------------------------------------------------------------------------------------------------------- */
 

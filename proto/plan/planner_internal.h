@@ -32,9 +32,11 @@ struct plan_work {
     struct plan_index leaders[PLAN_NODES_MAX];
     struct plan_range all;
     struct plan_range *topics;
-    int64_t *weights;                /* of the topics, for their leaders */
-    struct plan_partition **by_size; /* the largest first */
-    struct plan_partition *saved;    /* to undo a search */
+    int64_t *weights;                               /* of the topics, for their leaders */
+    struct plan_partition **by_size;                /* the largest first */
+    struct plan_partition *saved;                   /* to undo a search */
+    int64_t shared[PLAN_NODES_MAX][PLAN_NODES_MAX]; /* the bytes of the partitions that both nodes have, ... */
+    int64_t base_bytes; /* ... and for each the mean size, because small partitions have leaders too */
     set128 usable;
     set128 takers; /* the usable nodes that are not drained */
     unsigned goals;

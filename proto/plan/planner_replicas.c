@@ -5,6 +5,8 @@
 #include "proto/base/mutant.h"
 #include "proto/plan/planner_internal.h"
 
+#define VARIETY_WEIGHT 256 /* in eighths of the size that a moved replica should have */
+
 /* Some nodes, in the form that the ranking takes. */
 struct candidates {
     struct placement_node nodes[PLAN_NODES_MAX];
@@ -62,7 +64,8 @@ static uint32_t node_to_add(const struct plan *plan, struct plan_partition *p, s
 
     set128_for_each (i, candidates) {
         const struct plan_node *n = &plan->nodes[i];
-        bool fits = !n->usable || plan_log_bytes(p) <= plan_room_for(n, plan_max_percent(plan, i, p->nodes & ~nodes), p);
+        bool fits =
+            !n->usable || plan_log_bytes(p) <= plan_room_for(n, plan_max_percent(plan, i, p->nodes & ~nodes), p);
         running |= (set128)!n->down << i;
         fitting |= (set128)(!n->down && fits) << i;
     }
@@ -214,12 +217,29 @@ static int64_t wanted_bytes(const struct plan *plan, uint32_t to)
     return MAX(lack, 0) / MAX(replicas, 1);
 }
 
-/* The best replica to move needs no further copy. Then comes one of about the wanted size, and then its topic. */
+/* From -VARIETY_WEIGHT, if the partition's other nodes share nothing with step.to yet, to VARIETY_WEIGHT. Nodes that
+ * went by size alone would all give away the same partitions. After a loss, only few nodes could then take over the
+ * leaderships, and only the others the replicas. */
+static int64_t sameness(const struct plan *plan, const struct plan_step *step)
+{
+    int64_t with_from = 0;
+    int64_t with_to = 0;
+
+    set128_for_each (i, step->p->nodes & ~set128_of(step->from)) {
+        with_from += plan->work->shared[step->from][i];
+        with_to += plan->work->shared[step->to][i];
+    }
+    return (with_to - with_from) / ((with_to + with_from) / VARIETY_WEIGHT + 1);
+}
+
+/* The best replica to move needs no further copy. Then comes one of about the wanted size whose new set of nodes is
+ * rare, and then its topic. */
 static int64_t cost_of(const struct plan *plan, const struct spread *s, const struct plan_step *step)
 {
     int64_t unlike = llabs(step->p->bytes - s->bytes) / (s->bytes / 8 + (1 << 20));
+    int64_t cost = plan_added_copies(step) * (INT64_C(1) << 40) + unlike + sameness(plan, step);
 
-    return (plan_added_copies(step) * (INT64_C(1) << 40) + unlike) * (1 << 16) - plan_topic_gain(plan, step);
+    return cost * (1 << 16) - plan_topic_gain(plan, step);
 }
 
 /* Sets best.p, if a replica can move. */
@@ -272,6 +292,22 @@ static void choose_swap(const struct plan *plan, const struct spread *s, struct 
     }
 }
 
+/* The emptiest of @takers. If a giver always chose the same one, these two would never share a partition. So among
+ * equal counts, it is the one with which @from shares most, unless this may be the last replica that it gives. */
+static uint32_t taker_for(const struct plan *plan, const struct spread *s, uint32_t from, set128 takers)
+{
+    uint32_t emptiest = plan_lowest(takers | set128_of(from), s->weights);
+    set128 equals = 0;
+
+    if (s->counts[from] <= s->counts[emptiest] + 2) {
+        return emptiest;
+    }
+    set128_for_each (i, takers) {
+        equals |= (set128)(s->counts[i] == s->counts[emptiest]) << i;
+    }
+    return plan_highest(equals, plan->work->shared[from]);
+}
+
 /* Always from the fullest node to the emptiest one, so that no more replicas move than needed. */
 static void spread(struct plan *plan, struct spread *s)
 {
@@ -292,7 +328,7 @@ static void spread(struct plan *plan, struct spread *s)
     }
     while (givers != 0) {
         struct plan_step step = {.from = plan_highest(givers, s->weights)};
-        step.to = plan_lowest((targets[step.from] & takers) | set128_of(step.from), s->weights);
+        step.to = taker_for(plan, s, step.from, targets[step.from] & takers);
         if (s->counts[step.from] <= s->counts[step.to] + 1) {
             givers &= ~set128_of(step.from);
             continue;

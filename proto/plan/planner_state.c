@@ -7,6 +7,8 @@
 #include "proto/base/copy_limit.h"
 #include "proto/plan/planner_internal.h"
 
+#define BASE_BYTES_MIN (1 << 20)
+
 static size_t index_words(const struct plan *plan)
 {
     return plan->n_partitions / 64 + 1;
@@ -54,13 +56,19 @@ static void count_in_nodes(struct plan *plan, const struct plan_partition *p, in
 
 static void count(struct plan *plan, const struct plan_partition *p, int sign)
 {
+    struct plan_work *w = plan->work;
+
     count_in_nodes(plan, p, sign);
-    if (plan->work != NULL) {
-        set128_for_each (i, p->nodes) {
-            count_in_index(plan, &plan->work->replicas[i], p, sign);
-        }
-        count_in_index(plan, &plan->work->leaders[p->leader], p, sign);
+    if (w == NULL) {
+        return;
     }
+    set128_for_each (i, p->nodes) {
+        count_in_index(plan, &w->replicas[i], p, sign);
+        set128_for_each (k, p->nodes) {
+            w->shared[i][k] += sign * (w->base_bytes + p->bytes);
+        }
+    }
+    count_in_index(plan, &w->leaders[p->leader], p, sign);
 }
 
 void plan_count_other(struct plan *plan, const struct plan_partition *p, uint32_t topic)
@@ -91,6 +99,7 @@ void plan_count(struct plan *plan)
         if (plan->work != NULL) {
             index_clear(plan, &plan->work->replicas[i]);
             index_clear(plan, &plan->work->leaders[i]);
+            memset(plan->work->shared[i], 0, sizeof plan->work->shared[i]);
         }
     }
     for_each_partition (p, plan) {
@@ -188,6 +197,7 @@ static int larger_first(const void *a, const void *b)
 bool plan_work_open(struct plan *plan)
 {
     struct plan_work *w = calloc(1, sizeof *w);
+    int64_t bytes = 0;
 
     plan->work = w;
     if (w == NULL) {
@@ -217,7 +227,9 @@ bool plan_work_open(struct plan *plan)
         assert(topic->end == i);
         topic->end++;
         w->by_size[i] = &plan->partitions[i];
+        bytes += plan->partitions[i].bytes;
     }
+    w->base_bytes = MAX(bytes / MAX(plan->n_partitions, 1), BASE_BYTES_MIN);
     qsort((void *)w->by_size, plan->n_partitions, sizeof *w->by_size, larger_first);
     plan_count(plan);
     return true;
@@ -306,7 +318,8 @@ uint32_t plan_lowest(set128 set, const int64_t values[PLAN_NODES_MAX])
 
 static int64_t room_with(const struct plan_node *n, int percent, uint64_t spare_bytes)
 {
-    return (int64_t)copy_max_bytes((uint64_t)n->log_bytes_max, n->kept_bytes, spare_bytes, (uint32_t)percent) - n->log_bytes;
+    return (int64_t)copy_max_bytes((uint64_t)n->log_bytes_max, n->kept_bytes, spare_bytes, (uint32_t)percent) -
+           n->log_bytes;
 }
 
 int64_t plan_room(const struct plan_node *n, int percent)
@@ -344,7 +357,8 @@ int64_t plan_noise_bytes(const struct plan *plan, const struct plan_node *n)
     return n->log_bytes_max / 100 * PLAN_NOISE_PERCENT;
 }
 
-static enum rank_room rate_room(const struct plan *plan, const struct plan_node *n, const struct plan_partition *p, bool holds)
+static enum rank_room rate_room(const struct plan *plan, const struct plan_node *n, const struct plan_partition *p,
+                                bool holds)
 {
     if (!n->usable) {
         return RANK_ROOM_TIGHT; /* it is not known */
@@ -438,6 +452,25 @@ bool plan_bears(const struct plan *plan, uint32_t node, int64_t in, int64_t out)
     return plan->nodes[node].load + in - out <= plan->work->load_max;
 }
 
+/* What step.to may get. */
+static int64_t target_room(const struct plan *plan, const struct plan_step *step)
+{
+    const struct plan_node *from = &plan->nodes[step->from];
+    const struct plan_node *to = &plan->nodes[step->to];
+    int64_t room = plan_room_for(to, ROOM_TIGHT_PERCENT, step->p) + to->fragmented_bytes - to->deleted_bytes;
+
+    if (!plan->work->only_required) {
+        return room - plan_noise_bytes(plan, to);
+    }
+    /* Unless the replica moves on, the required change shares a rack or does not fit. */
+    if (plan->work->goal == PLAN_RACKS || plan_room(from, plan->max_fill_percent) < 0) {
+        return plan_room_for(to, plan->max_fill_percent, step->p);
+    }
+    /* The copy is made anyway, so a node may take it if that leaves it no fuller than the other one is. */
+    int percent = (int)MIN(from->log_bytes / (from->log_bytes_max / 100 + 1), plan->max_fill_percent);
+    return MAX(room, plan_room_for(to, MAX(percent, 0), step->p) - to->deleted_bytes);
+}
+
 /* Whether step.to can hold what it has after the step. */
 static bool target_takes(const struct plan *plan, const struct plan_step *step)
 {
@@ -446,14 +479,8 @@ static bool target_takes(const struct plan *plan, const struct plan_step *step)
     const struct plan_node *n = &plan->nodes[step->to];
     int64_t log_bytes = plan_log_bytes(step->p) - plan_log_bytes(back);
     int64_t bytes = step->p->bytes - back->bytes;
-    int64_t room = plan_room_for(n, ROOM_TIGHT_PERCENT, step->p) + n->fragmented_bytes - n->deleted_bytes - plan_noise_bytes(plan, n);
 
-    /* Unless the replica moves on, the required change shares a rack or does not fit. */
-    if (plan->work->only_required &&
-        (plan->work->goal == PLAN_RACKS || plan_room(&plan->nodes[step->from], plan->max_fill_percent) < 0)) {
-        room = plan_room_for(n, plan->max_fill_percent, step->p);
-    }
-    if (log_bytes >= 0 && log_bytes > room) {
+    if (log_bytes >= 0 && log_bytes > target_room(plan, step)) {
         return false;
     }
     if (bytes > 0 && n->bytes + bytes > plan->work->bytes_max[step->to]) {

@@ -110,6 +110,68 @@ static void skewed_clusters_grow_evenly(void **state)
     assert_true(even_disks > CLUSTERS / 2);
 }
 
+/* Of the partitions: those on nodes 1 to 3 alone or on nodes 4 to 6 alone. */
+static unsigned percent_on_two_triples(void)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        const ModelPartition *p = model.partitions[i];
+        count += (model_holds(p, 1) + model_holds(p, 2) + model_holds(p, 3)) % 3 == 0;
+    }
+    return (unsigned)(100 * count / model.n_partitions);
+}
+
+/* How many other nodes have a replica of a partition that @leader leads. */
+static unsigned successors_of(uint32_t leader)
+{
+    set128 nodes = 0;
+
+    for (size_t i = 0; i < model.n_partitions; i++) {
+        const ModelPartition *p = model.partitions[i];
+        for (size_t r = 1; r < p->n_replicas && p->replicas[0] == leader; r++) {
+            nodes |= set128_of(p->replicas[r]);
+        }
+    }
+    return (unsigned)set128_count(nodes);
+}
+
+static void set_log_sizes(int64_t bytes)
+{
+    for (size_t i = 0; i < model.n_nodes; i++) {
+        model.nodes[i]->log_bytes_max = bytes;
+    }
+}
+
+/* Three nodes become six, and then fill up to 70 %. Five nodes would be 84 % full. */
+static void a_grown_cluster_can_lose_a_node(void **state)
+{
+    enum { CLUSTERS = 60 };
+    const uint32_t node = 6;
+    unsigned refused = 0;
+    unsigned on_two_triples = 0;
+
+    for (unsigned seed = 0; seed < CLUSTERS; seed++) {
+        model_begin(seed);
+        while (model.n_nodes < 6) {
+            model_add_node("", LOG_BYTES);
+            if (model.n_nodes == 3) {
+                add_skewed_topics(270, -1.2);
+            }
+        }
+        model_follow(model_plan(all_goals));
+        set_log_sizes(LOG_BYTES / 4 / 70 * 100);
+        model_follow(model_plan(all_goals));
+        on_two_triples += percent_on_two_triples();
+        for (uint32_t id = 1; id <= 6; id++) {
+            assert_int_equal(successors_of(id), 5);
+        }
+        refused += model_count(model_plan((struct plan_params){.removed = &node, .n_removed = 1}), "obstacles") > 0;
+    }
+    assert_in_range(refused, 0, 3);
+    assert_in_range(on_two_triples / CLUSTERS, 0, 20); /* 10 % would be even */
+}
+
 static void a_replay_moves_leaders_and_copies_nothing(void **state)
 {
     size_t moves = 0;
@@ -299,7 +361,7 @@ static void healing_fills_a_substitute_only_if_that_completes_it(void **state)
     assert_int_equal(fill_after_healing(4), 88);
 }
 
-/* Node 4 has fewer replicas, and room for the bytes of the replica. Node 5 has also room to compact it. */
+/* Nodes 4 and 5 both have room for the bytes of the replica, and node 4 has fewer replicas. */
 static void a_compacted_replica_goes_only_where_it_can_be_compacted(void **state)
 {
     const uint32_t node = 3;
@@ -311,22 +373,19 @@ static void a_compacted_replica_goes_only_where_it_can_be_compacted(void **state
     }
     add_topic(1, 3, 100 * GB);
     add_topic(1, 1, 700 * GB);
-    add_topic(2, 1, 330 * GB);
+    add_topic(2, 1, 350 * GB);
     place(0, 1, 3);
     place(1, 2, 4);
     place(2, 4, 5);
     assert_int_equal(heal(3), 0);
     assert_int_equal(fill_after_healing(4), 80);
 
-    model.partitions[0]->spare_bytes = 130 * GB;
-    assert_int_equal(heal(3), 0);
-    assert_int_equal(fill_after_healing(5), 76);
     model.partitions[0]->spare_bytes = 200 * GB;
     assert_int_equal(heal(3), 1);
     assert_obstacle(model_plan(removal), "Node 4 would be 98 % full, and takes copies only up to 90 %");
     model_node(5)->log_kept_bytes = 100 * GB; /* for another compacted replica */
     assert_int_equal(heal(3), 0);
-    assert_int_equal(fill_after_healing(5), 76);
+    assert_int_equal(fill_after_healing(5), 80);
     assert_int_equal(model_count(model_plan(removal), "obstacles"), 0);
 }
 
@@ -484,6 +543,7 @@ int main(int argc, char **argv)
     };
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(skewed_clusters_grow_evenly),
+        cmocka_unit_test(a_grown_cluster_can_lose_a_node),
         cmocka_unit_test(a_replay_moves_leaders_and_copies_nothing),
         cmocka_unit_test(only_an_operator_starts_copies_for_the_spread_of_topics),
         cmocka_unit_test(a_removal_must_fit_into_the_rack),
