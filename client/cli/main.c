@@ -21,6 +21,7 @@ static const struct command *const commands[] = {
     &command_try,
     &command_cluster_describe,
     &command_cluster_check,
+    &command_cluster_what_if,
     &command_cluster_report,
     &command_cluster_upgrade,
     &command_cluster_cert,

@@ -170,6 +170,15 @@ groups:
           summary: "Only some nodes have a rack"
           description: "Set node.rack on the others, or the loss of one zone can take partitions offline. To see which: cairn cluster check"
           runbook_url: "{{ $externalLabels.cairn }}/docs/findings/rack_missing"
+      - alert: CairnNoRoomForNodeLoss
+        # A new metadata leader needs some minutes for its first prediction.
+        expr: max by (job, namespace) (max_over_time(cairn_node_loss_missing_bytes[15m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is too full to heal the loss of a node"
+          description: "Self-healing would lack {{ $value | humanize }}B. To see for which nodes: cairn cluster what-if"
+          runbook_url: "{{ $externalLabels.cairn }}/docs/findings/no_room_for_node_loss"
       - alert: CairnLogFilling
         expr: cairn_log_bytes / cairn_log_limit_bytes > 0.8 or cairn_log_full_in_seconds < 3 * 86400
         for: 15m

@@ -14,6 +14,7 @@
 #include "node/control/recover.h"
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "proto/base/heal_wait.h"
 
 #define MB 1000000
 
@@ -39,26 +40,19 @@ static bool rack_is_missing(const struct round *r, uint32_t rack)
     return nodes > 1;
 }
 
-/* When many nodes are missing, the network is the likely cause. Copying all that they have would harm the others. */
 static const char *healing_held(const struct round *r)
 {
-    uint32_t holders = 0;
-    uint32_t missing = 0;
+    struct heal_facts facts = {.is_disabled =
+                                   cluster_config_number(r->control->metadata, CLUSTER_CONFIG_HEAL_ENABLE) == 0};
 
-    if (cluster_config_number(r->control->metadata, CLUSTER_CONFIG_HEAL_ENABLE) == 0) {
-        return "heal.enable is false";
-    }
     for (const struct placement_node *p = r->nodes; p < r->nodes + r->n; p++) {
-        holders += p->replicas > 0;
+        facts.holders += p->replicas > 0;
         if (p->replicas > 0 && !p->alive && !p->leaving) {
-            missing++;
-            if (rack_is_missing(r, p->rack)) {
-                return "a whole rack is missing, so healing waits for an operator";
-            }
+            facts.missing++;
+            facts.rack_is_missing |= rack_is_missing(r, p->rack);
         }
     }
-    return 3 * missing > holders ? "more than a third of the nodes are missing, so healing waits for an operator"
-                                 : NULL;
+    return heal_wait_reason(facts);
 }
 
 static struct placement_node *find(struct round *r, uint32_t node)

@@ -141,14 +141,25 @@ void api_ask_status(struct api_call *c)
     ask_others(c, c->request);
 }
 
-void api_ask_survey(struct api_call *c)
+static void ask_survey(struct api_call *c, Cairn__Native__SurveyRequest *m)
 {
-    Cairn__Native__SurveyRequest *m = c->request;
-
     m->whole = true;
     api_ask(c, m);
     m->whole = false;
     ask_others(c, m);
+}
+
+void api_ask_survey(struct api_call *c)
+{
+    ask_survey(c, c->request);
+}
+
+void api_ask_what_if(struct api_call *c)
+{
+    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+
+    m.partitions = true;
+    ask_survey(c, &m);
 }
 
 void api_ask_history(struct api_call *c)

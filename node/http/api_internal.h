@@ -85,6 +85,7 @@ void api_ask_history(struct api_call *c);
 void api_ask_offsets(struct api_call *c);
 void api_ask_status(struct api_call *c);
 void api_ask_survey(struct api_call *c);
+void api_ask_what_if(struct api_call *c);
 void api_ask_rights(struct api_call *c);
 
 /* api_merge.c */
@@ -102,6 +103,7 @@ json_t *api_lag(struct api_call *c);
 json_t *api_letters(struct api_call *c);
 json_t *api_offsets(struct api_call *c);
 json_t *api_plan(struct api_call *c);
+json_t *api_what_if(struct api_call *c);
 json_t *api_rights(struct api_call *c);
 json_t *api_schedule(struct api_call *c);
 json_t *api_survey(struct api_call *c);

@@ -8,6 +8,7 @@
 #include "node/service/console/history.h"
 #include "proto/plan/plan.h"
 #include "proto/plan/planner.h"
+#include "proto/plan/what_if.h"
 
 void *api_page(struct api_call *c, void *message, const char *list)
 {
@@ -222,6 +223,18 @@ json_t *api_plan(struct api_call *c)
         return api_fail(c, ERR_LEADER_NOT_READY, "the metadata group has no quorum, so nothing can move");
     }
     return merge_surveys(c) ? document_plan(whole, &(struct plan_params){.goals = PLAN_ALL}) : NULL;
+}
+
+json_t *api_what_if(struct api_call *c)
+{
+    const Cairn__Native__WhatIf *m = c->request;
+    const struct what_if_request request = {m->nodes, m->n_nodes, (const char *const *)m->racks, m->n_racks};
+    char errmsg[ERRMSG_SIZE];
+
+    if (!what_if_validate(c->parts[0].answer, &request, errmsg)) {
+        return api_fail(c, ERR_INVALID, "%s", errmsg);
+    }
+    return merge_surveys(c) ? document_what_if(c->parts[0].answer, &request) : NULL;
 }
 
 /* ---- activity ---- */

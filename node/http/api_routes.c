@@ -104,6 +104,8 @@ const struct api_route api_routes[] = {
     {"GET", "clients", "The connected clients of each node, with their software", CALL_LIST_CLIENTS, .takes = "node"},
     {"GET", "rebalance", "A plan that balances the replicas", CALL_SURVEY, .fixed = "partitions=true",
      .command = "rebalance plan", .ask = api_ask_survey, .answer = api_plan, .shown = KIND(any_document)},
+    {"GET", "what-if", "What the loss of nodes or racks would do", CALL_SURVEY, KIND(what_if), .takes = "nodes racks",
+     .command = "cluster what-if", .ask = api_ask_what_if, .answer = api_what_if, .shown = KIND(any_document)},
     {"POST", "moves", "Start or validate reassignments", CALL_MOVE_PARTITIONS, .fixed = PATIENT,
      .takes = "goals trials"},
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/http/metrics.h"
+#include "node/service/balance/service_balance.h"
 #include "node/service/health/check_limits.h"
 #include "node/service/service_joined.h"
 #include "node/service/service_view.h"
@@ -117,6 +118,10 @@ void metrics_health(struct metrics *m)
     metrics_value(t, "cairn_upgrade_not_finalized", METRICS_GAUGE,
                   "1 if all nodes know a newer cluster version than the one in use.",
                   metadata_fsm_version(metadata) < metadata_fsm_version_possible(metadata));
+    metrics_value(t, "cairn_node_loss_missing_bytes", METRICS_GAUGE,
+                  "The most room that self-healing would lack after the loss of one node. 0 except on the metadata "
+                  "leader.",
+                  service_balance_headroom(m->service).missing_bytes);
     partition_families(m, leads_metadata);
     limit_families(m);
     /* Without a metadata leader, no other node would report on the cluster. */

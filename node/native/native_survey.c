@@ -51,6 +51,8 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
     struct service *s = r->survey.service;
     uint32_t n = metadata_fsm_nodes(service_metadata(s));
     Cairn__Native__SurveyNode *nodes = take(r, n, sizeof *nodes);
+    uint32_t voters[CORE_MEMBERS_MAX];
+    uint32_t n_voters = service_metadata_voters(s, voters);
 
     out->nodes = take(r, n, sizeof *out->nodes);
     for (uint32_t i = 0; nodes != NULL && out->nodes != NULL && i < n; i++) {
@@ -63,6 +65,9 @@ static bool list_nodes(struct survey_request *r, Cairn__Native__SurveyResponse *
         nodes[i].leaving = from->leaving;
         nodes[i].drained = from->drained;
         nodes[i].substitute = from->is_substitute;
+        for (uint32_t k = 0; k < n_voters; k++) {
+            nodes[i].voter |= voters[k] == from->node;
+        }
         out->nodes[out->n_nodes++] = &nodes[i];
     }
     return out->n_nodes == n;
@@ -193,6 +198,7 @@ static bool list_decisions(struct survey_request *r, Cairn__Native__SurveyRespon
         (uint32_t)cluster_config_number(service_metadata(r->survey.service), CLUSTER_CONFIG_REBALANCE_MARGIN);
     out->max_fill_percent =
         (uint32_t)cluster_config_number(service_metadata(r->survey.service), CLUSTER_CONFIG_COPY_FILL);
+    out->healing_disabled = cluster_config_number(service_metadata(r->survey.service), CLUSTER_CONFIG_HEAL_ENABLE) == 0;
     out->auto_state = (char *)(uintptr_t)status->state;
     out->auto_why = (char *)(uintptr_t)status->why;
     out->decisions = take(r, status->n_decisions, sizeof *out->decisions);
@@ -273,6 +279,7 @@ static void surveyed(struct service_survey *v)
     }
     response.stale = v->stale;
     response.throttle_bytes_per_s = v->throttle_bytes_per_s;
+    response.throttle_spares_repairs = v->throttle_spares_repairs;
     for (uint32_t i = 0; i < v->n_shards; i++) {
         response.log_bytes += v->shards[i].stats.stats.log_bytes;
         response.log_bytes_max += v->shards[i].stats.stats.log_bytes_max;

@@ -293,6 +293,7 @@ static void take_logs(Cairn__Native__SurveyNode *node, const Cairn__Native__Surv
     node->log_deleted_bytes = answer != NULL ? (int64_t)answer->log_deleted_bytes : 0;
     node->log_kept_bytes = answer != NULL ? (int64_t)answer->log_kept_bytes : 0;
     node->throttle_bytes_per_s = answer != NULL ? answer->throttle_bytes_per_s : 0;
+    node->throttle_spares_repairs = answer != NULL && answer->throttle_spares_repairs;
 }
 
 static bool names_node(const char *text, unsigned long node)

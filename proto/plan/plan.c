@@ -9,7 +9,7 @@
 #include "proto/base/uuid.h"
 #include "proto/plan/plan_explain.h"
 
-#define MOVES_PER_S 8 /* that a node finishes if there is nothing to copy */
+#define MOVES_PER_S 8                    /* that a node finishes if there is nothing to copy */
 #define LOG_MAX_BYTES (INT64_C(1) << 55) /* an unlimited log counts as this large, so that sums do not overflow */
 #define PLACES_SLOTS 509 /* a prime, about four times PLAN_NODES_MAX */
 #define SUBSTITUTE_FILL_PERCENT 95 /* up to which a substitute is filled even if the other nodes are emptier */
@@ -135,7 +135,8 @@ static void count_lacking_bytes(struct plan *plan, const Cairn__Native__SurveyRe
 
 static int64_t leader_load(size_t replicas, uint64_t bytes_in_per_s, uint64_t bytes_out_per_s, float requests_per_s)
 {
-    return (int64_t)(bytes_in_per_s * (replicas - 1) + bytes_out_per_s) + (int64_t)(requests_per_s * PLAN_REQUEST_BYTES);
+    return (int64_t)(bytes_in_per_s * (replicas - 1) + bytes_out_per_s) +
+           (int64_t)(requests_per_s * PLAN_REQUEST_BYTES);
 }
 
 static void take_load(struct plan_partition *p, const Cairn__Native__SurveyPartition *from)
@@ -144,8 +145,9 @@ static void take_load(struct plan_partition *p, const Cairn__Native__SurveyParti
     p->leader_load = leader_load(from->n_replicas, from->bytes_in_per_s, from->bytes_out_per_s, from->requests_per_s);
     if (from->has_sustained) {
         p->burst_load = p->load - (int64_t)from->sustained_bytes_in_per_s;
-        p->burst_leader_load = p->leader_load - leader_load(from->n_replicas, from->sustained_bytes_in_per_s,
-                                                            from->sustained_bytes_out_per_s, from->sustained_requests_per_s);
+        p->burst_leader_load =
+            p->leader_load - leader_load(from->n_replicas, from->sustained_bytes_in_per_s,
+                                         from->sustained_bytes_out_per_s, from->sustained_requests_per_s);
     }
 }
 
@@ -224,6 +226,11 @@ static bool take_survey(struct plan *plan, const Cairn__Native__SurveyResponse *
         n->substitute = s->nodes[i]->substitute || n->replicas[0] + n->replicas[1] == 0;
     }
     return true;
+}
+
+bool plan_unchanged(struct plan *plan, const Cairn__Native__SurveyResponse *s)
+{
+    return take_survey(plan, s, &(struct plan_params){0});
 }
 
 /* The size of a dead node's log is not known. Its substitute is taken to be smaller if it would be filled beyond the
@@ -306,8 +313,8 @@ static json_t *load_json(const struct plan *plan, set128 set)
                      coordinators, "bytes", bytes, "load", load);
 }
 
-static void add_loads(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *before,
-                      const struct plan *after)
+void plan_add_nodes(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *before,
+                    const struct plan *after)
 {
     for (uint32_t i = 0; i < after->n_nodes; i++) {
         const Cairn__Native__SurveyNode *n = s->nodes[i];
@@ -321,7 +328,8 @@ static void add_loads(json_t *document, const Cairn__Native__SurveyResponse *s, 
             const struct plan_node *log = &after->nodes[i];
             json_object_set_new(item, "fill_percent",
                                 json_pack("{s:i, s:i, s:i}", "before", plan_fill_percent(&before->nodes[i], 0), "peak",
-                                          plan_fill_percent(log, log->outgoing_bytes), "after", plan_fill_percent(log, 0)));
+                                          plan_fill_percent(log, log->outgoing_bytes), "after",
+                                          plan_fill_percent(log, 0)));
         }
         json_array_append_new(json_object_get(document, "nodes"), item);
         if (n->rack[0] != '\0' && set128_first(rack) == i) {
@@ -345,13 +353,13 @@ static json_t *move_json(const Cairn__Native__SurveyResponse *s, const Cairn__Na
         json_array_append_new(to, json_integer(s->nodes[set128_first(set)]->node));
     }
     return json_pack("{s:s, s:I, s:o, s:o, s:i, s:I, s:I, s:I, s:s}", "topic", from->topic, "partition",
-                     (json_int_t)from->partition, "from", had, "to", to, "copies",
-                     set128_count(p->nodes & ~p->had), "bytes", bytes, "id", (json_int_t)from->group, "revision",
-                     (json_int_t)from->revision, "reason", plan_goal_name(p->reason));
+                     (json_int_t)from->partition, "from", had, "to", to, "copies", set128_count(p->nodes & ~p->had),
+                     "bytes", bytes, "id", (json_int_t)from->group, "revision", (json_int_t)from->revision, "reason",
+                     plan_goal_name(p->reason));
 }
 
 /* Leaders send the copies, so the busiest one decides how long it takes. */
-static double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
+double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle)
 {
     double seconds[PLAN_NODES_MAX] = {0};
     double longest = 0;
@@ -398,8 +406,8 @@ static json_t *describe(const Cairn__Native__SurveyResponse *s, const struct pla
                      "nodes", "racks", "moves", moves);
 }
 
-/* Automatic rebalancing copies nothing for the spread of topics alone: nobody may have asked for that goal. It serves it
- * only if it has to even out the numbers of replicas anyway, as after a node has joined. */
+/* Automatic rebalancing copies nothing for the spread of topics alone: nobody may have asked for that goal. It serves
+ * it only if it has to even out the numbers of replicas anyway, as after a node has joined. */
 static bool choose_moves(struct plan *plan, const Cairn__Native__SurveyResponse *s, const struct plan_params *request)
 {
     bool was_uneven = plan_has_uneven_replicas(s, plan);
@@ -450,7 +458,7 @@ json_t *document_plan_of(struct plan *plan, const Cairn__Native__SurveyResponse 
     }
     json_t *document = describe(s, plan, request->throttle);
     add_request(document, request);
-    add_loads(document, s, &before, plan);
+    plan_add_nodes(document, s, &before, plan);
     plan_explain(document, s, &before, plan);
     plan_review(document, s, plan, request);
     return document;

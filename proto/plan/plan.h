@@ -35,10 +35,15 @@ json_t *document_plan_of(struct plan *plan, const Cairn__Native__SurveyResponse 
 /* Writes the ids of the nodes that @p gets, the preferred leader first. Returns how many there are. */
 uint32_t plan_node_ids(const Cairn__Native__SurveyResponse *s, const struct plan_partition *p, uint32_t *ids,
                        uint32_t n_max);
+/* The cluster as it is. @plan is as above. False: out of memory. */
+bool plan_unchanged(struct plan *plan, const Cairn__Native__SurveyResponse *s);
+/* Appends to the arrays "nodes" and "racks" of @document what each has before and after. */
+void plan_add_nodes(json_t *document, const Cairn__Native__SurveyResponse *s, const struct plan *before,
+                    const struct plan *after);
+double plan_seconds(const Cairn__Native__SurveyResponse *s, const struct plan *plan, uint64_t throttle);
 
 /* Where self-healing and decommissioning put the replicas of @nodes, and which of them do not fit (@lacks_room). @plan
- * is as above. To learn what the loss of a running node would do, clear its "alive" and "answered" in @s.
- * False: out of memory. */
+ * is as above. False: out of memory. */
 bool plan_evacuation(struct plan *plan, const Cairn__Native__SurveyResponse *s, const uint32_t *nodes, size_t n_nodes);
 
 #endif

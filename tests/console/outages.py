@@ -46,6 +46,7 @@ COMMANDS = {
     "node undrain 1": "may lead",
     "node decommission 9": "not part of",
     "node replace 9 --yes": "not part of",
+    "cluster what-if": "node 3 +ok",
     "rebalance plan": "NODE",
     "rebalance apply --dry-run": "NODE",
     "rebalance describe": "No partition moves",
@@ -142,6 +143,7 @@ ROUTES = {
     "deleted-topics": '"topics"',
     "configs": '"authentication"',
     "rebalance": '"moves"',
+    "what-if": '"losses"',
     "session/provider": '"issuer"',
     "openapi.json": '"paths"',
 }

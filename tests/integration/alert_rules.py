@@ -94,6 +94,19 @@ def rack_cases():
     return [case(series, fired, "70m", ['{alertname="CairnRackMissing",namespace="forgotten"}'])]
 
 
+def headroom_cases():
+    """A lasting lack of room fires after an hour, even if the next metadata leader needs time for its prediction."""
+    missing = 'cairn_node_loss_missing_bytes{{namespace="{}",instance="{}"}}'.format
+    series = {
+        'up{job="cairn"}': "1x70",
+        missing("full", 1): "5000x29 0x40",
+        missing("full", 2): "0x35 5000x34",
+        missing("briefly", 1): "5000x30 0x39",
+    }
+    fired = 'count by (alertname, namespace) (count_over_time(ALERTS{alertstate="firing"}[70m]))'
+    return [case(series, fired, "70m", ['{alertname="CairnNoRoomForNodeLoss",namespace="full"}'])]
+
+
 def incident_cases():
     """Each incident lasts 20 minutes. It fires exactly one alert, which has ended 15 minutes later."""
 

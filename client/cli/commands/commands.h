@@ -7,6 +7,7 @@
 extern const struct command command_try;
 extern const struct command command_cluster_describe;
 extern const struct command command_cluster_check;
+extern const struct command command_cluster_what_if;
 extern const struct command command_cluster_report;
 extern const struct command command_cluster_upgrade;
 extern const struct command command_cluster_cert;

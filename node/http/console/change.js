@@ -73,7 +73,7 @@ export function paintChange() {
     <div aria-live="polite">${plan ? outlook(plan) : html`<p class="apart soft">Checking…</p>`}${note(c.error, 'bad')}</div>
     <div class="apart">${plan?.confirm && !plan.obstacle && field(html`<span>To confirm, type <b>${plan.confirm}</b></span>`, 'typed')}</div>
     <div class="row">${button(c.running ? 'Close' : c.dismiss, () => dialog.close(), 'sp')}
-      <button class="go ${plan?.confirm && 'risk'}" ${!isReady(c) && 'disabled'}>${c.running ? 'Working…' : c.verb}</button></div></form>`)
+      ${c.verb && html`<button class="go ${plan?.confirm && 'risk'}" ${!isReady(c) && 'disabled'}>${c.running ? 'Working…' : c.verb}</button>`}</div></form>`)
 }
 
 // Forget what was typed, which may be a password.

@@ -3,6 +3,7 @@ import {action, actions, bar, button, bytes, capped, change, column, count, dot,
   post, remove, same, table, unknown, use} from './common.js'
 import {reassignments, rebalance, useMoves} from './rebalance.js'
 import {needsOnCluster} from './rights.js'
+import {headroom, whatIf} from './what_if.js'
 
 const LOG_WARNS_PERCENT = 80
 const SMALL_CLUSTER_NODES = 16
@@ -72,8 +73,8 @@ export function nodes({q}) {
   const own = ({node}) => status?.nodes.find(n => n.node === node && n.node_version)
   const sentence = all => `${all.filter(n => n.alive).length} of ${many(all.length, 'node')} up.` +
     (survey.data ? ` ${many(survey.total, 'reassignment')} in progress.` : '') + (status ? ` Cluster version ${status.cluster_version}.` : '')
-  return html`${head('Nodes', list, sentence, button('Rebalance…', needsOnCluster('alter', rebalance)))}
-    ${note(survey.data?.stale && 'No metadata quorum. This list may be stale, and changes will fail.', 'bad')}
+  return html`${head('Nodes', list, sentence, [list.data && button('What if…', () => whatIf(list.data)), button('Rebalance…', needsOnCluster('alter', rebalance))])}
+    ${note(survey.data?.stale && 'No metadata quorum. This list may be stale, and changes will fail.', 'bad')}${headroom(check)}
     <div>${(q.find || isLarge(list.data ?? [])) && filter('Rack, node, state or address')}</div>
     <div class="apart">${loaded(list, all => q.find && !matching(all, q.find).length ? empty('No matching nodes') : table('Nodes', [
       ['Node', '', n => nodeLink(n.node), 'node'],

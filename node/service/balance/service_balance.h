@@ -26,4 +26,13 @@ struct balance_status {
 
 const struct balance_status *service_balance_status(const struct service *s);
 
+/* The room that self-healing would lack after the loss of one node. All zero except on the metadata leader. */
+struct balance_headroom {
+    uint32_t nodes; /* how many could not be healed away */
+    uint32_t worst_node;
+    int64_t missing_bytes; /* after the loss of that one */
+};
+
+struct balance_headroom service_balance_headroom(const struct service *s);
+
 #endif

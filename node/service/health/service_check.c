@@ -23,7 +23,7 @@ static void (*const local_checks[])(struct check *c) = {
     check_oauth_keys, check_logs, check_damage, check_ports, check_programs, check_led_partitions,
     check_queues, check_groups, check_identity, check_holds, check_mirrors, check_backup, check_tier,
     check_bucket_keys, check_schedules, check_erasure_deadline, check_erasure_blocked, check_jobs, check_limits,
-    check_throttle, check_evacuation_room,
+    check_throttle, check_evacuation_room, check_headroom,
 };
 
 /* ... and these on one. */

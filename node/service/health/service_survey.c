@@ -161,6 +161,7 @@ void service_survey(struct service *s, const struct service_context *ctx, struct
     v->service = s;
     v->ctx = ctx;
     v->throttle_bytes_per_s = shards_throttle(cluster_shards(service_cluster(s)))->bytes_per_s;
+    v->throttle_spares_repairs = shards_throttle(cluster_shards(service_cluster(s)))->spares_repairs;
     if (!v->fresh) {
         ask_shards(&v->barrier, 0);
         return;

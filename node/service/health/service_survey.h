@@ -73,6 +73,7 @@ struct service_survey {
     bool stale; /* that has failed */
     char distrust[ERRMSG_SIZE]; /* with @fresh: which node would refuse the certificate of which; empty: none */
     uint64_t throttle_bytes_per_s;
+    bool throttle_spares_repairs;
     uint32_t n_shards;
     struct survey_shard shards[SHARDS_MAX];
     struct cluster_log_ends traffic;

@@ -4,6 +4,7 @@
 
 #include "node/service/task/job.h"
 #include "proto/base/node_rank.h"
+#include "proto/plan/node_loss.h"
 #include "tests/unit/node/fixture/steady_load.h"
 
 #define PARTITIONS 24
@@ -27,6 +28,16 @@ static void begin(unsigned nodes, uint64_t percent)
     create_loaded_topic(PARTITIONS);
     fill_to(percent);
     load.phase = "healing";
+}
+
+static bool was_cancelled(void *service)
+{
+    return !jobs_cancel_is_pending(service);
+}
+
+static struct service *metadata_leader(void)
+{
+    return node_service(d.nodes[cluster_leader_of(node_cluster(d.nodes[0].node), METADATA_GROUP, NULL) - 1].node);
 }
 
 static void heal_what_fits(void)
@@ -99,6 +110,82 @@ static void a_move_that_waits_for_room_does_not_hold_up_healing(void **state)
     lose_node(3);
     IDLE_UNTIL(replicas_on(3) == 0 && !any_moves())
     assert_int_equal(replicas_on(large), 1);
+}
+
+/* ---- the prediction ---- */
+
+static Cairn__Native__SurveyResponse *survey_all(void)
+{
+    const ProtobufCMessageDescriptor *kind = &cairn__native__survey_response__descriptor;
+    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+
+    m.partitions = true;
+    m.whole = true;
+    Cairn__Native__SurveyResponse *whole = ask_node(1, CALL_SURVEY, &m, kind);
+    merge_survey_begin(whole);
+    m.whole = false;
+    for (unsigned id = 2; id <= d.n; id++) {
+        Cairn__Native__SurveyResponse *part = ask_node(id, CALL_SURVEY, &m, kind);
+        assert_true(merge_survey(whole, whole->nodes[id - 1], part, ""));
+        message_free(part);
+    }
+    return whole;
+}
+
+/* In logs of so few files, the dead bytes that the cleaner leaves vary by more than 5 %. */
+static uint64_t live_percent(unsigned id)
+{
+    Cairn__Native__SurveyRequest m = CAIRN__NATIVE__SURVEY_REQUEST__INIT;
+    Cairn__Native__SurveyResponse *r = ask_node(id, CALL_SURVEY, &m, &cairn__native__survey_response__descriptor);
+    uint64_t percent = (r->log_bytes - r->log_dead_bytes - r->log_fragmented_bytes) * 100 / r->log_bytes_max;
+
+    message_free(r);
+    return percent;
+}
+
+static void predict_kill_and_compare(uint64_t percent, bool fits)
+{
+    begin(4, percent);
+    WRITE_UNTIL(has_finding("no_room_for_node_loss", "would lack", "cluster what-if") != fits)
+    Cairn__Native__SurveyResponse *whole = survey_all();
+    struct node_loss *loss = node_loss_predict(whole, set128_of(LOST - 1));
+    assert_int_equal(loss->offline, 0);
+    assert_int_equal(loss->no_spare, REPLICAS_OF_NODE);
+    assert_int_equal(loss->without_room == 0, fits);
+    assert_false(loss->loses_metadata_quorum);
+    lose_node(LOST);
+    WRITE_UNTIL((replicas_on(LOST) == 0 || healing_lacks_room()) && !any_moves())
+    assert_true(abs((int)replicas_on(LOST) - (int)loss->without_room) <= (fits ? 0 : 3)); /* one for each survivor */
+    for (unsigned id = 1; id < LOST; id++) {
+        const struct plan_node *n = &loss->plan.nodes[id - 1];
+        uint64_t predicted = (uint64_t)((n->log_bytes - n->fragmented_bytes) * 100 / n->log_bytes_max);
+        assert_in_range(live_percent(id), predicted - 5, predicted + 5);
+    }
+    node_loss_free(loss);
+    message_free(whole);
+}
+
+static void what_if_predicts_a_complete_healing(void **state)
+{
+    predict_kill_and_compare(55, true);
+}
+
+static void what_if_predicts_a_lack_of_room(void **state)
+{
+    predict_kill_and_compare(75, false);
+}
+
+static void the_note_on_headroom_ends_when_there_is_room(void **state)
+{
+    begin(4, 75);
+    struct service *leader = metadata_leader();
+    for (uint32_t step = 0; headroom_job.steps[step].run != NULL; step++) {
+        jobs_cancel_at(leader, &headroom_job, step);
+        assert_true(door_until(&d, was_cancelled, leader, LIMIT_MS));
+    }
+    IDLE_UNTIL(has_finding("no_room_for_node_loss", "would lack", ""))
+    set_topic_config("t", "retention.bytes", "300000");
+    WRITE_UNTIL(!has_finding("no_room_for_node_loss", "", ""))
 }
 
 /* ---- what must complete, however full the cluster is ---- */
@@ -218,11 +305,6 @@ static void an_erasure_waits_instead_of_filling_the_log(void **state)
 
 /* ---- full clusters ---- */
 
-static bool was_cancelled(void *service)
-{
-    return !jobs_cancel_is_pending(service);
-}
-
 /* As release 0.7.0 left them: healing has filled the survivors, and they refuse all records. */
 static void fill_survivors(void)
 {
@@ -253,8 +335,7 @@ static void filled_survivors_recover_after_the_node_has_returned(void **state)
     door_start(&d, LOST);
     door_run(&d, 30000);
     assert_int_equal(try_round(), PARTITIONS);
-    struct service *leader =
-        node_service(d.nodes[cluster_leader_of(node_cluster(d.nodes[0].node), METADATA_GROUP, NULL) - 1].node);
+    struct service *leader = metadata_leader();
     for (uint32_t step = 0; relief_job.steps[step].run != NULL; step++) {
         jobs_cancel_at(leader, &relief_job, step);
         set_config("heal.enable", "true");
@@ -280,6 +361,9 @@ int main(int argc, char **argv)
         SCENE(healing_goes_on_when_retention_frees_space),
         SCENE(healing_goes_on_when_the_limit_is_raised),
         SCENE(a_move_that_waits_for_room_does_not_hold_up_healing),
+        SCENE(what_if_predicts_a_complete_healing),
+        SCENE(what_if_predicts_a_lack_of_room),
+        SCENE(the_note_on_headroom_ends_when_there_is_room),
         SCENE(a_new_disk_gets_all_its_replicas_back),
         SCENE(an_empty_node_replaces_a_dead_one),
         SCENE(full_nodes_leave_a_new_node_to_healing),

@@ -331,7 +331,7 @@ static bool is_listed(const struct job_kind *const *list, const struct job_kind 
 static bool is_cancelled_elsewhere(const struct job_kind *kind)
 {
     return is_listed(backup_jobs, kind) || is_listed(restore_jobs, kind) || kind == &auto_rebalance_job ||
-           kind == &evacuation_plan_job || kind == &relief_job || kind == &txn_orphans_job;
+           kind == &evacuation_plan_job || kind == &relief_job || kind == &headroom_job || kind == &txn_orphans_job;
 }
 
 static const struct scenario *scenario_of(const struct job_kind *kind)
