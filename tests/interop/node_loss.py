@@ -1,0 +1,166 @@
+#!/usr/bin/python3
+"""A cluster loses a node, heals and gets it back, under librdkafka's default clients: node_loss.py BUILD_DIR DRILL...
+
+A drill is NODES:PERCENT, or NODES:PERCENT:racks. Retention keeps the fullest log at that fill. No write may be refused,
+a consumer must get every acknowledged record, and "cairn cluster what-if" must have predicted each survivor's fill."""
+
+import collections
+import os
+import sys
+import threading
+from pathlib import Path
+
+import confluent_kafka as kafka
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from cairntest import Cairn, Cluster, check, say, wait_until
+
+LIMIT_S = 240
+PARTITIONS = 60
+TOLERANCE_PERCENT = 5
+LOGS = {
+    "log.max.bytes": "432M",
+    "log.reserve.bytes": "32M",
+    "log.file.bytes": "8M",
+    "retention.check.interval.ms": 1000,
+}
+FILLER = os.urandom(100_000)
+VALUE = FILLER[:4000]
+
+
+class Ledger(threading.Thread):
+    """Writes numbered records, and reads them back."""
+
+    def __init__(self, cluster):
+        super().__init__(daemon=True)
+        config = {"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0}
+        self.producer = kafka.Producer(config)
+        self.consumer = kafka.Consumer(config | {"group.id": "ledger"})
+        self.acknowledged, self.received, self.errors = set(), set(), []
+        self.stopping = threading.Event()
+        self.consumer.assign([self.end_of(partition) for partition in range(PARTITIONS)])
+
+    def end_of(self, partition):
+        _, end = self.consumer.get_watermark_offsets(kafka.TopicPartition("t", partition), LIMIT_S)
+        return kafka.TopicPartition("t", partition, end)
+
+    def delivered(self, error, message):
+        if error:
+            self.errors.append(error)
+        else:
+            self.acknowledged.add(message.key())
+
+    def read(self):
+        self.received.update(m.key() for m in self.consumer.consume(1000, 0.01) if not m.error())
+        return self.acknowledged <= self.received
+
+    def run(self):
+        number = 0
+        while not self.stopping.wait(0.5):
+            for partition in range(PARTITIONS):
+                number += 1
+                self.producer.produce("t", VALUE, str(number), partition, on_delivery=self.delivered)
+            self.producer.poll(0)
+            self.read()
+
+    def await_more(self):
+        wanted = len(self.acknowledged) + 10 * PARTITIONS
+        wait_until("writes go on", lambda: len(self.acknowledged) >= wanted, LIMIT_S)
+
+    def finish(self):
+        self.stopping.set()
+        self.join()
+        check(self.producer.flush(LIMIT_S) == 0, "some writes never ended")
+        check(not self.errors, f"{len(self.errors)} writes failed: {self.errors[:3]}")
+        wait_until("the consumer has every acknowledged record", self.read, LIMIT_S, 0)
+        self.consumer.close()
+
+
+def percents(nodes, when):
+    return {n["node"]: n["fill_percent"][when] for n in nodes if "fill_percent" in n}
+
+
+def fills(cairn):
+    """The percentage of live data on each running node."""
+    return percents(cairn.json("rebalance plan", None)["nodes"], "before")
+
+
+def fill(cluster, cairn, percent):
+    producer = kafka.Producer({"bootstrap.servers": cluster.kafka_bootstrap(), "log_level": 0})
+    rounds = 0
+    while max(fills(cairn).values()) < percent:
+        for partition in range(PARTITIONS):
+            producer.produce("t", FILLER, partition=partition)
+        check(producer.flush(LIMIT_S) == 0, "the topic cannot be filled")
+        rounds += 1
+    cairn.run(f"topic alter t --config retention.bytes={rounds * len(FILLER)} --yes")
+
+
+def findings(cairn):
+    return {f["code"]: f for f in cairn.json("cluster check", None)["findings"]}
+
+
+def replica_counts(cairn):
+    return collections.Counter(n for p in cairn.json("partition list") if p["topic"] == "t" for n in p["replicas"])
+
+
+def predict(cairn, lost):
+    def complete():
+        document = cairn.json(f"cluster what-if --node {lost}", None)
+        return document["complete"] and document["losses"][0]["offline"] == 0 and document
+
+    loss = wait_until("the prediction has all sizes", complete, LIMIT_S, 0.2)["losses"][0]
+    cairn.until(f"cluster what-if --node {lost}", int(not loss["ok"]), "Partitions that go offline: 0")
+    if not loss["ok"]:
+        wait_until("the check has a note", lambda: "no_room_for_node_loss" in findings(cairn), LIMIT_S, 0.5)
+        cairn.until("cluster what-if", 1, "B missing")
+    cairn.until("cluster check", 0, "healthy")
+    return loss
+
+
+def has_healed(cairn, lost):
+    is_done = replica_counts(cairn)[lost] == 0 or " MB for " in findings(cairn).get("node_not_emptied", {}).get(
+        "text", ""
+    )
+    return is_done and "No partition moves" in cairn.run("rebalance describe", None)
+
+
+def drill(cluster, percent):
+    cairn, lost = Cairn(cluster), len(cluster.nodes)
+    cluster.create_topic("t", PARTITIONS, limit_s=LIMIT_S)
+    fill(cluster, cairn, percent)
+    cairn.run("config alter heal.after.ms=5000")
+    ledger = Ledger(cluster)
+    ledger.start()
+    ledger.await_more()
+    loss = predict(cairn, lost)
+    predicted = percents(loss["nodes"], "after")
+    cluster.nodes[lost].kill()
+    wait_until("healing has done what it can", lambda: has_healed(cairn, lost), LIMIT_S, 1)
+    ledger.await_more()
+    healed = fills(cairn)
+    say(f"predicted {predicted}, healed {healed}; {replica_counts(cairn)[lost]} replicas are left")
+    check(all(abs(healed[n] - predicted[n]) <= TOLERANCE_PERCENT for n in predicted), "the prediction was wrong")
+    cluster.nodes[lost].start()
+    cairn.until("cluster check --errors-only", 0, limit_s=LIMIT_S)
+    wait_until("all replicas are in sync", lambda: not {"node_down", "at_risk"} & set(findings(cairn)), LIMIT_S, 1)
+    ledger.await_more()
+    ledger.finish()
+    check(not any("log_full" in node.log() for node in cluster.nodes.values()), "a log was full")
+    say(f"{len(ledger.acknowledged)} records, none refused; the fills are {fills(cairn)}")
+
+
+def main(build_dir, *drills):
+    for text in drills:
+        say(f"drill {text}")
+        nodes, percent, *racks = text.split(":")
+        with Cluster(os.path.join(build_dir, "node", "cairnd"), int(nodes), config=LOGS, seeds=3) as cluster:
+            for node in cluster.nodes.values() if racks else ():
+                node.config["node.rack"] = "abc"[(node.id - 1) % 3]
+            cluster.start()
+            cluster.wait_formed(limit_s=LIMIT_S)
+            drill(cluster, int(percent))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
