@@ -326,7 +326,7 @@ static void write_if_changed(struct cluster *c, uint64_t now_ms)
     s->written_ms = now_ms;
     s->work.run = write_file;
     s->work.done = written;
-    env_work(c->env, ENV_QUEUE_POOL, &s->work);
+    env_work(c->env, MUTANT(DISK_WORK_IN_SHARED_POOL) ? ENV_QUEUE_POOL : ENV_QUEUE_DISK, &s->work);
 }
 
 void starts_tick(struct cluster *c, uint64_t now_ms)

@@ -59,7 +59,7 @@ enum env_phase {
 
 enum env_queue {
     ENV_QUEUE_WRITER,    /* one thread per loop: the shard log's flushes, in order */
-    ENV_QUEUE_POOL,      /* a few shared threads: reads, file creation, compression */
+    ENV_QUEUE_POOL,      /* a few shared threads, for short work that touches no disk: compression, logins */
     ENV_QUEUE_BACKGROUND, /* shared threads with a low CPU priority, for long work that no client waits for */
     /* Plus the number of a disk: like the pool, but with threads of its own, so a disk that hangs blocks only those. */
     ENV_QUEUE_DISK,

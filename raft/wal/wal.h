@@ -35,7 +35,7 @@ struct wal_params {
     uint32_t inline_max_bytes; /* when the log is idle, the loop itself may do a flush of up to this size; 0: the default
                                 * (WAL_INLINE_MAX_BYTES), 1: never */
     struct wal_tuning tuning;
-    uint32_t disk; /* from 1: logs on the same disk share threads for reads and files; 0: the common pool does that */
+    uint32_t disk; /* from 1: logs on the same disk share threads for reads and files; 0 counts as 1 */
 };
 
 /* Open the log in @params->dir, or create an empty one. Recovery bypasses the page cache, tells a torn last write from

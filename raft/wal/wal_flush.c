@@ -158,7 +158,7 @@ static void flush_submit(struct wal *wal, bool may_inline)
     assert(!flush->running && flush->offset == flush->file->synced_end);
     flush->running = true;
     flush->started_ns = env_now_ns(wal->env);
-    wal_pace_begun(wal, may_inline);
+    wal_pace_begun(wal);
     if (may_inline) {
         wal->stats.inline_flushes++;
         flush_run(&flush->work);

@@ -1,4 +1,6 @@
-/* Work for the thread pool. It is kept on a list, so that wal_abandon() can free it. */
+/* Work for the disk's own threads: in the shared pool, a disk that stalls would also hold up logins and the inspection
+ * of batches. The work is kept on a list, so that wal_abandon() can free it. */
+#include "proto/base/mutant.h"
 #include "raft/wal/wal_internal.h"
 
 static void job_done(struct env_work *work)
@@ -13,6 +15,14 @@ static void job_done(struct env_work *work)
     env_wake(wal->env);
 }
 
+static enum env_queue queue_of(const struct wal *wal)
+{
+    if (wal->params.disk > 0) {
+        return ENV_QUEUE_DISK + wal->params.disk - 1;
+    }
+    return MUTANT(DISK_WORK_IN_SHARED_POOL) ? ENV_QUEUE_POOL : ENV_QUEUE_DISK;
+}
+
 void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_work *work),
                    void (*complete)(struct wal_job *job), void (*destroy)(struct wal_job *job))
 {
@@ -23,7 +33,7 @@ void wal_job_start(struct wal *wal, struct wal_job *job, void (*run)(struct env_
     job->destroy = destroy;
     list_push_back(&wal->job_list, &job->link);
     wal->jobs++;
-    env_work(wal->env, wal->params.disk == 0 ? ENV_QUEUE_POOL : ENV_QUEUE_DISK + wal->params.disk - 1, &job->work);
+    env_work(wal->env, queue_of(wal), &job->work);
 }
 
 void wal_jobs_abandon(struct wal *wal)

@@ -30,9 +30,7 @@
 #define WAL_ROUND_STEPS_MAX 4u                /* ... at most so many times */
 #define WAL_INLINE_MAX_BYTES (16u << 10)      /* a flush of up to this size may run on the loop itself */
 #define WAL_INLINE_WRITES_MAX 4u              /* ... if it has at most this many writes */
-#define WAL_INLINE_SYNC_MAX_NS 1000000u       /* ... and flushes take less than this on average */
-#define WAL_INLINE_FAST_NS 250000u            /* above this average, only while no other writes arrive, ... */
-#define WAL_INLINE_IN_ROW_MAX 15u             /* ... which the writer thread's flush after so many finds out */
+#define WAL_INLINE_SYNC_MAX_NS 250000u        /* ... and flushes take at most this long on average */
 #define WAL_OVERLAP_MIN (64u << 10)           /* with this many bytes queued, the next flush starts before completions run */
 #define WAL_CLOSING_DELAY_MS 20u              /* the closing flush is written after the log was idle for this long */
 #define WAL_TICK_MS 1000u                     /* housekeeping: check the free disk space, prepare files, retry */

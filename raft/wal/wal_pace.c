@@ -8,6 +8,8 @@
 
 #define LONG_FLUSH_NS 10000000U      /* ten syncs of a cloud volume: such a flush has waited for the volume's limits */
 #define HANGING_FLUSH_NS 1000000000U /* from then on, its time counts before it has ended */
+#define STALLED_FLUSH_NS 50000000U   /* a small flush that takes so long shows a disk that stalls, ... */
+#define STALL_MEMORY_NS UINT64_C(3600000000000) /* ... and for an hour, it is expected to do so again */
 
 /* The other logs' threads change these values at any time. A lost update only changes the length of one round. */
 #define LOAD(value) atomic_load_explicit(&(value), memory_order_relaxed)
@@ -76,18 +78,18 @@ static void join_round(struct wal *wal, uint64_t now_ns)
 
 /* ---- the loop or the writer thread ------------------------------------------------------------------------------- */
 
-/* On a fast disk, passing a few small writes to another thread and back takes as long as the disk does. On a slower
- * one, the loop may block only while no other writes arrive. It cannot see them while it blocks, so some flushes go to
- * the writer thread to find out. With more writes, the loop should go on, and so collects more for the next flush. */
+/* On a local SSD, passing a few small writes to another thread and back takes as long as the disk does. But if the disk
+ * stalls, the loop stops with it, and cannot count the followers' acknowledgements. So a disk that has stalled lately
+ * is left to the writer thread, however fast it is otherwise. */
 bool wal_pace_inline_pays(const struct wal *wal, uint64_t n_writes)
 {
-    bool is_alone = wal->pace.contention == 0 && wal->pace.inline_in_row < WAL_INLINE_IN_ROW_MAX;
-
-    if (n_writes > WAL_INLINE_WRITES_MAX || wal->flush.size > wal->inline_max_bytes ||
-        wal->flush_ns_average > WAL_INLINE_SYNC_MAX_NS) {
+    if (n_writes > WAL_INLINE_WRITES_MAX || wal->flush.size > wal->inline_max_bytes) {
         return false;
     }
-    return wal->flush_ns_average <= WAL_INLINE_FAST_NS || is_alone || MUTANT(FLUSH_BLOCKS_BUSY_LOOP);
+    if (env_now_ns(wal->env) < wal->pace.may_stall_until_ns && !MUTANT(FLUSH_FORGETS_STALL)) {
+        return false;
+    }
+    return wal->flush_ns_average <= WAL_INLINE_SYNC_MAX_NS || MUTANT(FLUSH_BLOCKS_LOOP_ON_VOLUME);
 }
 
 /* ---- zeros ------------------------------------------------------------------------------------------------------- */
@@ -130,7 +132,7 @@ uint64_t wal_pace_hanging_ns(const struct wal *wal)
     return ns >= HANGING_FLUSH_NS ? ns : 0;
 }
 
-void wal_pace_begun(struct wal *wal, bool is_inline)
+void wal_pace_begun(struct wal *wal)
 {
     struct wal_pace *pace = &wal->pace;
     uint64_t now_ns = wal->flush.started_ns;
@@ -143,7 +145,6 @@ void wal_pace_begun(struct wal *wal, bool is_inline)
         join_round(wal, now_ns);
     }
     pace->begun_ns = now_ns;
-    pace->inline_in_row = is_inline ? pace->inline_in_row + 1 : 0;
     wal->flush.wants_zeros = zeros_pay(wal);
 }
 
@@ -158,6 +159,9 @@ void wal_pace_ended(struct wal *wal, uint64_t took_ns)
     } else {
         pace->small_flushes = MIN(pace->small_flushes + 1, 2 * WAL_AHEAD_AFTER);
         pace->small_ns = pace->small_ns == 0 ? took_ns : (pace->small_ns * 7 + took_ns) / 8;
+        if (took_ns >= STALLED_FLUSH_NS) {
+            pace->may_stall_until_ns = env_now_ns(wal->env) + STALL_MEMORY_NS;
+        }
     }
     if (wal->n_eager > 0) {
         pace->contention = MIN(pace->contention + WAL_CONTENTION_STEP, WAL_CONTENTION_MAX);

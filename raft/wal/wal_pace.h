@@ -16,11 +16,11 @@ struct wal_pace {
     bool shares_round;      /* another log began the round of the last flush */
     bool has_bandwidth;     /* the logs of the disk wrote little between the last two ticks */
     uint32_t contention;    /* rises when writes arrive during a flush, and falls when none do */
-    uint32_t inline_in_row; /* flushes that the loop has done itself */
     uint32_t small_flushes; /* rises with each small flush, and falls quickly with large ones */
     uint64_t small_ns;      /* the average time of a small flush; 0: not known yet */
     uint64_t begun_ns;      /* when the last flush began */
     uint64_t disk_bytes;    /* wal_budget.flushed_bytes at the last tick */
+    uint64_t may_stall_until_ns; /* the disk has stalled, so the loop does no flush itself until then */
 };
 
 void wal_pace_init(struct wal *wal); /* after recovery */
@@ -34,7 +34,7 @@ bool wal_pace_inline_pays(const struct wal *wal, uint64_t n_writes);
 /* Whether files may be filled with zeros before they are used. */
 bool wal_pace_fills_files(const struct wal *wal);
 /* Before wal->flush is written. It sets wants_zeros. */
-void wal_pace_begun(struct wal *wal, bool is_inline);
+void wal_pace_begun(struct wal *wal);
 /* When it is durable, before its completions run. */
 void wal_pace_ended(struct wal *wal, uint64_t took_ns);
 

@@ -89,6 +89,11 @@ struct env_listener {
     void *data;
 };
 
+struct sim_pool {
+    struct sim_fifo waiting;
+    unsigned busy; /* threads */
+};
+
 struct sim_node {
     struct sim_world *world;
     size_t id;
@@ -119,8 +124,7 @@ struct sim_node {
     struct list listeners;
     uint64_t ports_until; /* its killed program's ports are still open */
     unsigned port_next;
-    struct sim_fifo pool;     /* waiting work */
-    unsigned pool_busy;
+    struct sim_pool pools[2]; /* the shared threads, and those of its disks */
     struct sim_fifo deferred; /* events that arrived while the program was paused */
 
     uint64_t ops_left; /* disk operations until it dies; UINT64_MAX: it does not */

@@ -34,7 +34,8 @@ struct sim_node *sim_node_new(struct sim_world *world, const char *host)
     list_init(&node->files);
     list_init(&node->locks);
     list_init(&node->listeners);
-    sim_fifo_init(&node->pool);
+    sim_fifo_init(&node->pools[0].waiting);
+    sim_fifo_init(&node->pools[1].waiting);
     sim_fifo_init(&node->deferred);
     node->ops_left = UINT64_MAX;
     node->port_next = 32768;
@@ -136,9 +137,11 @@ void sim_node_finish(struct sim_node *node)
     node->end = how;
     sim_hash_add(world, ((uint64_t)how << 16) ^ node->id);
     sim_events_discard(world, match_node, node);
-    drop_fifo(world, &node->pool);
+    for (struct sim_pool *pool = node->pools; pool < node->pools + 2; pool++) {
+        drop_fifo(world, &pool->waiting);
+        pool->busy = 0;
+    }
     drop_fifo(world, &node->deferred);
-    node->pool_busy = 0;
     list_for_each(l, &node->loops) {
         timers_close(&list_entry(l, struct sim_loop, link)->env.timers); /* while their memory still exists */
     }

@@ -30,6 +30,11 @@ static void work_begin(struct sim_world *world, struct sim_event *event)
     sim_event_at(world, sim_here_ns(world) + wait, event);
 }
 
+static struct sim_pool *pool_of(struct sim_node *node, enum env_queue queue)
+{
+    return &node->pools[queue >= ENV_QUEUE_DISK];
+}
+
 void sim_work(struct env *env, enum env_queue queue, struct env_work *work)
 {
     struct sim_loop *loop = sim_loop_of(env);
@@ -50,24 +55,24 @@ void sim_work(struct env *env, enum env_queue queue, struct env_work *work)
         work_begin(world, event);
     } else if (queue == ENV_QUEUE_WRITER) {
         sim_fifo_push(&loop->writer, event);
-    } else if (node->pool_busy < world->params.pool_threads) {
-        node->pool_busy++;
+    } else if (pool_of(node, queue)->busy < world->params.pool_threads) {
+        pool_of(node, queue)->busy++;
         work_begin(world, event);
     } else {
-        sim_fifo_push(&node->pool, event);
+        sim_fifo_push(&pool_of(node, queue)->waiting, event);
     }
 }
 
 static void work_next(struct sim_node *node, struct sim_loop *loop, enum env_queue queue)
 {
-    struct sim_event *next = sim_fifo_pop(queue == ENV_QUEUE_WRITER ? &loop->writer : &node->pool);
+    struct sim_event *next = sim_fifo_pop(queue == ENV_QUEUE_WRITER ? &loop->writer : &pool_of(node, queue)->waiting);
 
     if (next != NULL) {
         work_begin(node->world, next);
     } else if (queue == ENV_QUEUE_WRITER) {
         loop->writer_busy = false;
     } else {
-        node->pool_busy--;
+        pool_of(node, queue)->busy--;
     }
 }
 
@@ -88,9 +93,9 @@ static void work_body(void *arg)
 static void work_run_fire(struct sim_world *world, struct sim_event *event)
 {
     struct sim_node *node = event->node;
+    bool needs_disk = event->value == ENV_QUEUE_WRITER || event->value >= ENV_QUEUE_DISK;
 
-    if (world->now < node->disk_stalled_until) { /* most work of workers needs the disk, so a crash still finds it
-                                                    undone */
+    if (needs_disk && world->now < node->disk_stalled_until) { /* so a crash still finds it undone */
         world->counts.stalled_calls++;
         sim_note_disk_wait(node, node->disk_stalled_until - world->now);
         sim_event_at(world, node->disk_stalled_until, event);
@@ -223,7 +228,7 @@ static void finish_job(struct sim_loop *loop, struct sim_event *event)
     }
     if (has_thread && event->value != ENV_QUEUE_WRITER) {
         world->context = SIM_OUTSIDE;
-        work_next(loop->node, loop, ENV_QUEUE_POOL);
+        work_next(loop->node, loop, (enum env_queue)event->value);
     }
     world->context = SIM_IN_LOOP;
     work->done(work);
@@ -251,7 +256,8 @@ void sim_work_finish(struct sim_loop *loop)
     sim_events_discard(world, match_job, loop);
     take_jobs(&loop->ready, loop, &jobs);
     take_jobs(&loop->writer, loop, &jobs);
-    take_jobs(&loop->node->pool, loop, &jobs);
+    take_jobs(&loop->node->pools[0].waiting, loop, &jobs);
+    take_jobs(&loop->node->pools[1].waiting, loop, &jobs);
     for (size_t i = 0; i < jobs.n; i++) {
         world->current = loop;
         finish_job(loop, jobs.v[i]);

@@ -15,6 +15,7 @@
 #include "proto/kafka/messages/elect_leaders.h"
 #include "proto/kafka/messages/find_coordinator.h"
 #include "proto/kafka/messages/metadata.h"
+#include "proto/record/record_builder.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define NODES 5
@@ -307,6 +308,71 @@ static void a_follower_under_load_is_in_sync_however_rarely_it_is_asked(void **s
     assert_in_range(replicas_behind(follower), 1, NODES);
 }
 
+/* ---- a disk that stalls ---- */
+
+/* The larger of two batches is decompressed on a worker thread. Returns how long the slower one took. */
+static uint64_t produce_small_and_large_us(struct door_conn *c)
+{
+    static const uint8_t value[400000];
+    static uint8_t memory[sizeof value + 1000];
+    struct record_batch_stamp stamp = RECORD_BATCH_PLAIN;
+    struct codec_scratch scratch;
+    struct record_builder b;
+    uint8_t *batch;
+    size_t size;
+    uint64_t began_ns = sim_world_now(d.world);
+
+    assert_int_equal(door_produce(c, &topic, 0, 100), 0);
+    uint64_t small_ns = sim_world_now(d.world) - began_ns;
+    stamp.codec = CODEC_LZ4;
+    codec_scratch_init(&scratch, sizeof memory);
+    record_builder_init(&b, memory, sizeof memory);
+    assert_int_equal(record_builder_append(&b, NULL, -1, value, sizeof value, NULL, 0, sim_world_wall_ms(d.world)), 0);
+    assert_int_equal(record_builder_finish(&b, &stamp, &scratch, &batch, &size), 0);
+    assert_int_equal(door_wait_produce(c, door_send_produce(c, &topic, 0, batch, size, 10000), 10000, NULL), 0);
+    codec_scratch_close(&scratch);
+    return MAX(small_ns, sim_world_now(d.world) - began_ns - small_ns) / SIM_US;
+}
+
+/* Every call to the disk of each node in turn waits for a while. Returns in how many stalls a producer waited too. */
+static unsigned noticed_stalls(uint64_t sync_us, uint64_t stall_ms)
+{
+    unsigned leader = door_leader(&d, &topic, 0);
+    struct door_conn *c = door_connect(&d, leader);
+    unsigned noticed = 0;
+
+    for (unsigned id = 1; id <= NODES; id++) {
+        set_sync_us(id, sync_us);
+    }
+    for (unsigned i = 0; i < 2 * NODES; i++) {
+        uint64_t slowest_us = 0;
+        for (unsigned round = 0; round < 30; round++) {
+            (void)produce_small_and_large_us(c);
+            door_run(&d, 100);
+        }
+        uint64_t until_ns = sim_world_now(d.world) + stall_ms * SIM_MS;
+        sim_node_stall_disk(d.nodes[i % 2 == 0 ? leader - 1 : i / 2].machine, until_ns);
+        while (sim_world_now(d.world) < until_ns) {
+            uint64_t took_us = produce_small_and_large_us(c);
+            slowest_us = MAX(slowest_us, took_us);
+            door_run(&d, 50);
+        }
+        noticed += slowest_us > 20 * ROUND_TRIP_US;
+    }
+    assert_int_equal(door_leader(&d, &topic, 0), leader);
+    return noticed;
+}
+
+static void producers_do_not_notice_one_volume_that_stalls(void **state)
+{
+    assert_int_equal(noticed_stalls(500, 1300), 0); /* the node syncs its small files every second */
+}
+
+static void producers_notice_only_the_first_stall_of_a_local_ssd(void **state)
+{
+    assert_in_range(noticed_stalls(SYNC_US, 300), 0, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_cluster, teardown)
 
 int main(void)
@@ -322,6 +388,8 @@ int main(void)
         TEST(the_first_coordinator_is_found_like_a_new_topic),
         TEST(an_election_is_answered_when_it_ends),
         TEST(a_follower_under_load_is_in_sync_however_rarely_it_is_asked),
+        TEST(producers_do_not_notice_one_volume_that_stalls),
+        TEST(producers_notice_only_the_first_stall_of_a_local_ssd),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -209,14 +209,14 @@ static void flushes_wait_only_where_that_saves_requests(void **state)
     }
 }
 
-static void the_loop_flushes_only_while_no_other_writes_arrive(void **state)
+static void the_loop_flushes_only_on_a_local_ssd(void **state)
 {
     static const struct {
         struct load load;
         unsigned percent_min, percent_max;
     } rows[] = {
-        {{1, 500, 0, 100}, 90, 99},
-        {{1, 500, 400, 100}, 0, 2},
+        {{1, 500, 0, 100}, 0, 0},
+        {{1, 500, 400, 100}, 0, 0},
         {{1, 100, 400, 100}, 98, 100},
         {{1, 2000, 0, 100}, 0, 0},
     };
@@ -253,8 +253,7 @@ static void the_wait_shows_when_the_disk_is_the_limit(void **state)
     set_up((struct load){1, 1000, 0, 100}, 1);
     boot_and_run(200 * SIM_MS);
     sim_node_disk_knobs(m.fx.node)->sync_min_ns = sim_node_disk_knobs(m.fx.node)->sync_max_ns = 60 * SIM_S;
-    m.logs[0].wal->inline_max_bytes = 0;
-    sim_world_run_for(m.fx.world, 3 * SIM_S);
+    sim_world_run_for(m.fx.world, 3 * SIM_S - SIM_MS); /* the flush may have begun already */
     struct wal_stats hanging;
     wal_stats(m.logs[0].wal, &hanging);
     assert_in_range(hanging.disk_wait_ns, 2 * SIM_S, 3 * SIM_S);
@@ -280,7 +279,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shards_share_a_budget_of_flushes),
         cmocka_unit_test(flushes_wait_only_where_that_saves_requests),
-        cmocka_unit_test(the_loop_flushes_only_while_no_other_writes_arrive),
+        cmocka_unit_test(the_loop_flushes_only_on_a_local_ssd),
         cmocka_unit_test(zeros_are_written_while_the_disk_has_bandwidth),
         cmocka_unit_test(the_wait_shows_when_the_disk_is_the_limit),
         cmocka_unit_test(flushes_in_rounds_survive_power_cuts),
