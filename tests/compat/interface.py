@@ -9,6 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import abi
+import recorded_lines
 from cluster import TestFailure, check
 from session import Session, Step
 
@@ -129,15 +130,13 @@ def record(release, build):
     with ThreadPoolExecutor() as pool:
         runs = list(pool.map(lambda _: record_once(release, build), range(RECORDINGS)))
     kept = {line: set.intersection(*(run[line] for run in runs)) for line in runs[0]}
-    with open(release.folder / "interface.txt", "w") as f:
-        f.write("# Recorded by tests/compat/run record. Do not edit: a conflict belongs into conflicts.txt.\n")
-        for heading, lines in {"programs": static_lines(build), **kept}.items():
-            f.writelines([f"{heading}\n", *(f"\t{line.strip()}\n" for line in sorted(lines))] if lines else [])
+    steps = {"programs": static_lines(build), **kept}
+    recorded_lines.record(release.commit, {step: {line.strip() for line in lines} for step, lines in steps.items()})
 
 
-def read(release, name):
+def conflicts_of(release):
     groups = {}
-    for line in release.lines(name):
+    for line in release.lines("conflicts.txt"):
         if line.startswith("\t"):
             groups[next(reversed(groups))].add(line.strip())
         else:
@@ -149,10 +148,10 @@ class Recorded:
     """A release's lines, by the step that gives them, without those that a later release has taken back."""
 
     def __init__(self, release):
-        self.release, self.lines = release, read(release, "interface.txt")
+        self.release, self.lines = release, recorded_lines.read()[release.commit]
         unused = set(self.lines) - {"programs"} - {step.line for step in steps_of(release)}
         check(not unused, f"session.txt has changed since it was recorded: {unused}")
-        for heading, lines in read(release, "conflicts.txt").items():
+        for heading, lines in conflicts_of(release).items():
             check(lines <= self.lines[heading], f"conflicts.txt has lines that were not recorded below {heading}")
             self.lines[heading] -= lines
 

@@ -12,6 +12,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
+import recorded_lines
 import results
 from cairntest import check
 from release import HERE, ROOT, Build, Release
@@ -69,7 +70,8 @@ def renumber(source: Path) -> None:
 
 def hide_new_commands(source: Path, release: Release) -> None:
     """This test tries each command that the program lists, but can prepare only those of its release."""
-    names = re.findall(r"(?m)^\tcommand (.*)", (release.folder / "interface.txt").read_text())
+    lines = recorded_lines.read()[release.commit]["programs"]
+    names = sorted(line.removeprefix("command ") for line in lines if line.startswith("command "))
     path, loop = source / "tests/integration/command.py", 'for c in table["commands"] if '
     path.write_text(path.read_text().replace(loop, f'{loop}c["name"] in {names} and '))
 

@@ -21,6 +21,7 @@ import abi
 import expected
 import interface
 import previous
+import recorded_lines
 import scripts
 from cluster import TestFailure
 from release import RELEASES, ROOT, Build
@@ -92,6 +93,26 @@ class Breaks(unittest.TestCase):
             asking = scripts.run_step(session, "CAIRN_PROFILE=./careful " + step)[0]
             self.assertEqual(asking, ["    [asks]", "    [status 1]"])
             self.assertEqual(scripts.run_step(session, step)[0], recorded)
+
+
+class RecordedLines(unittest.TestCase):
+    def setUp(self):
+        self.file = Path(self.enterContext(tempfile.TemporaryDirectory()), "interface.txt")
+
+    def test_recording_leaves_other_releases_alone(self):
+        releases = {"a": {"step": {"stays", "returns", "goes"}}, "b": {"step": {"stays"}, "other": {"goes"}}}
+        recorded_lines.write(releases, self.file)
+        for name, steps in ("c", {"step": {"stays", "returns", "new"}}), ("b", {"step": {"goes"}}):
+            recorded_lines.record(name, steps, self.file)
+            releases[name] = steps
+            self.assertEqual(recorded_lines.read(self.file), releases)
+        self.assertIn("\treturns\t+a -b +c\n", self.file.read_text())
+
+    def test_the_file_is_as_recorded_and_has_every_release(self):
+        releases = recorded_lines.read()
+        self.assertEqual(releases.keys(), RELEASES.keys())
+        recorded_lines.write(releases, self.file)
+        self.assertTrue(self.file.read_text() == recorded_lines.FILE.read_text(), "interface.txt was edited")
 
 
 class Exceptions(unittest.TestCase):

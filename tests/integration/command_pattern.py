@@ -14,6 +14,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
 from cairntest import check, say
+from compat import recorded_lines
 
 # A word that means the same as the standard one. The parser may accept it, but the help must not show it.
 VERBS = {
@@ -210,13 +211,13 @@ def no_dangerous_suggestions(cairn):
 
 def released_abbreviations():
     """Yields the command, an abbreviation that a release accepted, its option, and whether that takes a value."""
-    for path in Path(__file__).resolve().parents[1].glob("compat/releases/*/interface.txt"):
-        text, released = path.read_text(), {}
-        for name, option in re.findall(r"(?m)^\tflag (.*) --([\w-]+)$", text):
+    for steps in recorded_lines.read().values():
+        lines, released = steps["programs"], {}
+        for name, option in re.findall(r"(?m)^flag (.*) --([\w-]+)$", "\n".join(sorted(lines))):
             released.setdefault(name, set()).add(option)
         for name, options in released.items():
             for option in options:
-                takes_value = f"\tflag {name} --{option} takes a value\n" in text
+                takes_value = f"flag {name} --{option} takes a value" in lines
                 for short in (option[:n] for n in range(1, len(option))):
                     if sum(other.startswith(short) for other in options) == 1:
                         yield name, short, option, takes_value
