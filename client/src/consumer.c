@@ -464,6 +464,7 @@ static int poll_chunk(struct cairn_consumer *c, struct chunk *chunk, struct cair
     r->partition = (int32_t)p->partition;
     r->generation = p->generation;
     r->chunk = chunk;
+    r->continues = false;
     r->next = chunk->bytes;
     r->left = chunk->size;
     r->wanted = chunk->begin;
@@ -508,6 +509,7 @@ static bool poll_once(struct cairn_consumer *c, struct cairn_records **records, 
         return true;
     }
     if (records_have_rest(c)) {
+        c->records.continues = true;
         *records = &c->records;
         return true;
     }

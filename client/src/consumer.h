@@ -25,6 +25,7 @@ struct cairn_records {
     bool skip_damaged;
     bool done_by_record;
     /* A poll can end before its chunk does (records.c). */
+    bool continues;                /* an earlier poll has returned this chunk */
     uint64_t count;                /* of records that this poll has returned */
     uint64_t count_max;            /* max_poll_records */
     const struct membership *group; /* NULL: the consumer has not subscribed, so its polls have no time limit */

@@ -306,7 +306,7 @@ int32_t cairn_records_partition(const struct cairn_records *r)
 
 size_t cairn_records_size(const struct cairn_records *r)
 {
-    return r != NULL && r->chunk != NULL ? r->chunk->size : 0;
+    return r != NULL && r->chunk != NULL && !r->continues ? r->chunk->size : 0;
 }
 
 static void header_fill(struct cairn_record_header *out, const struct record_header *h)

@@ -149,7 +149,7 @@ CAIRN_API bool cairn_records_next(struct cairn_records *records, struct cairn_re
 CAIRN_API const char *cairn_records_topic(const struct cairn_records *records);
 CAIRN_API int32_t cairn_records_partition(const struct cairn_records *records);
 /* The number of bytes that came over the network, so compressed if the batches are compressed. A poll that continues
- * with the remaining records of the last one reports the same number again. */
+ * with the remaining records of the last one reports 0, so the sum counts each byte once. */
 CAIRN_API size_t cairn_records_size(const struct cairn_records *records);
 
 /* Gives the next header of a record that cairn_records_next returned, and removes it from @record. To keep all

@@ -63,8 +63,8 @@ struct cairn_job {
 
 /* Joins the share group. If the group keeps dead letters, the queue also reads GROUP.retry, where redriven ones arrive.
  * @options may be NULL:
- *     max_jobs      100      The most records that it holds of each node, taken or not. Within that limit, it
- *                            prefetches about as many as the program takes in a second.
+ *     max_jobs      100      The most records that it holds of each node, taken or not. It begins with so many,
+ *                            and then prefetches about as many as the program takes in a second.
  *     max_hold_ms   300000   So long it renews the lock of a record. Then another member gets the record, and
  *                            this queue fetches nothing until the job has ended.
  * Errors: CAIRN_ERR_CONFIG, CAIRN_ERR_INVALID, CAIRN_ERR_TIMEOUT (no node has answered within request_timeout_ms),

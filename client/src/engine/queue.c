@@ -10,8 +10,6 @@
 #include "client/src/engine/queue_internal.h"
 #include "proto/native/native.pb-c.h"
 
-#define FIRST_JOBS_PER_SECOND 10 /* until the program's speed is known */
-
 /* The program hears only of what will not pass by itself. */
 void queue_complain(struct engine_queue *q, int error, const char *about, const char *text)
 {
@@ -135,7 +133,6 @@ static void turn(struct engine_task *task)
 void engine_queue_init(struct engine_queue *q, struct consumer_host *host)
 {
     *q = (struct engine_queue){.host = host, .wanted = true, .max_jobs = 100, .max_hold_ms = 300000};
-    q->pace.per_second = FIRST_JOBS_PER_SECOND;
     for (int state = 0; state < JOB_STATES; state++) {
         list_init(&q->lists[state]);
     }
@@ -147,6 +144,9 @@ void engine_queue_start(struct engine *engine, void *queue)
 
     q->engine = engine;
     q->task.turn = turn;
+    /* A queue's program may take only what is ready and then exit, so it gets all that it allows until its speed is
+     * known. */
+    q->pace.per_second = q->concurrency > 0 ? 0 : UINT32_MAX;
     codec_scratch_init(&q->scratch, 0);
     snprintf(q->member, sizeof q->member, "cairn-%016" PRIx64, rng_next(&engine->rng));
     list_push_back(&engine->tasks, &q->task.link);

@@ -151,6 +151,18 @@ static void prefetched_jobs_of_a_queue_keep_their_attempts(void)
     }
 }
 
+static void a_queue_begins_with_all_jobs_that_it_may_hold(void)
+{
+    struct cairn_queue *queue;
+
+    expect(cairn_queue_open(client, "bulk", &topic, 1, NULL, &queue, &error), 0);
+    for (int i = 0; i < JOBS; i++) {
+        expect(cairn_queue_take(queue, i == 0 ? WAIT_MS : 0, &held[i], &error), 0);
+        assert(held[i] != NULL);
+    }
+    expect(cairn_queue_close(queue, WAIT_MS), 0);
+}
+
 static void accept_and_stop(void *arg, struct cairn_job *job)
 {
     (void)arg;
@@ -198,6 +210,7 @@ int main(int argc, char **argv)
     an_event_loop_ends_its_jobs_later();
     threads_send_results();
     a_missing_topic_is_reported_and_read_later();
+    a_queue_begins_with_all_jobs_that_it_may_hold();
     if (version_warnings == 0) {
         prefetched_jobs_of_a_queue_keep_their_attempts();
     }

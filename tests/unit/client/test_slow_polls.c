@@ -171,6 +171,28 @@ static void max_poll_records_limits_each_poll(void **state)
     assert_null(records);
 }
 
+static size_t size_of_backlog(const char *max_poll_records)
+{
+    size_t size_bytes = 0;
+
+    consumer = join((const char *[]){"max_poll_records", max_poll_records, "auto_commit", "false", NULL});
+    for (int64_t offset = 0; offset < BACKLOG; offset = work(offset, 0)) {
+        poll_records();
+        size_bytes += cairn_records_size(records);
+    }
+    assert_int_equal(cairn_consumer_close(consumer), 0);
+    consumer = NULL;
+    return size_bytes;
+}
+
+static void the_sizes_of_polls_count_each_byte_once(void **state)
+{
+    size_t whole_bytes = size_of_backlog("100000");
+
+    assert_true(whole_bytes > 0);
+    assert_int_equal(size_of_backlog("70"), whole_bytes);
+}
+
 static void a_paused_rest_leaves_the_descriptor_quiet(void **state)
 {
     consumer = join((const char *[]){"max_poll_records", "7", NULL});
@@ -246,6 +268,7 @@ int main(void)
         TEST(a_poll_reaches_the_position_that_was_read),
         TEST(an_outdated_position_skips_nothing),
         TEST(max_poll_records_limits_each_poll),
+        TEST(the_sizes_of_polls_count_each_byte_once),
         TEST(a_paused_rest_leaves_the_descriptor_quiet),
         TEST(a_loss_is_printed_if_no_callback_hears_of_it),
         TEST(a_loss_is_an_error_on_request),
