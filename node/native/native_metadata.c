@@ -391,6 +391,23 @@ static void begin_metadata(struct metadata_request *r)
     service_read_metadata(r->request.session->service, &r->request.ctx, &r->read);
 }
 
+/* A producer that gets no metadata or no producer id never sends its records. Without this, "cairn acl missing" would
+ * suggest the rights for those two steps, although the right to write implies both. */
+static void note_missing_writes(struct metadata_request *r)
+{
+    struct service *s = r->request.session->service;
+    const struct service_context *ctx = &r->request.ctx;
+    bool writes_any = r->message->n_written_topics > 0 && service_may_some(s, ctx, ACL_WRITE, ACL_TOPIC);
+
+    for (size_t i = 0; i < r->message->n_written_topics; i++) {
+        const char *name = r->message->written_topics[i];
+        if (!writes_any || !service_sees_topic(s, ctx, name)) {
+            int refusal = service_authorize_as(s, ctx, ACL_WRITE, ACL_TOPIC, name);
+            (void)refusal; /* the response depends only on the right to describe */
+        }
+    }
+}
+
 int native_metadata(struct native_session *session, struct native_call *call)
 {
     const Cairn__Native__MetadataRequest *m = native_message(call);
@@ -403,10 +420,11 @@ int native_metadata(struct native_session *session, struct native_call *call)
     r->message = m;
     native_request_keep(&r->request, call);
     list_init(&r->wait.link);
-    if (m->n_topics > NATIVE_TOPICS_MAX) {
+    if (m->n_topics > NATIVE_TOPICS_MAX || m->n_written_topics > m->n_topics) {
         native_fail(&r->request, ERR_INVALID, "metadata: more topics named than a request may");
         return 0;
     }
+    note_missing_writes(r);
     begin_metadata(r);
     return 0;
 }

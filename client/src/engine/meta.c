@@ -464,12 +464,16 @@ static void meta_ask(struct engine *engine)
     Cairn__Native__MetadataRequest m = CAIRN__NATIVE__METADATA_REQUEST__INIT;
 
     m.for_records = true;
-    m.topics = malloc(meta->portion_max * sizeof *m.topics);
+    m.topics = malloc(2 * (size_t)meta->portion_max * sizeof *m.topics);
+    m.written_topics = m.topics != NULL ? m.topics + meta->portion_max : NULL;
     meta->asked_again = false;
     while (m.topics != NULL && m.n_topics < meta->portion_max && !list_empty(&meta->round)) {
         struct meta_topic *topic = list_entry(list_pop_front(&meta->round), struct meta_topic, ask_link);
 
         m.topics[m.n_topics++] = topic->name;
+        if (topic->is_written) {
+            m.written_topics[m.n_written_topics++] = topic->name;
+        }
         topic->asking = true;
         meta->asked_again = meta->asked_again || topic->change != 0;
         list_push_back(&meta->asked, &topic->ask_link);

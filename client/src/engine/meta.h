@@ -53,6 +53,7 @@ struct meta_topic {
     uint32_t partition_count; /* 0: not known */
     struct meta_partition *partitions;
     bool is_schedule;
+    bool is_written;         /* a producer has had records for it */
     uint8_t partitioner;     /* enum once_partitioner */
     uint64_t asked_ns;       /* when the question for the last answer was sent */
     uint64_t missing_ns;     /* since when answers say that the topic does not exist; 0: it exists, or is not known */

@@ -211,6 +211,9 @@ static void producer_topics(struct producer *p)
         if (fresh) {
             t->meta = meta_topic_acquire(p->engine, t->name);
         }
+        if (t->meta != NULL) {
+            t->meta->is_written = true;
+        }
         if (t->meta == NULL || (fresh && t->meta->change != 0 && !topic_follow(p, t))) {
             list_push_back(&a->topics_wanted, &t->want_link); /* out of memory: again */
             engine_wake_at(p->engine, p->engine->now_ns + CLIENT_TICK_MS * NS_PER_MS);
@@ -343,6 +346,7 @@ static void identity_refused(struct producer *p, int status)
                 producer_mark(b, status, -1);
             }
         }
+        meta_topic_refresh(p->engine, pp->topic->meta); /* so that the node notes which right is missing */
         producer_trim(p, pp);
     }
 }
