@@ -11,17 +11,19 @@ SAME(CLUSTER_BACK);
 SAME(METADATA_REFUSED);
 SAME(GROUP_TROUBLE);
 SAME(TOPIC_MISSING);
+SAME(JOB_TROUBLE);
 
 void client_event(struct driver *d, const struct engine_event *e)
 {
     struct cairn_client *client = container_of(d, struct cairn_client, driver);
+    bool names_group = e->kind == ENGINE_GROUP_TROUBLE || e->kind == ENGINE_JOB_TROUBLE;
     struct cairn_event event = {.kind = (enum cairn_event_kind)e->kind,
                                 .code = e->code,
                                 .text = e->text,
                                 .node = e->node,
                                 .address = e->address,
-                                .topic = e->kind != ENGINE_GROUP_TROUBLE ? e->name : "",
-                                .group = e->kind == ENGINE_GROUP_TROUBLE ? e->name : ""};
+                                .topic = names_group ? "" : e->name,
+                                .group = names_group ? e->name : ""};
 
     if (client->on_event != NULL) {
         client->on_event(client->on_event_arg, &event);
@@ -45,6 +47,8 @@ const char *cairn_event_name(enum cairn_event_kind kind)
         return "GROUP_TROUBLE";
     case CAIRN_EVENT_TOPIC_MISSING:
         return "TOPIC_MISSING";
+    case CAIRN_EVENT_JOB_TROUBLE:
+        return "JOB_TROUBLE";
     }
     return "UNKNOWN_EVENT";
 }

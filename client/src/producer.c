@@ -160,6 +160,7 @@ int cairn_producer_open(struct cairn_client *client, const struct cairn_options 
     p->host.now_ns = host_now_ns;
     p->host.delivered = host_delivered;
     p->host.changed = host_changed;
+    p->send_record = producer_send_record;
     p->max_block_ms = PRODUCER_MAX_BLOCK_MS;
     p->field_max_bytes = RECORD_BATCH_SIZE_MAX;
     p->ready_fd = -1;
@@ -406,6 +407,30 @@ static int64_t wall_ms(void)
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
 }
 
+int producer_send_record(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
+                         struct cairn_error *error)
+{
+    struct refusal refusal = {0};
+    bool wake = false;
+    int rv;
+
+    uv_mutex_lock(&p->mutex);
+    rv = producer_append(p, r, &wake);
+    if (__builtin_expect(rv != 0, 0)) {
+        rv = send_wait(p, r, rv, &wake);
+        refusal.closed = p->engine->accum.closed;
+        if (p->engine->accum.topic_last != NULL) {
+            refusal.partitions = p->engine->accum.topic_last->partition_count;
+            refusal.topic_error = p->engine->accum.topic_last->error;
+        }
+    }
+    uv_mutex_unlock(&p->mutex);
+    if (wake) {
+        driver_wake(&p->client->driver);
+    }
+    return __builtin_expect(rv == 0, 1) ? 0 : send_error(p, m, &refusal, rv, error);
+}
+
 static int send_record(struct cairn_producer *p, const struct cairn_message *m, const struct record_header *headers,
                        size_t header_count, bool scheduled, struct cairn_error *error)
 {
@@ -421,25 +446,8 @@ static int send_record(struct cairn_producer *p, const struct cairn_message *m, 
                              .timestamp_ms = is_now ? wall_ms() : m->timestamp_ms,
                              .tag = m->tag,
                              .scheduled = scheduled};
-    struct refusal refusal = {0};
-    bool wake = false;
-    int rv;
 
-    uv_mutex_lock(&p->mutex);
-    rv = producer_append(p, &r, &wake);
-    if (__builtin_expect(rv != 0, 0)) {
-        rv = send_wait(p, &r, rv, &wake);
-        refusal.closed = p->engine->accum.closed;
-        if (p->engine->accum.topic_last != NULL) {
-            refusal.partitions = p->engine->accum.topic_last->partition_count;
-            refusal.topic_error = p->engine->accum.topic_last->error;
-        }
-    }
-    uv_mutex_unlock(&p->mutex);
-    if (wake) {
-        driver_wake(&p->client->driver);
-    }
-    return __builtin_expect(rv == 0, 1) ? 0 : send_error(p, m, &refusal, rv, error);
+    return p->send_record(p, m, &r, error);
 }
 
 /* Replaces the header deliver_at, which a record may have from an earlier schedule. Returns the new count. */

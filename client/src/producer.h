@@ -10,6 +10,9 @@ struct cairn_producer {
     struct cairn_client *client;
     struct producer *engine;
     struct producer_config config;
+    /* Gets each valid message as a record. A worker replaces producer_send_record(), to keep a copy. */
+    int (*send_record)(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
+                       struct cairn_error *error);
     uint32_t max_block_ms;
     uint32_t field_max_bytes; /* of a key, a value or a header */
     bool keeps_zero_timestamps;
@@ -31,6 +34,10 @@ struct cairn_producer {
     bool committing; /* the program has not heard yet how its last commit ended */
     struct failure_report *failure_report; /* in the current transaction; NULL: none */
 };
+
+/* Copies @r, which was made of @m, into the buffer. Errors: those of cairn_producer_send. */
+int producer_send_record(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
+                         struct cairn_error *error);
 
 /* Waits for a change until @deadline_ns. Locked. Returns false if the time is up. */
 bool producer_wait(struct cairn_producer *p, uint64_t deadline_ns);

@@ -234,7 +234,7 @@ int cairn_queue_take(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_jo
     do {
         rv = queue_host_take_error(q, error);
         if (rv == 0) {
-            *job = (struct cairn_job *)engine_queue_take(&q->engine);
+            *job = (struct cairn_job *)engine_queue_take(&q->engine, driver_now_ns());
         }
     } while (rv == 0 && *job == NULL && queue_host_wait(q, deadline_ns));
     queue_host_notify(q);
@@ -274,6 +274,11 @@ void cairn_job_release(struct cairn_job *job, const char *reason, uint32_t delay
 void cairn_job_reject(struct cairn_job *job, const char *reason)
 {
     end(job, JOB_REJECT, reason, 0);
+}
+
+void cairn_job_return(struct cairn_job *job, uint32_t delay_ms)
+{
+    end(job, JOB_RETURN, NULL, delay_ms);
 }
 
 int cairn_queue_flush(struct cairn_queue *q, uint32_t timeout_ms, struct cairn_error *error)

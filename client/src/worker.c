@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "client/src/client_tokens.h"
 #include "client/src/producer.h"
@@ -31,6 +32,7 @@ struct cairn_worker {
     /* the queue's mutex protects the rest */
     uv_cond_t job_ready; /* for @threads. Each one that takes a job wakes the next */
     struct list callers;
+    bool was_run; /* the program calls cairn_worker_run() */
 };
 
 /* ---- calling the handler. The mutex is held ---------------------------------------------------------------------- */
@@ -40,9 +42,28 @@ static bool has_finished(const struct engine_queue *q)
     return q->stopping && q->counts[JOB_RUNNING] == 0;
 }
 
+/* For a program without a callback for events. It may end at any error of cairn_worker_run(), which therefore returns
+ * only a missing right, as it does for the topics that the worker reads. */
+static void pass_on_reports(struct cairn_worker *w)
+{
+    struct engine_queue *engine = &w->queue->engine;
+    struct cairn_error report;
+
+    while (engine_queue_take_report(engine, &report)) {
+        bool lacks_right = report.code == ERR_TOPIC_FORBIDDEN || report.code == ERR_FORBIDDEN;
+        if (lacks_right && w->was_run && !engine->stopping && engine->trouble.code == 0) {
+            engine->trouble = report;
+        } else {
+            (void)dprintf(STDERR_FILENO, "libcairn: group %s: %s\n", engine->group, report.text);
+        }
+    }
+}
+
 static void worker_changed(struct consumer_host *host)
 {
     struct cairn_queue *q = container_of(host, struct cairn_queue, host);
+
+    pass_on_reports(q->worker);
     bool can_take = engine_queue_can_take(&q->engine);
     bool needs_program = q->engine.trouble.code != 0 || (can_take && q->worker->thread_count == 0);
 
@@ -72,7 +93,7 @@ static void caller_leave(struct cairn_worker *w, struct caller *caller)
 /* False: no job can begin. */
 static bool run_job(struct cairn_worker *w)
 {
-    struct job *job = engine_queue_take(&w->queue->engine);
+    struct job *job = engine_queue_take(&w->queue->engine, driver_now_ns());
     struct caller caller;
 
     if (job == NULL) {
@@ -135,6 +156,7 @@ int cairn_worker_run(struct cairn_worker *w, struct cairn_error *error)
     }
     struct cairn_queue *q = w->queue;
     caller_enter(w, &caller);
+    w->was_run = true;
     while (!q->engine.stopping && q->engine.trouble.code == 0) {
         if (w->thread_count > 0 || !run_job(w)) {
             uv_cond_wait(&q->changed, &q->mutex);
@@ -171,47 +193,153 @@ int cairn_worker_dispatch(struct cairn_worker *w)
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
-static void results_done(struct cairn_queue *q, void *const *jobs, size_t count, const char *failure)
+static struct cairn_queue *queue_of(const struct job *job)
 {
-    uv_mutex_lock(&q->mutex);
-    for (size_t i = 0; i < count; i++) {
-        engine_queue_result_done(jobs[i], failure);
-    }
+    return container_of(job->queue, struct cairn_queue, engine);
+}
+
+static void unlock_and_notify(struct cairn_queue *q)
+{
     queue_host_notify(q);
     uv_mutex_unlock(&q->mutex);
 }
 
 static void results_delivered(void *queue, const struct cairn_delivery *delivery)
 {
-    char text[JOB_REASON_MAX];
-    const char *failure = NULL;
+    struct cairn_queue *q = queue;
 
-    if (delivery->code != 0) {
-        (void)snprintf(text, sizeof text, "send to %s: %s", delivery->topic, delivery->text);
-        failure = text;
+    uv_mutex_lock(&q->mutex);
+    engine_queue_results_delivered(delivery);
+    unlock_and_notify(q);
+}
+
+/* The message's tag is its job. */
+static int send_result(struct cairn_producer *p, const struct cairn_message *m, const struct accum_record *r,
+                       struct cairn_error *error)
+{
+    struct cairn_queue *q = queue_of(m->tag);
+    struct accum_record tagged = *r;
+    struct job_result *result = job_result_new(r);
+    bool must_send = false;
+    int rv = ERR_NOMEM;
+
+    if (result != NULL) {
+        uv_mutex_lock(&q->mutex);
+        engine_queue_set_time(&q->engine, driver_now_ns());
+        rv = engine_queue_result_add(m->tag, result, &must_send);
+        uv_mutex_unlock(&q->mutex);
     }
-    results_done(queue, delivery->tags, delivery->count, failure);
+    if (rv != 0) {
+        return error_set(error, rv, "send to %.100s: %s", m->topic, err_text(rv));
+    }
+    tagged.tag = result;
+    rv = must_send ? producer_send_record(p, m, &tagged, error) : 0;
+    if (rv != 0) {
+        uv_mutex_lock(&q->mutex);
+        rv = engine_queue_result_not_sent(result, rv);
+        unlock_and_notify(q);
+    }
+    return rv;
 }
 
 int cairn_job_send(struct cairn_job *shown, const struct cairn_message *message)
 {
     struct job *job = (struct job *)shown;
-    struct cairn_queue *q = job != NULL ? container_of(job->queue, struct cairn_queue, engine) : NULL;
+    struct cairn_queue *q = job != NULL ? queue_of(job) : NULL;
     struct cairn_message tagged = message != NULL ? *message : (struct cairn_message){0};
     struct cairn_error error;
 
     if (q == NULL || q->worker == NULL || client_check(q->client, "send", NULL) != 0) {
         return ERR_INVALID;
     }
-    uv_mutex_lock(&q->mutex);
-    job->results++;
-    uv_mutex_unlock(&q->mutex);
     tagged.tag = job;
     int rv = cairn_producer_send(q->worker->producer, &tagged, &error);
     if (rv != 0) {
-        results_done(q, &tagged.tag, 1, error.text);
+        uv_mutex_lock(&q->mutex);
+        engine_queue_result_lost(job, rv, error.text);
+        unlock_and_notify(q);
     }
     return rv;
+}
+
+/* ---- pauses and statistics --------------------------------------------------------------------------------------- */
+
+/* Locks the mutex, and brings the engine's time up to date. NULL: the worker cannot be used. */
+static struct engine_queue *lock_engine(struct cairn_worker *w)
+{
+    if (w == NULL || client_check(w->queue->client, "use the worker", NULL) != 0) {
+        return NULL;
+    }
+    uv_mutex_lock(&w->queue->mutex);
+    engine_queue_set_time(&w->queue->engine, driver_now_ns());
+    return &w->queue->engine;
+}
+
+void cairn_worker_pause(struct cairn_worker *w, uint32_t duration_ms)
+{
+    struct engine_queue *engine = lock_engine(w);
+
+    if (engine != NULL) {
+        uint64_t until_ns = duration_ms == CAIRN_UNTIL_RESUMED ? UINT64_MAX : engine->now_ns + duration_ms * NS_PER_MS;
+        engine->paused_until_ns = MAX(engine->paused_until_ns, until_ns);
+        unlock_and_notify(w->queue);
+    }
+}
+
+void cairn_worker_resume(struct cairn_worker *w)
+{
+    struct engine_queue *engine = lock_engine(w);
+
+    if (engine != NULL) {
+        engine->due = engine->due || engine->paused_until_ns != 0;
+        engine->paused_until_ns = 0;
+        unlock_and_notify(w->queue);
+    }
+}
+
+int64_t cairn_worker_stat(struct cairn_worker *w, enum cairn_worker_stat stat)
+{
+    const struct engine_queue *engine = lock_engine(w);
+
+    if (engine == NULL) {
+        return -1;
+    }
+    int64_t value = engine_queue_stat(engine, stat);
+    uv_mutex_unlock(&w->queue->mutex);
+    return value;
+}
+
+const char *cairn_worker_stat_name(enum cairn_worker_stat stat)
+{
+    static const char *const names[] = {
+        [CAIRN_WORKER_RUNNING_JOBS] = "running_jobs",
+        [CAIRN_WORKER_WAITING_JOBS] = "waiting_jobs",
+        [CAIRN_WORKER_WRITING_JOBS] = "writing_jobs",
+        [CAIRN_WORKER_OVERDUE_JOBS] = "overdue_jobs",
+        [CAIRN_WORKER_OLDEST_JOB_MS] = "oldest_job_ms",
+        [CAIRN_WORKER_ACCEPTED_TOTAL] = "accepted_total",
+        [CAIRN_WORKER_RELEASED_TOTAL] = "released_total",
+        [CAIRN_WORKER_REJECTED_TOTAL] = "rejected_total",
+        [CAIRN_WORKER_RETURNED_TOTAL] = "returned_total",
+        [CAIRN_WORKER_FAILED_RESULTS_TOTAL] = "failed_results_total",
+        [CAIRN_WORKER_LOST_LOCKS_TOTAL] = "lost_locks_total",
+    };
+
+    return (size_t)stat < sizeof names / sizeof names[0] ? names[stat] : NULL;
+}
+
+enum cairn_worker_state cairn_worker_state(struct cairn_worker *w, struct cairn_error *why)
+{
+    const struct engine_queue *engine = lock_engine(w);
+    struct cairn_error unused;
+
+    if (engine == NULL) {
+        (void)error_set(why, ERR_INVALID, "the worker is NULL, or belongs to the parent process");
+        return CAIRN_WORKER_UNAVAILABLE;
+    }
+    enum cairn_worker_state state = engine_queue_state(engine, why != NULL ? why : &unused);
+    uv_mutex_unlock(&w->queue->mutex);
+    return state;
 }
 
 /* ---- open and close ---------------------------------------------------------------------------------------------- */
@@ -265,9 +393,18 @@ static void open_producer(struct engine *engine, void *opening)
     struct opening *o = opening;
 
     o->rv = cairn_producer_open(o->worker->queue->client, o->options, &o->worker->producer, o->error);
-    if (o->rv == 0) {
-        o->worker->producer->engine->next_epoch_wanted = false;
+    if (o->rv != 0) {
+        return;
     }
+    struct producer *producer = o->worker->producer->engine;
+    producer->next_epoch_wanted = false;
+    /* A result that timed out would be sent again, and could then be written twice. */
+    if (options_get(o->options, "delivery_timeout_ms") == NULL) {
+        producer->config.accum.delivery_timeout_ms = UINT32_MAX;
+        producer->accum.config.delivery_timeout_ms = UINT32_MAX;
+    }
+    o->worker->producer->send_record = send_result;
+    o->worker->queue->engine.results.producer = producer;
 }
 
 static int configure(struct cairn_worker *w, const struct cairn_options *options, struct cairn_error *error)
@@ -402,6 +539,9 @@ int cairn_worker_close(struct cairn_worker *w, uint32_t timeout_ms)
     bool can_close = is_idle(w);
     bool has_all_results = q->engine.counts[JOB_WRITING] == 0;
     q->engine.ack_error = 0; /* of jobs that may have ended long ago */
+    if (can_close) {
+        q->engine.results.producer = NULL;
+    }
     uv_mutex_unlock(&q->mutex);
     if (!can_close) {
         return ERR_TIMEOUT;

@@ -26,7 +26,7 @@ def try_calls(nodes_dir, build_dir, warnings):
             cairn.run(f"topic create {topic} --partitions 1")
         cairn.run("produce work --key-delimiter :", stdin="".join(f"{n}:{n}\n" for n in range(JOBS)))
         cairn.run("consume work --group plain -n 1")
-        for group in "loop", "results", "cron", "bulk", "early":
+        for group in "loop", "results", "cron", "bulk", "early", "missing", "paused", "helper":
             prepare_group(cairn, group, "--attempts 2 --first-delay 10ms")
         program = Path(build_dir, "tests/integration/examples/worker_calls")
         said = subprocess.check_output([program, cluster.bootstrap()], text=True, timeout=LIMIT_S)

@@ -85,8 +85,10 @@ enum cairn_event_kind {
     CAIRN_EVENT_METADATA_REFUSED = 5, /* the cluster refuses to say which nodes lead the partitions of @topic */
     CAIRN_EVENT_GROUP_TROUBLE = 6,    /* a consumer cannot join @group, stay in it or commit to it. It tries again if
                                          that can help; if not, cairn_consumer_poll also returns the error */
-    CAIRN_EVENT_TOPIC_MISSING = 7     /* a consumer of a group has subscribed to @topic, which does not exist: it was
+    CAIRN_EVENT_TOPIC_MISSING = 7,    /* a consumer of a group has subscribed to @topic, which does not exist: it was
                                          deleted, or not created yet. It is read as soon as it exists */
+    CAIRN_EVENT_JOB_TROUBLE = 8       /* something has stopped or failed a job of a worker of @group. The text has the
+                                         job's topic, partition and offset, and the cause */
 };
 
 /* Valid only during the callback. Texts are never NULL. A field that does not apply to the kind is "" or 0. */

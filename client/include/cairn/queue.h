@@ -52,7 +52,7 @@ extern "C" {
 
 struct cairn_queue;
 
-/* Valid until it is accepted, released or rejected, or its queue is closed. */
+/* Valid until it is accepted, released, rejected or returned, or its queue is closed. */
 struct cairn_job {
     const char *topic;
     int32_t partition;
@@ -81,7 +81,7 @@ CAIRN_API int cairn_queue_take(struct cairn_queue *queue, uint32_t timeout_ms, s
 /* Readable while cairn_queue_take should be called. Do not read or close it. */
 CAIRN_API int cairn_queue_fd(struct cairn_queue *queue);
 
-/* Each of these three ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
+/* Each of these four ends the job, and returns at once. @job and @reason may be NULL; the dead letter gets its first
  * 1,024 bytes. */
 CAIRN_API void cairn_job_accept(struct cairn_job *job);
 /* The record comes again after the group's back-off, or after @delay_ms if that is longer. After its last attempt it
@@ -89,6 +89,10 @@ CAIRN_API void cairn_job_accept(struct cairn_job *job);
 CAIRN_API void cairn_job_release(struct cairn_job *job, const char *reason, uint32_t delay_ms);
 /* The record becomes a dead letter now. */
 CAIRN_API void cairn_job_reject(struct cairn_job *job, const char *reason);
+/* For a failure that is not the record's fault: it comes again without using up an attempt, and without the back-off.
+ * The member first keeps it locked for @delay_ms, but only until max_hold_ms or its own stop. Without a delay or a
+ * pause of the worker, it comes again at once. In a cluster before release 0.7.0, this is a release. */
+CAIRN_API void cairn_job_return(struct cairn_job *job, uint32_t delay_ms);
 
 /* Waits until no ended job is on its way. 0: the ends of all jobs since the last flush are durable. Otherwise some of
  * these records may come again: CAIRN_ERR_RECORD_NOT_HELD, CAIRN_ERR_UNKNOWN_OUTCOME, CAIRN_ERR_TIMEOUT. */

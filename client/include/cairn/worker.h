@@ -45,6 +45,10 @@
  * Stopping a worker, restarting a node and changing a partition's leader repeat no job. A job can be repeated if its
  * worker dies, or loses its connection to the leader, before the acknowledgement is durable.
  *
+ * The worker begins a job only if it can expect to finish it: its lock is valid by the clock, and results are being
+ * written. Whatever stops or fails a job is reported with its topic, partition, offset and cause: as
+ * CAIRN_EVENT_JOB_TROUBLE if the client has a callback for events, and otherwise on standard error.
+ *
  * This needs a cluster that is finalized at release 0.7.0. With older nodes the worker runs, but a change of leader can
  * repeat and reorder jobs, prefetched jobs lose an attempt at a stop, and a job that crashes the worker can use up the
  * attempts of others. The worker then reports CAIRN_EVENT_GROUP_TROUBLE with CAIRN_ERR_VERSION once. */
@@ -60,23 +64,35 @@ extern "C" {
 struct cairn_worker;
 
 /* Joins the share group, and calls @handle for each job, never on the client's background thread. A job runs until
- * cairn_job_accept, _release or _reject ends it: in the handler, or later from any thread. If the group keeps dead
- * letters, the worker also reads GROUP.retry. @options may be NULL:
- *     concurrency   64       The most jobs that run at once, up to 10,000.
+ * cairn_job_accept, _release, _reject or _return ends it: in the handler, or later from any thread. If the group keeps
+ * dead letters, the worker also reads GROUP.retry. @options may be NULL:
+ *     concurrency   64       The most jobs that run at once, up to 10,000. While a result takes longer than usual
+ *                            (100 ms at most), the jobs that wait for their results count too.
  *     threads                The threads that call @handle; by default, one for each concurrent job. They block
  *                            signals. With 0, only cairn_worker_dispatch and cairn_worker_run call it.
  *     order         key      key, partition or none: the order that the program relies on. The group's share.order
  *                            provides it, across all workers and retries.
- *     max_hold_ms   300000   The lock of a job is renewed for this long. After that, its attempt fails.
- * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send.
+ *     max_hold_ms   300000   The lock of a job is renewed for this long. After that, its attempt fails, and the
+ *                            handler is called for the next one. The overdue job counts against the concurrency
+ *                            until it is ended. While such jobs use more than half of it, their further attempts
+ *                            fail without a call.
+ * The options of a producer, except transactional_id and callbacks, apply to cairn_job_send. By default, results have
+ * no delivery_timeout_ms.
+ *
+ * A program that the handler starts inherits the blocked signals, and would ignore SIGTERM. Pass these attributes to
+ * posix_spawn, where "none" comes from sigemptyset. After fork(), call sigprocmask(SIG_SETMASK, &none, NULL) instead.
+ *     posix_spawnattr_setsigmask(&attributes, &none);
+ *     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+ *
  * Errors: those of cairn_queue_open. CAIRN_ERR_CONFIG also if the group does not provide the order. */
 CAIRN_API int cairn_worker_open(struct cairn_client *client, const char *group, const char *const *topics, size_t count,
                                 const struct cairn_options *options, void (*handle)(void *arg, struct cairn_job *job),
                                 void *arg, struct cairn_worker **out, struct cairn_error *error);
 
 /* Blocks until the worker is told to stop, and then returns 0. With threads=0, it calls the handler meanwhile.
- * Errors after which the worker keeps trying: those of cairn_queue_take, and CAIRN_ERR_UNKNOWN_TOPIC (once for each
- * topic that does not exist). CAIRN_ERR_INVALID: called in a handler. */
+ * Errors after which the worker keeps trying, so print them and call it again: those of cairn_queue_take,
+ * CAIRN_ERR_UNKNOWN_TOPIC (once for each topic that does not exist), and a missing right to write a result, unless an
+ * event reports that. CAIRN_ERR_INVALID: called in a handler. */
 CAIRN_API int cairn_worker_run(struct cairn_worker *worker, struct cairn_error *error);
 
 /* For an event loop: readable while cairn_worker_dispatch should be called. Do not read or close it. */
@@ -87,10 +103,61 @@ CAIRN_API int cairn_worker_fd(struct cairn_worker *worker);
 CAIRN_API int cairn_worker_dispatch(struct cairn_worker *worker);
 
 /* Sends a result of a worker's job, like cairn_producer_send, but ignores the message's tag. Call it before you end the
- * job. The acceptance waits until all results are durable. If one fails, now or later, the acceptance becomes a release
- * with the error as its reason. A repeated job sends its results again.
- * Errors: those of cairn_producer_send; CAIRN_ERR_INVALID (the job is from cairn_queue_take). */
+ * job. The end waits until all results are durable. A repeated job sends its results again.
+ *
+ * If the topic refuses all records (a missing right, for example) or has not taken the result within 5 s, the worker
+ * keeps trying, and begins no job until the result is written. If only this result is refused, now or later (its size,
+ * for example), the acceptance becomes a rejection with the error as its reason. After 100 such jobs in a row, only one
+ * job begins each second, until one succeeds.
+ *
+ * After an error, the result is not sent. CAIRN_ERR_INVALID (also if the job is from cairn_queue_take) and
+ * CAIRN_ERR_TOO_BIG concern only this result. With CAIRN_ERR_BUFFER_FULL, CAIRN_ERR_NOMEM and CAIRN_ERR_UNKNOWN_TOPIC,
+ * the acceptance becomes a release. The worker then waits for a missing topic, unless you reject the job. */
 CAIRN_API int cairn_job_send(struct cairn_job *job, const struct cairn_message *message);
+
+#define CAIRN_UNTIL_RESUMED UINT32_MAX
+
+/* Begins no job for @duration_ms, or CAIRN_UNTIL_RESUMED. A pause is never shortened by another one. Running jobs go
+ * on, and prefetched ones return to the group after 2 s without using up an attempt. These two calls and the next three
+ * may be made from any thread, in the handler and in callbacks, but not in a signal handler. */
+CAIRN_API void cairn_worker_pause(struct cairn_worker *worker, uint32_t duration_ms);
+CAIRN_API void cairn_worker_resume(struct cairn_worker *worker);
+
+/* Later versions may add more, without gaps. Those that end in _TOTAL count since the worker was opened. */
+enum cairn_worker_stat {
+    CAIRN_WORKER_RUNNING_JOBS = 0,
+    CAIRN_WORKER_WAITING_JOBS = 1,  /* prefetched, and not begun */
+    CAIRN_WORKER_WRITING_JOBS = 2,  /* ended, but their results are not durable yet */
+    CAIRN_WORKER_OVERDUE_JOBS = 3,  /* of the running ones, those beyond max_hold_ms */
+    CAIRN_WORKER_OLDEST_JOB_MS = 4, /* since the oldest running or writing job began; 0: there is none */
+    CAIRN_WORKER_ACCEPTED_TOTAL = 5,
+    CAIRN_WORKER_RELEASED_TOTAL = 6,
+    CAIRN_WORKER_REJECTED_TOTAL = 7,
+    CAIRN_WORKER_RETURNED_TOTAL = 8,       /* by cairn_job_return */
+    CAIRN_WORKER_FAILED_RESULTS_TOTAL = 9, /* refused, or not written within 5 s, even if they were written later */
+    CAIRN_WORKER_LOST_LOCKS_TOTAL = 10     /* of jobs that had begun, also through max_hold_ms */
+};
+
+/* -1: this library does not know @stat. */
+CAIRN_API int64_t cairn_worker_stat(struct cairn_worker *worker, enum cairn_worker_stat stat);
+/* A name for a metric ("running_jobs"), in static storage. NULL after the last one, so a loop can export them all. */
+CAIRN_API const char *cairn_worker_stat_name(enum cairn_worker_stat stat);
+
+/* Later versions may add more. */
+enum cairn_worker_state {
+    CAIRN_WORKER_TAKING = 0,
+    CAIRN_WORKER_BUSY = 1, /* it has as many jobs as its concurrency allows */
+    CAIRN_WORKER_PAUSED = 2,
+    CAIRN_WORKER_ISOLATING = 3, /* it runs jobs that may have crashed a worker, and no others */
+    CAIRN_WORKER_STOPPING = 4,
+    CAIRN_WORKER_UNAVAILABLE = 5,     /* it has no partition, reaches no leader, or the cluster refuses its requests */
+    CAIRN_WORKER_RESULTS_FAILING = 6, /* a restart would repeat the jobs that wait for their results */
+    CAIRN_WORKER_HUNG = 7             /* overdue jobs use all of its concurrency: let a liveness probe fail */
+};
+
+/* Whether the worker is taking jobs. @why, which may be NULL, always gets a text. Its code is 0 unless something has
+ * failed. */
+CAIRN_API enum cairn_worker_state cairn_worker_state(struct cairn_worker *worker, struct cairn_error *why);
 
 /* Begins no more jobs, and returns the prefetched ones to the group without using up an attempt. Running jobs go on.
  * It does not wait, and is safe in a signal handler until the worker is closed. NULL is allowed. */

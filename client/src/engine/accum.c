@@ -338,6 +338,26 @@ static int accum_make_room(struct accum *a, struct producer_partition *p, const 
     return 0;
 }
 
+/* A thread waits for the answer. */
+static void accum_ask_about(struct accum *a, struct accum_topic *t, bool *wake)
+{
+    list_remove(&t->want_link);
+    list_push_back(&a->topics_wanted, &t->want_link);
+    accum_want(a, 0, wake);
+}
+
+int accum_check_topic(struct accum *a, const char *name, bool *wake)
+{
+    struct accum_topic *t;
+    int rv = accum_topic_get(a, name, &t);
+
+    if (rv != 0 || (!t->gone && t->partition_count > 0)) {
+        return rv;
+    }
+    accum_ask_about(a, t, wake);
+    return t->error != 0 ? t->error : ERR_UNKNOWN_TOPIC;
+}
+
 int accum_append(struct accum *a, const struct accum_record *r, bool *wake)
 {
     struct producer_partition *p = NULL;
@@ -352,10 +372,8 @@ int accum_append(struct accum *a, const struct accum_record *r, bool *wake)
         rv = accum_pick(a, t, r, &p);
     }
     if (rv != 0) {
-        if (t != NULL && (t->gone || t->partition_count == 0)) { /* a thread waits for the answer */
-            list_remove(&t->want_link);
-            list_push_back(&a->topics_wanted, &t->want_link);
-            accum_want(a, 0, wake);
+        if (t != NULL && (t->gone || t->partition_count == 0)) {
+            accum_ask_about(a, t, wake);
         }
         return rv;
     }

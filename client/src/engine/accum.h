@@ -157,6 +157,8 @@ static inline void accum_unlock(struct accum *a)
  * errors of the topic; ERR_INVALID (partition, lengths, timestamp, name); ERR_TOO_BIG; ERR_NOMEM;
  * ERR_REFUSED (r->scheduled). */
 int accum_append(struct accum *a, const struct accum_record *r, bool *wake) MUST_USE;
+/* Whether the topic would take a record. Errors, and *wake: as for accum_append(). Locked by the caller. */
+int accum_check_topic(struct accum *a, const char *name, bool *wake) MUST_USE;
 
 /* Close all open batches, so that they are sent. Returns a number for accum_flushed(). Locked by the caller. */
 uint64_t accum_flush(struct accum *a, bool *wake);

@@ -20,7 +20,8 @@ enum engine_event_kind {
     ENGINE_CLUSTER_BACK,
     ENGINE_METADATA_REFUSED,
     ENGINE_GROUP_TROUBLE,
-    ENGINE_TOPIC_MISSING
+    ENGINE_TOPIC_MISSING,
+    ENGINE_JOB_TROUBLE
 };
 
 struct engine_event {

@@ -107,6 +107,24 @@ static const char *partition_refusal(struct producer *p, const struct producer_p
                          is_known ? meta_node_get(p->engine, topic->partitions[pp->partition].leader, NULL) : NULL);
 }
 
+const char *producer_delay_cause(struct producer *p, const char *topic)
+{
+    list_for_each (pos, &p->active) {
+        const struct producer_partition *pp = list_entry(pos, struct producer_partition, active_link);
+        if (strcmp(pp->topic->name, topic) != 0) {
+            continue;
+        }
+        const char *refusal = partition_refusal(p, pp);
+        if (refusal != NULL) {
+            return refusal;
+        }
+        if (pp->last_error != 0) {
+            return pp->last_text != NULL ? pp->last_text : err_text(pp->last_error);
+        }
+    }
+    return "a partition has no leader that answers";
+}
+
 /* Says why a batch could not be sent in time. Even with a refused login it has waited that long, because a new token
  * would have saved it. */
 static void producer_explain(struct producer *p, struct batch *b)

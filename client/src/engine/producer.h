@@ -79,6 +79,9 @@ int producer_new(struct engine *engine, struct producer_host *host, const struct
  * producer. Not inside a turn. */
 void producer_close(struct producer *p);
 
+/* Why records for @topic are not written yet, in words. Valid until the next turn. */
+const char *producer_delay_cause(struct producer *p, const char *topic);
+
 /* For engine_turn(). */
 void producer_turn(struct producer *p);
 

@@ -1,4 +1,5 @@
 /* A member of a share group: its heartbeats, and the turn that drives its jobs and its calls to the leaders. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,8 @@ void queue_complain(struct engine_queue *q, int error, const char *about, const 
         q->trouble.code = error;
         snprintf(q->trouble.text, sizeof q->trouble.text, "take a job: %.80s: %.150s", about,
                  text[0] != '\0' ? text : err_text(error));
+        q->refusal = q->trouble;
+        q->refused_ns = q->now_ns;
         if (is_new && q->concurrency > 0) {
             engine_event_post(q->engine, ENGINE_GROUP_TROUBLE, error, NULL, q->group, q->trouble.text);
         }
@@ -113,9 +116,11 @@ static void turn(struct engine_task *task)
     struct engine_queue *q = container_of(task, struct engine_queue, task);
 
     q->host->lock(q->host);
-    q->now_ns = q->engine->now_ns;
+    engine_queue_set_time(q, q->engine->now_ns);
     if (q->now_ns >= q->tick_ns) {
         check_topics(q);
+        queue_results_tick(q);
+        queue_jobs_tick(q);
         queue_leaders_tick(q);
         queue_flow_tick(q);
         q->tick_ns = q->now_ns + QUEUE_TICK_NS;
@@ -123,6 +128,7 @@ static void turn(struct engine_task *task)
     }
     if (q->due || q->stopping != q->stopped) {
         work(q);
+        queue_reports_post(q);
         q->due = false;
         q->host->changed(q->host);
     }
@@ -136,6 +142,9 @@ void engine_queue_init(struct engine_queue *q, struct consumer_host *host)
     for (int state = 0; state < JOB_STATES; state++) {
         list_init(&q->lists[state]);
     }
+    list_init(&q->results.all);
+    list_init(&q->reports.fresh);
+    list_init(&q->reports.unheard);
 }
 
 void engine_queue_start(struct engine *engine, void *queue)
@@ -176,10 +185,71 @@ void engine_queue_stop(struct engine *engine, void *queue)
     membership_parts_clear(engine, &q->expected);
     free(q->expected.items);
     codec_scratch_close(&q->scratch);
+    queue_reports_drop(q);
     list_remove(&q->task.link);
 }
 
+/* ---- invariants -------------------------------------------------------------------------------------------------- */
+
+static void check_job(const struct engine_queue *q, const struct job *job)
+{
+    const struct job *found;
+
+    HASH_FIND(hh, q->jobs, &job->place, sizeof job->place, found);
+    assert(job->replaced == (found != job));
+    assert(job->since_ns <= q->now_ns);
+    assert(job->renewed_ns <= q->now_ns);
+    assert((job->outcome == JOB_OPEN) == (job->state <= JOB_RUNNING));
+    assert(job->state != JOB_SUSPECT || job->isolation != 0);
+    assert(job->state != JOB_DELAYED || job->outcome == JOB_RETURN);
+    assert(job->state >= JOB_RUNNING || !job->lock_lost);
+    assert(job->state >= JOB_RUNNING || !job->replaced);
+    assert(job->ack.type == JOB_OPEN || !list_empty(&job->ack_link));
+    assert(job->state != JOB_ENDED || job->outcome != JOB_ACCEPT || job->instead_of_accept == JOB_OPEN);
+}
+
+void engine_queue_check(const struct engine_queue *q)
+{
+    size_t waiting_bytes = 0;
+    size_t unsettled = 0;
+    uint32_t isolated = 0;
+    uint32_t at_nodes = 0;
+    uint32_t unended = 0;
+
+    for (int state = 0; state < JOB_STATES; state++) {
+        uint32_t count = 0;
+        list_for_each (pos, &q->lists[state]) {
+            const struct job *job = list_entry(pos, struct job, link);
+            assert((int)job->state == state);
+            check_job(q, job);
+            count++;
+            unended += state != JOB_ENDED;
+            isolated += job->isolation != 0;
+            unsettled += job->outcome == JOB_ACCEPT || job->outcome == JOB_RELEASE || job->outcome == JOB_REJECT;
+            waiting_bytes += state < JOB_RUNNING || state == JOB_DELAYED ? job->size_bytes : 0;
+        }
+        assert(count == q->counts[state]);
+    }
+    for (const struct queue_node *node = q->nodes; node != NULL; node = node->next) {
+        assert(node->acking != NULL || list_empty(&node->sent));
+        at_nodes += node->jobs;
+    }
+    assert(at_nodes == unended);
+    assert(isolated == q->isolated);
+    assert(unsettled == q->unsettled);
+    assert(waiting_bytes == q->waiting_bytes);
+    assert(q->concurrency == 0 || q->counts[JOB_RUNNING] <= q->concurrency);
+    queue_results_check(q);
+}
+
 /* ---- the program's side ------------------------------------------------------------------------------------------ */
+
+void engine_queue_set_time(struct engine_queue *q, uint64_t now_ns)
+{
+    if (now_ns > q->now_ns) {
+        q->now_ns = now_ns;
+    }
+}
 
 int engine_queue_flushed(struct engine_queue *q)
 {

@@ -3,6 +3,10 @@
  * The order of keys needs nothing here: a leader delivers a record only when the previous one of its key is finished.
  * So every ready job can begin, and the backlog of a hot key waits in the log.
  *
+ * A job begins only if it can be expected to finish: its lock is valid by the clock, and results are being written. As
+ * soon as a result takes longer than usual, the jobs that wait for theirs count against the concurrency. So an outage
+ * affects little more than the jobs that were running, and a fast handler still need not wait for each write.
+ *
  * A crash costs an attempt of each record that the member holds. The leader marks the records that have been through
  * several crashes, and counts their attempt only once the member announces that it begins them. These suspects run in
  * small sets, with nothing beside them, until the one that causes the crashes fails alone. */
@@ -14,6 +18,7 @@
 #define WORKER_AHEAD_MS 250               /* of work; a worker also fetches for each job that it could begin now */
 #define WORKER_WAIT_MAX_NS (2 * NS_PER_S) /* then a ready job is returned, because another worker may be idle */
 #define ISOLATION_MAX_NS (30 * NS_PER_S)  /* a longer job no longer keeps others from running */
+#define INHERITED_LOCK_NS (10 * NS_PER_S) /* a new leader keeps a stored lock only so long without a renewal */
 
 /* ---- the program's speed ----------------------------------------------------------------------------------------- */
 
@@ -30,29 +35,6 @@ void queue_flow_count_end(struct engine_queue *q)
     }
 }
 
-bool engine_queue_can_take(const struct engine_queue *q)
-{
-    return q->counts[JOB_READY] > 0 && !q->stopping && (q->concurrency == 0 || q->counts[JOB_RUNNING] < q->concurrency);
-}
-
-struct job *engine_queue_take(struct engine_queue *q)
-{
-    struct job *job = NULL;
-
-    q->wanted = true;
-    if (engine_queue_can_take(q)) {
-        job = list_entry(q->lists[JOB_READY].next, struct job, link);
-        queue_job_enter(job, JOB_RUNNING);
-    }
-    if (q->concurrency == 0 && job != NULL) {
-        count_job(&q->pace);
-    } else if (q->concurrency == 0) {
-        q->pace.ran_dry = true;
-        q->pace.per_second = MAX(q->pace.per_second, 2 * q->pace.jobs);
-    }
-    return job;
-}
-
 /* A queue's program may take its jobs in bursts. Only a period in which it got all that it asked for shows its speed.
  */
 static void end_period(struct engine_queue *q)
@@ -65,13 +47,23 @@ static void end_period(struct engine_queue *q)
     q->pace = next;
 }
 
+uint32_t queue_free_slots(const struct engine_queue *q)
+{
+    uint32_t used = q->counts[JOB_RUNNING];
+
+    if (!queue_results_are_prompt(q)) {
+        used += q->counts[JOB_WRITING];
+    }
+    return q->concurrency - MIN(used, q->concurrency);
+}
+
 uint32_t queue_flow_room(const struct queue_node *node)
 {
     const struct engine_queue *q = node->queue;
     uint64_t wanted = q->pace.per_second;
 
     if (q->concurrency > 0) {
-        wanted = q->concurrency - q->counts[JOB_RUNNING] + wanted * WORKER_AHEAD_MS / 1000;
+        wanted = queue_free_slots(q) + wanted * WORKER_AHEAD_MS / 1000;
     }
     if (q->counts[JOB_READY] >= wanted || node->jobs >= q->max_jobs || q->waiting_bytes >= QUEUE_WAITING_MAX_BYTES) {
         return 0;
@@ -85,21 +77,35 @@ uint32_t queue_flow_room(const struct queue_node *node)
 
 /* ---- jobs that wait too long ------------------------------------------------------------------------------------- */
 
+static bool is_held_back(const struct engine_queue *q)
+{
+    return q->now_ns < q->paused_until_ns || queue_results_hold_back(q);
+}
+
+bool queue_flow_lock_is_valid(const struct job *job)
+{
+    const struct engine_queue *q = job->queue;
+    uint64_t lock_ns = queue_job_has_stored_lock(job) ? MIN(q->lock_ns, INHERITED_LOCK_NS) : q->lock_ns;
+
+    return q->now_ns - job->renewed_ns <= lock_ns;
+}
+
 static bool has_waited_too_long(const struct job *job)
 {
     const struct engine_queue *q = job->queue;
-    uint64_t unrenewed_ns = q->now_ns - job->renewed_ns;
 
-    if (!queue_job_has_stored_lock(job)) {
-        return unrenewed_ns > q->lock_ns; /* it cannot be returned, so it stays as long as its lock */
-    }
-    if (q->concurrency > 0 && job->state == JOB_READY && q->now_ns - job->since_ns > WORKER_WAIT_MAX_NS) {
+    if (!queue_flow_lock_is_valid(job)) {
         return true;
     }
-    if (q->now_ns - job->fetched_ns >= q->max_hold_ms * NS_PER_MS) {
-        return unrenewed_ns > q->lock_ns / 2; /* before the expiry costs an attempt */
+    if (!queue_job_has_stored_lock(job)) {
+        return false; /* it cannot be returned, so it stays as long as its lock */
     }
-    return unrenewed_ns > q->lock_ns;
+    if (q->concurrency > 0 && q->now_ns - job->since_ns > WORKER_WAIT_MAX_NS &&
+        (job->state == JOB_READY || is_held_back(q))) {
+        return true;
+    }
+    /* Before the expiry costs an attempt. */
+    return q->now_ns - job->fetched_ns >= q->max_hold_ms * NS_PER_MS && q->now_ns - job->renewed_ns > q->lock_ns / 2;
 }
 
 void queue_flow_tick(struct engine_queue *q)
@@ -133,6 +139,39 @@ static bool program_hangs(const struct engine_queue *q)
     return !q->wanted;
 }
 
+/* ---- beginning a job --------------------------------------------------------------------------------------------- */
+
+bool engine_queue_can_take(const struct engine_queue *q)
+{
+    if (q->counts[JOB_READY] == 0 || q->stopping || is_held_back(q) ||
+        (q->concurrency > 0 && queue_free_slots(q) == 0)) {
+        return false;
+    }
+    /* Otherwise the next tick gives it up. */
+    return !has_waited_too_long(list_entry(q->lists[JOB_READY].next, struct job, link)) || MUTANT(STALE_JOB_BEGINS);
+}
+
+struct job *engine_queue_take(struct engine_queue *q, uint64_t now_ns)
+{
+    struct job *job = NULL;
+
+    engine_queue_set_time(q, now_ns);
+    q->wanted = true;
+    if (engine_queue_can_take(q)) {
+        job = list_entry(q->lists[JOB_READY].next, struct job, link);
+        job->begun_ns = q->now_ns;
+        q->begun_ns = q->now_ns;
+        queue_job_enter(job, JOB_RUNNING);
+    }
+    if (q->concurrency == 0 && job != NULL) {
+        count_job(&q->pace);
+    } else if (q->concurrency == 0) {
+        q->pace.ran_dry = true;
+        q->pace.per_second = MAX(q->pace.per_second, 2 * q->pace.jobs);
+    }
+    return job;
+}
+
 /* ---- isolation --------------------------------------------------------------------------------------------------- */
 
 /* Ended jobs count too, because a crash would lose their acknowledgements. */
@@ -141,7 +180,7 @@ static bool has_active_job(const struct engine_queue *q, bool only_isolated)
     for (int state = JOB_ANNOUNCED; state < JOB_STATES; state++) {
         list_for_each (pos, &q->lists[state]) {
             const struct job *job = list_entry(pos, struct job, link);
-            if ((job->isolation != 0 || !only_isolated) &&
+            if ((job->isolation != 0 || !only_isolated) && state != JOB_DELAYED &&
                 (state == JOB_READY || q->now_ns - job->since_ns < ISOLATION_MAX_NS)) {
                 return true;
             }
@@ -174,7 +213,7 @@ static void isolate(struct engine_queue *q)
             queue_job_give_up(job);
         }
     }
-    if (!has_active_job(q, false) || MUTANT(POISON_NOT_ISOLATED)) {
+    if (!is_held_back(q) && (!has_active_job(q, false) || MUTANT(POISON_NOT_ISOLATED))) {
         announce_suspects(q);
     }
 }
@@ -195,5 +234,5 @@ bool queue_flow_schedule(struct engine_queue *q)
         isolate(q);
         return false;
     }
-    return !program_hangs(q);
+    return !program_hangs(q) && !is_held_back(q);
 }

@@ -19,6 +19,8 @@ static inline bool queue_job_has_stored_lock(const struct job *job)
     return job->ack.lock != 0;
 }
 
+/* Copies @data, which may be NULL, to *at, and advances that. */
+const void *queue_copy(uint8_t **at, const void *data, size_t size);
 /* Record number @n of @result has arrived. */
 void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
                        const Cairn__Native__QueuePartitionResult *result, size_t n, const struct record *record);
@@ -31,9 +33,16 @@ void queue_job_move(struct job *job, struct queue_node *node);
 void queue_job_give_up(struct job *job);
 /* Frees it. If the program has ended it, the next flush reports @error. */
 void queue_job_settle(struct job *job, int error);
+void queue_job_end_if_written(struct job *job);
+void queue_job_lose_lock(struct job *job);
+/* For the jobs that the program has begun: those that are overdue, and those whose delay is over. */
+void queue_jobs_tick(struct engine_queue *q);
+uint32_t queue_overdue_jobs(const struct engine_queue *q); /* that are still running */
 
 /* ---- queue_flow.c */
 
+uint32_t queue_free_slots(const struct engine_queue *q); /* how many more jobs a worker could begin */
+bool queue_flow_lock_is_valid(const struct job *job);    /* by the clock */
 void queue_flow_tick(struct engine_queue *q);
 void queue_flow_count_end(struct engine_queue *q);
 /* Returns the jobs that must not begin, and announces the suspects that may. False: do not fetch now. */
@@ -45,5 +54,22 @@ uint32_t queue_flow_room(const struct queue_node *node); /* how many records to 
 void queue_leaders_tick(struct engine_queue *q);
 void queue_leader_work(struct queue_node *node, bool may_fetch);
 void queue_leader_cancel(struct queue_node *node); /* its calls */
+
+/* ---- queue_results.c */
+
+void queue_results_tick(struct engine_queue *q);
+void queue_results_drop(struct job *job, bool only_withdrawn); /* the producer must not have them */
+void queue_results_count_acceptance(const struct job *job);
+bool queue_results_are_prompt(const struct engine_queue *q);  /* none takes much longer than usual */
+bool queue_results_are_invalid(const struct engine_queue *q); /* those of all recent jobs */
+bool queue_results_hold_back(const struct engine_queue *q);   /* no job may begin */
+void queue_results_check(const struct engine_queue *q);
+
+/* ---- queue_status.c */
+
+/* Tells a worker's program what has stopped or failed @job. Any thread. */
+void queue_report(const struct job *job, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void queue_reports_post(struct engine_queue *q);
+void queue_reports_drop(struct engine_queue *q);
 
 #endif

@@ -18,7 +18,7 @@ static void link_state(struct job *job, enum job_state state)
     list_push_back(&q->lists[state], &job->link);
     q->counts[state]++;
     job->node->jobs += state != JOB_ENDED;
-    if (state < JOB_RUNNING) {
+    if (state < JOB_RUNNING || state == JOB_DELAYED) {
         q->waiting_bytes += job->size_bytes;
     }
 }
@@ -31,7 +31,7 @@ static void unlink_state(struct job *job)
     list_remove(&job->link);
     q->counts[job->state]--;
     job->node->jobs -= job->state != JOB_ENDED;
-    if (job->state < JOB_RUNNING) {
+    if (job->state < JOB_RUNNING || job->state == JOB_DELAYED) {
         q->waiting_bytes -= job->size_bytes;
     }
 }
@@ -49,7 +49,7 @@ void queue_job_enter(struct job *job, enum job_state state)
 
 void queue_job_post(struct job *job)
 {
-    if (list_empty(&job->ack_link)) {
+    if (list_empty(&job->ack_link) && !job->replaced) {
         list_push_back(&job->node->unsent, &job->ack_link);
     }
 }
@@ -72,10 +72,38 @@ void queue_job_move(struct job *job, struct queue_node *node)
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
 
+/* The program wants no other attempt. */
+static bool is_finished(const struct job *job)
+{
+    return job->outcome == JOB_ACCEPT || job->outcome == JOB_REJECT;
+}
+
+void queue_job_lose_lock(struct job *job)
+{
+    if (!job->lock_lost && !job->is_overdue && (job->state == JOB_RUNNING || job->state == JOB_WRITING)) {
+        job->queue->totals.lost_locks++;
+        queue_report(job, ERR_RECORD_NOT_HELD, "its lock has ended, so another worker may repeat it");
+    }
+    job->lock_lost = true;
+}
+
+static void report_failed_end(struct job *job, int error)
+{
+    /* A leader also answers so to the repetition of an acknowledgement that has counted. */
+    if (error == ERR_RECORD_NOT_HELD && job->end_is_repeated && !job->lock_lost && queue_flow_lock_is_valid(job)) {
+        return;
+    }
+    job->queue->totals.lost_locks += error == ERR_RECORD_NOT_HELD && !job->lock_lost && !job->is_overdue;
+    queue_report(job, error, "its acknowledgement has failed, so it may be repeated: %s", err_text(error));
+}
+
 void queue_job_settle(struct job *job, int error)
 {
     struct engine_queue *q = job->queue;
 
+    if (error != 0 && is_finished(job)) {
+        report_failed_end(job, error);
+    }
     if (job->outcome == JOB_ACCEPT || job->outcome == JOB_RELEASE || job->outcome == JOB_REJECT) {
         assert(q->unsettled > 0);
         q->unsettled--;
@@ -86,6 +114,7 @@ void queue_job_settle(struct job *job, int error)
     if (!job->replaced) {
         HASH_DEL(q->jobs, job);
     }
+    queue_results_drop(job, false);
     q->isolated -= job->isolation != 0;
     unlink_state(job);
     list_remove(&job->ack_link);
@@ -106,46 +135,135 @@ void queue_job_give_up(struct job *job)
     queue_job_enter(job, JOB_ENDED);
 }
 
-static void end_if_written(struct job *job)
+void queue_job_end_if_written(struct job *job)
 {
     if (job->state != JOB_WRITING || job->results > 0) {
         return;
     }
-    if (job->outcome == JOB_ACCEPT && job->result_failed && !MUTANT(ACCEPT_BEFORE_RESULT)) {
-        job->outcome = JOB_RELEASE;
+    if (job->outcome == JOB_ACCEPT) {
+        queue_results_count_acceptance(job);
+        if (job->instead_of_accept != JOB_OPEN && !MUTANT(ACCEPT_BEFORE_RESULT)) {
+            job->outcome = job->instead_of_accept;
+        }
     }
-    queue_job_enter(job, JOB_ENDED);
+    job->queue->totals.outcomes[job->outcome]++;
+    queue_job_enter(job, job->outcome == JOB_RETURN && job->ack.delay_ms > 0 ? JOB_DELAYED : JOB_ENDED);
 }
 
 void engine_queue_end(struct job *job, uint32_t type, const char *reason, uint32_t delay_ms)
 {
     assert(job->state == JOB_RUNNING);
     job->outcome = type;
+    if (type == JOB_RETURN && (!queue_job_has_stored_lock(job) || MUTANT(RETURN_COSTS_ATTEMPT))) {
+        job->outcome = JOB_RELEASE;
+    }
     job->ack.delay_ms = delay_ms;
     if (reason != NULL) {
         free(job->ack.reason);
         job->ack.reason = strndup(reason, JOB_REASON_MAX);
     }
-    job->queue->unsettled++;
+    if (type == JOB_REJECT) {
+        queue_results_drop(job, true);
+    }
+    job->queue->unsettled += job->outcome != JOB_RETURN;
     queue_flow_count_end(job->queue);
     queue_job_enter(job, JOB_WRITING);
-    end_if_written(job);
+    queue_job_end_if_written(job);
 }
 
-void engine_queue_result_done(struct job *job, const char *failure)
+/* ---- jobs that take too long ------------------------------------------------------------------------------------- */
+
+static bool has_reached_max_hold(const struct job *job)
 {
-    assert(job->results > 0);
-    job->results--;
-    job->result_failed = job->result_failed || failure != NULL;
-    if (failure != NULL && job->ack.reason == NULL) {
-        job->ack.reason = strndup(failure, JOB_REASON_MAX);
+    const struct engine_queue *q = job->queue;
+    uint64_t limit_ns = q->max_hold_ms > 0 ? q->max_hold_ms * NS_PER_MS : q->lock_ns / 2;
+
+    return q->now_ns - job->fetched_ns >= limit_ns;
+}
+
+static void check_overdue(struct job *job)
+{
+    if (job->queue->concurrency > 0 && !job->is_overdue && has_reached_max_hold(job)) {
+        job->is_overdue = true;
+        job->queue->totals.lost_locks += !job->lock_lost;
+        queue_report(job, ERR_TIMEOUT, "%s after max_hold_ms, so attempt %u fails when its lock expires",
+                     job->state == JOB_RUNNING ? "the handler has not ended it" : "its result is still not written",
+                     job->shown.attempt);
     }
-    end_if_written(job);
+}
+
+uint32_t queue_overdue_jobs(const struct engine_queue *q)
+{
+    uint32_t count = 0;
+
+    list_for_each (pos, &q->lists[JOB_RUNNING]) {
+        count += list_entry(pos, struct job, link)->is_overdue;
+    }
+    return count;
+}
+
+/* A new job gets its place in the table. It stays if the program has it, or until the response to its end. */
+static void replace(struct job *job)
+{
+    if (job->state < JOB_RUNNING || job->state == JOB_DELAYED ||
+        (job->state == JOB_ENDED && job->ack.type == JOB_OPEN)) {
+        queue_job_settle(job, ERR_UNKNOWN_OUTCOME);
+        return;
+    }
+    if (job->state != JOB_ENDED) {
+        queue_job_unpost(job);
+    }
+    HASH_DEL(job->queue->jobs, job);
+    job->replaced = true;
+}
+
+/* The program has ended a job after its record came again. If that finishes the record, the job takes over the
+ * later attempt's lock. Otherwise work that is merely slow would be repeated until no attempt is left. */
+static void end_replaced(struct job *job)
+{
+    struct engine_queue *q = job->queue;
+    struct job *later;
+
+    HASH_FIND(hh, q->jobs, &job->place, sizeof job->place, later);
+    if (!is_finished(job) || (later != NULL && later->state == JOB_ENDED)) {
+        queue_job_settle(job, ERR_RECORD_NOT_HELD);
+        return;
+    }
+    if (later != NULL) {
+        job->ack.lock = later->ack.lock;
+        job->ack.epoch = later->ack.epoch;
+        queue_job_move(job, later->node);
+        replace(later);
+    }
+    HASH_ADD(hh, q->jobs, place, sizeof job->place, job);
+    if (job->hh.tbl == NULL) {
+        queue_job_settle(job, ERR_NOMEM);
+        return;
+    }
+    job->replaced = false;
+    queue_job_post(job);
+}
+
+void queue_jobs_tick(struct engine_queue *q)
+{
+    for (int state = JOB_RUNNING; state < JOB_STATES; state++) {
+        list_for_each_safe (pos, &q->lists[state]) {
+            struct job *job = list_entry(pos, struct job, link);
+            if (state <= JOB_WRITING) {
+                check_overdue(job);
+            } else if (state == JOB_DELAYED && (q->stopping || has_reached_max_hold(job) ||
+                                                q->now_ns - job->since_ns >= job->ack.delay_ms * NS_PER_MS)) {
+                queue_job_enter(job, JOB_ENDED);
+            } else if (state == JOB_ENDED && job->replaced && job->ack.type == JOB_OPEN) {
+                end_replaced(job);
+            }
+        }
+    }
 }
 
 /* ---- the delivery ------------------------------------------------------------------------------------------------ */
 
-static const void *copy(uint8_t **at, const void *data, size_t size)
+const void *queue_copy(uint8_t **at, const void *data, size_t size)
 {
     *at += size;
     return data == NULL ? NULL : memcpy(*at - size, data, size);
@@ -169,13 +287,14 @@ static struct job *job_new(struct engine_queue *q, const char *topic, const stru
     }
     *job = (struct job){.queue = q, .place = *place, .fetched_ns = q->engine->now_ns, .size_bytes = size};
     list_init(&job->ack_link);
+    list_init(&job->kept);
     cairn__native__queue_ack__init(&job->ack);
     job->ack.offset = r->offset;
     job->ack.reason = NULL;
     at = job->bytes;
-    record.key = copy(&at, r->key, record.key_size);
-    record.value = copy(&at, r->value, record.value_size);
-    record.headers = copy(&at, r->headers, headers_size);
+    record.key = queue_copy(&at, r->key, record.key_size);
+    record.value = queue_copy(&at, r->value, record.value_size);
+    record.headers = queue_copy(&at, r->headers, headers_size);
     record.headers_end = at;
     job->shown = (struct cairn_job){
         .topic = memcpy(at, topic, strlen(topic) + 1), .partition = (int32_t)place->partition, .record = record};
@@ -189,15 +308,19 @@ static struct job *job_new(struct engine_queue *q, const char *topic, const stru
     return job;
 }
 
-/* The record is back for another attempt, before the response to the end of the previous one. */
-static void replace(struct job *job)
+/* The record of @job has come again. True: the program must get it as a new job. */
+static bool is_new_attempt(struct job *job)
 {
-    if (job->ack.type == JOB_OPEN) {
-        queue_job_settle(job, ERR_UNKNOWN_OUTCOME);
-    } else {
-        HASH_DEL(job->queue->jobs, job);
-        job->replaced = true;
+    if (job->state == JOB_ENDED) {
+        return !is_finished(job);
     }
+    if (job->state != JOB_RUNNING) {
+        return false;
+    }
+    check_overdue(job);
+    /* A call that hangs keeps its slot. Records that hang at every attempt must leave some for the others. */
+    return job->is_overdue && queue_overdue_jobs(job->queue) <= job->queue->concurrency / 2 &&
+           !MUTANT(HUNG_JOB_NOT_RETRIED);
 }
 
 /* If the record comes again while the program works on it or has finished it, the existing job gets the new lock. */
@@ -211,7 +334,7 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
 
     memcpy(place.topic_id, topic->id, sizeof place.topic_id);
     HASH_FIND(hh, q->jobs, &place, sizeof place, job);
-    if (job != NULL && job->state == JOB_ENDED && job->outcome != JOB_ACCEPT && job->outcome != JOB_REJECT) {
+    if (job != NULL && is_new_attempt(job)) {
         replace(job);
         job = NULL;
     }
@@ -237,5 +360,6 @@ void queue_job_receive(struct queue_node *node, const struct meta_topic *topic,
     job->ack.lock = result->lock;
     job->ack.epoch = result->epoch;
     job->lock_lost = false;
-    job->renewed_ns = q->engine->now_ns;
+    /* The response may have waited while the process was stopped. Only a stored lock can be returned at no cost. */
+    job->renewed_ns = queue_job_has_stored_lock(job) ? node->fetch_ns : q->now_ns;
 }

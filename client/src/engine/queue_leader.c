@@ -144,13 +144,15 @@ static void job_acknowledged(struct job *job, int error)
     if (!was_renewal) {
         if (!can_repeat(job, error)) {
             queue_job_settle(job, error);
+        } else {
+            job->end_is_repeated = true;
         }
         return;
     }
     if (error == 0 || !queue_job_has_stored_lock(job)) {
         job->renewed_ns = job->node->ack_ns;
     } else if (error == ERR_RECORD_NOT_HELD) {
-        job->lock_lost = true;
+        queue_job_lose_lock(job);
     }
     if (job->replaced) {
         queue_job_settle(job, ERR_RECORD_NOT_HELD);
@@ -214,7 +216,7 @@ static void answered(struct engine_call *call, int status, const struct frame *f
         status = m == NULL ? ERR_MALFORMED : 0;
     }
     q->host->lock(q->host);
-    q->now_ns = q->engine->now_ns;
+    engine_queue_set_time(q, q->engine->now_ns);
     queue_complain(q, status, q->group, call->text);
     if (call == node->acking) {
         acknowledge_done(node, m, status);
@@ -405,10 +407,11 @@ void queue_leader_work(struct queue_node *node, bool may_fetch)
     if (node->acking == NULL && !list_empty(&node->unsent)) {
         acknowledge(node);
     }
-    if (node->acking == NULL && q->closing && q->jobs == NULL && !node->closed) {
+    if (node->acking == NULL && q->closing && q->jobs == NULL && q->unsettled == 0 && !node->closed) {
         close_session(node);
     }
-    if (node->fetching == NULL && may_fetch && q->now_ns >= node->fetch_ns && queue_flow_room(node) > 0) {
+    if (node->fetching == NULL && may_fetch && !node->has_late_accept && q->now_ns >= node->fetch_ns &&
+        queue_flow_room(node) > 0) {
         fetch(node, queue_flow_room(node));
     }
 }
@@ -442,6 +445,7 @@ static void follow_leader(struct job *job)
         meta_topic_refresh(q->engine, job->topic);
     }
     if (node != NULL && node != job->node && (job->ack.type == JOB_OPEN || is_slow)) {
+        job->end_is_repeated = job->state == JOB_ENDED;
         queue_job_move(job, node);
         queue_job_post(job);
     }
@@ -473,6 +477,9 @@ static void tick_job(struct job *job)
     if (queue_job_has_stored_lock(job)) {
         follow_leader(job);
     }
+    if (job->is_overdue && job->outcome == JOB_ACCEPT) {
+        job->node->has_late_accept = true;
+    }
     if (job->state == JOB_ENDED || job->state == JOB_ANNOUNCED || needs_renewal(job)) {
         queue_job_post(job);
     }
@@ -483,16 +490,21 @@ void queue_leaders_tick(struct engine_queue *q)
     struct job *job;
     struct job *next;
 
+    q->reaches_leader = false;
     for (size_t i = 0; i < q->parts.count; i++) {
         const struct meta_node *leader = meta_leader(q->engine, q->parts.items[i].topic, q->parts.items[i].partition);
         struct queue_node *node = leader == NULL ? NULL : node_of(q, leader->id);
         if (node != NULL && (!is_connected(node) || (node->fetching != NULL && q->now_ns - node->fetch_ns > SLOW_NS))) {
             meta_topic_refresh(q->engine, q->parts.items[i].topic);
         }
+        q->reaches_leader = q->reaches_leader || (node != NULL && is_connected(node));
         const char *refusal = node != NULL && !is_connected(node) ? login_refusal(q->engine, leader) : NULL;
         if (refusal != NULL) {
             queue_complain(q, ERR_AUTHENTICATION, q->parts.items[i].topic->name, refusal);
         }
+    }
+    for (struct queue_node *node = q->nodes; node != NULL; node = node->next) {
+        node->has_late_accept = false;
     }
     HASH_ITER (hh, q->jobs, job, next) {
         tick_job(job);

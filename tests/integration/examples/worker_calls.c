@@ -1,13 +1,18 @@
 /* What <cairn/worker.h> promises, against a real cluster. worker.py prepares the topic "work" with JOBS records of
  * different keys, and checks the results and dead letters.  worker_calls HOST:PORT */
 #undef NDEBUG
+#undef _POSIX_C_SOURCE
+#define _POSIX_C_SOURCE 200809L
 #include <assert.h>
 #include <cairn/cairn.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
+#include <spawn.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/wait.h>
 
 #define JOBS 40
 #define WAIT_MS 100000
@@ -19,6 +24,7 @@ static struct cairn_worker *worker;
 static struct cairn_error error;
 static atomic_int calls;
 static atomic_int version_warnings;
+static atomic_int job_reports;
 static struct cairn_job *held[JOBS];
 static pthread_t main_thread;
 
@@ -105,7 +111,7 @@ static void an_event_loop_ends_its_jobs_later(void)
     expect(calls, 6);
 }
 
-/* The result of record 0 is refused at once, and that of record 1 by the node. Both get two attempts. */
+/* The result of record 0 is refused at once, and that of record 1 by the node. Neither is tried again. */
 static void send_result(void *arg, struct cairn_job *job)
 {
     static const char large[5000];
@@ -123,7 +129,7 @@ static void send_result(void *arg, struct cairn_job *job)
     expect(cairn_job_send(job, &result), job->record.offset == 0 ? CAIRN_ERR_INVALID : 0);
     (void)poll(NULL, 0, 20);
     cairn_job_accept(job);
-    if (++calls == JOBS + 2) {
+    if (++calls == JOBS) {
         cairn_worker_stop(worker);
     }
 }
@@ -131,6 +137,113 @@ static void send_result(void *arg, struct cairn_job *job)
 static void threads_send_results(void)
 {
     expect(open_worker("results", send_result, OPTIONS("concurrency", "8", "max_block_ms", "100000")), 0);
+    expect(cairn_worker_run(worker, &error), 0);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+    assert(job_reports >= 2);
+}
+
+static void await_stat(enum cairn_worker_stat stat, int64_t value)
+{
+    for (int ms = 0; ms < WAIT_MS && cairn_worker_stat(worker, stat) != value; ms += 10) {
+        (void)poll(NULL, 0, 10);
+    }
+    expect((int)cairn_worker_stat(worker, stat), (int)value);
+}
+
+/* Record 0 names a topic that will never exist. */
+static void send_to_missing_topic(void *arg, struct cairn_job *job)
+{
+    struct cairn_message result = {.topic = job->record.offset == 0 ? "never" : "created"};
+    int rv = job->record.offset <= 1 ? cairn_job_send(job, &result) : 0;
+
+    (void)arg;
+    calls++;
+    if (rv == CAIRN_ERR_UNKNOWN_TOPIC && job->record.offset == 0) {
+        cairn_job_reject(job, "there is no such merchant");
+    } else {
+        cairn_job_accept(job);
+    }
+}
+
+static void a_missing_topic_for_results_stops_the_worker(void)
+{
+    struct cairn_topic_spec created = {.name = "created", .partitions = 1};
+    struct cairn_error why;
+
+    expect(open_worker("missing", send_to_missing_topic, OPTIONS("concurrency", "1")), 0);
+    await_stat(CAIRN_WORKER_REJECTED_TOTAL, 1);
+    await_stat(CAIRN_WORKER_WRITING_JOBS, 1);
+    expect(cairn_worker_state(worker, &why), CAIRN_WORKER_RESULTS_FAILING);
+    assert(why.code == CAIRN_ERR_UNKNOWN_TOPIC && strstr(why.text, "created") != NULL);
+    expect(calls, 2);
+    expect(cairn_admin_create_topic(client, &created, WAIT_MS, &error), 0);
+    await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS - 1);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+/* The group allows two attempts, and the first record is returned three times. */
+static void break_circuit(void *arg, struct cairn_job *job)
+{
+    (void)arg;
+    assert(job->attempt == 1);
+    if (job->record.offset == 0 && calls++ < 3) {
+        cairn_worker_pause(worker, CAIRN_UNTIL_RESUMED);
+        cairn_worker_pause(worker, 1);
+        cairn_job_return(job, 0);
+    } else {
+        cairn_job_accept(job);
+    }
+}
+
+static void a_paused_worker_returns_jobs_and_counts_them(void)
+{
+    int stats = 0;
+
+    expect(open_worker("paused", break_circuit, OPTIONS("concurrency", "1")), 0);
+    for (int returned = 1; returned <= 3; returned++) {
+        await_stat(CAIRN_WORKER_RETURNED_TOTAL, returned);
+        (void)poll(NULL, 0, 150);
+        expect(cairn_worker_state(worker, NULL), CAIRN_WORKER_PAUSED);
+        expect(calls, returned);
+        cairn_worker_resume(worker);
+    }
+    await_stat(CAIRN_WORKER_ACCEPTED_TOTAL, JOBS);
+    for (; cairn_worker_stat_name(stats) != NULL; stats++) {
+        assert(cairn_worker_stat(worker, stats) >= 0);
+    }
+    expect(stats, CAIRN_WORKER_LOST_LOCKS_TOTAL + 1);
+    assert(cairn_worker_stat(worker, stats) == -1 && cairn_worker_stat(NULL, 0) == -1);
+    cairn_worker_stop(worker);
+    expect(cairn_worker_state(worker, NULL), CAIRN_WORKER_STOPPING);
+    expect(cairn_worker_close(worker, WAIT_MS), 0);
+}
+
+/* With the lines that the header shows. */
+static void run_helper(void *arg, struct cairn_job *job)
+{
+    char *words[] = {(char[]){"sleep"}, (char[]){"100"}, NULL};
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    pid_t pid;
+    int status;
+
+    (void)arg;
+    sigemptyset(&none);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    expect(posix_spawnp(&pid, words[0], NULL, &attributes, words, (char *[]){NULL}), 0);
+    posix_spawnattr_destroy(&attributes);
+    expect(kill(pid, SIGTERM), 0);
+    expect(waitpid(pid, &status, 0), pid);
+    assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
+    cairn_job_accept(job);
+    cairn_worker_stop(worker);
+}
+
+static void a_program_that_a_handler_starts_can_be_terminated(void)
+{
+    expect(open_worker("helper", run_helper, OPTIONS("concurrency", "1")), 0);
     expect(cairn_worker_run(worker, &error), 0);
     expect(cairn_worker_close(worker, WAIT_MS), 0);
 }
@@ -198,6 +311,8 @@ static void on_event(void *arg, const struct cairn_event *event)
 {
     (void)arg;
     version_warnings += event->kind == CAIRN_EVENT_GROUP_TROUBLE && event->code == CAIRN_ERR_VERSION;
+    job_reports += event->kind == CAIRN_EVENT_JOB_TROUBLE && strcmp(event->group, "results") == 0 &&
+                   strstr(event->text, "topic work partition 0 offset ") != NULL;
 }
 
 int main(int argc, char **argv)
@@ -213,6 +328,9 @@ int main(int argc, char **argv)
     a_queue_begins_with_all_jobs_that_it_may_hold();
     if (version_warnings == 0) {
         prefetched_jobs_of_a_queue_keep_their_attempts();
+        a_missing_topic_for_results_stops_the_worker();
+        a_paused_worker_returns_jobs_and_counts_them();
+        a_program_that_a_handler_starts_can_be_terminated();
     }
     expect(cairn_client_close(client), 0);
     printf("%d workers warned of the version\n", version_warnings);

@@ -205,6 +205,7 @@ static void io_event(struct client_io *io, const struct engine_event *event)
         break;
     case ENGINE_GROUP_TROUBLE:
     case ENGINE_TOPIC_MISSING:
+    case ENGINE_JOB_TROUBLE:
         assert(event->name[0] != '\0' && event->code != 0);
         break;
     }

@@ -101,7 +101,7 @@ static void take(struct real_queue *m)
     uint64_t most = real_draw(m->driver.env, 1, TAKEN_MAX);
 
     for (m->count = 0; m->count < most; m->count++) {
-        struct job *job = engine_queue_take(&m->queue);
+        struct job *job = engine_queue_take(&m->queue, env_now_ns(m->driver.env));
         if (job == NULL) {
             break;
         }

@@ -102,7 +102,8 @@ cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cair
 cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
 cairn_test(sim_harm SOURCES service/sim_harm.c LIBS queue_calls)
 cairn_test(sim_worker LIBS queue_calls
-    SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c)
+    SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c
+            ../../sim/libcairn/real_client_results.c)
 cairn_test(test_auto_rebalance SOURCES service/test_auto_rebalance.c LIBS cairn_test_door)
 cairn_test(test_node_threads SOURCES test_node_threads.c LIBS cairn_node)
 cairn_test(test_locks SOURCES test_locks.c castle.c LIBS cairn_sim_launcher)

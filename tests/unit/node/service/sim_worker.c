@@ -140,6 +140,7 @@ static void planned_changes_repeat_nothing(void **state)
     }
     assert_in_range(ledger.paid, 1000, ledger.expected - 1);
     finish_within(LIMIT_MS);
+    assert_int_equal(ledger.reports, 0);
 }
 
 static void a_long_job_outlasts_its_lock_duration_and_its_leaders(void **state)
@@ -379,6 +380,233 @@ static void no_lock_is_stored_before_the_upgrade_is_finalized(void **state)
     assert_int_equal(queue_start(leader_queue()), KEYS);
 }
 
+/* ---- results, pauses and jobs that hang -------------------------------------------------------------------------- */
+
+/* Returns the node that leads the topic for results. */
+static unsigned send_results(uint32_t replicas, uint32_t size_bytes)
+{
+    struct uuid results;
+
+    assert_int_equal(door_create_topic(&d, "r", 1, replicas, &results), 0);
+    set_topic_config("r", "max.message.bytes", "2000");
+    for (uint32_t i = 0; i < PARTITIONS * OFFSETS_MAX; i++) {
+        ledger.payments[i % PARTITIONS][i / PARTITIONS].result_bytes = size_bytes;
+    }
+    return door_leader(&d, &results, 0);
+}
+
+static void assert_reported(int code, const char *text)
+{
+    assert_int_equal(ledger.report.code, code);
+    assert_non_null(strstr(ledger.report.text, "the job at topic t partition "));
+    assert_non_null(strstr(ledger.report.text, text));
+}
+
+static bool is_done(void *unused)
+{
+    return queue_start(leader_queue()) == ledger.offsets;
+}
+
+/* The ledger fails if any payment is repeated. */
+static void finish_partition(void)
+{
+    finish_within(LIMIT_MS);
+    assert_true(door_until(&d, is_done, NULL, LIMIT_MS));
+}
+
+static void results_without_a_leader_stop_the_worker_for_longer_than_its_locks(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "5000");
+    create_backlog(PARTITIONS, 3, 10); /* with more keys than the bound on jobs */
+    unsigned leader = send_results(1, 10);
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 20000);
+    run_until_set(&ledger.payments[0][30].running);
+    int64_t written = worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL);
+
+    sim_node_kill(d.nodes[leader - 1].machine, SIM_END_KILL);
+    door_run(&d, 15000);
+    assert_reported(ERR_TIMEOUT, "no job begins until its result can be written: send to r: ");
+    door_run(&d, 45000);
+    assert_in_range(ledger.calls, written, written + 2 * CONCURRENCY);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_RESULTS_FAILING);
+    assert_in_range(worker_stat(&workers[0], CAIRN_WORKER_OLDEST_JOB_MS), 55000, 61000);
+    door_start(&d, leader);
+    finish_partition();
+}
+
+static bool has_more_jobs_than_concurrency(void *worker)
+{
+    return worker_stat(worker, CAIRN_WORKER_RUNNING_JOBS) + worker_stat(worker, CAIRN_WORKER_WRITING_JOBS) >
+           CONCURRENCY;
+}
+
+static void jobs_begin_while_prompt_results_are_written(void **state)
+{
+    create_backlog(1, 3, 10);
+    send_results(3, 10);
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_more_jobs_than_concurrency, &workers[0], LIMIT_MS));
+    finish_partition();
+}
+
+static void refused_results_wait_and_no_other_job_begins(void **state)
+{
+    create_backlog(1, 3, 3);
+    send_results(3, 10);
+    for (unsigned offset = 1; offset < KEYS; offset++) {
+        ledger.payments[0][offset].failures = 1; /* so slots are free, and jobs are ready */
+        ledger.payments[0][offset].duration_ms = 2000;
+    }
+    ledger.refusal = ERR_TOPIC_FORBIDDEN;
+    worker_start(&workers[0]);
+    door_run(&d, 40000);
+    assert_int_equal(ledger.calls, CONCURRENCY);
+    assert_int_equal(ledger.reports, 1);
+    assert_reported(ERR_TOPIC_FORBIDDEN, "offset 0: no job begins");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WRITING_JOBS), 1);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_WAITING_JOBS), 0);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_FAILED_RESULTS_TOTAL), 1);
+    ledger.refusal = 0;
+    finish_partition();
+}
+
+static void results_outlast_an_outage_of_the_cluster(void **state)
+{
+    create_backlog(1, 3, 10);
+    send_results(3, 10);
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][30].running);
+    for (unsigned id = 1; id <= d.n; id++) {
+        sim_node_kill(d.nodes[id - 1].machine, SIM_END_KILL);
+    }
+    door_run(&d, 40000);
+    for (unsigned id = 1; id <= d.n; id++) {
+        door_start(&d, id);
+    }
+    finish_partition();
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RELEASED_TOTAL), 0);
+}
+
+static void an_invalid_result_rejects_only_its_own_job(void **state)
+{
+    create_backlog(1, 3, 3);
+    send_results(3, 300); /* a batch of these is too large as well */
+    for (unsigned offset = 0; offset < ledger.offsets; offset++) {
+        ledger.payments[0][offset].duration_ms = GATEWAY_MS;
+    }
+    ledger.payments[0][KEYS + 2].result_bytes = 5000;
+    worker_start(&workers[0]);
+    finish_partition();
+    assert_int_equal(ledger.reports, 1);
+    assert_reported(ERR_BATCH_TOO_BIG, "offset 14: its result has failed, so it is rejected");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_REJECTED_TOTAL), 1);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_ACCEPTED_TOTAL), ledger.expected - 1);
+}
+
+static bool has_failing_results(void *worker)
+{
+    return worker_state(worker) == CAIRN_WORKER_RESULTS_FAILING;
+}
+
+static void only_invalid_results_slow_the_worker_down(void **state)
+{
+    create_backlog(1, 3, 20);
+    send_results(3, 5000);
+    worker_start(&workers[0]);
+    assert_true(door_until(&d, has_failing_results, &workers[0], LIMIT_MS));
+    uint32_t calls = ledger.calls;
+
+    door_run(&d, 10000);
+    assert_in_range(ledger.calls - calls, 5, 10);
+    set_topic_config("r", "max.message.bytes", "100000");
+    finish_within(20000);
+}
+
+static void a_frozen_worker_begins_no_job_that_it_has_prefetched(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "3000");
+    create_backlog(1, 3, 30);
+    ledger.attempts_may_be_lost = true;
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][30].running);
+    while (worker_stat(&workers[0], CAIRN_WORKER_WAITING_JOBS) == 0) {
+        door_run(&d, 5);
+    }
+    worker_freeze(&workers[0], 20000);
+    worker_start(&workers[1]);
+    door_run(&d, 21000);
+    assert_reported(ERR_RECORD_NOT_HELD, "may be repeated");
+    assert_in_range(worker_stat(&workers[0], CAIRN_WORKER_LOST_LOCKS_TOTAL), 1, 2 * CONCURRENCY);
+    finish_partition();
+}
+
+static void start_with_short_hold(void)
+{
+    set_config("group.g.share.record.lock.duration.ms", "2000");
+    create_backlog(1, 3, 1);
+    worker_start(&workers[0]);
+    worker_set_max_hold(&workers[0], 3000);
+}
+
+static void a_job_that_hangs_is_reported_and_called_again(void **state)
+{
+    ledger.payments[0][0].hangs = 2;
+    start_with_short_hold();
+    finish_partition();
+    assert_int_equal(ledger.payments[0][0].calls, 3);
+    assert_int_equal(ledger.reports, 2);
+    assert_reported(ERR_TIMEOUT, "offset 0: the handler has not ended it after max_hold_ms, so attempt 2 fails");
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_OVERDUE_JOBS), 2);
+}
+
+static void a_record_that_always_hangs_leaves_slots_for_others(void **state)
+{
+    set_config("group.g.share.delivery.count.limit", "10");
+    ledger.payments[0][0].hangs = UINT32_MAX;
+    start_with_short_hold();
+    run_until_set(&ledger.payments[0][0].running);
+    assert_true(door_until(&d, is_done, NULL, LIMIT_MS));
+    assert_int_equal(ledger.payments[0][0].calls, CONCURRENCY / 2 + 1);
+}
+
+static void the_late_acceptance_of_a_slow_job_ends_its_retries(void **state)
+{
+    ledger.payments[0][0].duration_ms = 6000;
+    start_with_short_hold();
+    finish_partition();
+    assert_int_equal(ledger.payments[0][0].calls, 2);
+}
+
+static void a_circuit_breaker_uses_no_attempts(void **state)
+{
+    create_backlog(1, 3, 3);
+    ledger.gateway_down_ms = 5000;
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][0].running);
+    door_run(&d, 3000);
+    assert_int_equal(worker_state(&workers[0]), CAIRN_WORKER_PAUSED);
+    assert_int_equal(leader_queue()->counts[QUEUE_LOCKED], 0);
+    door_run(&d, 37000);
+    assert_in_range(ledger.calls, (ATTEMPTS + 1) * CONCURRENCY, 8 * CONCURRENCY);
+    ledger.gateway_down_ms = 0;
+    finish_within(8000);
+    assert_int_equal(ledger.reports, 0);
+}
+
+static void a_returned_job_waits_for_its_delay_without_a_slot(void **state)
+{
+    set_config("group.g.share.record.lock.duration.ms", "2000");
+    create_backlog(1, 3, 1);
+    ledger.return_delay_ms = 10000;
+    worker_start(&workers[0]);
+    run_until_set(&ledger.payments[0][0].running);
+    door_run(&d, 9000);
+    assert_int_equal(ledger.calls, KEYS);
+    assert_int_equal(worker_stat(&workers[0], CAIRN_WORKER_RETURNED_TOTAL), KEYS);
+    finish_within(4000);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_current, teardown)
 
 /* sim_worker [SEED TEST] */
@@ -399,6 +627,18 @@ int main(int argc, char **argv)
         TEST(a_job_that_hangs_runs_out_of_attempts),
         TEST(an_acceptance_counts_after_its_lock_has_ended),
         TEST(an_acceptance_from_before_a_reset_does_not_count),
+        TEST(results_without_a_leader_stop_the_worker_for_longer_than_its_locks),
+        TEST(jobs_begin_while_prompt_results_are_written),
+        TEST(refused_results_wait_and_no_other_job_begins),
+        TEST(results_outlast_an_outage_of_the_cluster),
+        TEST(an_invalid_result_rejects_only_its_own_job),
+        TEST(only_invalid_results_slow_the_worker_down),
+        TEST(a_frozen_worker_begins_no_job_that_it_has_prefetched),
+        TEST(a_job_that_hangs_is_reported_and_called_again),
+        TEST(a_record_that_always_hangs_leaves_slots_for_others),
+        TEST(the_late_acceptance_of_a_slow_job_ends_its_retries),
+        TEST(a_circuit_breaker_uses_no_attempts),
+        TEST(a_returned_job_waits_for_its_delay_without_a_slot),
         cmocka_unit_test_teardown(no_lock_is_stored_before_the_upgrade_is_finalized, teardown),
     };
 
