@@ -1,10 +1,14 @@
 /* A worker that uses libcairn's queue: it takes a few jobs, holds them for a while, ends them and flushes. Now and then
- * it closes the queue with jobs still open, and opens another. The clerk's oracle judges what it is told. */
+ * it closes the queue with jobs still open, and opens another. While faults go on, it also returns jobs, pauses, is
+ * frozen, crashes on some records, and has its results refused. The clerk's oracle judges what it is told. */
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "client/src/engine/conn.h"
 #include "client/src/engine/queue.h"
 #include "tests/sim/libcairn/real_client.h"
+#include "tests/sim/libcairn/real_client_results.h"
 #include "tests/sim/workload/clerk.h"
 
 #define TAKEN_MAX 4
@@ -21,6 +25,10 @@ struct real_queue {
     struct real_driver driver;
     struct consumer_host host;
     struct engine_queue queue;
+    struct real_results results;
+    uint64_t refused_until_ns;
+    int64_t releases; /* that the program has asked this queue for */
+    bool has_thawed;  /* after a freeze that was longer than its locks, and the engine has had no turn since */
     struct clerk_books *books;
     enum worker_state state;
     uint64_t until_ns;
@@ -91,7 +99,47 @@ static void open_queue(struct real_queue *m)
     m->queue.max_hold_ms = real_draw(m->driver.env, 0, 3) == 0 ? 100 : m->queue.max_hold_ms;
     m->queue.concurrency = (uint32_t)real_draw(m->driver.env, 0, 1) * TAKEN_MAX; /* as a queue, or as a worker */
     engine_queue_start(&m->driver.engine, &m->queue);
+    m->releases = 0;
+    real_results_open(&m->results, &m->driver, &m->queue);
     m->state = WORKER_TAKING;
+}
+
+static void close_queue(struct real_queue *m)
+{
+    real_results_close(&m->results);
+    engine_queue_stop(&m->driver.engine, &m->queue);
+    m->state = WORKER_CLOSED;
+}
+
+static bool happens(struct real_queue *m, uint64_t once_in)
+{
+    return m->books->w->healed_ns == 0 && real_draw(m->driver.env, 1, once_in) == 1;
+}
+
+/* It keeps its member id, or each crash would leave partitions with a dead member until the run is over. */
+static void crash(struct real_queue *m)
+{
+    char member[sizeof m->queue.member];
+
+    memcpy(member, m->queue.member, sizeof member);
+    close_queue(m);
+    list_for_each_safe (pos, &m->driver.engine.conns) {
+        conn_drop(list_entry(pos, struct conn, link), ERR_CLOSED);
+    }
+    open_queue(m);
+    memcpy(m->queue.member, member, sizeof member);
+}
+
+/* The bound on repeats. A job whose work is done is never released because of its results, so only the end of its lock
+ * can repeat it. No other job begins while they are refused, so that affects at most the jobs that were running. */
+static void check_repeats(const struct real_queue *m)
+{
+    if (m->queue.totals.outcomes[JOB_RELEASE] > m->releases) {
+        oracle_violation(m->books->w->oracle, "queues: libcairn releases a job that its program has finished");
+    }
+    if (m->results.is_refused && engine_queue_can_take(&m->queue)) {
+        oracle_violation(m->books->w->oracle, "queues: libcairn would begin a job while its results are refused");
+    }
 }
 
 /* While faults go on, some jobs take longer than their locks last without renewal. */
@@ -105,10 +153,43 @@ static void take(struct real_queue *m)
         if (job == NULL) {
             break;
         }
+        if (m->has_thawed && job->ack.lock != 0) {
+            oracle_violation(m->books->w->oracle, "queues: libcairn begins a job whose lock has expired");
+        }
+        struct clerk_job *booked = &m->books->jobs[number_of(m, job)];
+        if (booked->failing > m->books->attempts && happens(m, 2)) {
+            booked->reject_sent = true; /* its crashes may make it a dead letter early */
+            crash(m);
+            return;
+        }
         m->taken[m->count] = (struct taken){.job = job, .n = number_of(m, job), .attempt = job->shown.attempt};
         m->until_ns = now_ns(m) + real_draw(m->driver.env, 0, slow ? 700 : 10) * SIM_MS;
         m->state = WORKER_HOLDING;
     }
+}
+
+static void end_job(struct real_queue *m, struct taken *t)
+{
+    bool has_results = m->books->has_results && m->queue.concurrency > 0;
+
+    if (happens(m, 16)) {
+        t->type = JOB_RETURN;
+        m->releases += t->job->ack.lock == 0;
+        m->queue.paused_until_ns = m->queue.now_ns + real_draw(m->driver.env, 0, 200) * SIM_MS;
+        engine_queue_end(t->job, JOB_RETURN, NULL, (uint32_t)real_draw(m->driver.env, 0, 1) * 100);
+        return;
+    }
+    t->type = clerk_decide(m->books, t->n, t->attempt);
+    if (has_results && t->type == JOB_REJECT) {
+        real_results_send(&m->results, t->job, "", 1); /* an invalid result must have the same effect */
+        engine_queue_end(t->job, JOB_ACCEPT, NULL, 0);
+        return;
+    }
+    m->releases += t->type == JOB_RELEASE;
+    for (uint64_t i = has_results ? real_draw(m->driver.env, 0, 2) : 0; i > 0; i--) {
+        real_results_send(&m->results, t->job, CLERK_RESULTS, 10);
+    }
+    engine_queue_end(t->job, t->type, "failed", 0);
 }
 
 static void end(struct real_queue *m)
@@ -120,9 +201,11 @@ static void end(struct real_queue *m)
         m->state = WORKER_CLOSING;
         return;
     }
+    if (happens(m, 8)) {
+        m->refused_until_ns = now_ns(m) + real_draw(m->driver.env, 0, 1500) * SIM_MS;
+    }
     for (struct taken *t = m->taken; t < m->taken + m->count; t++) {
-        t->type = clerk_decide(m->books, t->n, t->attempt);
-        engine_queue_end(t->job, t->type, "failed", 0);
+        end_job(m, t);
         w->on_change(w, m->books->groups[t->n / CLERK_OFFSETS]);
     }
     m->ended_ns = now_ns(m);
@@ -133,25 +216,51 @@ static void flush(struct real_queue *m)
 {
     if (engine_queue_flushed(&m->queue) == 0) {
         for (const struct taken *t = m->taken; t < m->taken + m->count; t++) {
-            clerk_confirmed(m->books, t->n, t->type, t->attempt, m->ended_ns);
+            if (t->type != JOB_RETURN) {
+                clerk_confirmed(m->books, t->n, t->type, t->attempt, m->ended_ns);
+            }
         }
     }
     m->state = WORKER_TAKING;
 }
 
+/* True: the process is frozen. */
+static bool freeze(struct real_queue *m)
+{
+    uint64_t own_ns = env_now_ns(m->driver.env);
+
+    if (m->state == WORKER_TAKING && !m->has_thawed && m->queue.counts[JOB_READY] > 0 && m->queue.lock_ns < NS_PER_S &&
+        happens(m, 16)) {
+        m->driver.frozen_ns = own_ns + 2 * m->queue.lock_ns;
+        m->has_thawed = true;
+    }
+    return own_ns < m->driver.frozen_ns;
+}
+
 void real_queue_tick(struct real_queue *m)
 {
+    struct cairn_error report;
+
+    if (freeze(m)) {
+        return;
+    }
+    m->results.refusal = now_ns(m) < m->refused_until_ns ? ERR_TOPIC_FORBIDDEN : 0;
+    if (m->state != WORKER_CLOSED) {
+        check_repeats(m);
+        while (engine_queue_take_report(&m->queue, &report)) {
+            oracle_trace(m->books->w->oracle, "libcairn: %s", report.text);
+        }
+    }
     if (m->state == WORKER_CLOSED) {
         open_queue(m);
     } else if (m->state == WORKER_TAKING) {
         take(m);
     } else if (m->state == WORKER_HOLDING && now_ns(m) >= m->until_ns) {
         end(m);
-    } else if (m->state == WORKER_FLUSHING && m->queue.unsettled == 0) {
+    } else if (m->state == WORKER_FLUSHING && m->queue.unsettled == 0 && m->queue.counts[JOB_WRITING] == 0) {
         flush(m);
     } else if (m->state == WORKER_CLOSING && m->queue.closed) {
-        engine_queue_stop(&m->driver.engine, &m->queue);
-        m->state = WORKER_CLOSED;
+        close_queue(m);
     }
 }
 
@@ -162,6 +271,12 @@ static void no_lock(struct consumer_host *host)
 
 static void after_turn(struct real_driver *d)
 {
+    struct real_queue *m = container_of(d, struct real_queue, driver);
+
+    m->has_thawed = false;
+    if (m->state != WORKER_CLOSED) {
+        engine_queue_check(&m->queue);
+    }
 }
 
 struct real_queue *real_queue_new(struct env *env, struct clerk_books *b)
@@ -177,8 +292,9 @@ struct real_queue *real_queue_new(struct env *env, struct clerk_books *b)
 
 void real_queue_abandon(struct real_queue *m)
 {
+    m->driver.dead = true;
     if (m->state != WORKER_CLOSED) {
-        engine_queue_stop(&m->driver.engine, &m->queue);
+        close_queue(m);
     }
     real_driver_abandon(&m->driver);
     free(m);

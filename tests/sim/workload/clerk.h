@@ -12,6 +12,7 @@
 #define CLERK_OFFSETS 40 /* in each; record n is in partition n / CLERK_OFFSETS */
 #define CLERK_JOBS (CLERK_PARTITIONS * CLERK_OFFSETS)
 #define CLERK_FAILURES 12
+#define CLERK_RESULTS "results"
 
 /* Times are the world's; 0: not yet. */
 struct clerk_job {
@@ -38,6 +39,7 @@ struct clerk_failure {
 
 struct clerk_books {
     struct workload *w;
+    bool has_results; /* libcairn's workers write to CLERK_RESULTS */
     uint32_t attempts, backoff_ms, backoff_max_ms;
     uint64_t groups[CLERK_PARTITIONS]; /* the Raft groups of "jobs" */
     uint64_t letters_group, failed_group; /* those of "dlq.s" and "o.failed"; 0: not known yet */

@@ -158,6 +158,11 @@ static void set_up(struct hand *h)
             return;
         }
     }
+    if (h->clerk->books.has_results && metadata_fsm_topic_named(metadata_of(h->clerk, 0), CLERK_RESULTS) == NULL) {
+        int rv = client_create_topic(h->net, CLERK_RESULTS, 1, allow, 0, on_answer, h);
+        h->kind = rv == 0 ? &cairn__native__create_topic_response__descriptor : NULL;
+        return;
+    }
     for (unsigned i = 0; i < h->clerk->fleet->n; i++) {
         if (cluster_config_named(metadata_of(h->clerk, i), CLUSTER_CONFIG_QUEUE_RETRIES, "s") == NULL) {
             configure(h);
@@ -469,6 +474,7 @@ static void *start(struct env *env, struct workload *w)
     assert(c != NULL);
     c->fleet = container_of(w, struct fleet, workload);
     c->books.w = w;
+    c->books.has_results = c->fleet->params->libcairn && !w->mixed;
     c->books.attempts = outage ? 24 : 4;
     c->books.backoff_ms = outage ? 1000 : 60;
     c->books.backoff_max_ms = outage ? 300000 : 200;
