@@ -53,6 +53,7 @@ if(CAIRN_EXAMPLES)
 endif()
 
 add_executable(worker_calls examples/worker_calls.c)
+add_executable(worker_service examples/worker_service.c)
 add_custom_command(OUTPUT ${examples}/manual_worker.c DEPENDS ${c_page} VERBATIM
     COMMAND sed -n -e "/^#include/,$!d" -e "/^```$/q" -e "w ${examples}/manual_worker.c" ${c_page})
 add_executable(manual_worker ${examples}/manual_worker.c)
@@ -61,7 +62,7 @@ foreach(program manual_worker header_worker header_queue)
     target_sources(${program} PRIVATE examples/slow_jobs.c)
     target_link_options(${program} PRIVATE LINKER:--wrap=cairn_job_accept)
 endforeach()
-list(APPEND example_programs manual_worker worker_calls)
+list(APPEND example_programs manual_worker worker_calls worker_service)
 
 foreach(program ${example_programs})
     target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
@@ -101,6 +102,8 @@ scenarios(sanitized kill_leader_two_shards bad_input schema_limits config_errors
           client_addresses jwks_https io_threads io_threads_small_requests io_threads_delegated_two_shards shards_auto
           roles)
 scenarios(sanitized worker_calls worker_documented worker_ledger)
+scenarios(sanitized worker_refusals)
+scenarios(full worker_outages)
 cairn_label(threads integration_io_threads_delegated_two_shards integration_worker_calls)
 scenarios("" monitoring group_status hot_key cross_rack_bytes follower_fails failure_detection mirror_readiness
           client_certificates jwks_url listener_addresses name_servers backup_clone mirror_commands mirror_credentials
