@@ -23,6 +23,8 @@ enum step {
     STEP_SEARCH_FIRST /* the key was first used with other parameters */
 };
 
+static void run(struct job *job);
+
 static bool is_refund(const struct job *job)
 {
     return same(job->event->type, "payment.refund_requested");
@@ -63,7 +65,7 @@ static void try_again(struct job *job, const struct reply *reply)
 {
     if (reply->status == 409 || reply->status == 429 || throttle_in_outage()) {
         /* This is not the payment's fault, so it can wait for any time. */
-        job_wait(job, reply->retry_after_ms > 0 ? reply->retry_after_ms : setting_number("retry-ms"));
+        job_return(job, reply->retry_after_ms > 0 ? reply->retry_after_ms : setting_number("retry-ms"));
     } else if (!job->last) {
         job_failed(job, "the gateway has failed", reply->retry_after_ms);
     } else {
@@ -80,12 +82,12 @@ static void on_sent(void *arg, const struct reply *reply)
         result_publish(reply->body, &job->event->trace, job_written, job);
     } else if (same(text_of(reply->body, "type"), "idempotency_error")) { /* Stripe sends it with 400 */
         job->step = STEP_SEARCH_FIRST;
-        job_wait(job, 0);
+        run(job);
     } else if (reply->status == 400) {
         give_up(job, text_of(reply->body, "error"));
     } else if (reply->status == 500 && job->key_number < job->attempt) { /* each attempt may go one key further */
         job->step = ++job->key_failures >= KEY_FAILURES_MAX ? STEP_SEARCH : STEP_SEND;
-        job_wait(job, 0);
+        run(job);
     } else {
         try_again(job, reply);
     }
@@ -177,10 +179,10 @@ static void on_charge_searched(void *arg, const struct reply *reply)
         try_again(job, reply);
     } else if (same(status, "pending")) {
         say("%s: the refund waits for the outcome of the charge", job->event->correlation_id);
-        job_wait(job, 10 * setting_number("retry-ms"));
+        job_return(job, 10 * setting_number("retry-ms"));
     } else if (same(status, "succeeded")) {
         job->step = STEP_SEND;
-        job_wait(job, 0);
+        run(job);
     } else {
         give_up(job, "nothing was charged, so there is nothing to refund");
     }
@@ -232,8 +234,7 @@ void adapter_start(void)
 
     snprintf(group, sizeof group, "adapter-%s", setting("gateway"));
     say("calling the gateway at %s", setting("url"));
-    jobs_start(&(struct worker){
-        .group = group, .topic = TOPIC_REQUESTS, .wants = wants, .concurrency = "1000",
-        .has_room = throttle_has_room, .run = run});
+    jobs_start(
+        &(struct worker){.group = group, .topic = TOPIC_REQUESTS, .wants = wants, .concurrency = "1000", .run = run});
     http_serve(routes);
 }

@@ -1,7 +1,6 @@
 #include "client/examples/payments/jobs.h"
 
 #include <stdlib.h>
-#include <utlist.h>
 
 #include "client/examples/common/loop.h"
 #include "client/examples/common/program.h"
@@ -10,23 +9,19 @@
 static struct worker worker;
 static struct cairn_worker *member;
 static int member_fd;
-static struct job *ready;
-static size_t ready_count;
 
-void jobs_run(void)
+void jobs_allow(bool allowed)
 {
-    while (ready != NULL && (worker.has_room == NULL || worker.has_room())) {
-        struct job *job = ready;
-
-        DL_DELETE(ready, job);
-        ready_count--;
-        worker.run(job);
+    if (allowed) {
+        cairn_worker_resume(member);
+    } else {
+        cairn_worker_pause(member, CAIRN_UNTIL_RESUMED);
     }
 }
 
-size_t jobs_ready(void)
+int64_t jobs_ready(void)
 {
-    return ready_count;
+    return cairn_worker_stat(member, CAIRN_WORKER_WAITING_JOBS);
 }
 
 static void job_free(struct job *job)
@@ -61,18 +56,10 @@ void job_dead(struct job *job, const char *reason)
     job_free(job);
 }
 
-static void go_on(void *arg)
+void job_return(struct job *job, int64_t delay_ms)
 {
-    struct job *job = arg;
-
-    DL_PREPEND(ready, job);
-    ready_count++;
-    jobs_run();
-}
-
-void job_wait(struct job *job, int64_t delay_ms)
-{
-    loop_after(delay_ms, go_on, job);
+    cairn_job_return(job->held, (uint32_t)delay_ms);
+    job_free(job);
 }
 
 static void add(void *arg, struct cairn_job *held)
@@ -89,8 +76,7 @@ static void add(void *arg, struct cairn_job *held)
         cairn_job_accept(held);
         job->held = NULL;
     }
-    DL_APPEND(ready, job);
-    ready_count++;
+    worker.run(job);
 }
 
 static void dispatch(void *arg)
@@ -100,14 +86,11 @@ static void dispatch(void *arg)
     if (rv != 0) {
         die("take the jobs of group %s: %s", worker.group, cairn_error_text(rv));
     }
-    jobs_run();
 }
 
 void jobs_start(const struct worker *w)
 {
-    /* Jobs wait here while a gateway is away, so their locks are renewed for up to a week. */
-    struct cairn_options *options =
-        options_of((const char *[]){"threads", "0", "concurrency", w->concurrency, "max_hold_ms", "604800000", NULL});
+    struct cairn_options *options = options_of((const char *[]){"threads", "0", "concurrency", w->concurrency, NULL});
     struct cairn_error error;
 
     worker = *w;

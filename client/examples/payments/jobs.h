@@ -15,23 +15,21 @@ struct job {
     int step, key_number, key_failures; /* for the worker; 0 at first */
     /* private */
     struct cairn_job *held;
-    struct job *prev, *next;
 };
 
 struct worker {
     const char *group, *topic;
     bool (*wants)(const struct event *event);
     const char *concurrency;
-    bool (*has_room)(void); /* for a lower limit that changes; may be NULL */
     /* Must lead to one of the functions job_...(), at once or later. */
     void (*run)(struct job *job);
 };
 
 void jobs_start(const struct worker *worker);
-/* Runs jobs while the worker has room. Call it when there is more room. */
-void jobs_run(void);
-/* How many jobs only wait for room. */
-size_t jobs_ready(void);
+/* Pauses or resumes the worker, for a limit below its concurrency. */
+void jobs_allow(bool allowed);
+/* How many jobs it has prefetched. */
+int64_t jobs_ready(void);
 
 void job_done(struct job *job);
 /* A written_fn: the job is done when the record with its result is durable. */
@@ -39,7 +37,7 @@ void job_written(void *job, int code);
 /* The cluster tries again later, and not before @delay_ms. After the last attempt, the record is a dead letter. */
 void job_failed(struct job *job, const char *reason, int64_t delay_ms);
 void job_dead(struct job *job, const char *reason);
-/* Nothing has failed: the same attempt goes on after a pause. */
-void job_wait(struct job *job, int64_t delay_ms);
+/* Nothing has failed: the same attempt begins again after @delay_ms. */
+void job_return(struct job *job, int64_t delay_ms);
 
 #endif

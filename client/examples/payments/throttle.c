@@ -22,9 +22,9 @@ static int64_t lowered_us;
 static int silences;
 static bool outage;
 
-bool throttle_has_room(void)
+static void apply_limit(void)
 {
-    return !outage && running < allowed;
+    jobs_allow(!outage && running < allowed);
 }
 
 bool throttle_in_outage(void)
@@ -48,7 +48,7 @@ static void on_probe(void *arg, const struct reply *reply)
     say("the gateway is back");
     outage = false;
     silences = 0;
-    jobs_run();
+    apply_limit();
 }
 
 /* The probe is a search. A payment could fail for reasons of its own, and would keep all others waiting. */
@@ -86,7 +86,7 @@ static void on_refusal(void)
 static void release(void *arg)
 {
     running--;
-    jobs_run();
+    apply_limit();
 }
 
 static void end_rest(void *arg)
@@ -98,6 +98,7 @@ static void end_rest(void *arg)
 void throttle_begin(void)
 {
     running++;
+    apply_limit();
 }
 
 void throttle_end(const struct reply *reply, bool limited)
@@ -106,6 +107,7 @@ void throttle_end(const struct reply *reply, bool limited)
     if (silences >= OUTAGE_SILENCES && !outage) {
         say("the gateway is away: pausing");
         outage = true;
+        apply_limit();
         loop_after(PROBE_EVERY_MS, probe, NULL);
     }
     if (reply->status == 429) {

@@ -4,7 +4,6 @@
 
 #include "client/examples/common/http.h"
 
-bool throttle_has_room(void);
 bool throttle_in_outage(void);
 /* Call these for each call to the gateway. @limited: its rate limit applies to this kind of call. */
 void throttle_begin(void);
