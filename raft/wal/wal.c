@@ -643,15 +643,19 @@ void wal_close(struct wal *wal, void (*closed)(void *data), void *data)
 /* At the end of a turn. */
 void wal_maybe_closed(struct wal *wal)
 {
-    if (wal->flush.running || wal->stalled || wal->jobs > 0) {
+    if (wal->flush.running || wal->jobs > 0 || (wal->stalled && MUTANT(CLOSE_WAITS_FOR_SPACE))) {
         return;
     }
-    if (!wal->closed_off || !list_empty(&wal->queue)) {
+    /* If the log is stalled although no job runs, the attempt to make the next file has failed. */
+    if (!wal->stalled && (!wal->closed_off || !list_empty(&wal->queue))) {
         wal_flush_close_off(wal);
         return;
     }
     if (wal_witness_write(wal)) {
         return;
+    }
+    if (wal->stalled) {
+        wal_flush_discard(wal);
     }
     assert(wal->n_eager == 0 && wal->n_copies == 0 && list_empty(&wal->job_list));
     void (*closed)(void *data) = wal->closed;

@@ -46,7 +46,8 @@ struct wal_params {
  * parameter. @errmsg holds ERRMSG_SIZE. */
 int wal_open(const struct wal_params *params, struct wal **out, struct wal_recovery *recovery, char *errmsg) MUST_USE;
 
-/* Flush everything that is queued, then run @closed. */
+/* Flush everything that is queued, then run @closed. If the disk has no room for that, the rest is lost as in a crash.
+ * Its writes still get their @done, so after this call no @done may be taken as a promise that the write is durable. */
 void wal_close(struct wal *wal, void (*closed)(void *data), void *data);
 /* Free everything without writing to the disk (a simulated crash, or after a failed start). */
 void wal_abandon(struct wal *wal);

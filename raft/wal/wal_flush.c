@@ -258,6 +258,22 @@ void wal_flush_close_off(struct wal *wal)
     flush_next(wal, list_empty(&wal->queue) ? WAL_FLUSH_CLOSING : 0, false);
 }
 
+/* Nothing in the queue was acknowledged (I1), so the next start finds what a crash would have left. The log must be
+ * freed in this turn: a later flush would store writes that depend on the discarded ones. */
+void wal_flush_discard(struct wal *wal)
+{
+    struct list *node;
+
+    assert(wal->closing);
+    assert(!wal->flush.running);
+    log_event(wal->env->logger, LOG_WARN, "wal_closed_without_flush", "shard=%u unacknowledged_writes=%u",
+              wal->params.shard, (unsigned)wal->n_eager);
+    while ((node = list_pop_front(&wal->queue)) != NULL) {
+        write_complete(wal, list_entry(node, struct wal_write, link));
+    }
+    wal->n_eager = 0;
+}
+
 void wal_closing_fire(struct timer *timer)
 {
     struct wal *wal = container_of(timer, struct wal, closing_timer);

@@ -460,6 +460,7 @@ void wal_direct_close(struct wal *wal);
 /* wal_flush.c */
 void wal_flush_start(struct wal *wal, bool may_inline); /* if something is queued and no flush is running */
 void wal_flush_close_off(struct wal *wal);
+void wal_flush_discard(struct wal *wal); /* ends the queued writes of a closing log without a flush */
 void wal_closing_fire(struct timer *timer);
 
 void wal_own_writes_free(struct wal *wal); /* frees the log's own queued writes, at close */

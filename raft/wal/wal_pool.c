@@ -445,9 +445,6 @@ void wal_tick_fire(struct timer *timer)
 
     env_timer_start(wal->env, timer, WAL_TICK_MS);
     if (wal->closing) {
-        if (wal->stalled) {
-            wal_prepare_next(wal);
-        }
         return;
     }
     wal->quiet = wal->appended_bytes < WAL_QUIET_BYTES;

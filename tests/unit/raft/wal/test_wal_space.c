@@ -474,6 +474,36 @@ static void a_log_that_has_used_up_its_files_still_starts(void **state)
     fx_free(&fx);
 }
 
+static void a_log_that_waits_for_space_closes_without_its_queue(void **state)
+{
+    struct fx_write *w;
+    uint64_t next = 1;
+    struct fx fx;
+
+    fx_init(&fx, 45);
+    fx.params.file_size_bytes = fx.params.reserve_bytes = 2u << 20;
+    fx_open(&fx);
+    fx_create(&fx, 1, 11, true);
+    fx_settle(&fx);
+    sim_node_set_disk_size(fx.node, sim_node_disk_used(fx.node));
+    while ((w = fx_append_start(&fx, 1, next, 50, 1, 5000), fx_settle(&fx), w->done)) {
+        fx_write_free(w);
+        next += 50;
+    }
+    assert_true(fx.wal->stalled);
+    uint64_t begin_ns = sim_world_now(fx.world);
+    fx_close(&fx);
+    assert_true(sim_world_now(fx.world) - begin_ns < SIM_S);
+    assert_true(w->done); /* so its owner can free it */
+    fx_write_free(w);
+
+    fx_reopen(&fx);
+    assert_int_equal(fx.recovery.groups_damaged, 0);
+    assert_in_range(fx_info(&fx, 1).last_index, next - 1, next + 48);
+    fx_assert_log(&fx, 1, 1, fx_info(&fx, 1).last_index);
+    fx_free(&fx);
+}
+
 static void a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one(void **state)
 {
     struct fx fx;
@@ -621,6 +651,7 @@ int main(void)
         cmocka_unit_test(a_log_that_has_used_up_its_files_still_starts),
         cmocka_unit_test(what_another_log_takes_of_the_disk_counts_at_once),
         cmocka_unit_test(neither_starting_nor_freeing_needs_new_space),
+        cmocka_unit_test(a_log_that_waits_for_space_closes_without_its_queue),
         cmocka_unit_test(a_full_disk_uses_the_spare_file_although_many_groups_ask_for_a_larger_one),
         cmocka_unit_test(what_a_recycled_file_held_before_is_refused),
         cmocka_unit_test(the_cache_is_bounded_and_misses_are_counted),
