@@ -288,12 +288,21 @@ static int change_members(struct saved_group *g, const Cairn__Command__ConsumerG
     return 0;
 }
 
+static void follow_restart(struct saved_group *g, uint32_t members_before)
+{
+    if (g->restart_stage == RESTART_AWAITED && g->n_members > members_before) {
+        g->restart_stage = RESTART_JOINED;
+    } else if (g->restart_stage == RESTART_JOINED && g->n_members < members_before) {
+        g->restart_stage = RESTART_OVER;
+    }
+}
+
 static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerGroupSave *c,
                       struct consumer_groups_reply *reply)
 {
     struct saved_item *item = groups_find_item(f, c->group);
     struct saved_group *g;
-    bool was_empty;
+    uint32_t members_before;
     int rv;
     if (c->generation < 0 || c->n_members > CONSUMER_MEMBERS_MAX) {
         reply->error = ERR_INVALID;
@@ -313,7 +322,7 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
         return 0;
     }
     g = &item->group;
-    was_empty = g->n_members == 0;
+    members_before = g->n_members;
     if (groups_replace_text(&g->protocol_type, c->protocol_type) != 0 ||
         groups_replace_text(&g->protocol, c->protocol) != 0 || groups_replace_text(&g->leader, c->leader) != 0 ||
         groups_replace_bytes(&g->shutdown_by, &c->shutdown_by) != 0 ||
@@ -326,9 +335,10 @@ static int apply_save(struct consumer_groups *f, const Cairn__Command__ConsumerG
     g->managed = c->managed;
     g->sequence = c->sequence;
     g->revision = c->revision;
-    if (g->n_members == 0 && !was_empty) {
+    if (g->n_members == 0 && members_before > 0) {
         g->empty_since_ms = f->age.ms;
     }
+    follow_restart(g, members_before);
     offsets_log_group_changed(f, item);
     return 0;
 }
@@ -390,6 +400,7 @@ static void apply_restart(struct consumer_groups *f, const Cairn__Command__Consu
     if (item == NULL) {
         return;
     }
+    item->group.restart_stage = RESTART_AWAITED;
     if (item->group.restart_end_ms <= f->age.ms) { /* otherwise, members of an earlier restart are still expected */
         item->group.restart_revision = c->revision;
     }

@@ -39,6 +39,13 @@ struct consumer_offset {
     struct offset_jump jump;
 };
 
+/* How far a group has come since members were removed for a replaced topic. */
+enum restart_stage {
+    RESTART_AWAITED, /* no member has joined since */
+    RESTART_JOINED,  /* members have joined, and none has left after that */
+    RESTART_OVER,    /* one has left, so the next member is a new run of the application */
+};
+
 struct saved_group {
     struct blob *id;
     struct blob *protocol_type; /* "" if the group has only ever committed offsets */
@@ -55,6 +62,8 @@ struct saved_group {
      * at the beginning of each topic that was created again after @restart_revision (replaced_topics.c). */
     uint64_t restart_revision;
     int64_t restart_end_ms;
+    /* It can end that time early. It is only a hint for the coordinator: snapshots and digests leave it out. */
+    enum restart_stage restart_stage;
     int64_t empty_since_ms;
     uint32_t uptime_hours; /* the length of its present or last period with members, as the lag monitor has seen it */
     uint32_t n_members;

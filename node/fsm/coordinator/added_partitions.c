@@ -1,5 +1,5 @@
-/* Starts a group at the beginning of the partitions that are added to a topic that it reads. A group that begins to
- * read the topic later follows its auto.offset.reset in all partitions.
+/* Starts a group at the beginning of the partitions that are added to a topic in which it has committed. Any other
+ * group follows its auto.offset.reset in all partitions.
  *
  * Every request brings the additions, so the offsets are proposed before a consumer can fetch them. A group's revision
  * says which additions it has seen. The next coordinator may repeat some, which replaces no commit of a client. */
@@ -42,39 +42,46 @@ static bool members_read(const struct live_group *g, const struct named_addition
     return false;
 }
 
-void group_start_added_partitions(struct coordinator *c, const struct live_group *g)
+static bool lacks_offset(const struct saved_group *saved, const struct partition_addition *added)
 {
-    const struct named_addition *a;
-
-    for (size_t age = 0; (a = addition_after(c, g->revision, age)) != NULL; age++) {
-        if (members_read(g, a) && !MUTANT(ADDED_PARTITION_SKIPPED)) {
-            group_commit_start(c, g, a->added.topic, a->added.begin, a->added.end);
-        }
-    }
-}
-
-static bool has_offset_before(const struct saved_group *saved, const struct partition_addition *added)
-{
-    for (uint32_t i = 0; i < added->begin; i++) {
-        if (consumer_groups_offset(saved, &added->topic, (int32_t)i) != NULL) {
+    for (uint32_t i = added->begin; i < added->end; i++) {
+        if (consumer_groups_offset(saved, &added->topic, (int32_t)i) == NULL) {
             return true;
         }
     }
     return false;
 }
 
-/* The group was stopped, perhaps to be deployed with more consumers. Its offsets say which topics it has read. */
-void group_resume_added_partitions(struct coordinator *c, const struct live_group *g)
+static void start_partitions(struct coordinator *c, const struct saved_group *saved,
+                             const struct partition_addition *added)
+{
+    if (lacks_offset(saved, added) && group_has_committed(saved, &added->topic)) {
+        group_commit_start(c, saved, added->topic, added->begin, added->end);
+    }
+}
+
+void group_start_added_partitions(struct coordinator *c, const struct live_group *g)
 {
     const struct saved_group *saved = consumer_groups_find(c->fsm, g->id->data);
+    const struct named_addition *a;
+
+    for (size_t age = 0; saved != NULL && (a = addition_after(c, g->revision, age)) != NULL; age++) {
+        if (members_read(g, a) && !MUTANT(ADDED_PARTITION_SKIPPED)) {
+            start_partitions(c, saved, &a->added);
+        }
+    }
+}
+
+/* The group was stopped, perhaps to be deployed with more consumers. Its offsets say which topics it has read. */
+void group_resume_added_partitions(struct coordinator *c, const char *id)
+{
+    const struct saved_group *saved = consumer_groups_find(c->fsm, id);
     const struct named_addition *a;
 
     if (saved == NULL || saved->n_members > 0 || saved->generation == 0) {
         return;
     }
     for (size_t age = 0; (a = addition_after(c, saved->revision, age)) != NULL; age++) {
-        if (has_offset_before(saved, &a->added)) {
-            group_commit_start(c, g, a->added.topic, a->added.begin, a->added.end);
-        }
+        start_partitions(c, saved, &a->added);
     }
 }

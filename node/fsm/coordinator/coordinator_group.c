@@ -341,7 +341,7 @@ int group_add_member(struct coordinator *c, struct live_group *g, struct consume
     m->fresh = true;
     m->session.kind = DEADLINE_SESSION;
     if (g->n_members == 0) {
-        group_resume_added_partitions(c, g);
+        group_resume_added_partitions(c, g->id->data);
     }
     list_push_back(&g->members, &m->link);
     g->n_members++;

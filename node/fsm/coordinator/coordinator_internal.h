@@ -221,16 +221,19 @@ void coordinator_expire(struct coordinator *c);
 
 /* Call it before g->revision rises to that of c->replaced, ... */
 void group_start_added_partitions(struct coordinator *c, const struct live_group *g);
-/* ... and this when @g gets its first member. */
-void group_resume_added_partitions(struct coordinator *c, const struct live_group *g);
+/* ... and this when the group @id gets its first member, or a client lists its offsets. */
+void group_resume_added_partitions(struct coordinator *c, const char *id);
 
 /* ---- replaced_topics.c ------------------------------------------------------------------------------------------ */
 
 /* If request->replaced is news, remove the members that may have positions in the earlier topics. Errors: ERR_NOMEM. */
 int coordinator_note_replaced(struct coordinator *c, const struct coordinator_request *request) MUST_USE;
+/* Only such a group gets start offsets in @topic. One that never commits would go back to them at each of its starts. */
+bool group_has_committed(const struct saved_group *g, const struct uuid *topic);
 /* Commits offset 0 in those of these partitions in which no client has committed. Without an offset, a consumer with
  * auto.offset.reset=latest would skip what is written before it gets the partition. */
-void group_commit_start(struct coordinator *c, const struct live_group *g, struct uuid id, uint32_t begin, uint32_t end);
+void group_commit_start(struct coordinator *c, const struct saved_group *g, struct uuid id, uint32_t begin,
+                        uint32_t end);
 /* Whether @g, where it has no offset, starts at the beginning of this partition. */
 bool group_starts_over(const struct coordinator *c, const struct saved_group *g, const struct coordinator_part *part);
 /* Whether a member of a managed group that commits for @topic, without holding the partition, means the topic that had

@@ -42,8 +42,9 @@ struct topic_row {
     uint32_t n_partitions;
     uint32_t name_at; /* in the table's names */
     uint32_t name_size;
-    uint32_t began_empty; /* these two: see struct topic_found. Rows are compared as bytes, so they have no padding */
+    uint32_t began_empty; /* these three: see struct topic_found. Rows are compared as bytes, so they have no padding */
     uint64_t replaced_index;
+    struct uuid previous;
 };
 
 /* The topics that exist of those that a subscription names or matches. It is never stored. */
@@ -61,6 +62,7 @@ struct topic_found {
     /* only in a table of replaced topics */
     bool began_empty;        /* it was created, and not undeleted, restored or mirrored */
     uint64_t replaced_index; /* the revision of the metadata at which it took its name over from another topic */
+    struct uuid previous;    /* that topic, if this one @began_empty */
 };
 /* Sorts @topics, which may have a topic twice. Errors: ERR_NOMEM. */
 int topic_table_init(struct topic_table *t, struct topic_found *topics, uint32_t n, uint64_t revision) MUST_USE;

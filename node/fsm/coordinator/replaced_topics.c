@@ -13,6 +13,8 @@
 #include "node/fsm/coordinator/streams.h"
 #include "proto/base/mutant.h"
 
+#define START_ROUND 1 /* start offsets are stored as imports, which replace no commit of a client */
+
 /* Its partitions of the topics in c->replaced; those of other topics may have the nil id. The caller releases *out. */
 static int partitions_held(const struct coordinator *c, const struct live_member *m, struct blob **out)
 {
@@ -22,7 +24,20 @@ static int partitions_held(const struct coordinator *c, const struct live_member
     return part_set_of_owned(&c->replaced, consumer_member_names(&m->info), out); /* during a cooperative rebalance */
 }
 
-void group_commit_start(struct coordinator *c, const struct live_group *g, struct uuid id, uint32_t begin, uint32_t end)
+bool group_has_committed(const struct saved_group *g, const struct uuid *topic)
+{
+    for (const struct consumer_offset *o = consumer_groups_offset_next(g, NULL); o != NULL;
+         o = consumer_groups_offset_next(g, o)) {
+        bool is_start = o->import_round == START_ROUND && o->offset == 0;
+        if (uuid_equal(&o->topic, topic) && !is_start) {
+            return true;
+        }
+    }
+    return MUTANT(START_STORED_FOR_LISTENER);
+}
+
+void group_commit_start(struct coordinator *c, const struct saved_group *g, struct uuid id, uint32_t begin,
+                        uint32_t end)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
     Cairn__Command__ImportOffsets import = CAIRN__COMMAND__IMPORT_OFFSETS__INIT;
@@ -37,7 +52,7 @@ void group_commit_start(struct coordinator *c, const struct live_group *g, struc
             import.offsets[import.n_offsets++] = &offsets[i];
         }
         import.group = g->id->data;
-        import.round = 1;
+        import.round = START_ROUND;
         command.kind_case = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__KIND_IMPORT_OFFSETS;
         command.import_offsets = &import;
         coordinator_propose_quietly(c, &command);
@@ -97,7 +112,7 @@ static bool has_old_position(const struct coordinator *c, const struct live_memb
 }
 
 /* A removed member joins again only at its next poll. If more of its topics are replaced before that, no member holds
- * them, so group_commit_start() is not called. */
+ * them, so group_commit_start() is not called. Nor is it for a group that has no commit in the old topic. */
 static void save_restart(struct coordinator *c, const struct live_group *g, int32_t timeout_ms)
 {
     Cairn__Command__ConsumerGroupCommand command = CAIRN__COMMAND__CONSUMER_GROUP_COMMAND__INIT;
@@ -115,6 +130,9 @@ bool group_starts_over(const struct coordinator *c, const struct saved_group *g,
 {
     const struct topic_row *row = topic_table_find(&c->replaced, &part->topic);
 
+    if (g->restart_stage == RESTART_OVER && !MUTANT(START_REPEATED_FOR_LISTENER)) {
+        return false;
+    }
     return consumer_groups_time(c->fsm) < g->restart_end_ms && row != NULL && row->began_empty &&
            row->replaced_index > g->restart_revision && (uint32_t)part->partition < row->n_partitions;
 }
@@ -139,10 +157,11 @@ static void restart_members(struct coordinator *c, struct live_group *g, bool sa
     if (g->n_members == n_before) {
         return;
     }
+    const struct saved_group *saved = consumer_groups_find(c->fsm, g->id->data);
     for (uint32_t i = 0; i < n_topics; i++) {
         const struct topic_row *row = topic_table_at(&c->replaced, i);
-        if (found[i] && row->began_empty) {
-            group_commit_start(c, g, row->id, 0, row->n_partitions);
+        if (found[i] && row->began_empty && saved != NULL && group_has_committed(saved, &row->previous)) {
+            group_commit_start(c, saved, row->id, 0, row->n_partitions);
         }
         found[i] = false;
     }

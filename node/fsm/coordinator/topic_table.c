@@ -80,7 +80,8 @@ int topic_table_init(struct topic_table *t, struct topic_found *topics, uint32_t
                                                   .name_at = at + 2,
                                                   .name_size = size,
                                                   .began_empty = topics[i].began_empty,
-                                                  .replaced_index = topics[i].replaced_index};
+                                                  .replaced_index = topics[i].replaced_index,
+                                                  .previous = topics[i].previous};
                 at += 2 + size;
             }
         }

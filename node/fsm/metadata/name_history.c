@@ -8,6 +8,7 @@
 
 struct name_item {
     struct name_change change;
+    struct uuid previous; /* the topic of the entry before it with this name; nil: there is none */
     struct list link;
     UT_hash_handle hh; /* in use while this is the newest entry for its name */
     char name[];
@@ -60,6 +61,13 @@ uint64_t name_history_replaced_index(const struct metadata_fsm *m, const struct 
     return item == NULL ? 0 : item->change.replaced_index;
 }
 
+struct uuid name_history_previous_topic(const struct metadata_fsm *m, const struct metadata_topic *t)
+{
+    const struct name_item *item = newest_named(m, t->name);
+
+    return item == NULL ? (struct uuid){0} : item->previous;
+}
+
 const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const char *name)
 {
     const struct name_item *item = newest_named(m, name);
@@ -109,6 +117,7 @@ int name_history_append(struct metadata_fsm *m, const struct name_change *change
     item->change = *change;
     item->change.name = item->name;
     if (before != NULL) {
+        item->previous = before->change.topic;
         HASH_DELETE(hh, m->names.newest, before);
     }
     HASH_ADD_KEYPTR(hh, m->names.newest, item->name, length, item);

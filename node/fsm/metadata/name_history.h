@@ -34,6 +34,8 @@ uint64_t name_history_index(const struct metadata_fsm *m); /* of the newest entr
 uint64_t name_history_last_replacement(const struct metadata_fsm *m);
 /* The index of the command with which the existing topic @t took its name over from another topic; 0: it did not. */
 uint64_t name_history_replaced_index(const struct metadata_fsm *m, const struct metadata_topic *t);
+/* The id of the topic that had the name before the existing topic @t got it. Nil: the history has none. */
+struct uuid name_history_previous_topic(const struct metadata_fsm *m, const struct metadata_topic *t);
 /* The id of the topic that had @name last. NULL: the history does not have the name. */
 const struct uuid *name_history_last_topic(const struct metadata_fsm *m, const char *name);
 /* The entry with which a reversal (metadata_reverse.c) released the id @topic. NULL: none did. Scans the history. */

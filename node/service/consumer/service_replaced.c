@@ -58,7 +58,8 @@ static int find_replaced(const struct metadata_fsm *m, struct topic_table *out)
                                               .id = t->id,
                                               .n_partitions = t->n_partitions,
                                               .began_empty = index == t->created_index && !copied,
-                                              .replaced_index = index};
+                                              .replaced_index = index,
+                                              .previous = name_history_previous_topic(m, t)};
         }
     }
     rv = topic_table_init(out, found, n, MAX(name_history_index(m), last_addition_index(m)));

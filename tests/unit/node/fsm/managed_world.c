@@ -37,7 +37,12 @@ void scene_set_topic(struct scene *s, unsigned topic, uint32_t partitions)
 
 void scene_replace_topic(struct scene *s, unsigned topic, bool created)
 {
-    struct topic_found found = {names[topic], topic_uuid(topic), s->partitions[topic], created, ++s->revision};
+    struct topic_found found = {.name = names[topic],
+                                .id = topic_uuid(topic),
+                                .n_partitions = s->partitions[topic],
+                                .began_empty = created,
+                                .replaced_index = ++s->revision,
+                                .previous = topic_uuid(topic)}; /* a scene's topics keep their ids */
     topic_table_clear(&s->replaced);
     assert_int_equal(topic_table_init(&s->replaced, &found, 1, s->revision), 0);
 }

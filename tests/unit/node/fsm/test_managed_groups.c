@@ -160,6 +160,7 @@ static void a_classic_member_starts_over_once_when_its_topic_is_replaced(void **
     world_change_leader(&s->w, 0);
     assert_int_equal(scene_classic(s, p), 0);
 
+    assert_int_equal(scene_commit(s, p, p->epoch), 0);
     scene_replace_topic(s, 0, true);
     assert_int_equal(scene_classic(s, p), ERR_UNKNOWN_MEMBER);
     assert_int_equal(consumer_groups_offset(scene_saved(s), &topic, 1)->offset, 0);

@@ -75,7 +75,8 @@ static void submit(struct call *call)
 
     do {
         for (unsigned i = 0; call->request.lookup != NULL && i < 2 * SUBTOPOLOGIES; i++) {
-            found[i] = (struct topic_found){names[i], topic_uuid(i), app.partitions[i % SUBTOPOLOGIES], false, 0};
+            found[i] = (struct topic_found){
+                .name = names[i], .id = topic_uuid(i), .n_partitions = app.partitions[i % SUBTOPOLOGIES]};
         }
         if (call->request.lookup != NULL) {
             assert_int_equal(
@@ -452,10 +453,10 @@ static int64_t offset_of(unsigned topic, int32_t partition)
 static void members_of_a_replaced_topic_start_over(void **state)
 {
     struct instance *n = app.instances;
-    struct topic_found found[] = {{"old", topic_uuid(5), 1, true, 1},
-                                  {"a", topic_uuid(2), 6, true, 2},
-                                  {"created", topic_uuid(3), 1, true, 3},
-                                  {"undeleted", topic_uuid(4), 1, false, 3}};
+    struct topic_found found[] = {{"old", topic_uuid(5), 1, true, 1, topic_uuid(6)},
+                                  {"a", topic_uuid(2), 6, true, 2, topic_uuid(0)},
+                                  {"created", topic_uuid(3), 1, true, 3, topic_uuid(7)},
+                                  {"undeleted", topic_uuid(4), 1, false, 3, topic_uuid(4)}};
 
     open_application(1, 6, 1);
     assert_int_equal(beat(n, &n->threads[0], 0), 0);
@@ -485,6 +486,15 @@ static void added_partitions_of_an_input_start_at_the_beginning(void **state)
     struct instance *n = app.instances;
 
     open_application(1, 6, 1);
+    for (unsigned topic = 0; topic < 2; topic++) { /* of an earlier run */
+        struct coordinator_part part = {.topic = topic_uuid(topic), .offset = 1};
+        struct call call = {0};
+
+        send_commit(&app.world, &call, "", -1, &part);
+        world_commit(&app.world);
+        assert_answer(&call, 0);
+        call_reset(&call);
+    }
     assert_int_equal(beat(n, &n->threads[0], 0), 0);
     settle(1000);
     world_change_leader(&app.world, 0);

@@ -409,30 +409,38 @@ static void a_member_that_its_connection_has_abandoned_is_removed(void **state)
     assert_int_equal(ask_heartbeat(&k, 3, "g", abandoned, generation), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
 }
 
-/* The member is removed for "u", and has not joined again when "t" is replaced. */
-static void a_group_starts_at_the_beginning_of_each_recreated_topic(void **state)
+/* A new member of @group gets partition 0 of "t" and of "u". Returns the generation. */
+static int32_t hold_both_topics(const char *group, char member[CONSUMER_MEMBER_ID_MAX + 1])
 {
     static const char held[] = "\0\0\0\0\0\2\0\1t\0\0\0\1\0\0\0\0\0\1u\0\0\0\1\0\0\0\0\0\0\0\0";
-    char member[CONSUMER_MEMBER_ID_MAX + 1];
     struct kafka_sync_group_request m;
     struct kafka_sync_group_response r;
-    struct uuid id;
-    int16_t error;
 
-    assert_int_equal(door_create_topic(&d, "u", 1, 1, &id), 0);
-    assert_int_equal(ask_find(&k, 3, "g", 0).error_code, 0);
+    assert_int_equal(ask_find(&k, 3, group, 0).error_code, 0);
     kafka_sync_group_request_init(&m);
-    m.generation_id = ask_join(5, "g", member);
-    m.group_id = kafka_string("g");
+    m.generation_id = ask_join(5, group, member);
+    m.group_id = kafka_string(group);
     m.member_id = kafka_string(member);
     m.assignments = &(struct kafka_sync_group_request_assignment){m.member_id, {(const uint8_t *)held, sizeof held - 1}};
     m.assignments_count = 1;
     kafka_door_ask(&k, KAFKA_API_SYNC_GROUP, 3, &m, &r);
     assert_int_equal(r.error_code, 0);
+    return m.generation_id;
+}
+
+/* The member is removed for "u", and has not joined again when "t" is replaced. */
+static void a_group_starts_at_the_beginning_of_each_recreated_topic(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+    struct uuid id;
+    int16_t error;
+
+    assert_int_equal(door_create_topic(&d, "u", 1, 1, &id), 0);
+    int32_t generation = hold_both_topics("g", member);
 
     assert_int_equal(door_delete_topic(&d, "u"), 0);
     assert_int_equal(door_create_topic(&d, "u", 1, 1, &id), 0);
-    assert_int_equal(ask_heartbeat(&k, 3, "g", member, m.generation_id), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
+    assert_int_equal(ask_heartbeat(&k, 3, "g", member, generation), KAFKA_ERROR_UNKNOWN_MEMBER_ID);
     assert_int_equal(ask_fetch(&k, 7, "g", 0, &error).committed_offset, -1);
     assert_int_equal(door_delete_topic(&d, "t"), 0);
     assert_int_equal(door_create_topic(&d, "t", 1, 1, &id), 0);
@@ -482,19 +490,73 @@ static int64_t committed(const char *group, int32_t partition)
     return offset;
 }
 
-static void only_groups_that_read_a_topic_start_added_partitions_at_the_beginning(void **state)
+static void commit_as_member(const char *group, const char *member, int32_t generation)
 {
-    char member[CONSUMER_MEMBER_ID_MAX + 1];
     int16_t codes[3];
 
-    subscribe("running", 't', member);
-    subscribe("other", 'u', member);
-    int32_t generation = subscribe("stopped", 't', member);
-    ask_commit(&k, 7, "stopped", member, generation, kafka_string(NULL), codes);
+    ask_commit(&k, 7, group, member, generation, kafka_string(NULL), codes);
+    assert_int_equal(codes[0], 0);
+}
+
+/* The number of partitions of "t" in the list of all offsets of @group. */
+static int32_t count_offsets(const char *group)
+{
+    struct kafka_offset_fetch_request m;
+    struct kafka_offset_fetch_response r;
+
+    kafka_offset_fetch_request_init(&m);
+    m.group_id = kafka_string(group);
+    m.topics_count = -1;
+    kafka_door_ask(&k, KAFKA_API_OFFSET_FETCH, 7, &m, &r);
+    assert_int_equal(r.error_code, 0);
+    return r.topics_count == 0 ? 0 : r.topics[0].partitions_count;
+}
+
+static void only_a_group_that_commits_keeps_its_start_in_a_recreated_topic(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+    struct uuid id;
+
+    commit_as_member("service", member, hold_both_topics("service", member));
+    hold_both_topics("listener", member);
+    assert_int_equal(door_delete_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "t", 2, 1, &id), 0);
+
+    for (int run = 0; run < 2; run++) {
+        hold_both_topics("service", member);
+        assert_int_equal(committed("service", 1), 0);
+        assert_int_equal(ask_leave(3, "service", member), 0);
+        hold_both_topics("listener", member);
+        assert_int_equal(count_offsets("listener"), 0);
+        assert_int_equal(committed("listener", 1), run == 0 ? 0 : -1);
+        assert_int_equal(ask_leave(3, "listener", member), 0);
+    }
+}
+
+/* Kafka's tools take the partitions of a reset from that list. */
+static void a_stopped_group_lists_an_added_partition(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+
+    commit_as_member("g", member, subscribe("g", 't', member));
+    assert_int_equal(ask_leave(3, "g", member), 0);
+    assert_int_equal(count_offsets("g"), 2);
+    grow_topic(5);
+    assert_int_equal(count_offsets("g"), 3);
+}
+
+static void only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beginning(void **state)
+{
+    char member[CONSUMER_MEMBER_ID_MAX + 1];
+
+    commit_as_member("running", member, subscribe("running", 't', member));
+    commit_as_member("other", member, subscribe("other", 'u', member));
+    subscribe("listener", 't', member);
+    commit_as_member("stopped", member, subscribe("stopped", 't', member));
     assert_int_equal(ask_leave(3, "stopped", member), 0);
     grow_topic(5);
     assert_int_equal(committed("running", 4), 0);
-    subscribe("late", 't', member);
+    commit_as_member("late", member, subscribe("late", 't', member));
     grow_topic(6);
     grow_topic(8);
 
@@ -509,8 +571,9 @@ static void only_groups_that_read_a_topic_start_added_partitions_at_the_beginnin
         assert_int_equal(committed("stopped", partition), 0);
         assert_int_equal(committed("late", partition), partition == 4 ? -1 : 0);
         assert_int_equal(committed("other", partition), -1);
+        assert_int_equal(committed("listener", partition), -1);
     }
-    assert_int_equal(committed("running", 3), -1);
+    assert_int_equal(committed("running", 1), -1);
     assert_int_equal(committed("stopped", 3), 40);
 }
 
@@ -536,7 +599,9 @@ int main(void)
         ONE(a_member_that_its_connection_has_abandoned_is_removed),
         ONE(a_client_may_hang_up_while_it_waits),
         ONE(a_group_starts_at_the_beginning_of_each_recreated_topic),
-        ONE(only_groups_that_read_a_topic_start_added_partitions_at_the_beginning),
+        ONE(only_a_group_that_commits_keeps_its_start_in_a_recreated_topic),
+        ONE(a_stopped_group_lists_an_added_partition),
+        ONE(only_groups_that_commit_in_a_topic_start_added_partitions_at_the_beginning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
