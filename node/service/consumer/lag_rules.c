@@ -234,14 +234,6 @@ static void track_rewinds(struct lag_history *h, int64_t offset, bool unread, in
     }
 }
 
-/* Some applications commit the offset of the last record that they have processed, instead of the next one. */
-static bool may_commit_last_offset(const struct lag_group_history *g, const struct lag_group_sample *gs,
-                                   const struct lag_history *h, const struct lag_sample *s)
-{
-    return s->one_short && g->running && gs->objective_ms == 0 && !h->reached_end && !h->stall_inherited &&
-           s->age_ms + CLOCK_NOISE_MS >= gs->inactive_ms;
-}
-
 /* Without a commit, the consumer may have begun at the end. Only records that arrive later certainly wait for it. */
 static int64_t position_of(const struct lag_group_sample *gs, const struct lag_history *h, const struct lag_sample *s)
 {
@@ -259,7 +251,7 @@ static int64_t remember(const struct lag_group_history *g, const struct lag_grou
                         const struct lag_sample *s)
 {
     int64_t offset = position_of(gs, h, s);
-    bool unread = s->readable && offset < s->end_offset && !may_commit_last_offset(g, gs, h, s);
+    bool unread = s->readable && offset < s->end_offset;
     bool moved = h->begun && (offset != h->offset || s->backs_off);
     /* The wait of a consumer that is no member goes on: only its next commit shows that it is there. */
     bool waits = unread && s->subscribed && (g->running || gs->commits_alone);
@@ -417,7 +409,6 @@ struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag
     v.backlog = s->readable ? s->lag : 0;
     if (age_ms < 0) {
         v.status = s->committed || !s->readable ? LAG_KEEPING_UP : LAG_UNKNOWN;
-        v.notes = (unsigned)(s->one_short && s->age_ms >= lag_alarm_ms(g, gs)) << LAG_ALARM_STALLED;
         return v;
     }
     v.status = status_of(g, gs, h, s, age_ms);
@@ -456,7 +447,8 @@ void lag_add_loss(const struct lag_group_history *g, const struct lag_history *h
                   struct lag_verdict *v)
 {
     bool is_read = (g->needed && s->subscribed) || (v->alarms >> LAG_ALARM_STALLED & 1) != 0;
-    bool may_be_processed = s->lost == 1 && !h->reached_end; /* see may_commit_last_offset() */
+    /* Some applications commit the offset of the last record that they have processed. That must not page. */
+    bool may_be_processed = s->lost == 1 && !h->reached_end;
 
     v->lost = s->lost;
     if (s->lost == 0) {

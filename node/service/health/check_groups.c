@@ -117,11 +117,6 @@ static void describe_stall(const struct service *s, const struct group_status *g
     char time[WORDS_SIZE];
     char where[2 * WORDS_SIZE] = "without a commit in";
 
-    if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) == 0) {
-        (void)snprintf(out, size,
-                       "stays one record behind: it is stuck there, or commits its last offset instead of the next");
-        return;
-    }
     if (p->sample.committed) {
         (void)snprintf(where, sizeof where, "at offset %lld of", (long long)p->history.offset);
     }

@@ -36,7 +36,8 @@ static const struct row {
     int64_t objective_ms;
     enum incident incident;
     unsigned alarm;
-    unsigned notes; /* of the whole week */
+    unsigned notes;    /* of the whole week */
+    unsigned warnings; /* the same, without an incident; they do not page */
 } rows[] = {
     {"a service", .habit = SERVICE},
     {"a watched service", .habit = SERVICE, 2 * MINUTE},
@@ -47,7 +48,7 @@ static const struct row {
     {"twelve declined cards", .habit = DECLINES_CARDS},
     {"the same, watched", .habit = DECLINES_CARDS, 2 * MINUTE},
     {"a rejected record", .habit = REJECTS_ONE, 2 * MINUTE, .notes = ALARM(DROPPED)},
-    {"commits of the last offset", .habit = COMMITS_LAST, .notes = ALARM(STALLED)},
+    {"commits of the last offset", .habit = COMMITS_LAST, .warnings = ALARM(STALLED)},
     {"every charge fails", .habit = SERVICE, 2 * MINUTE, CHARGES_FAIL, ALARM(FAILING)},
     {"the same, not watched", .habit = SERVICE, 0, CHARGES_FAIL, ALARM(FAILING)},
     {"a dead listener", .habit = SERVICE, 2 * MINUTE, LISTENER_DIES, ALARM(OBJECTIVE)},
@@ -191,6 +192,7 @@ static void run_week(const struct row *row)
 {
     struct world w = {.row = row};
     unsigned notes = 0;
+    unsigned warnings = 0;
 
     for (; w.now_ms < STEPS * STEP; w.now_ms += STEP) {
         if (w.now_ms % (8 * HOUR) == 6 * HOUR) { /* all nodes restart */
@@ -204,15 +206,16 @@ static void run_week(const struct row *row)
         }
         struct lag_verdict v = evaluate(&w);
         bool may_warn = row->incident != NONE && w.now_ms >= BEGIN && w.now_ms < REPAIR + GRACE;
-        if ((v.alarms != 0 && !may_warn) || (must_warn(&w) && (v.alarms & row->alarm) == 0)) {
+        if (((v.alarms & ~row->warnings) != 0 && !may_warn) || (must_warn(&w) && (v.alarms & row->alarm) == 0)) {
             fail_msg("%s: alarms %x on day %d, in minute %d", row->name, v.alarms, (int)(w.now_ms / DAY),
                      (int)(w.now_ms % DAY / MINUTE));
         }
         notes |= v.notes;
+        warnings |= may_warn ? 0 : v.alarms;
     }
     free(w.node.trends.items);
-    if (notes != row->notes) {
-        fail_msg("%s: notes %x", row->name, notes);
+    if (notes != row->notes || warnings != row->warnings) {
+        fail_msg("%s: notes %x, warnings %x", row->name, notes, warnings);
     }
 }
 

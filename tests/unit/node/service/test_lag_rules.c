@@ -613,6 +613,24 @@ static void new_coordinator_counts_a_stall_from_the_last_commit(void **state)
     assert_int_equal(w.last.stalled_ms, 2 * HOUR + MINUTE);
 }
 
+/* The group has never reached the end, so it might also be committing its last offset instead of the next. */
+static void member_that_hangs_on_the_last_record_is_stalled(void **state)
+{
+    w.produces = 5;
+    w.reads = 1;
+    w.members = false;
+    run(STEP);
+    w.produces = 0;
+    w.members = true;
+    run(4 * STEP);
+    assert_int_equal(w.committed, w.end - 1);
+    w.reads = 0;
+    run(6 * MINUTE);
+    assert_int_equal(w.last.status, LAG_STALLED);
+    assert_int_equal(w.last.alarms, ALARM(STALLED));
+    assert_int_equal(w.last.loss_in_ms, w.retention_ms - w.last.behind_ms);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -624,6 +642,7 @@ int main(void)
         cmocka_unit_test_setup(seldom_commits_without_members_are_no_alarm, setup),
         cmocka_unit_test_setup(abandoned_test_group_is_no_alarm, setup),
         cmocka_unit_test_setup(markers_at_the_end_are_no_alarm, setup),
+        cmocka_unit_test_setup(member_that_hangs_on_the_last_record_is_stalled, setup),
         cmocka_unit_test_setup(old_records_before_the_first_commit_are_no_alarm, setup),
         cmocka_unit_test_setup(group_that_is_not_ready_gets_no_time_for_its_first_commits, setup),
         cmocka_unit_test_setup(constant_delay_is_no_alarm, setup),
