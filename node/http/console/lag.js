@@ -81,7 +81,8 @@ export function groupStatus(at, g) {
   if (!g.status) return ''
   const settings = [g.objective_seconds > 0 && ` Lag objective: ${seconds(g.objective_seconds)}.`, g.muted && ' Warnings are muted.']
   const letters = g.account?.lost_dead_letters ?? 0, dropped = g.account?.dropped_records ?? 0
-  const uncounted = !g.account?.complete && g.alarms.some(code => ['group_lost_records', 'group_dead_letters_lost'].includes(code))
+  const findings = [...g.alarms, ...g.notes ?? []]
+  const uncounted = !g.account?.complete && findings.some(code => ['group_lost_records', 'group_dead_letters_lost'].includes(code))
   const losses = [uncounted && 'Records may have been lost that are not counted.', g.lost_records > letters && `Deleted before the group committed them: ${many(g.lost_records - letters, 'record')}.`,
     letters > 0 && `Deleted while open: ${many(letters, 'dead letter')}.`,
     dropped > 0 && `Dropped without a dead letter: ${many(dropped, 'record')}.`].filter(Boolean).join(' ')
@@ -90,7 +91,7 @@ export function groupStatus(at, g) {
     ${note(losses && html`${losses}
       ${button('Acknowledge…', needs('read', 'group', at.name, () => acknowledge(at, g.lost_records + dropped)))}`, 'bad')}
     ${note(g.alarms.includes('group_retention_risk') && `Retention may delete unread records in ${seconds(g.loss_in_seconds)}.`)}
-    ${note(g.alarms.map(code => WARNINGS[code]).filter(Boolean).join(' '))}
+    ${note(findings.map(code => WARNINGS[code]).filter(Boolean).join(' '))}
     ${note(g.topics_hidden && 'The group also reads topics that you may not describe. Their lag is missing.')}
     <div>${g.offsets.filter(p => p.status === 'stalled').slice(0, STALLS_SHOWN).map(stall)}</div>
     <div>${account(g.account)}</div>`

@@ -301,6 +301,13 @@ void account_evaluate(struct group_account *a, const struct lag_group_history *g
     a->alarms |= (unsigned)expiring << LAG_ALARM_LETTERS_EXPIRING;
     a->alarms |= (unsigned)(a->lost_letters > 0) << LAG_ALARM_LETTERS_LOST;
     a->alarms |= (unsigned)(a->unlisted_lost > a->lost_letters) << LAG_ALARM_LOST;
+    /* Another group may have handled the dead letters, as is usual with Kafka. That leaves them open. */
+    if (gs->objective_ms == 0) {
+        unsigned of_letters = 1u << LAG_ALARM_LETTERS_EXPIRING | 1u << LAG_ALARM_LETTERS_LOST;
+
+        a->notes |= a->alarms & of_letters;
+        a->alarms &= ~of_letters;
+    }
 }
 
 void account_add_to(const struct group_account *a, struct lag_verdict *v)

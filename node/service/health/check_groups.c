@@ -441,7 +441,7 @@ static void check_notes(struct check *c)
     for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL;
          g = service_next_group_status(s, g)) {
         bool has_letters = g->account.dead_letters > g->account.letters_on_standby &&
-                           (g->verdict.alarms >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0;
+                           ((g->verdict.alarms | g->verdict.notes) >> LAG_ALARM_LETTERS_EXPIRING & 1) == 0;
 
         if (!(has_letters || g->unknown_retries > 0) || service_group_is_muted(s, g->name)) {
             continue;

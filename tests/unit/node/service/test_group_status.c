@@ -722,7 +722,18 @@ static void outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none
     assert_true(warns_after(5000, "group_failing", "115 wait for another attempt"));
 }
 
-static void dead_letters_are_a_note_then_a_warning_then_lost(void **state)
+/* The finding @code about dead letters is a note, and a warning while the group is watched. */
+static void expect_warning_only_if_watched(const char *code)
+{
+    for (int is_watched = 1; is_watched >= 0; is_watched--) {
+        set_config("group.g.lag.objective.seconds", is_watched ? "86400" : "");
+        const Cairn__Native__GroupLag *lag = ask_lag("g", false);
+        assert_int_equal(lag->n_alarms, is_watched);
+        assert_string_equal(is_watched ? lag->alarms[0] : lag->notes[0], code);
+    }
+}
+
+static void dead_letters_are_open_then_expiring_then_lost(void **state)
 {
     struct uuid failed = enable_retries("1");
 
@@ -731,11 +742,13 @@ static void dead_letters_are_a_note_then_a_warning_then_lost(void **state)
     assert_true(warns_after(120000, "group_dead_letters", "has 3 open dead letters; the oldest is 2 min old"));
     assert_false(has_finding("group_dead_letters_expiring", "", ""));
     assert_true(warns_after(25000, "group_dead_letters_expiring", "from \"dlq.g\""));
+    expect_warning_only_if_watched("group_dead_letters_expiring");
     door_run(&d, 40000);
     set_topic_config("dlq.g", "retention.ms", "1000");
     commit("other", 0);
     restart_all();
     assert_true(warns_after(0, "group_dead_letters_lost", "lost 3 dead letters"));
+    expect_warning_only_if_watched("group_dead_letters_lost");
     assert_int_equal(ask_lag("g", true)->acknowledged_records, 3);
     restart_all();
     assert_false(warns_after(0, "group_dead_letters_lost", ""));
@@ -1115,7 +1128,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(stall_outlasts_its_coordinator, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(outage_is_a_warning_that_outlasts_its_coordinator_but_poison_is_none,
                                         open_monitored, close_all),
-        cmocka_unit_test_setup_teardown(dead_letters_are_a_note_then_a_warning_then_lost, open_monitored, close_all),
+        cmocka_unit_test_setup_teardown(dead_letters_are_open_then_expiring_then_lost, open_monitored, close_all),
         cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
         cmocka_unit_test_setup_teardown(account_has_its_retries_right_after_a_restart, setup, close_all),
         cmocka_unit_test_setup_teardown(account_has_its_queues_right_after_a_restart, setup, close_all),
