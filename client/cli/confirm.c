@@ -16,6 +16,7 @@ int cli_confirm(struct cli *cli, bool yes, const char *question)
         return cli_usage(cli->command, "%s There is no terminal for a prompt: confirm with --yes", question);
     }
     cli_limit(0);
+    warnings_flush();
     fprintf(stderr, "Cluster: %s\n%s [y/N] ", escaped(cli->cluster), escaped(question));
     if (fgets(answer, sizeof answer, stdin) == NULL || (strcmp(answer, "y\n") != 0 && strcmp(answer, "yes\n") != 0)) {
         fprintf(stderr, "Nothing was changed.\n");

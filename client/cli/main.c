@@ -239,6 +239,7 @@ static int run(struct cli *cli, int argc, char **argv)
 {
     int words;
 
+    warnings_init(cli);
     if (argc > 1 && strcmp(argv[1], "--version") == 0) {
         printf("cairn %s\n", cairn_version());
         return EXIT_OK;
@@ -270,6 +271,7 @@ int main(int argc, char **argv)
     cli.colour_out = isatty(STDOUT_FILENO) && getenv("NO_COLOR") == NULL;
     cli.terminal_err = isatty(STDERR_FILENO);
     rv = output_end(run(&cli, argc, argv));
+    warnings_flush();
     cli.json = cli.json || (json_given && rv == EXIT_USAGE); /* the parser may have stopped before --json */
     cli.result = errors_end(&cli, rv);
     if (cli.client != NULL) {

@@ -157,11 +157,9 @@ void *item_value(struct item *table, const char *key)
     return item != NULL ? item->value : NULL;
 }
 
-static void tell(const char *prefix, const struct node *at, const char *text)
+static const char *place_text(const struct node *at)
 {
-    const char *place = at != NULL ? apply_format("%s:%u: ", at->file, at->line) : "";
-
-    (void)fprintf(stderr, "cairn: %s%s%s\n", prefix, escaped(place), escaped(text));
+    return at != NULL ? apply_format("%s:%u: ", at->file, at->line) : "";
 }
 
 void problem(const struct node *at, const char *format, ...)
@@ -170,7 +168,7 @@ void problem(const struct node *at, const char *format, ...)
 
     va_start(args, format);
     if (++run.n_problems <= CLI_REPEATED_LINES_MAX) {
-        tell("", at, format_list(format, args));
+        (void)fprintf(stderr, "cairn: %s%s\n", escaped(place_text(at)), escaped(format_list(format, args)));
     }
     va_end(args);
 }
@@ -180,7 +178,7 @@ void warning(const struct node *at, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    tell("warning: ", at, format_list(format, args));
+    cli_warn_on_stderr(apply_format("%s%s", place_text(at), format_list(format, args)));
     va_end(args);
 }
 

@@ -256,7 +256,7 @@ void plan_print(const struct cli *cli, const json_t *document, bool wide, const 
     FILE *notes = wide ? stdout : stderr;
     print_tables(cli, document, wide);
     print_load(document);
-    warnings_print(cli, json_object_get(document, "warnings"));
+    warnings_print(json_object_get(document, "warnings"));
     for (size_t i = 0; i < json_array_size(unmet); i++) {
         const json_t *item = json_array_get(unmet, i);
         fprintf(notes, "The goal \"%s\" is not met. %s\n", json_string_value(json_object_get(item, "goal")),

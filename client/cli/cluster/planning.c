@@ -50,8 +50,13 @@ int planning_check_fit(const json_t *plan, bool force)
         return EXIT_OK;
     }
     (void)fflush(stdout);
-    (void)fprintf(stderr, "cairn: %s:\n",
-                  force ? "warning: the plan does not fit" : "the plan does not fit, so no replica was moved");
+    if (force) {
+        for (size_t i = 0; i < json_array_size(obstacles); i++) {
+            cli_warnf("the plan does not fit: %s", json_string_value(json_array_get(obstacles, i)));
+        }
+        return EXIT_OK;
+    }
+    (void)fprintf(stderr, "cairn: the plan does not fit, so no replica was moved:\n");
     for (size_t i = 0; i < json_array_size(obstacles); i++) {
         (void)fprintf(stderr, "  %s\n", json_string_value(json_array_get(obstacles, i)));
     }
@@ -149,7 +154,7 @@ int planning_set_replicas(struct cli *cli, struct cairn_move *moves, size_t n, b
         if (dry_run) {
             plan_preview(cli, plan);
         }
-        warnings_print(cli, json_object_get(plan, "warnings"));
+        warnings_print(json_object_get(plan, "warnings"));
         rv = planning_check(plan, force);
     }
     json_decref(plan);

@@ -104,10 +104,10 @@ json_t *survey_findings_json(const struct cairn_survey *s)
     return findings;
 }
 
-void warnings_print(const struct cli *cli, const json_t *warnings)
+void warnings_print(const json_t *warnings)
 {
     (void)fflush(stdout);
-    for (size_t i = 0; i < json_array_size(warnings) && !cli->json; i++) {
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
         cli_warn(json_string_value(json_array_get(warnings, i)));
     }
 }

@@ -19,7 +19,7 @@ json_t *survey_partition_json(const struct cairn_survey_partition *p);
 json_t *survey_partitions_json(const struct cairn_survey *s);
 json_t *survey_findings_json(const struct cairn_survey *s);
 const char *severity_text(enum cairn_severity severity);
-/* Prints an array of texts to standard error. With --json it prints nothing: the command's result has them. */
-void warnings_print(const struct cli *cli, const json_t *warnings);
+/* cli_warn() for an array of texts. */
+void warnings_print(const json_t *warnings);
 
 #endif

@@ -33,7 +33,7 @@ bool throttle_warn(struct cli *cli, struct progress *progress)
     struct cairn_survey *s;
     struct cairn_error error;
 
-    if (cli->json || cli_interrupted(cli)) {
+    if (cli_interrupted(cli)) {
         return false;
     }
     cli_limit(0); /* each node has a time limit of its own */
@@ -45,7 +45,7 @@ bool throttle_warn(struct cli *cli, struct progress *progress)
     if (any && progress != NULL) {
         progress_end(progress);
     }
-    warnings_print(cli, warnings);
+    warnings_print(warnings);
     json_decref(warnings);
     cairn_survey_free(s);
     return any;

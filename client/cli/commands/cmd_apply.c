@@ -21,7 +21,9 @@ static int run_export(struct cli *cli, const struct command *command, int argc, 
                       e.incomplete ? "" : "warning: ", json_string_value(json_array_get(e.left_out, i)));
     }
     for (size_t i = 0; rv == EXIT_OK && i < json_array_size(e.conflicts); i++) {
-        warning(NULL, "another cluster will refuse %s", json_string_value(json_array_get(e.conflicts, i)));
+        /* Not with cli_warn(), because the document must stay a valid declaration. */
+        (void)fprintf(stderr, "cairn: warning: another cluster will refuse %s\n",
+                      escaped(json_string_value(json_array_get(e.conflicts, i))));
     }
     if (rv == EXIT_OK && cli->json) {
         json_print(json_incref(e.document));

@@ -278,7 +278,7 @@ static void warn_of_account(const Cairn__Native__GroupLagResponse *m, const char
                 "retry is already in %s.retry is delivered twice\n",
                 retrying, retrying == 1 ? "y" : "ies", escaped(group));
     } else if (lag == NULL || (lag->account != NULL && !lag->account->complete)) {
-        cli_warn("not all waiting retries could be counted. If the group was rewound, a record can have both a retry "
+        cli_warn_on_stderr("not all waiting retries could be counted. If the group was rewound, a record can have both a retry "
                  "and a dead letter, and is then delivered twice");
     }
     if (lag != NULL && (lag->error == CAIRN_ERR_GROUP_NOT_FOUND || (lag->account != NULL && !lag->account->retry_topic_read))) {

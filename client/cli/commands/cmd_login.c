@@ -103,7 +103,7 @@ static int ask_for_provider(struct cli *cli, struct cairn_options *options, json
                       escaped(errors[!uses_tls].text));
     }
     if (errors[true].code == ERR_TIMEOUT && strstr(errors[true].text, "TLS") != NULL) {
-        cli_warn("a login from another machine needs a listener with TLS; for a private CA, add --ca-file");
+        cli_warn_on_stderr("a login from another machine needs a listener with TLS; for a private CA, add --ca-file");
     }
     return cli_fail(&errors[uses_tls]);
 }
@@ -146,7 +146,7 @@ static int verify(struct cli *cli, struct cairn_options *options, json_t *login,
     if (ask_whoami(cli, options, cli_left_ms(cli), out, &error) != 0 ||
         cairn_admin_cluster_status(cli->client, cli_left_ms(cli), &status, &error) != 0) {
         if (error.code == ERR_AUTHENTICATION) {
-            cli_warn("the provider has issued a token, but the cluster refuses it: compare their settings");
+            cli_warn_on_stderr("the provider has issued a token, but the cluster refuses it: compare their settings");
         }
         return cli_fail(&error);
     }
@@ -196,7 +196,7 @@ static int run_device_flow(struct cli *cli, const Whoami *who, json_t *login)
     }
     json_decref(grant.response);
     if (rv == ERR_BUSY && strstr(errmsg, "certificate") != NULL) {
-        cli_warn("if the provider has a private CA, add --provider-ca-file");
+        cli_warn_on_stderr("if the provider has a private CA, add --provider-ca-file");
     }
     return rv == 0 ? EXIT_OK : fail(rv, "log in", errmsg);
 }
@@ -324,8 +324,8 @@ static int prepare(struct cli *cli, const struct login_args *args, struct cairn_
 static void print_login(const struct cli *cli, const Whoami *who, const json_t *login)
 {
     if (jwks_says(login, "refresh_token", "")) {
-        cli_warn("the provider has issued no refresh token, so the login ends when its token expires: "
-                 "check oauth.login.scope on the nodes");
+        cli_warn_on_stderr("the provider has issued no refresh token, so the login ends when its token expires: "
+                           "check oauth.login.scope on the nodes");
     }
     if (who->login_warning[0] != '\0') {
         (void)fprintf(stderr, "cairn: warning: %s\n", escaped(who->login_warning));

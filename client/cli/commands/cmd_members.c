@@ -315,7 +315,7 @@ static int check_plan(const struct removal *r, const struct cairn_survey *s)
         plan_preview(r->cli, plan);
     }
     (void)json_array_extend(fullest->warnings, json_object_get(plan, "warnings"));
-    warnings_print(r->cli, fullest->warnings);
+    warnings_print(fullest->warnings);
     int rv = planning_check(plan, fullest->force);
     if (rv != EXIT_OK && fullest->list->bytes > 0) {
         fprintf(stderr, "  To shrink the largest topic: cairn topic alter %s --config retention.bytes=BYTES\n",

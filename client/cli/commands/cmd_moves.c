@@ -136,7 +136,7 @@ static int run_status(struct cli *cli, const struct command *command, int argc, 
     if (!cli->json) {
         automatic_text(cli, admin_answer_of(s));
     }
-    warnings_print(cli, warnings);
+    warnings_print(warnings);
     json_decref(warnings);
     cairn_survey_free(s);
     return EXIT_OK;
@@ -179,7 +179,7 @@ static int run_pace(struct cli *cli, const struct command *command, int argc, ch
         printf(pause ? "Moves are paused. To resume: cairn rebalance resume\n"
                      : "Moves are resumed. To follow them: cairn rebalance describe --wait\n");
     }
-    warnings_print(cli, warnings);
+    warnings_print(warnings);
     json_decref(warnings);
     return EXIT_OK;
 }

@@ -106,8 +106,10 @@ static int set_option(const struct cairn_survey *s, const char *glob, struct pla
             options[i].excluded = value.excluded;
         }
     }
-    if (!matches) {
-        fprintf(stderr, "cairn: %sno topic matches \"%s\"\n", value.excluded ? "warning: " : "", escaped(glob));
+    if (!matches && value.excluded) {
+        cli_warnf("no topic matches \"%s\"", glob);
+    } else if (!matches) {
+        fprintf(stderr, "cairn: no topic matches \"%s\"\n", escaped(glob));
     }
     return matches || value.excluded ? EXIT_OK : EXIT_FAILED;
 }
@@ -240,7 +242,7 @@ static int run_plan(struct cli *cli, const struct command *command, int argc, ch
     }
     if (a.file != NULL && strcmp(a.file, "-") == 0) {
         json_print(json_incref(document));
-        warnings_print(cli, json_object_get(document, "warnings"));
+        warnings_print(json_object_get(document, "warnings"));
         rv = cli->json ? EXIT_OK : planning_check_fit(document, true);
     } else if (a.file != NULL && json_dump_file(document, a.file, JSON_INDENT(2)) != 0) {
         fprintf(stderr, "cairn: %s cannot be written: %s\n", a.file, strerror(errno));
@@ -350,7 +352,7 @@ static int carry_out(struct cli *cli, const struct rebalance_args *a, struct cai
         json_print(json_pack("{s:I, s:O, s:b, s:O}", "moves", (json_int_t)begun, "skipped", skipped, "arrived", waits,
                              "warnings", warnings));
     }
-    warnings_print(cli, last_warnings);
+    warnings_print(last_warnings);
     json_decref(last_warnings);
     json_decref(skipped);
     return rv;

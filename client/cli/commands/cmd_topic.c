@@ -439,7 +439,7 @@ static int alter_replicas(struct cli *cli, const char *name, const struct alter_
     if (rv != 0) {
         rv = cli_fail(&error);
     } else {
-        cli_warn(warning_of_replicas(replicas));
+        cli_warn_on_stderr(warning_of_replicas(replicas));
         rv = a->wait && !a->dry_run ? moves_follow(cli, goals, n) : EXIT_OK;
     }
     free(goals);
@@ -602,7 +602,7 @@ static int alter_all(struct cli *cli, const struct alter_args *a)
         rv = moves_follow(cli, moves, n);
     }
     if (rv == EXIT_OK) {
-        cli_warn(warning_of_replicas(a->replicas));
+        cli_warn_on_stderr(warning_of_replicas(a->replicas));
         print_all_altered(cli, a, moves, n);
     }
     free(moves);

@@ -326,7 +326,7 @@ static int print(const struct cli *cli, TraceResponse *m)
     }
     (void)fflush(stdout);
     for (size_t i = 0; i < m->n_warnings; i++) {
-        cli_warn(m->warnings[i]);
+        cli_warn_on_stderr(m->warnings[i]);
     }
     for (size_t i = 0; i < m->n_not_searched; i++) {
         (void)fprintf(stderr, "cairn: could not search %s\n", escaped(m->not_searched[i]));

@@ -251,7 +251,7 @@ static int answer(struct cli *cli, const Cairn__Native__SurveyResponse *s, const
     } else {
         print_overview(cli, document);
     }
-    warnings_print(cli, json_object_get(document, "warnings"));
+    warnings_print(json_object_get(document, "warnings"));
     json_decref(document);
     return rv;
 }

@@ -37,10 +37,9 @@ bool group_is_retry_topic(struct cli *cli, const char *group, const char *topic)
 
 void group_tell_retry_topic_kept(const char *group)
 {
-    (void)fprintf(stderr,
-                  "--all-topics leaves out %s.retry, so that retries are neither repeated nor skipped. To change "
-                  "its offsets too, name it with --topic.\n",
-                  escaped(group));
+    cli_warnf("--all-topics leaves out %s.retry, so that retries are neither repeated nor skipped. To change its "
+              "offsets too, name it with --topic",
+              group);
 }
 
 void group_warn_of_delayed_retries(struct cli *cli, const char *group)
@@ -58,10 +57,9 @@ void group_warn_of_delayed_retries(struct cli *cli, const char *group)
         count += m->queues[i]->kind == KIND_FAILED ? m->queues[i]->lag : 0;
     }
     if (count > 0) {
-        (void)fprintf(stderr,
-                      "cairn: warning: the reset does not skip retries that are not due yet, and %s.failed has %lld. "
-                      "Repeat it when they are due, before the group starts\n",
-                      escaped(group), count);
+        cli_warnf("the reset does not skip retries that are not due yet, and %s.failed has %lld. Repeat it when they "
+                  "are due, before the group starts",
+                  group, count);
     }
     message_free(m);
 }
@@ -106,7 +104,7 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
     json_t *json = response != NULL ? message_json(response) : json_null();
 
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {
-        cli_warn(response->warnings[i]);
+        cli_warn_on_stderr(response->warnings[i]);
     }
     bool is_old = response == NULL && error.code == CAIRN_ERR_UNKNOWN_CALL;
     bool is_late = response == NULL && (error.code == CAIRN_ERR_TIMEOUT || error.code == CAIRN_ERR_BUSY);
@@ -117,11 +115,9 @@ json_t *group_preview_reset(struct cli *cli, const char *group, const struct cai
                       is_old ? "runs a release before 0.6.0" : "or the leader of a partition with them did not answer");
     }
     if (rewind != NULL && (response == NULL || !response->retry_offsets_complete)) {
-        (void)fprintf(stderr,
-                      "cairn: warning: records that came as retries may not be replayed, because %s.retry could not be "
-                      "searched. Its nodes must answer in time and run 0.7.0 or later. To rewind it yourself, name it "
-                      "with --topic\n",
-                      escaped(group));
+        cli_warnf("records that came as retries may not be replayed, because %s.retry could not be searched. Its "
+                  "nodes must answer in time and run 0.7.0 or later. To rewind it yourself, name it with --topic",
+                  group);
     }
     if (response != NULL) {
         cli_answered(cli);

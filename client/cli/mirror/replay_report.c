@@ -75,13 +75,16 @@ void replay_warn_of_erasures(const struct replay *r, const char *topic)
     json_t *times = json_object_get(r->erased, topic);
     bool is_here = json_object_get(times, "any") != NULL;
     char last[HUMAN_SIZE];
+    char text[512];
 
     if (json_object_get(times, "warned") == NULL) {
-        (void)fprintf(stderr,
-                      "cairn: warning: %s: the replay can bring back keys that %s%s. Afterwards, repeat each \"cairn "
-                      "erase key\" since these records were first written, here and on any standby\n",
-                      escaped(topic), is_here ? "this cluster has erased, last at " : "the other cluster has erased",
-                      is_here ? human_utc(number_of(times, "any"), last) : "");
+        (void)snprintf(
+            text, sizeof text,
+            "%s: the replay can bring back keys that %s%s. Afterwards, repeat each \"cairn erase key\" since these "
+            "records were first written, here and on any standby",
+            topic, is_here ? "this cluster has erased, last at " : "the other cluster has erased",
+            is_here ? human_utc(number_of(times, "any"), last) : "");
+        cli_warn_on_stderr(text);
         (void)json_object_set(times, "warned", json_true());
     }
 }

@@ -3,12 +3,13 @@
 #include <stdlib.h>
 
 #include "client/cli/output/escape.h"
+#include "client/cli/output/warnings.h"
 #include "proto/schema/json_printer.h"
 
 void json_print(json_t *document)
 {
+    warnings_add_to(document);
     char *text = json_dumps(document, JSON_INDENT(2));
-
     if (text == NULL) { /* a schema's metadata can have numbers that Jansson cannot write */
         text = json_printer_dump(document, true);
     }

@@ -5,7 +5,7 @@
 #include "client/src/admin/admin_answer.h"
 #include "proto/api/documents.h"
 
-/* Prints a document to standard output, indented, and frees it. */
+/* Prints a document to standard output, indented and with the command's warnings, and frees it. */
 void json_print(json_t *document);
 /* Like json_dumpf(), but safe for a terminal. */
 void json_write(const json_t *document, FILE *out, size_t flags);

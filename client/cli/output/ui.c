@@ -369,10 +369,3 @@ void progress_end(struct progress *p)
         fflush(stderr);
     }
 }
-
-void cli_warn(const char *text)
-{
-    if (text != NULL) {
-        fprintf(stderr, "cairn: warning: %s\n", escaped(text));
-    }
-}

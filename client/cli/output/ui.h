@@ -3,6 +3,7 @@
 #define CAIRN_CLI_UI_H
 
 #include "client/cli/base/context.h"
+#include "client/cli/output/warnings.h"
 
 /* A table for people. Cells are strings. Columns are as wide as necessary, and numbers are aligned on the right. */
 struct table;
@@ -16,9 +17,6 @@ void table_free(struct table *t);
 
 /* Say that a command has succeeded: "Deleted topic NAME.", or {"topic": NAME, "deleted": true}. Returns EXIT_OK. */
 int cli_done(const struct cli *cli, const char *kind, const char *name, const char *done);
-
-/* Prints a warning, unless @text is NULL. */
-void cli_warn(const char *text);
 
 /* @text in a colour if the output is a terminal, otherwise without. Writes to @out, which can be a cell of a table. */
 enum colour { COLOUR_GOOD, COLOUR_BAD, COLOUR_DIM, COLOUR_BOLD };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/cli/output/escape.h"
+#include "client/cli/output/warnings.h"
 #include "proto/api/json_bytes.h"
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@%"
@@ -84,7 +85,7 @@ void restore_print_warnings(const Cairn__Native__RestoreResponse *response)
 {
     (void)fflush(stdout);
     for (size_t i = 0; i < response->n_warnings; i++) {
-        (void)fprintf(stderr, "cairn: warning: %s\n", escaped(response->warnings[i]));
+        cli_warn_on_stderr(response->warnings[i]);
     }
 }
 

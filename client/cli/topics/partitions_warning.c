@@ -34,10 +34,9 @@ static void warn_of_compaction(struct cli *cli, const char *topic)
         cairn_topic_info_free(info);
     }
     if (subject != NULL) {
-        (void)fprintf(stderr,
-                      "cairn: warning: %s, a key that moves stays in two partitions: neither a new value nor a "
-                      "tombstone removes its old one\n",
-                      subject);
+        cli_warnf(
+            "%s, a key that moves stays in two partitions: neither a new value nor a tombstone removes its old one",
+            subject);
     }
 }
 
@@ -54,8 +53,8 @@ static bool warn_of_group(const Cairn__Native__GroupLag *group, const char *topi
         }
     }
     if (lag > 0) {
-        (void)fprintf(stderr, "cairn: warning: group \"%s\" still has a lag of %lld record%s in this topic\n",
-                      escaped(group->group), lag, lag == 1 ? "" : "s");
+        cli_warnf("group \"%s\" still has a lag of %lld record%s in this topic", group->group, lag,
+                  lag == 1 ? "" : "s");
     }
     return is_known;
 }
