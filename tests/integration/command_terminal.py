@@ -66,28 +66,74 @@ def start_pods(u):
 def tables(u):
     u.run("client list", CLIENT.format(PODS[0]))
     for columns in 30, 80, 120:
-        for line in "group describe pods", "client list":
-            shown = re.sub(r"\s", "", fitted(u, line, columns))
-            check(all(pod in shown for pod in PODS), f"the pods look alike: {shown}")
-        for line in "group list", "group lag pods", "topic describe orders", "config list", "cluster describe":
+        shown = re.sub(r"\s", "", fitted(u, "group describe pods", columns))
+        check(all(pod in shown for pod in PODS), f"the pods look alike: {shown}")
+        for line in "group lag pods", "topic describe orders", "cluster describe":
             fitted(u, line, columns)
+    for line in "client list", "group list", "config list":
+        fitted(u, line, 120)
     check("\nTOPIC   PARTITION" in fitted(u, "group describe pods", 120), "it is no longer a table")
-    for line, omitted in (
-        ("group describe pods", "MEMBER"),
-        ("topic describe orders", "EPOCH"),
-        ("config list", "DEFAULT"),
+    for line, omitted, columns in (
+        ("group describe pods", "MEMBER", 80),
+        ("topic describe orders", "EPOCH", 80),
+        ("config list", "DEFAULT", 100),
     ):
-        shown = fitted(u, line, 80)
+        shown = fitted(u, line, columns)
         check(shown.count(omitted) == 1 and omitted in shown.partition("To see")[2], f"it is not a table:\n{shown}")
     narrow, whole = (
         next(row for row in text.splitlines() if row.startswith("PARTITION")).split()
         for text in (fitted(u, "topic describe orders", 80), u.run("topic describe orders"))
     )
     check(all(a in (b, "…") for a, b in zip(narrow, whole, strict=True)), f"columns have moved: {narrow}")
-    rows = fitted(u, "group list", 100).splitlines()[:3]
+    rows = fitted(u, "group list", 120).splitlines()[:3]
     starts = {width(re.match(r"\S+ +", row)[0]) for row in rows}
     check(len(starts) == 1 and "-東" in "".join(rows), f"wide characters: {rows}")
     check(on_terminal(u, "config list", 0) == u.run("config describe"), "a terminal without a size has another layout")
+
+
+def names(u):
+    """Each is whole, in a row of its own, and in the column where a pipe has it."""
+    topic, group = "payments." * 12 + "v1", "nightly export, " * 6 + "v1"
+    u.run(f"topic create {topic} --partitions 1")
+    u.run(f"group reset-offsets '{group}' --topic {topic} --to-earliest --execute")
+    u.run(f"schema register {topic}-value", stdin='"string"')
+    config = max((row["name"] for row in json.loads(u.run("config list --json"))), key=len)
+    for columns in 30, 80:
+        for line, name in (
+            ("topic list", topic),
+            ("partition list", topic),
+            (f"group lag '{group}'", topic),
+            ("group list", group),
+            ("schema list", topic + "-value"),
+            ("config list", config),
+        ):
+            shown = on_terminal(u, line, columns)
+            check(f"\n{name} " in shown, f"{line} lacks {name}:\n{shown}")
+        check(CLIENT.format(PODS[0]) in on_terminal(u, "client list", columns), "a client id is not whole")
+    u.run(f"group delete '{group}'")
+
+
+def json_warnings(u):
+    (u.home / "unused.yaml").write_text("topics: [{name: declared, partitions: 1, configs: {flush.ms: 1}}]")
+    u.run("group retries retrying on")
+    u.run("group reset-offsets retrying --topic other --to-earliest --execute")
+    for line, text in {
+        "topic create grown -p 1 -c min.insync.replicas=2": "has no effect",
+        "schedule create later --target grown --config flush.ms=1": "has no effect",
+        "topic alter grown --partitions 2 -c cleanup.policy=delete": "moves keys",
+        "topic alter other --partitions 2 --dry-run": '"retrying" still has a lag of 1 record',
+        "config alter min.insync.replicas=1": "has no effect",
+        "group reset-offsets retrying --all-topics --to-offset 0": "leaves out retrying.retry",
+        "rebalance plan --exclude-topic misspelled": "no topic matches",
+        "rebalance resume --throttle 1M": "stays after the moves",
+        f"apply {u.home}/unused.yaml --dry-run": "has no effect",
+    }.items():
+        shown = on_terminal(u, line + " --json", 80)
+        check(shown.startswith("{") and shown.endswith("}\n"), f"{line} prints more than JSON:\n{shown}")
+        check(sum(text in warning for warning in json.loads(shown)["warnings"]) == 1, f"{line}: {shown}")
+    piped = u.spawn(shlex.split("cairn topic alter grown --partitions 3 --json"), capture_output=True)
+    check(piped.stderr == "" and json.loads(piped.stdout)["warnings"], str(piped))
+    u.run("topic alter grown --partitions 4 --replicas 3 --json", "warning: adding partitions", 1)
 
 
 def findings(u):
@@ -150,7 +196,7 @@ def main(build):
         cluster.start()
         cluster.wait_formed()
         user = User(build, cluster, None)
-        for case in start_pods, tables, findings, records, groups, configs:
+        for case in start_pods, tables, findings, records, groups, configs, names, json_warnings:
             case(user)
             say(case.__name__)
 

@@ -162,7 +162,7 @@ static void print_json(const Request *request, const Response *response, const c
 static void print_table(const struct cli *cli, const Response *response, const char *accepted)
 {
     static const char *const titles[] = {"PARTITION", "SIZE", "DIRECTORY", "SHARD", "STATE"};
-    struct table *t = table_new(titles, "lrlrl");
+    struct table *t = table_new(titles, "lrlrt");
     bool any = false;
 
     for (size_t i = 0; i < response->n_moves; i++) {

@@ -127,7 +127,7 @@ void plan_warn_of_fewer_replicas(const json_t *document)
 static void print_moves(const struct cli *cli, const json_t *moves, bool wide)
 {
     static const char *const titles[] = {"PARTITION", "FROM", "TO", "COPIES", "REASON"};
-    struct table *t = table_new(titles, wide ? "lllrl" : "lllr");
+    struct table *t = table_new(titles, wide ? "lllrt" : "lllr");
 
     for (size_t i = 0; i < json_array_size(moves) && i < MOVES_SHOWN_MAX; i++) {
         const json_t *m = json_array_get(moves, i);

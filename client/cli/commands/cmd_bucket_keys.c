@@ -53,7 +53,7 @@ static void print_keys(const struct cli *cli, const Status *s)
 {
     static const char *const titles[] = {"KEY",      "FINGERPRINT",   "STATE",      "PARTITIONS",
                                          "SEGMENTS", "SEGMENT-BYTES", "MISSING-ON", NULL};
-    struct table *t = table_new(titles, "lllrrrl");
+    struct table *t = table_new(titles, "lltrrrt");
 
     for (size_t i = 0; i < s->n_keys; i++) {
         const Key *key = s->keys[i];

@@ -54,7 +54,7 @@ static int show(const struct cli *cli, const struct cairn_client_list *list)
 {
     static const char *const titles[] = {"NODE", "LISTENER", "FROM",        "CLIENT ID", "USER",
                                          "BY",   "TLS",      "CONNECTIONS", "OLDEST"};
-    struct table *t = table_new(titles, "rLlllLLrR");
+    struct table *t = table_new(titles, "rLlllTTrR");
     json_t *all = json_array();
     const Cairn__Native__ListClientsResponse *response = admin_answer_of(list);
     char id[ID_SIZE];

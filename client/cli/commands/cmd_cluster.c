@@ -233,7 +233,7 @@ static size_t node_table_text(struct cli *cli, const struct cairn_cluster_status
 {
     static const char *const titles[] = {"NODE", "ADDRESS", "RACK", "STATE",   "METADATA",
                                          "LOG",  "USED",    "OF",   "FULL IN", "TO CLEAN", "KAFKA"};
-    struct table *t = table_new(titles, "rllllrrrrrl");
+    struct table *t = table_new(titles, "rllttrrrrrl");
     size_t count = 0;
 
     for (size_t i = 0; i < s->node_count; i++) {

@@ -80,7 +80,7 @@ static int show(const struct cli *cli, const struct cairn_config_list *list, con
 {
     static const char *const titles[] = {"CONFIG", "VALUE", "SOURCE", "DEFAULT"};
     const Cairn__Native__ClusterConfigResponse *answer = admin_answer_of(list);
-    struct table *t = table_new(titles, "lllL");
+    struct table *t = table_new(titles, "lllT");
     json_t *out = json_array();
     const struct cairn_config *pattern = pattern_of(list, prefix);
     const char *help = NULL;

@@ -360,7 +360,7 @@ static int search(struct cli *cli, struct search *s, uint32_t action)
     s->request.dry_run = s->args.dry_run;
     s->json = cli->json ? json_array() : NULL;
     if (!cli->json && s->request.max_value_bytes == 0 && (action == LIST || s->args.dry_run)) {
-        s->table = table_new(titles, "lllrll");
+        s->table = table_new(titles, "lllrlt");
     }
     rv = go_through_topics(cli, s);
     if (rv == EXIT_OK && action == REDRIVE && !s->args.dry_run) {

@@ -229,7 +229,7 @@ static int print_results(const struct deletion *d)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "RESULT"};
     const char *success = d->args.dry_run ? "would be deleted" : "deleted";
-    struct table *t = table_new(titles, "lrrl");
+    struct table *t = table_new(titles, "lrrt");
     json_t *offsets = json_array();
     const char *advice = "";
     size_t refused = 0;

@@ -110,7 +110,7 @@ static const char *state_of(const Status *s, const Cairn__Native__ErasureResult 
 static void print_requests(const struct cli *cli, const Status *s)
 {
     static const char *const titles[] = {"REQUEST", "ACCEPTED", "TOPIC", "KEYS", "RECORDS", "STATE", NULL};
-    struct table *table = table_new(titles, "lllrrl");
+    struct table *table = table_new(titles, "lllrrt");
     size_t first = s->n_requests > REQUESTS_SHOWN ? s->n_requests - REQUESTS_SHOWN : 0;
     char cells[4][HUMAN_SIZE];
 

@@ -150,7 +150,7 @@ static json_t *map_owners(const struct cairn_group_description *d)
 static void describe_text(struct cli *cli, const struct cairn_group_description *d, const struct cairn_group_lag *lag)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "BEHIND", "CLIENT", "MEMBER"};
-    struct table *t = table_new(titles, "lrrRrrlL");
+    struct table *t = table_new(titles, "lrrRrrtT");
     json_t *owners;
     json_t *listed;
 
@@ -233,7 +233,7 @@ static void tasks_print(struct cli *cli, const Cairn__Native__DescribeGroupsResp
     if (g->n_members == 0 || g->members[0]->tasks == NULL) {
         return;
     }
-    t = table_new(titles, "llll");
+    t = table_new(titles, "tttt");
     for (size_t i = 0; i < g->n_members && g->members[i]->tasks != NULL; i++) {
         const Cairn__Native__MemberTasks *tasks = g->members[i]->tasks;
         char *active = join_tasks(tasks->active_tasks, tasks->n_active_tasks);

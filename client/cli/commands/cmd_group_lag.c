@@ -38,7 +38,7 @@ static void print_partitions(struct cli *cli, const struct cairn_group_lag *lag,
 {
     static const char *const titles[] = {"TOPIC",  "PARTITION", "COMMITTED", "END", "LAG",
                                          "BEHIND", "STATUS",    "LOSS IN",   "LOST"};
-    struct table *t = table_new(titles, "lrRRrrlrr");
+    struct table *t = table_new(titles, "lrRRrrtrr");
 
     for (size_t i = 0; i < lag->count; i++) {
         const struct cairn_partition_lag *p = &lag->partitions[i];

@@ -27,7 +27,7 @@ static void status_text(const struct cli *cli, const struct cairn_survey *s, dou
 {
     static const char *const titles[] = {"PARTITION", "FROM", "TO", "STATE", "LEFT", "OF", "PER SECOND"};
     const struct cairn_survey_partition *end = s->partitions + s->partition_count;
-    struct table *t = table_new(titles, "llllrrr");
+    struct table *t = table_new(titles, "llltrrr");
     char cells[6][NODES_TEXT_SIZE];
     char name[300];
     size_t stalled = 0;
@@ -88,7 +88,7 @@ static void automatic_text(const struct cli *cli, const Cairn__Native__SurveyRes
     if (s->n_decisions == 0) {
         return;
     }
-    t = table_new(titles, "rrrrl");
+    t = table_new(titles, "rrrrt");
     for (size_t i = 0; i < s->n_decisions; i++) {
         const Cairn__Native__RebalanceDecision *d = s->decisions[i];
         int64_t age_ms = wall_clock_ms() - d->time_ms;

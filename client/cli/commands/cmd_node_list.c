@@ -36,7 +36,7 @@ static void list_table(const struct cli *cli, const struct cairn_node_list *list
 {
     static const char *const titles[] = {"NODE",     "ADDRESS",  "RACK",    "STATE",
                                          "METADATA", "REPLICAS", "LEADERS", "VERSION"};
-    struct table *t = table_new(titles, "rllllrrr");
+    struct table *t = table_new(titles, "rllttrrr");
 
     for (const struct cairn_node_state *n = list->nodes; n < list->nodes + list->count; n++) {
         const Cairn__Native__NodeState *state = answer->nodes[n - list->nodes];

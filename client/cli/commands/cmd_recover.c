@@ -116,7 +116,7 @@ static void add_lost_topics(const struct cairn_recovery *r, char *loss, size_t s
 static void print_copies(const struct cli *cli, const struct cairn_recovery *r)
 {
     static const char *const titles[] = {"NODE", "COPY", "ENTRIES", "END OFFSET", "LAST WRITE"};
-    struct table *t = table_new(titles, "rlrrl");
+    struct table *t = table_new(titles, "rtrrt");
 
     for (size_t i = 0; i < r->copy_count; i++) {
         const struct cairn_copy *c = &r->copies[i];

@@ -101,7 +101,7 @@ static void print_json(const struct cairn_access *all)
 static void print_table(const struct cli *cli, const struct cairn_access *all)
 {
     static const char *const titles[] = {"ROLE", "USER", "NOTE", NULL};
-    struct table *table = table_new(titles, "lll");
+    struct table *table = table_new(titles, "llt");
     size_t n;
     const struct cairn_role_member *members = cairn_access_members(all, &n);
 

@@ -430,7 +430,7 @@ static int run_list(struct cli *cli, const struct command *command, int argc, ch
                                 cli_left_ms(cli), &all, &error) != 0) {
         return cli_fail(&error);
     }
-    struct table *table = table_new(titles, "lll");
+    struct table *table = table_new(titles, "ltt");
     json_t *list = json_array();
     json_t *admin_roles = json_array();
     json_t *role_admins = json_array();

@@ -79,7 +79,7 @@ static void print_overview(const struct cli *cli, const json_t *document)
     static const char *const titles[] = {"LOST",   "RESULT", "OFFLINE",   "NO-SPARE", "FULLEST",
                                          "COPIES", "TIME",   "BUSIEST/S", "HEALING"};
     const json_t *losses = json_object_get(document, "losses");
-    struct table *t = table_new(titles, "llrrrrrrl");
+    struct table *t = table_new(titles, "llrrrrrrt");
     size_t failing = 0;
 
     for (size_t i = 0; i < json_array_size(losses); i++) {

@@ -66,7 +66,7 @@ static void print_roles(const struct cli *cli, const Whoami *who)
         printf("Roles: none\n");
         return;
     }
-    struct table *table = table_new(titles, "ll");
+    struct table *table = table_new(titles, "lt");
     for (size_t i = 0; i < who->n_token_roles; i++) {
         table_add(table, who->token_roles[i], "token");
     }

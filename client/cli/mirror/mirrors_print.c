@@ -205,7 +205,7 @@ static void fill(const struct cli *cli, const Cairn__Native__MirrorTotals *t, st
 void mirrors_print_list(const struct cli *cli, const Cairn__Native__DescribeMirrorsResponse *all)
 {
     static const char *const titles[] = {"MIRROR", "SOURCE", "STATE", "TOPICS", "PARTITIONS", "LAG", "LAG TIME", NULL};
-    struct table *table = table_new(titles, "lllrrrr");
+    struct table *table = table_new(titles, "lltrrrr");
 
     for (size_t i = 0; i < all->n_mirrors; i++) {
         const MirrorStatus *m = all->mirrors[i];
@@ -281,7 +281,7 @@ static void print_head(const struct cli *cli, const MirrorStatus *m)
 static void print_topics(const struct cli *cli, const MirrorStatus *m)
 {
     static const char *const titles[] = {"TOPIC", "STATE", "PARTITIONS", "LAG", "LAG TIME", "RATE", "TIME LEFT", NULL};
-    struct table *table = table_new(titles, "llrrrrr");
+    struct table *table = table_new(titles, "ltrrrrr");
 
     for (size_t i = 0; i < m->n_topics; i++) {
         struct cells c;
@@ -296,7 +296,7 @@ static void print_topics(const struct cli *cli, const MirrorStatus *m)
 static void print_partitions(const struct cli *cli, const MirrorStatus *m)
 {
     static const char *const titles[] = {"TOPIC", "PARTITION", "STATE", "END", "SOURCE END", "LAG", "LAG TIME", NULL};
-    struct table *table = table_new(titles, "lrlrrrr");
+    struct table *table = table_new(titles, "lrtrrrr");
 
     for (size_t i = 0; i < m->n_topics; i++) {
         for (size_t k = 0; k < m->topics[i]->n_partitions; k++) {

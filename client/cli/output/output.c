@@ -75,6 +75,11 @@ void output_wrap(const struct cli *cli)
     output_wraps = !cli->json;
 }
 
+void output_wrap_end(void)
+{
+    output_wraps = false;
+}
+
 size_t output_piece_max(void)
 {
     struct stat st;

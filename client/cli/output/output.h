@@ -13,6 +13,7 @@ void output_init(void);
 
 /* The rest of stdout is a report for people, so a terminal gets its long lines wrapped. Does nothing with --json. */
 void output_wrap(const struct cli *cli);
+void output_wrap_end(void);
 
 /* True if the reader of standard output has closed it. Does not wait. */
 bool output_reader_left(void);

@@ -1,6 +1,7 @@
-/* The widest columns give way first. Sentences and lists continue on further lines. A long name loses parts of its
- * middle, but not those where it begins to differ from another name in its column. Numbers always stay whole. If that
- * is not enough, the optional columns are hidden, or else each row is printed as a list of titles and values. */
+/* Only columns of text give way, the widest first. Sentences and lists continue on further lines. A long word loses
+ * parts of its middle, but not those where it begins to differ from another one in its column. Names and numbers always
+ * stay whole. If that is not enough, the optional columns are hidden, or else each row is printed as a list of titles
+ * and values. A table that is too wide because of a name is not fitted. */
 #include "client/cli/output/table_fit.h"
 
 #include <assert.h>
@@ -88,7 +89,7 @@ static size_t prepare(struct layout *l, size_t index)
     struct cell *c = &l->cells[index];
     size_t size = strlen(c->text);
 
-    if (width(c->text) <= WHOLE_WIDTH_MAX || l->alignment[index % l->columns] == 'r' || c->text[0] == '\033') {
+    if (width(c->text) <= WHOLE_WIDTH_MAX || l->alignment[index % l->columns] != 't' || c->text[0] == '\033') {
         return width(c->text);
     }
     if (strpbrk(c->text, " ,") == NULL) {
@@ -275,10 +276,26 @@ static bool fits(struct layout *l, size_t screen)
     return choose_widths(l, screen) && shorten_names(l);
 }
 
+/* Scripts take names from the first column, so a long one there must not turn the rows into lists. */
+static bool suits_lists(const struct layout *l, size_t screen)
+{
+    for (size_t i = l->columns; i < l->count; i++) {
+        size_t k = i % l->columns;
+        size_t used = width(l->cells[i].text);
+        bool fits_a_line = GAP + width(l->cells[k].text) + 1 + used <= screen;
+
+        if (l->alignment[k] != 't' && used > WHOLE_WIDTH_MAX && (k == 0 || !fits_a_line)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool table_fit_print(const struct table_texts *table, size_t screen)
 {
     struct layout narrow = {0};
     struct layout whole;
+    bool is_printed = true;
 
     if (!layout_open(&whole, table, false)) {
         return false;
@@ -289,11 +306,13 @@ bool table_fit_print(const struct table_texts *table, size_t screen)
     } else if (layout_open(&narrow, table, true) && fits(&narrow, screen)) {
         print_columns(&narrow);
         name_omissions(&narrow, table);
-    } else {
+    } else if (suits_lists(&whole, screen)) {
         print_lists(&whole, screen);
         name_omissions(&whole, table);
+    } else {
+        is_printed = false;
     }
     layout_close(&narrow);
     layout_close(&whole);
-    return true;
+    return is_printed;
 }

@@ -14,7 +14,7 @@ struct table_texts {
     size_t count;
 };
 
-/* False: out of memory, and nothing was printed. */
+/* False: a name is too long, or out of memory, and nothing was printed. */
 bool table_fit_print(const struct table_texts *table, size_t screen);
 
 #endif

@@ -147,7 +147,9 @@ void table_print(struct table *t, const struct cli *cli)
     }
     output_wrap(cli);
     if (screen == 0 || !table_fit_print(&(struct table_texts){titles, t->alignment, t->cells, shown}, screen)) {
+        output_wrap_end();
         print_unlimited(t, titles, shown);
+        output_wrap(cli);
     }
     if (shown < t->count) {
         printf("... and %zu more. To see all rows, pipe the output, for example to less.\n",

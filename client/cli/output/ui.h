@@ -7,7 +7,8 @@
 
 /* A table for people. Cells are strings. Columns are as wide as necessary, and numbers are aligned on the right. */
 struct table;
-/* @alignment has 'l' (left) or 'r' (right) for each column, or 'L' or 'R' if a narrow terminal may hide it. */
+/* @alignment has a letter for each column: 'l' (left), 'r' (right), or 't' for text that no command takes, which a
+ * narrow terminal may wrap or shorten. A capital letter also lets it hide the column. */
 struct table *table_new(const char *const *titles, const char *alignment);
 void table_add(struct table *t, ...); /* one const char * for each column; copied and escaped */
 /* A terminal gets only the first rows of a very long table, and a line that says how many are left out. The

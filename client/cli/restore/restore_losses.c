@@ -64,7 +64,7 @@ void restore_print_losses(const struct cli *cli, const Cairn__Native__RestoreRes
     if (job == NULL || job->n_losses == 0) {
         return;
     }
-    struct table *t = table_new(titles, "lrlllll");
+    struct table *t = table_new(titles, "lrtlltl");
     for (size_t i = 0; i < job->n_losses; i++) {
         add_row(t, job->losses[i]);
         n_listed += job->losses[i]->accepted ? 0 : job->losses[i]->segments;

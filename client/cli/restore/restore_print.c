@@ -163,7 +163,7 @@ static void end_table(const struct cli *cli, struct table *t, size_t rows)
 static void print_points(const struct cli *cli, const Cairn__Native__RestoreResponse *plan)
 {
     static const char *const titles[] = {"POINT", "TIME", "SIZE", "STATE", ""};
-    struct table *t = table_new(titles, "rlrll");
+    struct table *t = table_new(titles, "rlrtt");
 
     for (size_t i = 0; i < plan->n_points; i++) {
         const Cairn__Native__RestorePoint *p = plan->points[i];
@@ -182,7 +182,7 @@ static void print_points(const struct cli *cli, const Cairn__Native__RestoreResp
 static void print_gaps(const struct cli *cli, const Cairn__Native__RestoreResponse *plan)
 {
     static const char *const titles[] = {"INCOMPLETE", "PARTITION", "COMES BACK"};
-    struct table *t = table_new(titles, "lrl");
+    struct table *t = table_new(titles, "lrt");
 
     for (size_t i = 0; i < plan->n_gaps && i < ROWS_MAX; i++) {
         const Cairn__Native__RestoreGap *gap = plan->gaps[i];

@@ -169,7 +169,7 @@ void schedules_print_list(const struct cli *cli, const Cairn__Native__DescribeSc
         printf("No schedule topics. To create one: cairn schedule create NAME --target TOPIC\n");
         return;
     }
-    struct table *t = table_new(titles, "llrlrl");
+    struct table *t = table_new(titles, "llrlrt");
     for (size_t i = 0; i < all->n_schedules; i++) {
         const Cairn__Native__ScheduleTopic *s = all->schedules[i];
         char cells[3][HUMAN_SIZE];
@@ -193,7 +193,7 @@ void schedule_print(const struct cli *cli, const Cairn__Native__ScheduleTopic *s
     if (s->wait_text[0] != '\0') {
         printf("Delivery waits: %s.\n", escaped(s->wait_text));
     }
-    struct table *t = table_new(titles, "rrlrrl");
+    struct table *t = table_new(titles, "rrlrrt");
     for (size_t i = 0; i < s->n_partitions; i++) {
         const Cairn__Native__ScheduleStatus *p = s->partitions[i];
 

@@ -61,7 +61,7 @@ void tier_print(const struct cli *cli, const Cairn__Native__TopicInfo *topic)
     printf("\nTiered storage: %s local, %s remote, %s not uploaded yet%s\n", human_bytes(local_bytes, sizes[0]),
            human_bytes(remote_bytes, sizes[1]), human_bytes(lag_bytes, sizes[2]),
            n < topic->n_partitions ? "; without the partitions that did not answer" : "");
-    struct table *t = table_new(titles, "rrrrrrrl");
+    struct table *t = table_new(titles, "rrrrrrrt");
     for (size_t i = 0; i < topic->n_partitions; i++) {
         if (tiered_of(topic->partitions[i]) != NULL) {
             add_row(cli, t, topic->partitions[i], disabled);

@@ -46,7 +46,7 @@ void traffic_print(struct cli *cli, const Cairn__Native__TopicInfo *topic)
         return;
     }
     printf("\nTraffic of about the last minute, in %zu of %zu partitions:\n", active, topic->n_partitions);
-    t = table_new(titles, "rrrrrl");
+    t = table_new(titles, "rrrrrt");
     for (size_t i = 0; i < topic->n_partitions; i++) {
         if (is_active(traffic_of(topic->partitions[i]))) {
             add_row(t, topic->partitions[i]->partition, traffic_of(topic->partitions[i]));
