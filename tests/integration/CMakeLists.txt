@@ -123,7 +123,7 @@ scenarios("" unreachable_listener check_probes_listeners expired_certificate mis
 scenarios(full no_descriptors incomplete_chain missing_token_keys)
 scenarios("" full_follower_frees full_follower_recovered all_logs_beyond_limit full_with_node_down)
 scenarios(full full_follower_rebalanced)
-scenarios(slow three_to_six_and_back what_cannot_fit_is_refused)
+scenarios(slow three_to_six_and_back what_cannot_fit_is_refused unchecked_move_says_so)
 scenarios(slow move_between_disks full_disk_advice)
 scenarios(slow group_account_moves)
 scenarios("slow;full" group_account)

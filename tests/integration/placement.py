@@ -250,8 +250,23 @@ def what_cannot_fit_is_refused(env):
         operator.run("rebalance plan --topic nothing", 1, "no topic matches")
         check(places(operator)["t"] == [[1]], "a refused change has begun")
 
+        moved = operator.json("partition move t/0 --to 2 --dry-run")
+        check("enlarge its log by" in moved["warnings"][0], f"the move seems to fit: {moved}")
         operator.run("topic alter t --replicas 2 --force", 0, "warning: the plan does not fit")
         check(places(operator)["t"] == [[1, 2]], "the forced change has not begun")
 
 
-TESTS = {f.__name__: f for f in (three_to_six_and_back, what_cannot_fit_is_refused)}
+def unchecked_move_says_so(env):
+    with Cluster(env.cairnd, nodes=3) as cluster:
+        cluster.start()
+        cluster.wait_formed()
+        operator = Operator(env, cluster)
+        cluster.create_topic("t", 1, 1)
+        operator.run("partition move t/0 --to 1 --wait")
+        check("warnings" not in operator.json("partition move t/0 --to 3 --dry-run"), "a move that fits has warnings")
+        cluster.nodes[3].kill()
+        moved = operator.json("partition move t/0 --to 1,2,3 --dry-run")
+        check("could not be checked (node 3 did not answer)" in moved["warnings"][0], f"no warning: {moved}")
+
+
+TESTS = {f.__name__: f for f in (three_to_six_and_back, what_cannot_fit_is_refused, unchecked_move_says_so)}

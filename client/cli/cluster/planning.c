@@ -60,9 +60,6 @@ int planning_check_fit(const json_t *plan, bool force)
     for (size_t i = 0; i < json_array_size(obstacles); i++) {
         (void)fprintf(stderr, "  %s\n", json_string_value(json_array_get(obstacles, i)));
     }
-    if (force) {
-        return EXIT_OK;
-    }
     (void)fprintf(stderr, "  With --force, it starts anyway. Copies then wait for room, or share a rack.\n");
     return EXIT_FAILED;
 }
@@ -78,20 +75,51 @@ int planning_check(const json_t *plan, bool force)
     return rv;
 }
 
-bool planning_warn_of_room(struct cli *cli, const struct cairn_move *move)
+/* False: @s lacks a figure that the check of @move needs, and @why says which. */
+static bool has_sizes(const struct cairn_survey *s, const struct cairn_move *move, char why[ERRMSG_SIZE])
+{
+    const struct cairn_nodes targets = {move->nodes, move->node_count};
+    const struct cairn_survey_partition *p = s->partitions;
+
+    while (p < s->partitions + s->partition_count &&
+           (p->partition != move->partition || strcmp(p->topic, move->topic) != 0)) {
+        p++;
+    }
+    if (p == s->partitions + s->partition_count || !p->measured) {
+        (void)snprintf(why, ERRMSG_SIZE, "no leader has reported the size of the partition");
+        return false;
+    }
+    for (const struct cairn_survey_node *n = s->nodes; n < s->nodes + s->node_count; n++) {
+        if (!n->answered && nodes_have(targets, n->info.node) && !nodes_have(p->replicas, n->info.node)) {
+            (void)snprintf(why, ERRMSG_SIZE, "node %u did not answer", n->info.node);
+            return false;
+        }
+    }
+    return true;
+}
+
+void planning_warn_of_room(struct cli *cli, const struct cairn_move *move)
 {
     struct cairn_survey *s;
     struct cairn_error error;
+    char why[ERRMSG_SIZE];
+    const char *unchecked = error.text;
 
-    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(cli) / 2 + 1, &s, &error) != 0) {
-        return false;
+    if (cairn_admin_survey(cli->client, CAIRN_SURVEY_PARTITIONS, cli_left_ms(cli) / 2 + 1, &s, &error) == 0) {
+        json_t *plan = planning_describe(s, move, 1, (struct plan_params){0});
+
+        warnings_print(json_object_get(plan, "warnings"));
+        (void)planning_check_fit(plan, true);
+        unchecked = has_sizes(s, move, why) ? NULL : why;
+        json_decref(plan);
+        cairn_survey_free(s);
+        cli_answered(cli);
     }
-    json_t *plan = planning_describe(s, move, 1, (struct plan_params){0});
-    (void)planning_check_fit(plan, true);
-    json_decref(plan);
-    cairn_survey_free(s);
-    cli_answered(cli);
-    return true;
+    if (unchecked != NULL) {
+        cli_warnf(
+            "the free disk space of the nodes could not be checked (%s). A move that does not fit waits for space",
+            unchecked);
+    }
 }
 
 /* A partition that is not in the plan has enough replicas already. False: out of memory. */

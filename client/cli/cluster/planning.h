@@ -17,8 +17,8 @@ int planning_check_fit(const json_t *plan, bool force);
 /* The same, and it warns of the goals that the plan misses. For commands that do not print the whole plan. */
 int planning_check(const json_t *plan, bool force);
 /* For a move to nodes that the user has named. It is not refused, because the next move of a script may make the room.
- * False: the status of the nodes could not be read. */
-bool planning_warn_of_room(struct cli *cli, const struct cairn_move *move);
+ * It also warns if the room could not be checked. */
+void planning_warn_of_room(struct cli *cli, const struct cairn_move *move);
 /* @moves have numbers of replicas, and no nodes. Gives them the nodes of *@plan, which the caller checks and frees. If
  * the cluster refuses one of them anyway, nothing is chosen and *@plan is NULL. Returns 0, or the code of @error. */
 int planning_choose_nodes(struct cli *cli, struct cairn_move *moves, size_t n, json_t **plan,

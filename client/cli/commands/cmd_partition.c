@@ -125,6 +125,12 @@ static int move_to_disk(struct cli *cli, const struct command *command, const st
     m.has_shard = a->shard != NULL;
     m.shard = (uint32_t)shard;
     m.dry_run = a->dry_run;
+    if (rv == EXIT_OK && m.n_nodes > 0) {
+        struct cairn_move goal = {.topic = topic, .partition = m.partition, .node_count = m.n_nodes};
+
+        memcpy(goal.nodes, nodes, m.n_nodes * sizeof *nodes);
+        planning_warn_of_room(cli, &goal);
+    }
     return rv != EXIT_OK ? rv : disk_moves_run(cli, &m, a->wait);
 }
 
@@ -162,9 +168,8 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     }
     goal.topic = topic;
     goal.replicas = a.replicas;
-    bool is_room_checked = true;
     if (a.to != NULL) {
-        is_room_checked = planning_warn_of_room(cli, &goal);
+        planning_warn_of_room(cli, &goal);
     }
     rv = a.replicas != 0 ? planning_set_replicas(cli, &goal, 1, a.force, false) : EXIT_OK;
     if (rv != EXIT_OK) {
@@ -176,10 +181,7 @@ static int run_move(struct cli *cli, const struct command *command, int argc, ch
     if (goal.result.code != 0) {
         return cli_fail(&goal.result);
     }
-    cli_warn(warning_of_replicas((int64_t)goal.node_count));
-    if (!is_room_checked) {
-        cli_warn("the free disk space of the nodes could not be checked. A move that does not fit waits for space");
-    }
+    cli_warn_on_stderr(warning_of_replicas((int64_t)goal.node_count));
     if (goal.was_moving && !a.cancel) {
         fprintf(stderr, "cairn: warning: %s was moving already, and this move replaces that one\n", operand);
     }
