@@ -5,6 +5,7 @@ import json
 import pathlib
 import random
 import subprocess
+import tempfile
 
 from cluster import Checker, Cluster, check, say, wait_until
 from members import ends
@@ -78,12 +79,23 @@ def check_missing_rack(operator):
     found = findings(operator)
     check(found["rack_missing"]["text"].startswith("Node 6 has no rack"), f"findings: {found}")
     check(found["uneven"]["fix"].startswith("set node.rack"), f"the check advises a rebalance at once: {found}")
-    for line in "rebalance plan", "rebalance apply --dry-run", "node decommission 4 --dry-run":
-        operator.run(line, 0, "warning: Node 6 has no rack")
-        done = subprocess.run(operator.words(line + " --json"), capture_output=True, text=True, check=True)
-        check("Node 6 has no rack" in json.loads(done.stdout)["warnings"][0], f"{line}: {done.stdout}")
-        check("no rack" not in done.stderr, f"{line} --json: {done.stderr}")
-    operator.run("topic alter medium --replicas 5 --dry-run", 0, "warning: Node 6 has no rack")
+    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as declaration:
+        declaration.write("topics: [{name: medium, partitions: 6, replication: 5}]")
+        declaration.flush()
+        for line in (
+            "rebalance plan",
+            "rebalance apply --dry-run",
+            "node decommission 4 --dry-run",
+            "topic alter medium --replicas 5 --dry-run",
+            "partition move medium/0 --replicas 5 --dry-run",
+            "partition move medium/0 --to 4,5,6 --dry-run",
+            f"apply {declaration.name} --adopt --dry-run",
+        ):
+            operator.run(line, 0, "warning: Node 6 has no rack")
+            done = subprocess.run(operator.words(line + " --json"), capture_output=True, text=True, check=True)
+            warnings = json.loads(done.stdout)["warnings"]
+            check(sum("Node 6 has no rack" in text for text in warnings) == 1, f"{line}: {done.stdout}")
+            check("no rack" not in done.stderr, f"{line} --json: {done.stderr}")
 
 
 def reassignment(*entries, **fields):
@@ -209,8 +221,11 @@ def three_to_six_and_back(env):
         say("shrink")
         plan = whole_plan(operator, "--remove-node 4,5,6")
         check({move["reason"] for move in plan["moves"]} == {"removal"}, f"the plan does more: {plan}")
-        review = operator.run("rebalance apply plan.json --dry-run --wide")
-        check("is not met" not in review, f"apply judges the plan by other goals: {review}")
+        wait_until(  # a partition has no size while its leadership moves
+            "apply judges the plan by its own goals",
+            lambda: "is not met" not in operator.run("rebalance apply plan.json --dry-run --wide"),
+            LIMIT_S,
+        )
         operator.run("node decommission 4 5 6 --yes --wait", 0, "Node 6 was removed")
         for number in 4, 5, 6:
             ends(cluster.nodes[number], "was removed")

@@ -157,6 +157,19 @@ static void end(struct plan *p, enum phase phase, const struct step *step, bool 
     }
 }
 
+static void warn_of_placement(struct plan *p, const json_t *placement)
+{
+    const json_t *warnings = json_object_get(placement, "warnings");
+
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *text = json_string_value(json_array_get(warnings, i));
+
+        if (plan_is_new_warning(p, text)) {
+            cli_warn(text);
+        }
+    }
+}
+
 static void start_moves(struct plan *p, const struct step *step, bool trial)
 {
     struct cli *cli = p->live.cli;
@@ -167,6 +180,7 @@ static void start_moves(struct plan *p, const struct step *step, bool trial)
     int rv = planning_choose_nodes(cli, moves, n, &placement, &error);
     const char *obstacle = json_string_value(json_array_get(json_object_get(placement, "obstacles"), 0));
 
+    warn_of_placement(p, placement);
     if (rv == 0 && obstacle != NULL) {
         problem(place_of(step, obstacle), "%s To start anyway: cairn topic alter %s --replicas %u --force", obstacle,
                 moves[0].topic, moves[0].replicas);
