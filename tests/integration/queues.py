@@ -7,7 +7,7 @@ import time
 
 import wire
 from cluster import check, say, wait_until
-from locked import Http, Locked
+from locked import PASSWORD, Http, Locked
 
 ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
 LIMIT_S = 60
@@ -521,6 +521,62 @@ def reset_all_topics(s, share=False):
     resets("--to-earliest", [4, 0], 2)
 
 
+def replay_of_a_quiet_time(s):
+    """Only a move forward that the user has asked for skips retries."""
+    def retries_skipped(options):
+        plan = json.loads(s.cairn("group reset-offsets @ --all-topics --json " + options))
+        return s.name + ".retry" in [row["topic"] for row in plan["offsets"] if row["new"] > 0]
+
+    s.cairn("group retries @ on --first-delay 60m --longest-delay 60m")
+    s.write("abc")
+    s.write("k", "@.retry", group=s.name, original_topic=s.name, original_offset="0")
+    written = time.time()
+    wait_until("the records are 2 s old", lambda: time.time() > written + 2, LIMIT_S)
+    date = f"--to-datetime {int(written * 1000) + 1000}"
+    for offset, date_skips in (3, False), (2, False), (0, True):
+        s.cairn(f"group reset-offsets @ -t @ --to-offset {offset} --no-dry-run")
+        equal([retries_skipped(to) for to in ("--by-duration 1s", "--time -1s", date, "--to-latest")],
+              [False, False, date_skips, True])
+
+
+def reset_covers_all_partitions(s):
+    def planned(options, **checks):
+        plan = json.loads(s.cairn("group reset-offsets @ --all-topics --json " + options, **checks))
+        return {row["partition"]: row["new"] for row in plan["offsets"]}
+
+    s.cairn("group reset-offsets @ -t @ --to-latest --no-dry-run")
+    s.cairn("topic alter @ --partitions 2")
+    s.cairn("produce @ --partition 1", stdin="a\nb")
+    equal(planned("--shift-by -1", says="leaves out 1 partition without an offset"), {0: 0})
+    equal(planned("--to-latest --no-dry-run"), {0: 0, 1: 2})
+
+
+def reset_with_few_rights(s):
+    def offsets():
+        return {row["topic"]: row["committed"] for row in json.loads(s.cairn("group lag @ --json"))["offsets"]}
+
+    user = {"user": "operator", "password": PASSWORD}
+    s.cairn("group retries @ on")
+    s.cairn("topic create @.other --partitions 1")
+    for topic in "@", "@.retry", "@.other":
+        s.write("a", topic)
+    s.cairn("group reset-offsets @ -t @ -t @.retry -t @.other --to-earliest --no-dry-run")
+    s.cairn("user create operator")
+    s.cairn("user create root --admin")
+    s.cairn("acl allow operator --describe '@*'")
+    s.cairn("acl allow operator --read @")
+    s.cairn("acl allow operator --read group:@")
+    s.cairn("config set authentication=optional authorization=enforce --force")
+    before = offsets()
+    reset = "group reset-offsets @ --all-topics --to-latest --no-dry-run"
+    s.cairn(reset, 1, f'may not read topic "{s.name}.other", so no offset was changed', user)
+    equal(offsets(), before)
+    s.cairn("acl allow operator --read @.other")
+    s.cairn(reset, 0, f"leaves out {s.name}.retry, because you may not read it", user)
+    equal(offsets(), before | {s.name: 1, s.name + ".other": 1})
+    s.cairn("config set authentication=off authorization=off")
+
+
 def share_reset_all_topics(s):
     reset_all_topics(s, share=True)
 
@@ -640,6 +696,7 @@ def queues(env):
                      forwarded_headers, redrive_each_origin_once, reset_preview, share_reset_preview, guarantees_stay,
                      recreated_topic, letters_in_two_topics, letters_in_two_partitions, redrive_beside_a_retry,
                      reset_all_topics, share_reset_all_topics, existing_topics, reads_own_failures,
+                     replay_of_a_quiet_time, reset_covers_all_partitions, reset_with_few_rights,
                      group_configs, order_and_limits, full_partition):
             case(Scene(env, cluster, case.__name__))
             say("ok " + case.__name__)

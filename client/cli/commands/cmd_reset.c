@@ -1,8 +1,10 @@
 /* cairn group reset-offsets: computes new offsets for a group, and sets them. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cluster/own_rights.h"
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/partition_map.h"
 #include "client/cli/groups/reset_preview.h"
@@ -11,6 +13,7 @@
 #include "client/src/admin/admin_answer.h"
 #include "client/src/admin/admin_reset.h"
 #include "client/src/queue_describe.h"
+#include "proto/base/units.h"
 
 #define KIND_SHARE 0 /* QueueStatus.kind */
 #define NO_RESULT (-1)
@@ -34,7 +37,7 @@ static const struct arg reset_table[] = {
     {"topic", 't', ARG_LIST, offsetof(struct reset_args, topics), "NAME[:N,N..]",
      "the topic, or only these of its partitions; can be given more than once"},
     {"all-topics", 0, ARG_FLAG, offsetof(struct reset_args, all_topics), NULL,
-     "all partitions in which the group has an offset, and GROUP.retry as far as necessary", ARG_DANGEROUS},
+     "all topics in which the group has an offset, and GROUP.retry as far as necessary", ARG_DANGEROUS},
     {"to-offset", 0, ARG_TEXT, offsetof(struct reset_args, to_offset), "N", "reset to this offset"},
     {"to-earliest", 0, ARG_FLAG, offsetof(struct reset_args, to_earliest), NULL, "reset to the earliest offset"},
     {"to-latest", 0, ARG_FLAG, offsetof(struct reset_args, to_latest), NULL,
@@ -61,7 +64,7 @@ struct plan_item {
     int32_t partition;
     int64_t before; /* -1: nothing committed */
     int64_t after;
-    int64_t end;
+    int64_t first; /* of the partition */
     bool is_chosen; /* false: it is in GROUP.retry, which --all-topics may leave as it is */
 };
 
@@ -181,6 +184,34 @@ static int topic_add(struct reset *r, const char *text)
     return rv;
 }
 
+/* The group has no offset yet in a partition that was added, or from which it has read nothing. */
+static int whole_topic_add(struct reset *r, const char *topic)
+{
+    if (partition_map_get(r->index, topic, 0) != SIZE_MAX || strcmp(topic, "__consumer_offsets") == 0) {
+        return EXIT_OK; /* that one cannot be described */
+    }
+    return topic_add(r, topic);
+}
+
+/* A partition without an offset has no position that could be shifted. */
+static void leave_out_uncommitted(struct reset *r)
+{
+    const struct plan_item *example = NULL;
+    size_t count = 0;
+
+    for (struct plan_item *item = r->items; item < r->items + r->count; item++) {
+        if (item->is_chosen && item->before < 0) {
+            item->is_chosen = false;
+            example = item;
+            count++;
+        }
+    }
+    if (example != NULL) {
+        cli_warnf("--shift-by leaves out %zu partition%s without an offset, such as %s:%d", count,
+                  count == 1 ? "" : "s", example->topic, example->partition);
+    }
+}
+
 static int committed_collect(struct reset *r)
 {
     struct cairn_group_offsets *now;
@@ -193,6 +224,9 @@ static int committed_collect(struct reset *r)
         const struct cairn_topic_partition *p = &now->partitions[i];
         size_t k;
 
+        if (r->args.all_topics) {
+            rv = whole_topic_add(r, p->topic);
+        }
         if (r->args.all_topics && !item_add(r, p->topic, p->partition)) {
             rv = EXIT_FAILED;
         }
@@ -233,6 +267,14 @@ static int starts_collect(struct reset *r)
     return rv;
 }
 
+/* Other errors are left to the reset itself, because an old node cannot answer this question. */
+static bool may_not_read(struct reset *r, const char *topic)
+{
+    int rv = own_right_ask(r->cli, "read", "topic", topic, &(bool){false}, &r->error);
+
+    return rv == CAIRN_ERR_TOPIC_FORBIDDEN;
+}
+
 /* A group reads all of GROUP.retry, also the partitions in which it has no offset yet. */
 static int retry_topic_add(struct reset *r)
 {
@@ -244,8 +286,16 @@ static int retry_topic_add(struct reset *r)
         !group_is_retry_topic(r->cli, r->group, name)) {
         return EXIT_OK;
     }
+    if (may_not_read(r, name)) {
+        for (size_t i = 0; i < r->count; i++) {
+            r->items[i].is_chosen = strcmp(r->items[i].topic, name) != 0;
+        }
+        cli_warnf("--all-topics leaves out %s, because you may not read it. Retries are neither repeated nor skipped",
+                  name);
+        return EXIT_OK;
+    }
     if (cairn_admin_describe_topic(r->cli->client, name, cli_left_ms(r->cli), &info, &r->error) != 0) {
-        return r->error.code == CAIRN_ERR_TIMEOUT ? cli_fail(&r->error) : EXIT_OK; /* it is missing or hidden */
+        return r->error.code == CAIRN_ERR_TIMEOUT ? cli_fail(&r->error) : EXIT_OK; /* it is missing */
     }
     for (uint32_t i = 0; ok && i < info->partition_count; i++) {
         ok = item_add(r, name, (int32_t)i);
@@ -283,6 +333,9 @@ static int items_collect(struct reset *r)
     if (rv == EXIT_OK && r->args.all_topics && r->count > 0) {
         rv = retry_topic_add(r);
     }
+    if (rv == EXIT_OK && r->args.all_topics && r->kind == SHIFT_BY && !r->share) {
+        leave_out_uncommitted(r);
+    }
     json_decref(r->index);
     return rv;
 }
@@ -310,27 +363,38 @@ static int item_plan(struct reset *r, struct plan_item *item)
         to = (item->before >= 0 ? item->before : there.log_start) + r->number;
     }
     to = to < there.log_start ? there.log_start : to;
-    item->end = there.high_watermark;
+    item->first = there.log_start;
     item->after = to > there.high_watermark ? there.high_watermark : to;
     return EXIT_OK;
 }
 
-/* An offset or a shift means nothing in another topic, so it leaves GROUP.retry alone. A reset
- * that changes nothing may repeat a rewind, unless it leaves the group at the end. */
+/* Whether the user has said that the group is to skip its backlog. An age asks for a replay, even if nothing was written
+ * in that time, or the group has not come that far. */
+static bool moves_forward(const struct reset *r)
+{
+    const char *time = r->args.time != NULL ? r->args.time : r->args.to_datetime;
+    bool skips = false;
+
+    if (r->kind == TO_LATEST) {
+        return true;
+    }
+    if (time == NULL || !units_any_time(time, &(int64_t){0}, &(bool){false})) {
+        return false;
+    }
+    for (const struct plan_item *item = r->items; item < r->items + r->count; item++) {
+        if (item->is_chosen && item->after < item->before) {
+            return false;
+        }
+        /* A single offset may be the marker that ends a transaction. */
+        skips |= item->is_chosen && item->before >= 0 && item->after > MAX(item->before, item->first) + 1;
+    }
+    return skips || r->number > wall_clock_ms();
+}
+
+/* An offset or a shift means nothing in another topic, so it leaves GROUP.retry alone. */
 static void choose_direction(struct reset *r)
 {
-    bool back = false;
-    bool forward = false;
-    bool at_end = true;
-
-    for (const struct plan_item *item = r->items; item < r->items + r->count; item++) {
-        if (item->is_chosen) {
-            back |= item->after < item->before;
-            forward |= item->before >= 0 && item->after > item->before;
-            at_end &= item->after == item->end;
-        }
-    }
-    if (r->kind == TO_LATEST || (r->kind == TO_TIME && !back && (forward || at_end))) {
+    if (moves_forward(r)) {
         r->rewinds_retries = false;
         for (size_t i = 0; i < r->count; i++) {
             r->items[i].is_chosen = true;
@@ -431,6 +495,22 @@ static void tell_results(const struct reset *r, const int *codes)
     }
 }
 
+/* The coordinator would set the offsets of the other topics. */
+static int check_rights(struct reset *r, const struct cairn_topic_partition *offsets, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool is_next_topic = i == 0 || strcmp(offsets[i].topic, offsets[i - 1].topic) != 0;
+
+        if (is_next_topic && may_not_read(r, offsets[i].topic)) {
+            (void)snprintf(r->error.text, sizeof r->error.text,
+                           "you may not read topic \"%.150s\", so no offset was changed", offsets[i].topic);
+            return cli_fail(&r->error);
+        }
+        cli_answered(r->cli);
+    }
+    return EXIT_OK;
+}
+
 static int plan_execute(struct reset *r, const struct cairn_topic_partition *offsets)
 {
     int *codes = calloc(r->count + 1, sizeof *codes);
@@ -481,7 +561,10 @@ static int preview_and_execute(struct reset *r)
     take_retry_offsets(r);
     n = list_chosen(r, offsets);
     if (r->args.execute && n > 0) {
-        rv = cli_confirm_if_wanted(r->cli, r->args.yes, "Reset the offsets of group", r->group);
+        rv = check_rights(r, offsets, n);
+        if (rv == EXIT_OK) {
+            rv = cli_confirm_if_wanted(r->cli, r->args.yes, "Reset the offsets of group", r->group);
+        }
         rv = rv == EXIT_OK ? plan_execute(r, offsets) : rv;
     }
     free(offsets);
@@ -542,8 +625,8 @@ const struct command command_group_reset_offsets = {
              "before 1970 are refused as times, because -1 to -6 have special meanings in Kafka's ListOffsets. A "
              "share group gets every record from the new offset on again, with new attempts, and --all-topics selects "
              "all partitions of the topics that it has read. With --all-topics, a rewind also replays the retries "
-             "that older records had after that time, and a reset to a later time or to the end skips the retries "
-             "that are due. --to-offset and --shift-by do not change GROUP.retry. The command warns of the waiting "
+             "that older records had after that time. --to-latest, or a date that moves the group forward, skips the "
+             "retries that are due; an age such as -1h never does. --to-offset and --shift-by do not change GROUP.retry. The command warns of the waiting "
              "retries and open dead letters of the records that it replays.",
     .args = reset_table,
     .run = run_reset,

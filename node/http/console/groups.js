@@ -59,10 +59,14 @@ async function planReset(offsets, to, value) {
   for (const topic of new Set(offsets.map(p => p.topic))) {
     const [{topics: [{id}]}, starts, ends, times] = await Promise.all([get('activity/topics?name=' + topic),
       offsetsAt(topic, -2), offsetsAt(topic, -1), to === 'time' && offsetsAt(topic, Math.max(0, +new Date(value)))])
-    for (const {partition, committed} of offsets.filter(p => p.topic === topic)) {
+    const known = new Map(offsets.filter(p => p.topic === topic).map(p => [p.partition, p.committed]))
+    // The group has no offset in a partition that was added while it was stopped.
+    const partitions = to === 'shift' || to === 'retry' ? known.keys() : ends.keys()
+    for (const partition of partitions) {
+      const committed = known.get(partition)
       const within = offset => Math.max(starts[partition], Math.min(offset, ends[partition])), from = within(committed ?? 0)
-      const offset = within({earliest: 0, latest: Infinity, time: times[partition], offset: +value, shift: from + +value}[to])
-      plan.push({topic, by: offset - from, changes: offset !== committed, atEnd: offset === ends[partition], item: {topic_id: id, partition, offset}})
+      const offset = within({earliest: 0, latest: Infinity, time: times[partition], offset: +value, retry: +value, shift: from + +value}[to])
+      plan.push({topic, by: offset - from, isNew: committed == null, changes: offset !== committed, item: {topic_id: id, partition, offset}})
     }
   }
   return plan
@@ -78,20 +82,22 @@ const previewRetries = (id, g, request) => post(`groups/:${id}/offsets/preview`,
 const hasRetries = g => !!g.dead_topic || !!g.queues?.some(q => q.kind !== SHARE_QUEUE)
 const sentences = texts => texts.map(text => text[0].toUpperCase() + text.slice(1) + '.').join(' ')
 
+const mayRead = async name => (await get('rights?' + query({resource: 'topic', name}))).operations.includes('read')
+
 // A reset of all topics also moves GROUP.retry, by the rules of cmd_reset.c. Returns the plan and its preview.
 async function withRetryTopic(id, g, retry, plan, to, value) {
   const preview = (rows, rewind) => previewRetries(id, g, {...rewind && {rewind},
     offsets: rows.map(({topic, item: {partition, offset}}) => ({topic, partition, offset}))})
   const offsets = g.offsets.filter(p => p.topic === retry), back = plan.some(p => p.by < 0)
-  if (!offsets.length || to === 'offset' || to === 'shift') return [plan, await preview(plan)]
-  if (to === 'latest' || to === 'time' && !back && (plan.some(p => p.by > 0) || plan.every(p => p.atEnd))) {
+  if (!offsets.length || to === 'offset' || to === 'shift' || !await mayRead(retry)) return [plan, await preview(plan)]
+  if (to === 'latest' || to === 'time' && !back && (plan.some(p => !p.isNew && p.by > 1) || new Date(value) > Date.now())) {
     const all = [...plan, ...await planReset(offsets, to, value)], retries = await preview(all)
     if (g.queues?.some(q => q.kind !== SHARE_QUEUE && q.delayed > 0)) retries.warnings.push('retries that are not due yet are not skipped')
     return [all, retries]
   }
   const retries = await preview(plan, {since_ms: to === 'time' ? Math.max(0, +new Date(value)) : 0})
   if (!retries.retry_offsets_complete) retries.warnings.push(`records that came as retries may not be replayed, because ${retry} could not be searched`)
-  const rewound = await Promise.all((retries.retry_offsets ?? []).map(o => planReset(offsets.filter(p => p.partition === o.partition), 'offset', o.offset)))
+  const rewound = await Promise.all((retries.retry_offsets ?? []).map(o => planReset(offsets.filter(p => p.partition === o.partition), 'retry', o.offset)))
   return [[...plan, ...rewound.flat()], retries]
 }
 
@@ -111,6 +117,8 @@ const reset = ({id, name}) => change({
     const retry = hasRetries(g) && name + '.retry'
     const chosen = await planReset(own.filter(p => topic ? p.topic === topic : p.topic !== retry), to, value)
     const [plan, retries] = await withRetryTopic(id, g, !topic && retry, chosen, to, value)
+    const topics = [...new Set(plan.map(p => p.topic))], readable = await Promise.all(topics.map(mayRead))
+    const forbidden = topics.find((_, i) => !readable[i])
     const skips = sum(plan, p => Math.max(0, p.by)), items = plan.filter(p => p.changes).map(p => p.item)
     return {
       facts: [['Reprocessed', many(sum(plan, p => Math.max(0, -p.by)), 'record')], ['Skipped', many(skips, 'record')],
@@ -118,7 +126,8 @@ const reset = ({id, name}) => change({
         ...retry ? [['Waiting retries', count(retries.waiting_retries)], ['Open dead letters', count(retries.dead_letters)]] : [],
         ...retry && !topic && !plan.some(p => p.topic === retry) ? [['Not reset', retry]] : []],
       warning: sentences(retries.warnings),
-      obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) || (!items.length && 'No offset would change.'),
+      obstacle: g.protocol_type === 'share' ? 'A share group has no committed offsets.' : running(g) ||
+        (forbidden && `You need the permission "read" on topic "${forbidden}".`) || (!items.length && 'No offset would change.'),
       confirm: skips > 0 && name,
       command: `cairn group reset-offsets ${word(name)} ${topic ? '--topic ' + word(topic) : '--all-topics'} ${option}${
         input ? ' ' + (to === 'time' ? new Date(value).toJSON() : +value) : ''} --no-dry-run`,
