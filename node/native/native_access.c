@@ -281,6 +281,15 @@ static void answer_lists(struct native_request *request, const Cairn__Native__De
     free(blocks[2]);
 }
 
+/* A group or a transactional id can have a name that no rule may have, such as one with a control character. */
+static int check_question(Acl asked, char text[ERRMSG_SIZE])
+{
+    if (asked.resource == ACL_GROUP || asked.resource == ACL_TRANSACTIONAL_ID) {
+        asked.name = (char *)(uintptr_t)ACL_EVERY;
+    }
+    return access_check(ACCESS_ACLS, &asked.base, text);
+}
+
 static void answer_check(struct native_request *request, const Cairn__Native__DescribeAccessRequest *m)
 {
     Cairn__Native__DescribeAccessResponse response = CAIRN__NATIVE__DESCRIBE_ACCESS_RESPONSE__INIT;
@@ -293,7 +302,7 @@ static void answer_check(struct native_request *request, const Cairn__Native__De
     const Acl *rule;
     struct not_enforced open;
 
-    if (m->check->role[0] != '\0' || access_check(ACCESS_ACLS, &m->check->base, text) != 0) {
+    if (m->check->role[0] != '\0' || check_question(*m->check, text) != 0) {
         native_fail(request, ERR_INVALID, m->check->role[0] != '\0' ? "a check needs a user; pass its roles separately" : text);
         return;
     }
@@ -372,7 +381,7 @@ static int check_own_right(struct native_session *session, struct native_call *c
         return ERR_NOMEM;
     }
     own.user = own.host = (char *)(uintptr_t)ACL_EVERY;
-    if (access_check(ACCESS_ACLS, &own.base, text) != 0) {
+    if (check_question(own, text) != 0) {
         native_fail(r, ERR_INVALID, text);
         return 0;
     }

@@ -217,7 +217,7 @@ static const char *check_acl(const void *item)
         return a->user[0] != '\0' ? user_and_role : bad_role;
     }
     if (a->role[0] == '\0' && !is_name(a->user, ACCESS_PRINCIPAL_SIZE - 1)) {
-        return "a rule needs a user of 1 to 1024 bytes, or * for everybody";
+        return "a rule needs a user of 1 to 1024 bytes without control characters, or * for everybody";
     }
     if (acl_resource_name(a->resource) == NULL) {
         return "a rule is for a topic, a group, a transactional id, a subject or the cluster";
@@ -226,7 +226,7 @@ static const char *check_acl(const void *item)
         return "the rule's operation is not known";
     }
     if (!is_name(a->name, ACL_NAME_MAX)) {
-        return "a rule needs a name of 1 to 1024 bytes, or * for all names";
+        return "a rule needs a name of 1 to 1024 bytes without control characters, or * for all names";
     }
     if (a->resource == ACL_CLUSTER && (a->prefixed || strcmp(a->name, ACL_CLUSTER_NAME) != 0)) {
         return "in rules, the cluster's name is " ACL_CLUSTER_NAME;

@@ -456,6 +456,8 @@ def hostile_names(u):
     u.run(f"group reset-offsets {name} --topic orders --to-earliest --execute", HOSTILE_SHOWN)
     u.run(f"group describe {name}", HOSTILE_SHOWN)
     u.run("group list", HOSTILE_SHOWN)
+    u.run(f"group delete {name} --dry-run", HOSTILE_SHOWN + " could be deleted")
+    u.run(f"group delete-offsets {name} --all-topics --dry-run", "would be deleted")
     u.run(f"txn describe {name}", code=1)
     u.run(f"schema show {name}", code=1)
     u.run(f"topic list --timeout {name}", HOSTILE_SHOWN, 2)
