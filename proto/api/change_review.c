@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/utf8.h"
 #include "proto/native/merge.h"
 #include "proto/record/record_batch.h"
 
@@ -213,6 +214,22 @@ static const char *const unused_warnings[] = {
     NULL,
 };
 
+static bool is_readable(const char *text)
+{
+    const uint8_t *end = (const uint8_t *)text + strlen(text);
+
+    for (const uint8_t *at = (const uint8_t *)text; at < end;) {
+        uint32_t code = 0;
+        size_t size = utf8_decode(at, (size_t)(end - at), &code);
+
+        if (size == 0 || utf8_is_control(code)) {
+            return false;
+        }
+        at += size;
+    }
+    return true;
+}
+
 const char *warning_of_config(const char *key, const char *value)
 {
     bool limits_batches = strcmp(key, "max.message.bytes") == 0 || strcmp(key, "message.max.bytes") == 0;
@@ -226,6 +243,9 @@ const char *warning_of_config(const char *key, const char *value)
     }
     if (limits_batches && strtoll(value, NULL, 10) > RECORD_BATCH_SIZE_MAX) {
         return "Cairn refuses batches above 16 MiB, even if max.message.bytes is higher";
+    }
+    if (strcmp(key, "cluster.name") == 0 && !is_readable(value)) { /* not an error, because 0.7.0 accepts it */
+        return "cluster.name has a control character, which is shown as its number";
     }
     return strcmp(key, "default.replication.factor") == 0 ? warning_of_replicas(strtoll(value, NULL, 10)) : NULL;
 }

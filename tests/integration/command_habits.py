@@ -458,6 +458,11 @@ def hostile_names(u):
     u.run("group list", HOSTILE_SHOWN)
     u.run(f"group delete {name} --dry-run", HOSTILE_SHOWN + " could be deleted")
     u.run(f"group delete-offsets {name} --all-topics --dry-run", "would be deleted")
+    for character in "\x1b", "\n", "\u009b", "\u202e":
+        u.run(f"config alter 'cluster.name=live{character}'", "warning: cluster.name has a control character")
+        shown = u.run("config describe cluster.name")
+        check("live\\" in shown, f"the name is not escaped: {shown!r}")
+    check("warning" not in u.run("config alter 'cluster.name=Zürich 本番'"), "an ordinary name has a warning")
     u.run(f"txn describe {name}", code=1)
     u.run(f"schema show {name}", code=1)
     u.run(f"topic list --timeout {name}", HOSTILE_SHOWN, 2)

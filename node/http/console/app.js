@@ -1,6 +1,6 @@
 // The frame around the pages, and the login.
 import {SHARED_LOGIN, button, closeChange, field, get, html, isLoading, keep, note, on, paintChange, place, post, redraw, sentences, session, show,
-  start, toast, utf8} from './common.js'
+  start, toast, utf8, visible} from './common.js'
 import {acls, users} from './access.js'
 import {backup} from './backup.js'
 import {clients} from './clients.js'
@@ -110,7 +110,7 @@ function paint() {
   if (isNew) main.replaceChildren()
   shown = now
   const section = SECTIONS.find(([, pages]) => pages.some(page => page[1] === title)), cluster = clusterName()
-  document.title = `${name || title} · ${cluster} · Cairn`
+  document.title = visible(`${name || title} · ${cluster} · Cairn`)
   show(document.querySelector('header'), frame(section, cluster))
   show(main, session.refused ? login()
     : [sectionTabs(section, title), note(session.warning && session.warning + '.', 'bad'), one && id ? one({id, name, tab, q}) : list({q})])

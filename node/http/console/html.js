@@ -6,12 +6,13 @@ class Markup {
 // Characters that cannot be seen, or that turn the text around, are shown by their number.
 export const UNSEEN = /[\0-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u115f\u1160\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\u3164\ufeff\uffa0\ufff9-\ufffb\u{e0000}-\u{e007f}]/gu
 const number = c => `‹${c.codePointAt().toString(16).toUpperCase().padStart(2, '0')}›`
+export const visible = text => text.replace(UNSEEN, number)
 
 function escape(value) {
   if (value instanceof Markup) return value.text
   if (Array.isArray(value)) return value.map(escape).join('')
   if (value == null || value === false) return ''
-  return String(value).replace(/[&<>"']/g, c => `&#${c.charCodeAt()};`).replace(UNSEEN, number)
+  return visible(String(value).replace(/[&<>"']/g, c => `&#${c.charCodeAt()};`))
 }
 
 export const html = (texts, ...values) => new Markup(texts.reduce((all, text, i) => all + escape(values[i - 1]) + text))
