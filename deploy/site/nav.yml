@@ -20,6 +20,7 @@
   - Deduplication: build/once.md
   - Scheduled delivery: build/schedule.md
   - Replay after a bug: build/replay.md
+  - Duplicates and bad records: build/incidents.md
   - The transactional outbox: build/outbox.md
   - A saga with timeouts: build/saga.md
   - Schema registry: build/schemas.md
