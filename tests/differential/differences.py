@@ -1,6 +1,6 @@
 """The deliberate differences from Kafka. Each key is a statement under "What differs" in
-deploy/site/reference/kafka-compatibility.md, and its patterns (with * and ?) match the lines that run.py
-would print."""
+deploy/site/reference/kafka-compatibility.md or in node/kafka/DIFFERENCES.md, and its patterns (with * and ?) match the
+lines that run.py would print."""
 
 UNSERVED_APIS = 64, 80, 81, 83, 84, 85, 86, 87, 93, 94
 UNSERVED_FEATURES = "kraft", "eligible.leader.replicas"

@@ -21,6 +21,7 @@ from session import SCENARIOS, Session  # noqa: E402
 from wording import missing_words  # noqa: E402
 
 PAGE = HERE.parent.parent / "deploy/site/reference/kafka-compatibility.md"
+WIRE_PAGE = HERE.parent.parent / "node/kafka/DIFFERENCES.md"
 ABSENT = "absent"
 MESSAGES = "error messages"
 BROKEN = "could not go on"
@@ -62,11 +63,11 @@ def brief(value):
 def judge(kafka, cairn):
     """Returns the faults."""
     lines = [f"{path}: {brief(a)} -> {brief(b)}" for path, a, b in compare("", kafka, cairn)]
-    section = PAGE.read_text().split("## What differs")[1].split("\n## ")[0]
+    section = PAGE.read_text().split("## What differs")[1].split("\n## ")[0] + WIRE_PAGE.read_text()
     faults, explained = [], set()
     for statement, patterns in DELIBERATE.items():
         if statement not in section:
-            faults.append(f'{PAGE.name} does not say under "What differs": {statement}')
+            faults.append(f'neither "What differs" of {PAGE.name} nor {WIRE_PAGE.name} says: {statement}')
         for pattern in patterns:
             matches = fnmatch.filter(lines, pattern.replace("[", "[[]"))
             explained.update(matches)
