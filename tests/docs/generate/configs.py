@@ -9,6 +9,7 @@ from pathlib import Path
 from generate.source import ROOT, prose, table
 
 UNBOUNDED = 2**63 - 1
+OLD_VERSION = 8  # That of release 0.2.0. Only newer configs name the version that they need.
 TYPES = {"INT": "integer", "LONG": "integer", "NUMBER": "integer", "DOUBLE": "decimal", "BOOL": "boolean"}
 TYPES |= dict.fromkeys(("NAME", "TEXT", "LEVEL"), "string") | dict.fromkeys(("DIRS", "SEEDS", "LISTENERS"), "list")
 
@@ -87,7 +88,9 @@ def table_entry(row, meaning, more=""):
     else:
         allowed = {"BOOLEAN": "`true`, `false`", "LIST": "a comma-separated list", "STRING": "text"}[kind]
     shown = {"": "not set", str(UNBOUNDED): "no limit"}.get(default, f"`{default}`")
-    return entry(key, kind, shown, allowed, meaning, f"**Since cluster version:** {since}. {more}")
+    if since > OLD_VERSION:
+        more = f"**Since cluster version:** {since}. {more}"
+    return entry(key, kind, shown, allowed, meaning, more)
 
 
 def topic_configs(rows, cluster_rows):
