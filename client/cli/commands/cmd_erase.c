@@ -330,8 +330,7 @@ const struct command command_erase_describe = {
         "The times advance only with the cluster config erase.deadline.ms, or after \"cairn erase now\". The hashes "
         "of once.by stay for their window, so they have a time of their own. Each request of \"cairn erase key\" is "
         "listed with its topics and the number of erased records, which leaves out the tombstones of compacted topics "
-        "and what compaction or retention had removed before. That needs cluster version 12; until then, --until waits "
-        "for the disks.",
+        "and what compaction or retention had removed before.",
     .args = status_table + WAIT_ROWS,
     .run = run_status,
 };

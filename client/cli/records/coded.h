@@ -17,8 +17,7 @@ struct schema_payload;
 /* The option --avro-bytes, for the char * @member of a command's arguments. */
 #define ARG_AVRO_BYTES(type, member)                                                                                   \
     {"avro-bytes", 0, ARG_TEXT, offsetof(type, member), "with-length|without-length",                                  \
-     "like --schema, and read values of the Avro schema \"bytes\" as releases up to 0.3.0 wrote them (with-length), or " \
-     "as later ones do, where both are possible"}
+     "like --schema, and read ambiguous values of the Avro schema \"bytes\" with or without a length prefix"}
 /* Parse its @value, which may be NULL. Returns an exit code; an error was printed. */
 int coded_parse_avro_bytes(const struct command *command, const char *value, enum avro_bytes *out);
 /* An older node would ignore an option, and show the values in another form. These return an exit code likewise. */
