@@ -398,6 +398,7 @@ static struct partition_settings settings_of(const struct control *c, const stru
         .producer_expiry_ms = metadata_fsm_version(c->metadata) >= ID_EXPIRY_VERSION
                                   ? cluster_config_number(c->metadata, CLUSTER_CONFIG_PRODUCER_ID_EXPIRY_MS)
                                   : 0,
+        .is_restored = t->restored_by != 0,
     };
 }
 

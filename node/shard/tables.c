@@ -19,5 +19,5 @@ const struct replica_kind *const replica_kinds[REPLICA_KINDS] = {
 const struct partition_feature *const partition_features[PARTITION_FEATURES] = {
     [FEATURE_ONCE] = &once_feature,         [FEATURE_QUEUES] = &queue_feature,        [FEATURE_KEYS] = &keys_feature,
     [FEATURE_HOLD] = &hold_feature,         [FEATURE_PROMOTION] = &promotion_feature, [FEATURE_TIER] = &tier_feature,
-    [FEATURE_SCHEDULE] = &schedule_feature,
+    [FEATURE_SCHEDULE] = &schedule_feature, [FEATURE_ERASE] = &erase_feature,
 };

@@ -298,6 +298,8 @@ int batch_index_load(struct batch_index *b, const struct partition_fsm *p, const
 #define NOTE_FRONT (-2)
 /* Since version 13, this number replaces NOTE_EXTENDED for batch_extract.omits_aborted. */
 #define NOTE_OMITS_ABORTED (-3)
+/* Since version 14, a note may begin with this number and batch_extract.restored. */
+#define NOTE_RESTORED (-4)
 
 static void write_extension(struct writer *w, const struct batch_index *b)
 {
@@ -318,6 +320,10 @@ static void write_extension(struct writer *w, const struct batch_index *b)
 static uint64_t read_extension(struct cursor *c, struct batch_extract *x)
 {
     *x = (struct batch_extract){.end = cursor_i64(c)};
+    if (x->end == NOTE_RESTORED) {
+        x->restored = cursor_u64(c);
+        x->end = cursor_i64(c);
+    }
     if (x->end == NOTE_FRONT) {
         x->front.end = cursor_i64(c);
         x->front.compacted = cursor_i64(c);
@@ -366,6 +372,10 @@ uint8_t *batch_index_describe(const struct batch_index *b, size_t *size)
 
     if (note != NULL) {
         writer_init(&w, note, room);
+        if (x->restored != 0) {
+            writer_i64(&w, NOTE_RESTORED);
+            writer_u64(&w, x->restored);
+        }
         if (x->front.end != 0) {
             writer_i64(&w, NOTE_FRONT);
             writer_i64(&w, x->front.end);

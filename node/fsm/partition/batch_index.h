@@ -45,6 +45,7 @@ struct batch_extract {
     int64_t compacted;     /* before this offset it has each key once; the rest was copied by plain passes */
     int64_t start;         /* it has no record before this offset, ... */
     uint64_t erasure;      /* ... and none with the keys of the partition_erasure that has this id */
+    uint64_t restored;     /* nor any that the restored requests with this partition_erasure.restored_mark cover */
     /* It may be half rewritten. Then the fields above hold for all of it, and these for its new segments. */
     struct batch_front {
         int64_t end; /* they have the offsets before this one; 0: there are none */

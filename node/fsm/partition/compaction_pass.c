@@ -158,6 +158,7 @@ struct compaction_pass *compaction_pass_new(const struct batch_index *b, const s
         .keys_max = keys_max,
         .seed = seed};
     struct batch_extract marks = {.compacted = x->compacted, .erasure = erasure_mark(erasure)};
+    marks.restored = erasure->restored_mark;
     marks.start = erasure->round == 0 ? 0 : pass->log_start; /* older programs know only 0 */
     /* The segments that an interrupted pass has written may have values that later tombstones delete. */
     if (x->front.end != 0 && !MUTANT(SEGMENT_RESUMES_AHEAD)) {

@@ -13,6 +13,7 @@
 #define COMMAND_VERSION 7
 #define COUNTS_COMMAND_VERSION 8
 #define SPARING_COMMAND_VERSION 9
+#define RESTORED_COMMAND_VERSION 10
 /* The metadata limits numbered requests. A partition has room for their parts and repetitions too. */
 #define PARTS_MAX (8 * ERASE_PENDING_REQUESTS_MAX)
 #define HASHES_MAX (4 * ERASE_PENDING_SPELLINGS_MAX)
@@ -65,7 +66,8 @@ bool erasure_removes(const struct partition_erasure *e, const struct record *rec
 
     for (uint32_t i = 0; i < e->n_requests; i++) {
         const struct erase_request *r = &e->requests[i];
-        if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) && (is_for_all || r->state == ERASE_COUNTED) &&
+        bool takes_tombstones = r->state == ERASE_COUNTED || r->state == ERASE_RESTORED;
+        if ((r->state != ERASE_UNCOUNTED || MUTANT(ERASE_BEFORE_COUNT)) && (is_for_all || takes_tombstones) &&
             covers(r, record->offset, record->key, record->key_length)) {
             return true;
         }
@@ -73,8 +75,8 @@ bool erasure_removes(const struct partition_erasure *e, const struct record *rec
     return false;
 }
 
-/* All partitions of the request's topics get the same @hashes, so a node keeps them once. They need not be aligned. */
-static int add_request(struct partition_erasure *e, struct erase_request request, const void *hashes)
+/* All partitions of the request's topics get the same @hashes, so a node keeps them once. */
+int erasure_add(struct partition_erasure *e, struct erase_request request, const void *hashes)
 {
     struct erase_request *requests = realloc(e->requests, (e->n_requests + 1) * sizeof *requests);
 
@@ -88,9 +90,15 @@ static int add_request(struct partition_erasure *e, struct erase_request request
     }
     e->requests[e->n_requests++] = request;
     e->n_keys += request.keys.n;
+    if (request.state >= ERASE_RESTORED) {
+        uint64_t words[] = {e->restored_mark, (uint64_t)request.end, request.state};
+        e->restored_mark = erase_keys_hash(request.keys.secret, words, sizeof words).words[0] | 1;
+        e->restored_end = MAX(e->restored_end, request.end);
+    }
     return 0;
 }
 
+/* The requests of a restore are the oldest, and have the same round. So they are forgotten first, and all at once. */
 static void forget_requests(struct partition_erasure *e, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
@@ -100,7 +108,27 @@ static void forget_requests(struct partition_erasure *e, uint32_t n)
     e->n_requests -= n;
     if (n > 0) {
         memmove(e->requests, e->requests + n, e->n_requests * sizeof *e->requests);
+        e->restored_mark = 0;
+        e->restored_end = 0;
     }
+}
+
+void erasure_remember(struct partition_fsm *p, struct partition_erasure *forgotten)
+{
+    p->forgotten = forgotten;
+}
+
+/* A request is forgotten only when its tombstones are gone too. */
+static int remember_requests(struct partition_fsm *p, uint32_t n)
+{
+    int rv = 0;
+
+    for (uint32_t i = 0; i < n && rv == 0 && !MUTANT(RESTORE_FORGETS_ERASURES); i++) {
+        struct erase_request r = p->erasure.requests[i];
+        r.state = erasure_matches_nothing(p, &r) ? ERASE_COUNTED : ERASE_RESTORED;
+        rv = erasure_add(p->forgotten, r, r.keys.hashes);
+    }
+    return rv;
 }
 
 int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from)
@@ -123,25 +151,25 @@ void erasure_close(struct partition_erasure *e)
 
 int erasure_take_keys(struct partition_fsm *p, const Cairn__Command__PartitionEraseKeys *m, bool is_command)
 {
+    bool is_new = is_command && !m->restored;
     struct erase_request request = {.keys.n = (uint32_t)(m->hashes.len / sizeof(struct erase_hash)),
                                     .keys.request = m->request,
                                     .keys.since = m->since,
                                     .state = (enum erase_state)m->state,
                                     .records = m->records,
-                                    .end = is_command ? p->high_watermark : m->end,
+                                    .end = is_new ? p->high_watermark : m->end,
                                     .round = is_command ? 0 : m->round};
 
     if (m->secret.len != sizeof request.keys.secret || m->hashes.len % sizeof(struct erase_hash) != 0 ||
         request.keys.n == 0 || request.keys.n > ERASE_KEYS_MAX || request.end > p->high_watermark ||
-        m->state > ERASE_COUNTED_COMPACTED) {
+        m->state > ERASE_RESTORED_COMPACTED) {
         return ERR_MALFORMED;
     }
     memcpy(request.keys.secret, m->secret.data, sizeof request.keys.secret);
-    if (is_command &&
-        (erasure_find(&p->erasure, &request.keys) != NULL || !erasure_has_room(&p->erasure, &request.keys))) {
+    if (is_new && (erasure_find(&p->erasure, &request.keys) != NULL || !erasure_has_room(&p->erasure, &request.keys))) {
         return 0;
     }
-    return add_request(&p->erasure, request, m->hashes.data);
+    return erasure_add(&p->erasure, request, m->hashes.data);
 }
 
 Cairn__Command__PartitionEraseKeys erasure_keys_message(const struct erase_request *request)
@@ -167,6 +195,20 @@ struct entry *erasure_keys_entry(const struct erase_keys *keys)
     Cairn__Command__PartitionEraseKeys m = erasure_keys_message(&request);
 
     c.version = keys->request != 0 ? COUNTS_COMMAND_VERSION : COMMAND_VERSION;
+    c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS;
+    c.erase_keys = &m;
+    return partition_command_entry(&c);
+}
+
+/* Its number and its round were those of another topic. */
+struct entry *erasure_restored_entry(const struct erase_request *request)
+{
+    Cairn__Command__PartitionCommand c = CAIRN__COMMAND__PARTITION_COMMAND__INIT;
+    Cairn__Command__PartitionEraseKeys m = erasure_keys_message(request);
+
+    m.round = m.request = m.since = m.records = 0;
+    m.restored = true;
+    c.version = RESTORED_COMMAND_VERSION;
     c.kind_case = CAIRN__COMMAND__PARTITION_COMMAND__KIND_ERASE_KEYS;
     c.erase_keys = &m;
     return partition_command_entry(&c);
@@ -369,6 +411,9 @@ int erasure_apply(struct partition_fsm *p, const Cairn__Command__PartitionErase 
     }
     while (n < e->n_requests && e->requests[n].round != 0 && e->requests[n].round <= clean_round) {
         n++;
+    }
+    if (p->forgotten != NULL && remember_requests(p, n) != 0) {
+        return ERR_NOMEM;
     }
     forget_requests(e, n);
     if (c->round > e->round || (c->round == e->round && e->compacts && !c->compacts)) {

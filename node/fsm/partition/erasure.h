@@ -24,7 +24,9 @@ enum erase_state {
     ERASE_UNNUMBERED, /* it has no number, and its records are erased without counting */
     ERASE_UNCOUNTED,  /* passes keep its records, so that the leader can count them */
     ERASE_COUNTED,
-    ERASE_COUNTED_COMPACTED /* the same in a compacted topic, whose tombstones stay and do not count */
+    ERASE_COUNTED_COMPACTED, /* the same in a compacted topic, whose tombstones stay and do not count */
+    ERASE_RESTORED,          /* a replica serves nobody until it has erased its records, which a backup had */
+    ERASE_RESTORED_COMPACTED /* the same, but its tombstones stay */
 };
 
 struct erase_request {
@@ -58,6 +60,9 @@ struct partition_erasure {
     struct erase_request *requests; /* oldest first, so the active ones, which have a round, come first */
     uint32_t n_requests;
     uint32_t n_keys;
+    /* Of the requests that a restore has brought: a hash of them all, and their highest end. 0: there are none. */
+    uint64_t restored_mark;
+    int64_t restored_end;
 };
 
 static inline bool erasure_has_active_keys(const struct partition_erasure *e)
@@ -84,10 +89,15 @@ uint32_t erasure_n_removed(const struct partition_erasure *e, uint64_t mark);
 /* Errors: ERR_NOMEM. Close @to in any case. */
 int erasure_copy(struct partition_erasure *to, const struct partition_erasure *from) MUST_USE;
 void erasure_close(struct partition_erasure *e);
+/* Appends a request with a copy of @hashes, which need not be aligned. Errors: ERR_NOMEM. */
+int erasure_add(struct partition_erasure *e, struct erase_request request, const void *hashes) MUST_USE;
+/* For a scratch state that replays a backup: it adds the requests that it forgets to @forgotten, which is borrowed. */
+void erasure_remember(struct partition_fsm *p, struct partition_erasure *forgotten);
 
 /* The commands. NULL: out of memory. */
 struct entry *erasure_round_entry(const struct erase_order *order);
 struct entry *erasure_keys_entry(const struct erase_keys *keys);
+struct entry *erasure_restored_entry(const struct erase_request *request);   /* with its end and its state */
 struct entry *erasure_counts_entry(const struct partition_erasure *counted); /* after erasure_count() */
 
 #endif

@@ -59,6 +59,9 @@ int extract_draft_open(struct extract_draft *d, const struct batch_index *b, con
     d->end = old->front.end;
     x->compacted = MIN(x->compacted, old->front.compacted);
     x->start = MIN(x->start, old->front.start);
+    if (x->restored != old->restored && (x->erasure == 0 || x->erasure != old->front.erasure)) {
+        x->restored = 0; /* the pass that has written the front did not know these requests */
+    }
     x->erasure = x->erasure == old->front.erasure ? x->erasure : 0;
     add_passing(x, old->passing_begin, MIN(old->passing_end, d->end));
     if (d->rest_part > 0) {
@@ -120,6 +123,7 @@ static int add_rest(struct batch_index *head, const struct extract_draft *d)
     x->compacted = MUTANT(SEGMENT_CLAIMS_COMPACTED) ? x->compacted : MIN(x->compacted, old->compacted);
     x->start = MIN(x->start, old->start);
     x->erasure = x->erasure == old->erasure || MUTANT(SEGMENT_CLAIMS_ERASED) ? x->erasure : 0;
+    x->restored = x->restored == old->restored ? x->restored : 0;
     add_passing(x, MAX(old->passing_begin, d->end), old->passing_end);
     return rv;
 }

@@ -22,6 +22,7 @@ struct partition_fsm {
     int64_t time_ms;     /* of the newest applied entry */
     struct compaction_marks marks;
     struct partition_erasure erasure;
+    struct partition_erasure *forgotten; /* see erasure_remember(); NULL on a replica */
     struct tier_state tier;
     struct epochs epochs;
     struct follow_state follow;

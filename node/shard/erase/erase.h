@@ -151,6 +151,17 @@ struct erase_progress {
 };
 void erase_progress_run(struct shard *shard, struct shard_op *op);
 
+/* Copies the requests that the leader of @group has. The caller closes @erasure.
+ * Errors: ERR_NOT_LEADER, ERR_LEADER_NOT_READY, ERR_NOMEM. */
+struct erase_list {
+    struct shard_op op;
+    uint64_t group;
+    int error;
+    struct partition_erasure erasure;
+};
+void erase_list_run(struct shard *shard, struct shard_op *op);
+
 extern const struct replica_kind erase_kind;
+extern const struct partition_feature erase_feature; /* erases the keys that a restore has brought */
 
 #endif

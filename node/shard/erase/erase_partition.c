@@ -399,6 +399,38 @@ void erase_moves_run(struct shard *shard, struct shard_op *op)
     shard_op_complete(op);
 }
 
+/* ---- restores ---------------------------------------------------------------------------------------------------- */
+
+/* Readers wait for this pass, so it needs no round, and runs while the partition is frozen. */
+static enum erase_reason erase_restored(struct partition *p)
+{
+    if (p->settings.message_max_bytes == 0) {
+        return ERASE_COPYING;
+    }
+    return copy(p, partition_fsm_erasure(p->fsm)->restored_end);
+}
+
+static void wake(struct partition *p)
+{
+    if (!p->replica.failed && partition_has_erased_records(p, 0)) {
+        (void)erase_restored(p);
+    }
+}
+
+const struct partition_feature erase_feature = {.wake = wake};
+
+void erase_list_run(struct shard *shard, struct shard_op *op)
+{
+    struct erase_list *list = container_of(op, struct erase_list, op);
+    const struct partition *p = partition_find(shard, list->group);
+
+    list->error = p == NULL ? ERR_NOT_LEADER : partition_check_leading(p);
+    if (list->error == 0) {
+        list->error = erasure_copy(&list->erasure, partition_fsm_erasure(p->fsm));
+    }
+    shard_op_complete(op);
+}
+
 /* ---- the results of requests ------------------------------------------------------------------------------------- */
 
 void erase_uncounted_run(struct shard *shard, struct shard_op *op)
@@ -425,7 +457,7 @@ void erase_uncounted_run(struct shard *shard, struct shard_op *op)
 
 static bool may_return_records(const struct partition *p, const struct erase_request *r, bool is_removed)
 {
-    if (r->state == ERASE_UNNUMBERED || r->state == ERASE_UNCOUNTED) {
+    if (r->state == ERASE_UNNUMBERED || r->state == ERASE_UNCOUNTED || r->state >= ERASE_RESTORED) {
         return r->state == ERASE_UNCOUNTED;
     }
     bool has_none = erasure_matches_nothing(p->fsm, r);
@@ -461,7 +493,9 @@ static void report_progress(struct partition *p, uint64_t due_index, Cairn__Nati
             out->counts[out->n_counts++] = r->records;
         }
     }
-    if (erasure_to_count(e, due_index) != NULL) {
+    if (partition_has_erased_records(p, 0)) {
+        out->reason = erase_restored(p);
+    } else if (erasure_to_count(e, due_index) != NULL) {
         out->reason = counting_reason(p);
     } else if (end > 0 && p->settings.message_max_bytes != 0) {
         out->reason = copy(p, end);

@@ -77,6 +77,15 @@ static bool may_wait(struct partition *p, int64_t offset, uint64_t now_ms)
     return now_ms - f->ahead_ms < FOLLOWER_AHEAD_MS || MUTANT(FOLLOWER_WAITS_FOREVER);
 }
 
+/* A restored log has its requests to erase keys at its end. Only an entry of the present term is sure to follow them.
+ * Until the settings are known, any topic may be a restored one. */
+static bool may_lack_erasures(const struct partition *p)
+{
+    return (p->settings.is_restored || p->settings.message_max_bytes == 0) &&
+           partition_fsm_epoch_at(p->fsm, partition_fsm_high_watermark(p->fsm)) != (int64_t)term_of(p) &&
+           !MUTANT(RESTORED_FOLLOWER_SERVES_EARLY);
+}
+
 bool follower_may_serve(struct partition *p, int64_t offset)
 {
     struct shard *shard = p->replica.shard;
@@ -94,7 +103,7 @@ bool follower_may_serve(struct partition *p, int64_t offset)
     if (!timer_active(&followers->timer)) {
         env_timer_start(shard->env, &followers->timer, GROUP_READERS_CHECK_MS);
     }
-    if (!group_follower_serves(p->replica.group) || offset < partition_fsm_log_start(p->fsm)) {
+    if (!group_follower_serves(p->replica.group) || offset < partition_fsm_log_start(p->fsm) || may_lack_erasures(p)) {
         return false;
     }
     return offset <= partition_fsm_high_watermark(p->fsm) || may_wait(p, offset, f->read_ms);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/shard/partition/partition_extract.h"
 #include "node/shard/partition/partition_internal.h"
@@ -90,6 +91,18 @@ int partition_check_leading(const struct partition *p)
         return ERR_NOT_LEADER;
     }
     return p->replica.ready ? 0 : ERR_LEADER_NOT_READY;
+}
+
+bool partition_has_erased_records(const struct partition *p, int64_t offset)
+{
+    const struct partition_erasure *e = partition_fsm_erasure(p->fsm);
+    const struct batch_extract *x = &p->index.extract;
+
+    if (offset >= e->restored_end || partition_fsm_local_start(p->fsm) >= e->restored_end) {
+        return false;
+    }
+    bool is_filtered = x->restored == e->restored_mark || x->bytes == 0 || MUTANT(RESTORED_TRUSTS_EXTRACT);
+    return x->end < e->restored_end || !is_filtered;
 }
 
 /* ---- the partition as a kind of replica ----------------------------------------------------------- */

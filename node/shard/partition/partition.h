@@ -281,6 +281,7 @@ struct partition_settings {
     bool keeps_aborted;                /* the cluster had MIRROR_ABORTED_VERSION at that time */
     bool may_omit_aborted;             /* the cluster has MANY_ABORTS_VERSION */
     int64_t producer_expiry_ms;        /* 0: the cluster version is below ID_EXPIRY_VERSION */
+    bool is_restored;                  /* a restore has created the topic */
 };
 struct partition_configure {
     struct shard_op op;

@@ -14,6 +14,7 @@ enum partition_feature_id {
     FEATURE_PROMOTION,
     FEATURE_TIER,
     FEATURE_SCHEDULE,
+    FEATURE_ERASE,
     PARTITION_FEATURES
 };
 enum { FEATURE_HOLDS = -1 };

@@ -400,6 +400,10 @@ static void fetch_read(struct partition *p, struct partition_fetch *fetch)
         fetch_finish(fetch, 0);
         return;
     }
+    if (partition_has_erased_records(p, fetch->position) && !MUTANT(RESTORED_SERVES_ERASED)) {
+        fetch_finish(fetch, p->replica.leading ? ERR_LEADER_NOT_READY : ERR_NOT_LEADER);
+        return;
+    }
     if (partition_is_tiered_at(p, fetch->position)) {
         fetch_from_bucket(p, fetch);
         return;

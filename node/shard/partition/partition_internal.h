@@ -142,6 +142,9 @@ void partition_fill_where(const struct partition *p, struct partition_where *whe
 void partition_fill_end(const struct partition *p, struct partition_where *where, int error, uint64_t term);
 /* 0, or why this replica cannot serve as the leader now. */
 int partition_check_leading(const struct partition *p) MUST_USE;
+/* Whether the replica still has records from @offset on whose keys were erased before they were restored. Nobody may
+ * read there until a pass has removed them. */
+bool partition_has_erased_records(const struct partition *p, int64_t offset);
 /* A client's read has failed with @status. Returns the error for the client. Lasting damage stops the replica @p (may
  * be NULL). */
 int partition_read_failed(struct partition *p, const struct wal_read *read, int status) MUST_USE;

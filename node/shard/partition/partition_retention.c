@@ -223,7 +223,7 @@ static void check_often(struct partition *p)
 {
     p->compaction_pause -= p->compaction_pause > 0;
     if (p->settings.compaction.segment_bytes != 0 || partition_fsm_marks(p->fsm)->end > 0 ||
-        p->index.extract.bytes > 0 || producer_age_is_due(p)) {
+        p->index.extract.bytes > 0 || producer_age_is_due(p) || partition_has_erased_records(p, 0)) {
         partition_retention_due(p);
     }
 }
