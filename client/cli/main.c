@@ -35,6 +35,7 @@ static const struct command *const commands[] = {
     &command_backup_reset,
     &command_bucket_claim,
     &command_bucket_keys,
+    &command_erase_confirm,
     &command_erase_describe,
     &command_erase_key,
     &command_erase_now,

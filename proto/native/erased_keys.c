@@ -1,5 +1,6 @@
 #include "proto/native/erased_keys.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -32,6 +33,38 @@ size_t erased_keys_count(const ErasedKeys *keys)
 {
     return keys != NULL ? MIN(MIN(keys->n_checksums, ERASED_KEYS_KEPT), MIN(keys->n_accepted_ms, keys->n_erased_ms))
                         : 0;
+}
+
+#define REQUESTS_NAMED_MAX 5
+
+bool erased_keys_unapplied(const char *topic, const ErasedKeys *keys, char text[ERASED_KEYS_TEXT_SIZE])
+{
+    const Cairn__Native__UnappliedErasures *u = keys != NULL ? keys->unapplied : NULL;
+    size_t n = 0;
+
+    if (u == NULL) {
+        return false;
+    }
+    size_t size =
+        (size_t)snprintf(text, ERASED_KEYS_TEXT_SIZE,
+                         "restored topic %.249s may have erased records, because the restore could not apply", topic);
+    for (size_t i = 0; i < u->n_requests; i++) {
+        if (i > 0 && u->requests[i] == u->requests[i - 1]) {
+            continue;
+        }
+        n++;
+        if (n <= REQUESTS_NAMED_MAX && u->requests[i] == 0) {
+            size += (size_t)snprintf(text + size, ERASED_KEYS_TEXT_SIZE - size, "%s unknown later requests",
+                                     n > 1 ? "," : "");
+        } else if (n <= REQUESTS_NAMED_MAX) {
+            size += (size_t)snprintf(text + size, ERASED_KEYS_TEXT_SIZE - size, "%s request %" PRIu64, n > 1 ? "," : "",
+                                     u->requests[i]);
+        }
+    }
+    if (n > REQUESTS_NAMED_MAX) {
+        (void)snprintf(text + size, ERASED_KEYS_TEXT_SIZE - size, " and %zu more", n - REQUESTS_NAMED_MAX);
+    }
+    return true;
 }
 
 /* A copy that began after an erasure was complete never had its records. And a full list may have lost it. */

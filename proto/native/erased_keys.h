@@ -12,6 +12,7 @@
 #define ERASED_KEYS_KEPT (2 * (size_t)ERASED_KEYS_COMPARED)
 #define ERASED_KEYS_UNDONE 0x10000U  /* added to a checksum: a reversal has since copied partitions again */
 #define ERASED_KEYS_ON_COPY 0x20000U /* likewise: the topic followed a mirror's source when the key was accepted */
+#define ERASED_KEYS_UNKNOWN 0x40000U /* in place of a checksum */
 #define ERASED_KEYS_TEXT_SIZE 512
 
 typedef Cairn__Native__ErasedKeys ErasedKeys;
@@ -21,6 +22,9 @@ uint32_t erased_keys_checksum(const void *key, size_t size);
  * of the keys does not matter. */
 void erased_keys_sample(Cairn__Native__KeyChecksums *sample, const void *key, size_t size);
 size_t erased_keys_count(const ErasedKeys *keys); /* NULL has none */
+
+/* Whether the restore of @topic has left requests that an operator must repeat. Then @text names them. */
+bool erased_keys_unapplied(const char *topic, const ErasedKeys *keys, char text[ERASED_KEYS_TEXT_SIZE]);
 
 /* One cluster's copy of a topic. */
 struct erased_keys_side {

@@ -24,6 +24,7 @@ extern const struct command command_bucket_keys;
 extern const struct command command_erase_key;
 extern const struct command command_erase_now;
 extern const struct command command_erase_describe;
+extern const struct command command_erase_confirm;
 extern const struct command command_topic_create;
 extern const struct command command_topic_list;
 extern const struct command command_topic_alter;

@@ -301,7 +301,7 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
     struct metadata_erasure *e = &m->erasure;
     uint32_t n = 0;
 
-    if ((unsigned)c->step > STEP(RESULTS) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
+    if ((unsigned)c->step > STEP(CONFIRM) || c->time_ms <= 0 || c->time_ms == INT64_MAX) {
         metadata_refuse(reply, ERR_INVALID, "the step of the erasure is malformed");
     } else if (!can_hold(e, c)) {
         metadata_refuse(reply, ERR_TOO_BIG, "too many topics hold up the erasure");
@@ -312,6 +312,8 @@ int metadata_apply_change_erasure(struct metadata_fsm *m, const Cairn__Command__
         return rv != 0 ? rv : topic_erasures_update(m, c, index);
     } else if (c->step == STEP(RESULTS)) {
         erasure_results_advance(e, c);
+    } else if (c->step == STEP(CONFIRM)) {
+        topic_erasures_confirm(m, c);
     } else {
         bool begins = begins_round_for_hashes(m, c);
         for (uint32_t i = 0; i < e->n_rounds; i++) {

@@ -28,6 +28,67 @@ int topic_erasures_begin(const struct metadata_fsm *m, struct metadata_topic *t,
     return metadata_fsm_version(m) >= ERASED_KEYS_VERSION && copied_ms > 0 ? replace(t, &keys) : 0;
 }
 
+int topic_erasures_set_unapplied(struct metadata_topic *t, Cairn__Native__UnappliedErasures *unapplied)
+{
+    ErasedKeys keys = CAIRN__NATIVE__ERASED_KEYS__INIT;
+
+    if (unapplied == NULL && t->erased_keys == NULL) {
+        return 0;
+    }
+    if (unapplied != NULL && unapplied->n_requests != unapplied->n_checksums) {
+        return ERR_MALFORMED;
+    }
+    keys.unapplied = unapplied;
+    return replace(t, &keys);
+}
+
+/* Whether @c confirms the item at @i, or erases its key again. */
+static bool settles(const Cairn__Native__ChangeErasure *c, const Cairn__Native__UnappliedErasures *u, size_t i)
+{
+    if (c->step == CAIRN__NATIVE__ERASURE_STEP__ERASURE_CONFIRM) {
+        return c->request == 0 || c->request == u->requests[i];
+    }
+    for (size_t k = 0; k < c->checksums->n_values; k++) {
+        if ((uint16_t)c->checksums->values[k] == u->checksums[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void settle_unapplied(struct metadata_topic *t, const Cairn__Native__ChangeErasure *c)
+{
+    Cairn__Native__UnappliedErasures *u = t->erased_keys != NULL ? t->erased_keys->unapplied : NULL;
+    size_t n = 0;
+
+    if (u == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < MIN(u->n_requests, u->n_checksums); i++) {
+        if (!settles(c, u, i)) {
+            u->requests[n] = u->requests[i];
+            u->checksums[n++] = u->checksums[i];
+        }
+    }
+    u->n_requests = u->n_checksums = n;
+    if (n == 0) {
+        message_free(u);
+        t->erased_keys->unapplied = NULL;
+    }
+}
+
+void topic_erasures_confirm(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c)
+{
+    list_for_each (pos, &m->topics) {
+        struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        for (size_t i = 0; i < c->n_topics; i++) {
+            if (strcmp(c->topics[i], t->name) == 0) {
+                settle_unapplied(t, c);
+            }
+        }
+    }
+}
+
 static int add_keys(struct metadata_topic *t, const Cairn__Native__ChangeErasure *c, uint64_t index)
 {
     const ErasedKeys *old = t->erased_keys;
@@ -46,6 +107,7 @@ static int add_keys(struct metadata_topic *t, const Cairn__Native__ChangeErasure
         erased_ms[n] = i < n_old ? old->erased_ms[i] : 0;
     }
     keys.copied_ms = old != NULL ? old->copied_ms : 0;
+    keys.unapplied = old != NULL ? old->unapplied : NULL;
     keys.index = index;
     keys.checksums = checksums;
     keys.accepted_ms = accepted_ms;
@@ -70,6 +132,7 @@ int topic_erasures_update(struct metadata_fsm *m, const Cairn__Native__ChangeEra
         }
         for (size_t i = 0; has_keys && rv == 0 && i < c->checksums->n_topics; i++) {
             if (strcmp(c->checksums->topics[i], t->name) == 0) {
+                settle_unapplied(t, c);
                 rv = add_keys(t, c, index);
                 break;
             }
@@ -85,6 +148,10 @@ uint32_t topic_erasures_digest(const struct metadata_topic *t, uint32_t crc)
     for (size_t i = 0; i < erased_keys_count(keys); i++) {
         int64_t words[] = {keys->checksums[i], keys->accepted_ms[i], keys->erased_ms[i], (int64_t)keys->index};
         crc = crc32c(crc, words, sizeof words);
+    }
+    if (keys != NULL && keys->unapplied != NULL) {
+        crc = crc32c(crc, keys->unapplied->requests, keys->unapplied->n_requests * sizeof(uint64_t));
+        crc = crc32c(crc, keys->unapplied->checksums, keys->unapplied->n_checksums * sizeof(uint32_t));
     }
     return keys != NULL ? crc32c(crc, &keys->copied_ms, sizeof keys->copied_ms) : crc;
 }

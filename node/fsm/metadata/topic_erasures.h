@@ -7,6 +7,10 @@
 
 /* A mirror has created @t. */
 int topic_erasures_begin(const struct metadata_fsm *m, struct metadata_topic *t, int64_t copied_ms) MUST_USE;
+/* A restore has created @t, but could not apply these requests. @unapplied may be NULL. */
+int topic_erasures_set_unapplied(struct metadata_topic *t, Cairn__Native__UnappliedErasures *unapplied) MUST_USE;
+/* Applies ERASURE_CONFIRM. */
+void topic_erasures_confirm(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c);
 /* Call it after each step of the erasure was applied. */
 int topic_erasures_update(struct metadata_fsm *m, const Cairn__Native__ChangeErasure *c, uint64_t index) MUST_USE;
 uint32_t topic_erasures_digest(const struct metadata_topic *t, uint32_t crc);

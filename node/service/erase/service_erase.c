@@ -1,6 +1,7 @@
 /* Serves the call Erase on the client's node. Keys are hashed here, and go no further. */
 #include "node/service/erase/service_erase.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -153,6 +154,18 @@ static void commit_change(struct task *t)
     for (size_t i = 0; i < c->n_results; i++) {
         c->results[i]->incomplete = c->call->request->more || c->error != 0;
     }
+    erase_propose(t, &change, c->user, change_committed);
+}
+
+static void confirm(struct task *t)
+{
+    Cairn__Native__ChangeErasure change = CAIRN__NATIVE__CHANGE_ERASURE__INIT;
+    const struct erase_call *c = t->state;
+
+    change.step = ERASURE_STEP(CONFIRM);
+    change.topics = c->call->request->topics;
+    change.n_topics = c->call->request->n_topics;
+    change.request = c->call->request->request;
     erase_propose(t, &change, c->user, change_committed);
 }
 
@@ -398,8 +411,40 @@ static void metadata_confirmed(struct cluster_barrier *barrier, int error)
 
 /* ---- the call ---- */
 
+static bool is_unapplied(const struct metadata_topic *topic, uint64_t request)
+{
+    const Cairn__Native__UnappliedErasures *u = topic->erased_keys != NULL ? topic->erased_keys->unapplied : NULL;
+
+    for (size_t i = 0; u != NULL && i < u->n_requests; i++) {
+        if (u->requests[i] == request) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_confirmation(const struct metadata_fsm *m, const Cairn__Native__EraseRequest *request, char *text)
+{
+    for (size_t i = 0; i < request->n_topics; i++) {
+        const struct metadata_topic *topic = metadata_fsm_topic_named(m, request->topics[i]);
+        if (topic == NULL) {
+            (void)snprintf(text, ERRMSG_SIZE, "topic \"%.150s\" does not exist", request->topics[i]);
+            return ERR_UNKNOWN_TOPIC;
+        }
+        if (request->request != 0 && !is_unapplied(topic, request->request)) {
+            (void)snprintf(text, ERRMSG_SIZE, "request %" PRIu64 " needs no confirmation in topic \"%.150s\"",
+                           request->request, topic->name);
+            return ERR_NOT_FOUND;
+        }
+    }
+    return metadata_fsm_require(m, RESTORE_ERASURES_VERSION, "confirmations of erasures", text);
+}
+
 static int check_request(const struct service *s, const Cairn__Native__EraseRequest *request, char *text)
 {
+    if (request->action == ERASE_ACTION(CONFIRM)) {
+        return check_confirmation(service_metadata(s), request, text);
+    }
     if ((unsigned)request->action > ERASE_ACTION(KEYS)) {
         (void)snprintf(text, ERRMSG_SIZE, "this node does not know the action");
         return ERR_INVALID;
@@ -455,6 +500,8 @@ void service_erase(struct service *s, const struct service_context *ctx, struct 
         request_status(t);
     } else if (call->request->action == ERASE_ACTION(NOW)) {
         commit_change(t);
+    } else if (call->request->action == ERASE_ACTION(CONFIRM)) {
+        confirm(t);
     } else { /* a partition that was just added must not be left out */
         c->barrier = (struct cluster_barrier){.done = metadata_confirmed, .timeout_ms = ERASE_TIMEOUT_MS};
         task_op_begin(t, &c->op, NULL);

@@ -1,4 +1,5 @@
-/* An erasure that is blocked or late, and topics that seem to expect a deadline which the cluster lacks. */
+/* An erasure that is blocked, late or undone by a restore, and topics that seem to expect a deadline which the cluster
+ * lacks. */
 #include "node/service/health/check_erasure.h"
 
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include "node/service/erase/service_erase.h"
 #include "node/service/service_internal.h"
 #include "node/shard/erase/erase.h"
+#include "proto/native/erased_keys.h"
 
 /* A deletion waits for up to half of the deadline until its round begins. */
 static void check_delays(struct check *c, const Cairn__Native__EraseResponse *status)
@@ -102,5 +104,20 @@ void check_erasure_expected(struct check *c)
                   "Topic %s%s max.compaction.lag.ms, but the bytes of old values can stay on the disks and in backups "
                   "without a time limit",
                   first, n > 1 ? " and others set" : " sets");
+    }
+}
+
+void check_erasure_restored(struct check *c)
+{
+    char text[ERASED_KEYS_TEXT_SIZE];
+    char fix[METADATA_NAME_MAX + ERRMSG_SIZE];
+
+    list_for_each (pos, metadata_fsm_topics(service_metadata(c->service))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (erased_keys_unapplied(t->name, t->erased_keys, text)) {
+            (void)snprintf(fix, sizeof fix, "repeat \"cairn erase key\" for this topic, or: cairn erase confirm %s",
+                           t->name);
+            check_add(c, CHECK_WARNING, "erasure_not_restored", fix, "The %s", text);
+        }
     }
 }

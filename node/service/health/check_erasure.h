@@ -7,5 +7,6 @@
 void check_erasure_deadline(struct check *c);
 void check_erasure_blocked(struct check *c);
 void check_erasure_expected(struct check *c);
+void check_erasure_restored(struct check *c);
 
 #endif

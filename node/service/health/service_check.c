@@ -37,6 +37,7 @@ static void (*const cluster_checks[])(struct check *c) = {
     check_restore,
     check_retry_topics,
     check_erasure_expected,
+    check_erasure_restored,
 };
 
 struct check_finding *check_add(struct check *c, enum check_severity severity, const char *code, const char *fix,
