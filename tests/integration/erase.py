@@ -619,49 +619,46 @@ def later_copies(cairn):
 
 
 def restores():
-    """A restore warns of erased records until its point uses only full copies from after the erasure."""
-    with Cluster.started(BUILD, nodes=1, config=CONFIG) as cluster:
-        cairn, bucket = Cairn(cluster), Path(cluster.dir, "bucket")
+    """A new cluster restores no erased record, whether the request came before the point or after it."""
+    with Cluster.started(BUILD, nodes=1, config=CONFIG) as old, Cluster.started(BUILD, nodes=1, config=CONFIG) as new:
+        source, cairn, bucket = Cairn(old), Cairn(new), Path(old.dir, "bucket")
         bucket.mkdir()
-        cairn.run(f"config alter bucket.url=file://{bucket} backup.interval.ms=300 backup.pause.max.ms=5000")
-        for topic in "orders", "others":
-            cairn.run(f"topic create {topic} -p 1")
-            cairn.run(f"produce {topic} -K =", stdin=f"c-1=his\nc-2={'x' * 900_000}\n")
+        source.run(f"config alter bucket.url=file://{bucket} backup.interval.ms=300 backup.pause.max.ms=5000")
+        source.run("topic create orders -p 2")
+        source.run("produce orders -K =", stdin=f"c-1=his\nc-2=hers\nc-3=theirs\nc-4={'x' * 900_000}\n")
 
         def new_point():
-            cairn.run("backup now")
-            return cairn.json(f"restore --from file://{bucket} --topic orders --as copy --dry-run")["point"]
+            source.run("backup now")
+            return source.json(f"restore --from file://{bucket} --topic orders --as copy --dry-run")["point"]
 
-        def restore(point, topic="orders"):
-            errors = cairn.attempt(f"restore --from file://{bucket} --point {point} --topic {topic} --as copy").stderr
-            found = [value for value in values(cairn, "copy") if value == "his"]
-            cairn.run("restore cancel --yes")
-            return re.findall(r"erased keys.* request (\d+) .topic (\w+)", errors), found
+        def restore(point):
+            errors = cairn.attempt(f"restore --from file://{bucket} --point {point}").stderr
+            return sorted(value for value in values(cairn, "orders") if len(value) < 10), errors
 
         before = new_point()
-        cairn.run("topic create held -p 1")  # its open transaction holds up the round, and so the new full copies
-        native = wire.Native(cluster.nodes[1])
-        native.begin_transaction("open", "held")
-        cairn.run("erase key held c-1")
-        cairn.run("erase key others c-3")
-        request = cairn.json("erase key orders c-1")["request"]
-        cairn.run(f"erase now --request {request} --until unreadable --timeout 120s")
+        request = source.json("erase key orders c-1")["request"]
+        source.run(f"erase now --request {request} --until unreadable --timeout 120s")
+        source.run("produce orders -K =", stdin="c-1=newer\n")
+        during = new_point()
+        erase_now(source)
+        source.until("erase status", says="older restore points stay")
         after = new_point()
-        for point in before, after:
-            equal(restore(point), ([(str(request), "orders")], ["his"]))
-        native.ask("init_transactions", transactional_id="open", timeout_ms=60000, producer_id=-1, producer_epoch=-1)
-        erase_now(cairn)
-        cairn.until("erase status", says="older restore points stay")
-        equal(restore(new_point()), ([], []))
-        equal(restore(before, "others"), ([], ["his"]))
+        for point, newer in (before, []), (during, ["newer"]), (after, ["newer"]):
+            equal(restore(point)[0], sorted(["hers", "theirs", *newer]))
+            equal([(r["request"], r["records"]) for r in cairn.json("erase describe")["requests"]], [(request, 1)])
+            cairn.run("restore cancel --yes")
 
-        cairn.run("config alter backup.full.max.bytes.per.second=1024")  # the disks are done long before the bucket
-        cairn.run("produce orders -K =", stdin="c-4=his\n")
+        source.run("config alter bucket.url=")  # so the backup learns of the request only when its hash is gone
+        lost = source.json("erase key orders c-2")["request"]
+        erase_now(source)
+        source.run(f"config alter bucket.url=file://{bucket}")
         new_point()
-        request = cairn.json("erase key orders c-4")["request"]
-        erase_now(cairn)
-        warned, found = restore(new_point())
-        check(warned == [(str(request), "orders")] or not (warned or found), f"{warned} for {found}")
+        errors = restore(after)[1]
+        check(f"request {lost}" in errors, errors)
+        cairn.run("restore finish")
+        check("erasure_not_restored" in cairn.attempt("cluster check --json").stdout, "no finding names the request")
+        cairn.run(f"erase confirm orders --request {lost}")
+        check("erasure_not_restored" not in cairn.attempt("cluster check --json").stdout, "the finding stays")
 
 
 def least_rights():

@@ -98,7 +98,7 @@ static const char *state_of(const Status *s, const Cairn__Native__ErasureResult 
     if (r->unreadable_ms == 0) {
         return "still readable";
     }
-    if (r->records == 0) {
+    if (r->records == 0 && !r->uncounted) {
         return "no record was erased";
     }
     if (r->disks_ms == 0) {
@@ -123,7 +123,7 @@ static void print_requests(const struct cli *cli, const Status *s)
         (void)snprintf(cells[1], HUMAN_SIZE, "%" PRIu32, r->keys);
         (void)snprintf(cells[2], HUMAN_SIZE, "%" PRIu64, r->records);
         table_add(table, cells[0], human_utc(r->accepted_ms, cells[3]), r->topic, cells[1],
-                  r->unreadable_ms != 0 ? cells[2] : "-", state_of(s, r));
+                  r->unreadable_ms != 0 && !r->uncounted ? cells[2] : "-", state_of(s, r));
     }
     printf("\n");
     table_print(table, cli);

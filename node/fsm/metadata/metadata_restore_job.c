@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/restore_erasures.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "proto/native/state.pb-c.h"
@@ -136,6 +137,7 @@ void restore_job_free(struct metadata_fsm *m)
         free(job->source_groups);
         free(job->inherited_groups);
         restore_losses_free(job);
+        restore_erasures_drop_keys(job);
         free(job);
         m->restore_job = NULL;
     }
@@ -275,20 +277,25 @@ static void change_phase(struct metadata_fsm *m, const Cairn__Native__RestorePha
     }
     if (job->phase == RESTORE_READY && c->from != RESTORE_READY) {
         forget_founders(m, job);
+        restore_erasures_drop_keys(job);
+        job->has_erasures = job->has_erasures || c->has_erasures;
     }
     if (job->phase == RESTORE_FILLING && job->copy_state == RESTORE_COPY_COMPLETE) {
         restore_job_free(m);
     }
 }
 
-static void finish(struct metadata_fsm *m, struct metadata_reply *reply)
+static void finish(struct metadata_fsm *m, uint64_t index, struct metadata_reply *reply)
 {
     struct restore_job *job = m->restore_job;
 
     if (!was_ready(job)) {
         metadata_refuse(reply, ERR_REFUSED, "the restore %s: see \"cairn restore status\"",
                         job->phase == RESTORE_FAILED ? "has failed" : "is not complete yet");
-    } else if (restore_job_needs_origin(job) && !MUTANT(RESTORE_FORGETS_ORIGIN)) {
+        return;
+    }
+    restore_erasures_finish(m, index);
+    if (restore_job_needs_origin(job) && !MUTANT(RESTORE_FORGETS_ORIGIN)) {
         job->phase = RESTORE_FILLING;
     } else {
         restore_job_free(m);
@@ -378,8 +385,21 @@ static int cancel(struct metadata_fsm *m, const Cairn__Native__ChangeRestore *c,
     int rv = removes_settings && !MUTANT(RESTORE_CANCEL_KEEPS_SETTINGS) ? restore_undo_all(m, index) : 0;
 
     reply->value = removes_settings;
+    restore_erasures_cancel(m);
     restore_job_free(m);
     return rv != 0 ? rv : metadata_purge_restored_topics(m, c->id);
+}
+
+static int add_erasures(struct metadata_fsm *m, const Cairn__Native__ChangeRestore *c, uint64_t index,
+                        struct metadata_reply *reply)
+{
+    if (!is_in_phase(m, c->id, RESTORE_PREPARING, reply)) {
+        return 0;
+    }
+    if (c->change_case == CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_ERASURES) {
+        return restore_erasures_add(m, c->erasures, index);
+    }
+    return restore_erasures_add_keys(m->restore_job, c->erasure_keys);
 }
 
 static bool is_result(const Cairn__Native__ChangeRestore *c)
@@ -419,8 +439,11 @@ int metadata_apply_change_restore(struct metadata_fsm *m, const Cairn__Command__
             return 0;
         }
         return restore_undo_merge_subject(m, c->subject, index, reply);
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_ERASURE_KEYS:
+    case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_ERASURES:
+        return add_erasures(m, c, index, reply);
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_FINISH:
-        finish(m, reply);
+        finish(m, index, reply);
         return 0;
     case CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_LOSSES:
         return restore_losses_report(m->restore_job, c->losses, index, reply);
@@ -471,25 +494,29 @@ Cairn__Native__RestoreJob *restore_job_encode(const struct restore_job *job, str
     out->job.has_all_cuts = job->has_all_cuts;
     out->job.lost_segments = job->lost_segments;
     out->job.losses_index = job->losses_index;
+    out->job.has_erasures = job->has_erasures;
     return &out->job;
 }
 
-/* Item 0 is the job, and its undo records follow. */
+/* Item 0 is the job, and its undo records and its keys follow. */
 int restore_job_put(const struct metadata_fsm *m, struct snapshot *s, bool *done)
 {
     Cairn__State__MetadataItem item = CAIRN__STATE__METADATA_ITEM__INIT;
     struct restore_job_message message;
 
-    *done = m->restore_job == NULL || s->i > m->restore_job->n_undo;
+    *done = m->restore_job == NULL || s->i > m->restore_job->n_undo + m->restore_job->n_keys;
     if (*done) {
         return 0;
     }
     if (s->i == 0) {
         item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_JOB;
         item.restore_job = restore_job_encode(m->restore_job, &message);
-    } else {
+    } else if (s->i <= m->restore_job->n_undo) {
         item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_UNDO;
         item.restore_undo = m->restore_job->undo[s->i - 1];
+    } else {
+        item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_KEYS;
+        item.restore_keys = m->restore_job->keys[s->i - 1 - m->restore_job->n_undo];
     }
     int rv = snapshot_put(s, &item.base);
     s->i += rv == 0;
@@ -514,6 +541,7 @@ int restore_job_take(struct metadata_fsm *m, const Cairn__Native__RestoreJob *fr
     job->remote_copied_bytes = from->remote_copied_bytes;
     job->attempt = from->attempt;
     job->failed_in = from->failed_in;
+    job->has_erasures = from->has_erasures;
     job->copy_state = (enum restore_copy_state)from->copy_state;
     (void)snprintf(job->problem, sizeof job->problem, "%s", from->problem);
     for (size_t i = 0; i < from->n_nodes; i++) {
@@ -546,6 +574,9 @@ uint32_t restore_job_digest(const struct metadata_fsm *m, uint32_t crc)
         cairn__native__restore_job__pack_to_buffer(restore_job_encode(m->restore_job, &message), &digest.base);
         for (size_t i = 0; i < m->restore_job->n_undo; i++) {
             cairn__native__restore_undo__pack_to_buffer(m->restore_job->undo[i], &digest.base);
+        }
+        for (size_t i = 0; i < m->restore_job->n_keys; i++) {
+            cairn__native__erasure_keys__pack_to_buffer(m->restore_job->keys[i], &digest.base);
         }
     }
     return digest.crc;

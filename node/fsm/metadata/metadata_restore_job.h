@@ -76,6 +76,11 @@ struct restore_job {
     bool has_all_cuts;      /* from then on they never change, so all replicas import the same */
     uint64_t lost_segments; /* that are not accepted, also those for which @losses has no room */
     uint64_t losses_index;  /* of the last command that has changed @losses */
+
+    /* Only with spec->applies_erasures. */
+    Cairn__Native__ErasureKeys **keys; /* of requests that the point may lack. They are dropped when it is ready */
+    size_t n_keys;
+    bool has_erasures; /* a round of erasure must follow the finish */
 };
 
 const struct restore_job *metadata_fsm_restore_job(const struct metadata_fsm *m);          /* NULL: there is none */

@@ -7,6 +7,7 @@
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/partition_additions.h"
+#include "node/fsm/metadata/restore_erasures.h"
 #include "proto/native/merge.h"
 #include "proto/native/state.pb-c.h"
 
@@ -240,6 +241,8 @@ int metadata_restore_item(void *fsm, struct restore *r, const uint8_t *bytes, si
         rv = restore_job_take(m, item->restore_job);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_UNDO) {
         rv = m->restore_job != NULL ? restore_undo_add(m, item->restore_undo) : ERR_MALFORMED;
+    } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_RESTORE_KEYS) {
+        rv = restore_erasures_add_keys(m->restore_job, item->restore_keys);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_MIRROR) {
         rv = metadata_mirror_restore(m, item->mirror);
     } else if (item->kind_case == CAIRN__STATE__METADATA_ITEM__KIND_TOPIC) {

@@ -56,6 +56,10 @@ int restored_apply(struct partition_fsm *p, const Cairn__Native__PartitionRestor
         p->once->rule.as_of = 1;
     }
     erasure_restored(&p->erasure);
+    if (c->drops_erasures) { /* the log has their hashes, and the marks of the source's extracts no longer count */
+        erasure_close(&p->erasure);
+        p->erasure = (struct partition_erasure){.id = c->salt | 1};
+    }
     p->tier.epoch = p->tier.epoch != 0; /* the new topic counts from the beginning */
     if (c->drops_queues) {
         queues_close(&p->queues);

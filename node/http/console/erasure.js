@@ -6,14 +6,14 @@ const before = ms => ms > 0 ? ['Complete for deletions before ', time(ms)] : 'No
 function state(e, r) {
   if (r.incomplete) return dot('warning', 'Not all keys were accepted: repeat the command')
   if (!r.unreadable_ms) return 'Still readable'
-  if (!r.records) return dot('warning', 'No record was erased')
+  if (!r.records && !r.uncounted) return dot('warning', 'No record was erased')
   if (!r.disks_ms) return 'No longer readable'
   return e.has_bucket && r.bucket_ms ? 'Gone from the disks and the bucket' : 'Gone from the disks'
 }
 
 const requests = e => html`<h2>Requests</h2>${table('Requests', [['Request', '', r => String(r.request)],
   ['Accepted', '', r => time(r.accepted_ms)], column('Topic', '', 'topic'), ['Keys', 'n', r => count(r.keys)],
-  ['Erased records', 'n', r => r.unreadable_ms ? count(r.records) : ''], ['State', 'rest', r => state(e, r)]], [...e.requests].reverse())}
+  ['Erased records', 'n', r => r.unreadable_ms && !r.uncounted ? count(r.records) : ''], ['State', 'rest', r => state(e, r)]], [...e.requests].reverse())}
   ${e.requests_omitted > 0 && html`<p class="soft apart">And ${count(e.requests_omitted)} older ones.</p>`}`
 
 function details(e) {

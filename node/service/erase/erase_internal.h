@@ -123,7 +123,7 @@ void erase_begin_counting(struct service *s, uint64_t due_index);
 task_hook erase_read_boundaries, erase_follow_backup;
 
 /* erase_node.c */
-task_cb erase_handle_round, erase_handle_keys, erase_handle_replicas;
+task_cb erase_handle_round, erase_handle_keys, erase_handle_list, erase_handle_replicas;
 
 /* erase_blocked.c. @is_overdue: open transactions, uploads and missing leaders have had their time. */
 struct erase_hold;

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/partition/erasure_message.h"
 #include "node/service/erase/erase_internal.h"
 #include "node/shard/erase/erase.h"
 
@@ -207,6 +208,43 @@ void erase_handle_keys(struct task *t, void *data)
         (struct erase_moves){.group = request->group, .targets = request->groups, .n_targets = request->n_groups};
     k->submit = (struct erase_submit){.op.run = erase_submit_run, .group = request->group, .keys = &k->keys};
     task_on_shard(t, request->group, &k->submit.op, keys_committed);
+}
+
+#define LISTED_KEYS_MAX 32 /* parts of requests in a response, so that it fits into a message */
+
+static void keys_listed(struct task *t, void *data)
+{
+    const ErasurePeerRequest *request = ((const struct peer_request *)t->state)->message;
+    ErasurePeerResponse response = CAIRN__NATIVE__ERASURE_PEER_RESPONSE__INIT;
+    Cairn__Native__ErasureKeys messages[LISTED_KEYS_MAX];
+    Cairn__Native__ErasureKeys *pointers[LISTED_KEYS_MAX];
+    const struct erase_list *list = data;
+
+    for (uint32_t i = request->first_keys; i < list->erasure.n_requests && response.n_keys < LISTED_KEYS_MAX; i++) {
+        struct erase_request *r = &list->erasure.requests[i];
+        messages[response.n_keys] = erase_keys_message(&r->keys, &r->end, 1);
+        pointers[response.n_keys] = &messages[response.n_keys];
+        response.n_keys++;
+    }
+    response.keys = pointers;
+    response.error = (uint32_t)list->error;
+    peer_respond(t, &response);
+}
+
+static void close_list(void *list)
+{
+    erasure_close(&((struct erase_list *)list)->erasure);
+}
+
+void erase_handle_list(struct task *t, void *data)
+{
+    struct erase_list *list = task_own(t, task_alloc(t, 1, sizeof *list), close_list);
+
+    if (list != NULL) {
+        list->op.run = erase_list_run;
+        list->group = ((const ErasurePeerRequest *)data)->group;
+        task_on_shard(t, list->group, &list->op, keys_listed);
+    }
 }
 
 static void replicas_polled(struct task *t, void *data)

@@ -148,7 +148,7 @@ void erase_list_requests(const struct service *s, uint64_t request, ErasureResul
     size_t first = ERASE_LISTED_MAX;
 
     status->keys_index = request == 0 ? e->keys_index : 0;
-    status->unreadable_index = MIN(index_max, e->n_results > 0 ? e->keys_index : e->disks.id);
+    status->unreadable_index = MIN(index_max, e->n_results > 0 ? metadata_fsm_index(service_metadata(s)) : e->disks.id);
     status->disks_index = MIN(index_max, e->disks.id);
     for (uint32_t i = e->n_results; i > 0; i--) {
         ErasureResult *r = e->results[i - 1];
@@ -237,6 +237,8 @@ void erase_handle_request(struct task *t, void *data)
 
     if (request->round != 0) {
         erase_handle_round(t, data);
+    } else if (request->lists_keys) {
+        erase_handle_list(t, data);
     } else if (request->group != 0) {
         erase_handle_keys(t, data);
     } else if (request->n_groups_to_copy > 0) {

@@ -186,10 +186,9 @@ restore_warn(struct restore_notes *notes, Cairn__Native__RestoreResponse *respon
 
 /* ---- restore_erasures.c ---- */
 
-/* Adds a warning if the point has records of keys that were erased. */
-void restore_note_erasures(const struct service *s, const struct restore_saved *saved,
-                           const Cairn__Native__RestoreSpec *spec, struct restore_notes *notes,
-                           Cairn__Native__RestoreResponse *response);
+/* An operation of the round of "restore_prepare", after the topics were created. It stores their requests to erase
+ * keys, and the hashes of those that the point may lack. */
+void restore_store_erasures(struct task *t, const struct restore_saved *saved);
 
 /* ---- restore_keys.c: whether this cluster can decrypt what a restore needs ---- */
 
@@ -251,11 +250,13 @@ void restore_history_find(struct task *t, struct source *source, const struct po
 
 /* The state of a round of "restore_progress". */
 struct restore_leaders {
-    bool all_serve; /* each restored partition has a leader that has applied its log and has responded */
+    bool all_serve;    /* each restored partition has a leader that has applied its log and has responded */
+    bool has_erasures; /* a replica has requests to erase keys, ... */
+    char erasing[BUCKET_ERRMSG_SIZE]; /* ... and what keeps it from erasing them; empty: nothing does */
     struct cluster_log_ends ends;
     struct task_op op;
 };
-task_hook restore_ask_leaders; /* a step */
+task_hook restore_ask_leaders, restore_ask_replicas; /* steps */
 
 /* ---- restore_preview.c: reads the backup for PLAN and START ---- */
 

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "node/control/control_import.h"
+#include "node/fsm/partition/erasure_message.h"
 #include "node/service/restore/restore_internal.h"
 #include "node/shard/restore/partition_import.h"
 #include "proto/base/mutant.h"
@@ -79,6 +80,7 @@ static void share_job(struct import_job *shared, const struct restore_job *job)
 {
     shared->time_ms = job->spec->time_ms;
     shared->fill_percent = restore_fill_percent(job->spec);
+    shared->applies_erasures = job->spec->applies_erasures;
     shared->drops_queues = job->spec->new_name[0] != '\0';
     for (size_t i = 0; i < sizeof shared->salt; i++) {
         shared->salt = shared->salt << 8 | job->spec->salt.data[i];
@@ -87,6 +89,28 @@ static void share_job(struct import_job *shared, const struct restore_job *job)
         shared->pairs[shared->n_pairs++] = (struct import_pair){job->source_groups[i], job->groups[i]};
     }
     qsort(shared->pairs, shared->n_pairs, sizeof *shared->pairs, import_pair_compare);
+}
+
+/* The topic's present configs must not count, because all founders import the same. Errors: ERR_NOMEM. */
+static int share_erasures(const struct metadata_fsm *m, struct partition_import *import)
+{
+    const struct restore_job *job = metadata_fsm_restore_job(m);
+    const struct metadata_partition *p = metadata_fsm_stored_partition(m, import->log.group);
+    uint64_t origins[RESTORE_ORIGINS_MAX];
+    int rv = 0;
+
+    if (p == NULL || !restore_job_origin_groups(job, p->topic->partitions[0].group, origins)) {
+        return 0;
+    }
+    for (size_t i = 0; i < job->spec->n_compacted; i++) {
+        import->compacts = import->compacts || job->spec->compacted[i] == origins[0];
+    }
+    for (size_t i = 0; i < job->n_keys && rv == 0; i++) {
+        if (job->keys[i]->first_group == p->topic->partitions[0].group) {
+            rv = erasure_add_message(&import->later, job->keys[i], p->partition);
+        }
+    }
+    return rv;
 }
 
 /* Waits until the node knows of all its replicas whether it has them. */
@@ -115,6 +139,7 @@ static void choose_replicas(struct task *t)
         if (control_import_begin(service_control(t->service), job->groups[i], &import->log)) {
             import->job = &load->shared;
             import->source_group = job->source_groups[i];
+            import->error = share_erasures(service_metadata(t->service), import);
             load->n_replicas++;
         }
     }

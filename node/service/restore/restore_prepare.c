@@ -248,6 +248,13 @@ static void find_cuts(struct task *t)
     }
 }
 
+static void store_erasures(struct task *t)
+{
+    if (restore_job_of(t->service)->spec->applies_erasures) {
+        restore_store_erasures(t, &((struct prepare *)t->state)->saved);
+    }
+}
+
 static void prepare_stop(struct task *t)
 {
     struct prepare *p = t->state;
@@ -285,6 +292,7 @@ const struct job_kind restore_prepare_job = {
                                        {"store the defaults of topic configs", store_defaults},
                                        {"create topics", create_topics},
                                        {"store group configs", store_configs},
+                                       {"store the requests to erase keys", store_erasures},
                                        {"finish", restore_work_done},
                                        {0}},
     .round = {sizeof(struct prepare), .stop = prepare_stop, .check = prepare_check},

@@ -8,6 +8,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/metadata_erasure.h"
 #include "node/fsm/metadata/offsets_topic.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/backup/key_survey.h"
@@ -103,7 +104,9 @@ static bool allocate_plan(struct restore_preview *p)
     r->points =
         (Cairn__Native__RestorePoint **)messages(p, &cairn__native__restore_point__descriptor, p->search.n_summaries);
     r->left_out = (char **)task_alloc(p->task, n_topics + 1, sizeof(char *));
-    return r->left_out != NULL && r->topics != NULL && r->gaps != NULL && r->points != NULL;
+    p->spec.compacted = task_alloc(p->task, n_topics + 1, sizeof *p->spec.compacted);
+    return p->spec.compacted != NULL && r->left_out != NULL && r->topics != NULL && r->gaps != NULL &&
+           r->points != NULL;
 }
 
 /* Returns the bytes of the group. */
@@ -140,6 +143,9 @@ static void note_topic(struct restore_preview *p, const struct metadata_topic *t
     }
     if (p->tiered == NULL && (t->rules.tier.enabled || topic->remote_bytes > 0)) {
         p->tiered = t->name;
+    }
+    if (p->spec.applies_erasures && t->rules.compacts) {
+        p->spec.compacted[p->spec.n_compacted++] = t->partitions[0].group;
     }
     p->spec.tiered = p->tiered != NULL;
     p->spec.remote_bytes += topic->remote_bytes;
@@ -343,6 +349,19 @@ static void warn_about_damage(struct restore_preview *p, const struct restore_fo
     }
 }
 
+static void warn_about_erasures(struct restore_preview *p)
+{
+    bool has_erased = metadata_fsm_erasure(p->saved.metadata)->keys_index != 0 ||
+                      metadata_fsm_erasure(service_metadata(p->task->service))->keys_index != 0;
+
+    if (has_erased && !p->spec.applies_erasures) {
+        restore_warn(&p->notes, &p->response,
+                     "below cluster version %d, a restore can bring back the records of erased keys. Run \"cairn "
+                     "cluster upgrade --finalize\" first, or repeat \"cairn erase key\" after the finish",
+                     RESTORE_ERASURES_VERSION);
+    }
+}
+
 /* ---- reading ---- */
 
 static bool is_dry_run(const struct restore_preview *p)
@@ -366,6 +385,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
 
     p->spec.time_ms = p->saved.point->time_ms;
     p->spec.undoable = metadata_fsm_version(service_metadata(t->service)) >= RESTORE_UNDO_VERSION;
+    p->spec.applies_erasures = metadata_fsm_version(service_metadata(t->service)) >= RESTORE_ERASURES_VERSION;
     note_contents(p);
     note_points(p);
     note_expiry(p);
@@ -376,7 +396,7 @@ static void complete_plan(struct task *t, struct restore_forecast *forecast)
     check_field_keys(p);
     warn_about_damage(p, forecast);
     restore_note_left_out(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
-    restore_note_erasures(p->task->service, &p->saved, &p->spec, &p->notes, &p->response);
+    warn_about_erasures(p);
     if (p->spec.topic_count == 0) {
         restore_warn(&p->notes, &p->response, "no topic is restored: check --from, --cluster and --time");
     }

@@ -67,6 +67,7 @@ static void set_phase(struct task *t, enum restore_phase to, const char *problem
     progress->segments_ms = env_now_ms(env) + REPORT_INTERVAL_MS;
     phase.from = job->phase;
     phase.to = to;
+    phase.has_erasures = ((const struct restore_leaders *)t->state)->has_erasures;
     phase.problem = (char *)(uintptr_t)problem;
     change.change_case = CAIRN__NATIVE__CHANGE_RESTORE__CHANGE_PHASE;
     change.phase = &phase;
@@ -126,6 +127,7 @@ static void await_copies(struct task *t, const struct restore_job *job)
     const struct service *s = t->service;
     const struct metadata_fsm *m = service_metadata(s);
     const struct restore_work *segments = work_of(s, &restore_segments_job);
+    const struct restore_leaders *leaders = t->state;
     char problem[BUCKET_ERRMSG_SIZE];
     bool ready = true;
 
@@ -133,7 +135,8 @@ static void await_copies(struct task *t, const struct restore_job *job)
         set_phase(t, RESTORE_FAILED, segments->problem, segments);
         return;
     }
-    (void)snprintf(problem, sizeof problem, "%s", restore_work_problem(segments));
+    (void)snprintf(problem, sizeof problem, "%s",
+                   leaders->erasing[0] != '\0' ? leaders->erasing : restore_work_problem(segments));
     for (uint32_t i = 0; i < metadata_fsm_nodes(m); i++) {
         uint32_t node = metadata_fsm_node_at(m, i)->node;
         const struct restore_node *report = restore_job_node(job, node);
@@ -147,7 +150,7 @@ static void await_copies(struct task *t, const struct restore_job *job)
                            p->topic->name, p->partition, dead_node_of(s, p));
         }
     }
-    ready = ready && ((const struct restore_leaders *)t->state)->all_serve;
+    ready = ready && leaders->all_serve;
     ready = ready && (!job->spec->tiered || job->spec->open_early || segments->state == RESTORE_DONE ||
                       copy_state_of(job, segments) != RESTORE_COPY_PENDING);
     set_phase(t, ready ? RESTORE_READY : RESTORE_COPYING, problem, segments);
@@ -206,6 +209,7 @@ const struct job_kind restore_progress_job = {
     .generation = progress_generation,
     .steps = (const struct job_step[]){{"report the import", report_load},
                                        {"ask the partitions' leaders", restore_ask_leaders},
+                                       {"ask the replicas for their erasures", restore_ask_replicas},
                                        {"advance the phase", advance_phase},
                                        {0}},
     .pause_ms = SERVICE_TICK_MS,

@@ -7,6 +7,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/service/restore/restore_internal.h"
+#include "proto/native/erased_keys.h"
 
 #define TIMEOUT_MAX_MS 10000u
 #define PREVIEW_WAIT_MS 1000u /* then the client is told to repeat its request */
@@ -64,6 +65,19 @@ static void page_losses(const Cairn__Native__RestoreRequest *request, Cairn__Nat
     job->n_losses = MIN(job->n_losses - first, MIN(request->losses_max, RESTORE_LOSSES_MAX));
 }
 
+static void note_unapplied_erasures(const struct metadata_fsm *m, struct restore_notes *notes,
+                                    Cairn__Native__RestoreResponse *response)
+{
+    char text[ERASED_KEYS_TEXT_SIZE];
+
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (restore_job_has_topic(m, t) && erased_keys_unapplied(t->name, t->erased_keys, text)) {
+            restore_warn(notes, response, "the %s. After the finish, repeat \"cairn erase key\" there", text);
+        }
+    }
+}
+
 static void respond_status(struct service_restore *r)
 {
     Cairn__Native__RestoreResponse response = CAIRN__NATIVE__RESTORE_RESPONSE__INIT;
@@ -80,6 +94,7 @@ static void respond_status(struct service_restore *r)
         response.job->n_groups = response.job->n_source_groups = response.job->n_inherited_groups = 0;
         page_losses(r->request, &response);
         restore_note_omitted(r->service, current_job(r)->spec, &notes, &response);
+        note_unapplied_erasures(m, &notes, &response);
     }
     for (uint32_t i = 0; i < r->ends.n; i++) {
         response.leaderless += r->ends.ends[i].error != 0;

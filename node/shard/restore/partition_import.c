@@ -25,13 +25,22 @@ void partition_import_close(struct partition_import *import)
 {
     block_replay_close(&import->replay);
     batch_index_close(&import->index);
+    erasure_close(&import->later);
+    erasure_close(&import->requests);
+    import->later = import->requests = (struct partition_erasure){0};
 }
 
 static int begin(struct shard *shard, struct partition_import *import)
 {
     import->replay = (struct block_replay){.kind = &partition_fsm_kind};
     int rv = block_replay_open(&import->replay);
-    return rv != 0 ? rv : import_begin(shard_host(shard), &import->log);
+    if (rv != 0) {
+        return rv;
+    }
+    if (import->job->applies_erasures) {
+        erasure_remember(import->replay.fsm, &import->requests);
+    }
+    return import_begin(shard_host(shard), &import->log);
 }
 
 /* ---- the source's entries ---- */
@@ -268,6 +277,7 @@ static struct entry *translation_entry(const struct partition_import *import)
     command.salt = job->salt;
     command.source_group = import->source_group;
     command.drops_queues = job->drops_queues;
+    command.drops_erasures = import->requests.n_requests > 0;
     command.source_targets = ids;
     command.targets = ids + queues->n;
     queues_for_each (q, queues) {
@@ -281,6 +291,49 @@ static struct entry *translation_entry(const struct partition_import *import)
     struct entry *entry = restored_entry(&command);
     free(ids);
     return entry;
+}
+
+/* Adds the requests that are pending at the point, and the later ones, to those that the source has forgotten. */
+static int collect_requests(struct partition_import *import)
+{
+    const struct partition_fsm *fsm = import->replay.fsm;
+    const struct partition_erasure *pending = partition_fsm_erasure(fsm);
+    enum erase_state state = import->compacts ? ERASE_RESTORED_COMPACTED : ERASE_RESTORED;
+    int rv = 0;
+
+    for (uint32_t i = 0; i < pending->n_requests && rv == 0; i++) {
+        struct erase_request r = pending->requests[i];
+        if (!erasure_matches_nothing(fsm, &r)) {
+            r.state = r.state == ERASE_COUNTED || r.state == ERASE_RESTORED ? ERASE_RESTORED : state;
+        }
+        rv = erasure_add(&import->requests, r, r.keys.hashes);
+    }
+    for (uint32_t i = 0; i < import->later.n_requests && rv == 0; i++) {
+        struct erase_request r = import->later.requests[i];
+        r.state = state;
+        if (erasure_find(&import->requests, &r.keys) == NULL) {
+            rv = erasure_add(&import->requests, r, r.keys.hashes);
+        }
+    }
+    return rv;
+}
+
+/* A backup is never edited, so it has the records of erased keys until it gets a new full copy. But then it has their
+ * requests too. The replica erases these records again before anybody can read them. */
+static int add_translation(struct partition_import *import, uint64_t term)
+{
+    int64_t end = partition_fsm_high_watermark(import->replay.fsm);
+    int rv = import->job->applies_erasures ? collect_requests(import) : 0;
+
+    if (rv == 0) {
+        rv = add_own(import, term, translation_entry(import));
+    }
+    for (uint32_t i = 0; i < import->requests.n_requests && rv == 0; i++) {
+        struct erase_request r = import->requests.requests[i];
+        r.end = MUTANT(RESTORE_ERASES_NEWER_RECORDS) ? end : MIN(r.end, end);
+        rv = add_own(import, term, erasure_restored_entry(&r));
+    }
+    return rv;
 }
 
 /* Readers go to the segments for what was skipped. */
@@ -338,7 +391,7 @@ static int add_ending(struct partition_import *import)
         rv = add_own(import, term, marker_entry(import, term, open));
     }
     if (rv == 0) {
-        rv = add_own(import, term, translation_entry(import));
+        rv = add_translation(import, term);
     }
     return rv != 0 ? rv : add_own(import, term, follow_entry(&frozen));
 }

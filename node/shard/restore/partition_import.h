@@ -5,12 +5,14 @@
  * state spare the replica from reading its log again when it starts.
  *
  * After the source's entries come those that make the partition this cluster's: a marker for each open transaction, the
- * translation of its ids, and the command that freezes it. They depend only on the backup and on the job, so every
- * founder writes the same. The hub owns all of these structs, and frees them when no op is under way. */
+ * translation of its ids, the requests to erase keys, and the command that freezes it. They depend only on the backup
+ * and on the job, so every founder writes the same. The hub owns all of these structs, and frees them when no op is
+ * under way. */
 #ifndef CAIRN_SHARD_PARTITION_IMPORT_H
 #define CAIRN_SHARD_PARTITION_IMPORT_H
 
 #include "node/fsm/partition/batch_index.h"
+#include "node/fsm/partition/erasure.h"
 #include "node/fsm/partition/restored.h"
 #include "node/shard/restore/block_replay.h"
 #include "node/shard/shard.h"
@@ -27,6 +29,7 @@ struct import_job {
     int64_t time_ms; /* of the point */
     uint64_t salt;
     bool drops_queues;
+    bool applies_erasures;
     unsigned fill_percent; /* of a shard log that may be in use */
     struct point_commit *commits;
     size_t n_commits;
@@ -35,8 +38,8 @@ struct import_job {
 };
 int import_pair_compare(const void *a, const void *b);
 
-/* The hub fills in @job, @source_group, @skip_before, @log_start, @has_history and the first part of @log, and zeroes
- * the rest. */
+/* The hub fills in @job, @source_group, @skip_before, @log_start, @has_history, @compacts, @later and the first part of
+ * @log, and zeroes the rest. */
 struct partition_import {
     const struct import_job *job;
     uint64_t source_group;
@@ -45,6 +48,9 @@ struct partition_import {
     bool has_history;    /* likewise: its segments reach further, so no batch is written. */
     struct restored_history history; /* ... The hub sets them before the last op */
     int64_t local_start;             /* the offset before which batches were skipped */
+    bool compacts;
+    struct partition_erasure later;    /* requests to erase keys that its log may lack */
+    struct partition_erasure requests; /* those that the source has forgotten; in the end, all */
     struct group_import log;
     struct block_replay replay; /* finds the open transactions, and proves that the entries can be applied */
     struct batch_index index;   /* of the batches that were written */

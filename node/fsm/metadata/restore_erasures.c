@@ -1,0 +1,106 @@
+#include "node/fsm/metadata/restore_erasures.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "node/fsm/metadata/metadata_state.h"
+#include "node/fsm/metadata/topic_erasures.h"
+#include "proto/native/merge.h"
+
+#define SECRET_SIZE sizeof(((struct erase_keys *)NULL)->secret)
+
+/* A new leader of the metadata searches again, and may find the keys in more partitions. */
+int restore_erasures_add_keys(struct restore_job *job, const Cairn__Native__ErasureKeys *keys)
+{
+    size_t n = keys->hashes.len / sizeof(struct erase_hash);
+    size_t at = 0;
+
+    if (job == NULL || keys->secret.len != SECRET_SIZE || n == 0 || n > ERASE_KEYS_MAX) {
+        return ERR_MALFORMED;
+    }
+    while (at < job->n_keys && (job->keys[at]->first_group != keys->first_group ||
+                                memcmp(job->keys[at]->secret.data, keys->secret.data, SECRET_SIZE) != 0)) {
+        at++;
+    }
+    Cairn__Native__ErasureKeys **all =
+        (Cairn__Native__ErasureKeys **)realloc((void *)job->keys, (job->n_keys + 1) * sizeof *all);
+    if (all == NULL) {
+        return ERR_NOMEM;
+    }
+    job->keys = all;
+    Cairn__Native__ErasureKeys *copy = message_copy(keys);
+    if (copy == NULL) {
+        return ERR_NOMEM;
+    }
+    if (at < job->n_keys) {
+        message_free(all[at]);
+    } else {
+        job->n_keys++;
+    }
+    all[at] = copy;
+    return 0;
+}
+
+void restore_erasures_drop_keys(struct restore_job *job)
+{
+    for (size_t i = 0; i < job->n_keys; i++) {
+        message_free(job->keys[i]);
+    }
+    free((void *)job->keys);
+    job->keys = NULL;
+    job->n_keys = 0;
+}
+
+/* A result without disks_ms waits for a round of this cluster, as one of a new request does. */
+int restore_erasures_add(struct metadata_fsm *m, const Cairn__Native__RestoredErasures *c, uint64_t index)
+{
+    const struct metadata_partition *first = metadata_find_partition(m, c->first_group);
+    struct metadata_erasure *e = &m->erasure;
+    int rv = 0;
+
+    if (first == NULL) {
+        return 0; /* the topic was deleted meanwhile */
+    }
+    struct metadata_topic *t = first->topic;
+    if (c->n_results > 0 && e->n_results == 0) {
+        e->unnumbered_index = e->keys_index;
+    }
+    for (size_t i = 0; i < c->n_results && rv == 0; i++) {
+        ErasureResult r = *c->results[i];
+        r.topic = t->name;
+        r.topic_id = (ProtobufCBinaryData){sizeof t->id.bytes, t->id.bytes};
+        r.first_group = c->first_group;
+        r.restored = true;
+        r.since = r.index = r.counted_index = r.disks_ms == 0 ? index : 0;
+        m->restore_job->has_erasures = m->restore_job->has_erasures || r.disks_ms == 0;
+        rv = erasure_results_find(e, &r) == NULL ? erasure_results_add(e, &r) : 0;
+    }
+    return rv != 0 ? rv : topic_erasures_set_unapplied(t, c->unapplied);
+}
+
+/* The disks have erased records and the hashes of their keys again, whose deadline may have passed. */
+void restore_erasures_finish(struct metadata_fsm *m, uint64_t index)
+{
+    if (m->restore_job->has_erasures) {
+        m->restore_job->has_erasures = false;
+        m->erasure.keys_index = index;
+        m->erasure.wanted_ms = MAX(m->erasure.wanted_ms, m->restore_job->spec->started_ms);
+    }
+}
+
+void restore_erasures_cancel(struct metadata_fsm *m)
+{
+    struct metadata_erasure *e = &m->erasure;
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < e->n_results; i++) {
+        const struct metadata_partition *p = metadata_fsm_stored_partition(m, e->results[i]->first_group);
+        if (e->results[i]->restored && p != NULL && p->topic->restored_by == m->restore_job->id) {
+            free(e->results[i]);
+        } else {
+            e->results[n++] = e->results[i];
+        }
+    }
+    e->n_results = n;
+}
