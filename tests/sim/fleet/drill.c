@@ -16,6 +16,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "tests/sim/fleet/drill_cluster.h"
 #include "tests/sim/oracle/oracle_check.h"
+#include "tests/sim/oracle/oracle_history.h"
 #include "tests/sim/workload/teller.h"
 
 #define START_ATTEMPTS 50
@@ -27,6 +28,7 @@ struct trial {
     struct drill drill;
     const struct teller *teller;
     const struct point *point;
+    uint64_t known_index;
     uint64_t request_id;
     bool has_bucket;
     bool opens_early;
@@ -51,10 +53,11 @@ static void forget(struct drill_point *p)
     *p = (struct drill_point){0};
 }
 
-static void keep(struct drill_point *p, const struct point *point, struct sim_world *world)
+static void keep(struct drill_point *p, const struct point *point, const struct point *newest, struct sim_world *world)
 {
     forget(p);
     p->point = point;
+    p->known_index = newest->rows[0].index;
     p->n_objects = sim_bucket_size(world);
     p->objects = calloc(p->n_objects + 1, sizeof *p->objects);
     assert(p->objects != NULL);
@@ -94,6 +97,11 @@ void drill_choose(struct drill_points *points, const struct oracle_backup *backu
     if (newest == NULL || newest->self.name.point <= points->newest) {
         return;
     }
+    for (struct drill_point *p = points->chosen; points->follows_erasures && p < points->chosen + DRILL_POINTS; p++) {
+        if (p->point != NULL && p->point->self.name.point >= backup->promised && sim_rng_below(rng, 3) == 0) {
+            keep(p, p->point, newest, world);
+        }
+    }
     /* A point is known to be on the chain when it has a successor. */
     for (const struct point *p = oracle_backup_previous(backup, newest);
          p != NULL && p->self.name.point >= points->newest && p->self.name.point >= backup->promised;
@@ -105,7 +113,7 @@ void drill_choose(struct drill_points *points, const struct oracle_backup *backu
         if (p->rows[0].index > 0) {
             points->seen[kind]++;
             if (place < DRILL_POINTS_OF_KIND) {
-                keep(&points->chosen[kind * DRILL_POINTS_OF_KIND + place], p, world);
+                keep(&points->chosen[kind * DRILL_POINTS_OF_KIND + place], p, newest, world);
             }
         }
     }
@@ -291,6 +299,48 @@ static void check_bank(struct trial *t, const struct restored_partition *account
     }
 }
 
+/* The job's @i-th partition, before it is read. */
+static struct restored_partition partition_at(const struct trial *t, size_t i)
+{
+    const struct metadata_topic *topic =
+        metadata_fsm_partition_of_group(drill_metadata(&t->drill), job_of(t)->groups[i])->topic;
+
+    return (struct restored_partition){.point = t->point,
+                                       .source_group = job_of(t)->source_groups[i],
+                                       .compacts = topic->rules.compacts,
+                                       .known_index = t->damaged == NULL ? t->known_index : 0};
+}
+
+/* Valid until the world runs again. */
+static const Cairn__Native__UnappliedErasures *unapplied_at(const struct trial *t, size_t i)
+{
+    const ErasedKeys *keys =
+        metadata_fsm_partition_of_group(drill_metadata(&t->drill), job_of(t)->groups[i])->topic->erased_keys;
+
+    return keys != NULL ? keys->unapplied : NULL;
+}
+
+/* Reads a partition with erased keys as soon as it has a leader, without waiting for the job. */
+static void read_early(struct trial *t)
+{
+    struct oracle *o = t->drill.source->oracle;
+
+    await_phase(t, RESTORE_COPYING);
+    size_t n = job_of(t)->n_groups;
+    size_t first = sim_rng_below(&t->drill.rng, n + 1);
+    for (size_t k = 0; k < n; k++) {
+        struct restored_partition p = partition_at(t, (first + k) % n);
+        if (oracle_history(o, p.source_group)->erasures != NULL && point_tier(t->point, p.source_group) == NULL) {
+            p.index = point_row(t->point, p.source_group)->index;
+            drill_fetch(&t->drill, job_of(t)->groups[(first + k) % n], &p.batches);
+            p.unapplied = unapplied_at(t, (first + k) % n);
+            oracle_check_restored_erasures(o, &p);
+            entry_list_free(&p.batches);
+            return;
+        }
+    }
+}
+
 static void check(struct trial *t)
 {
     drill_await(&t->drill, replicas_agree, t, "all restored replicas are equal");
@@ -301,7 +351,7 @@ static void check(struct trial *t)
 
     assert(all != NULL);
     for (size_t i = 0; i < n; i++) {
-        all[i] = (struct restored_partition){.point = t->point, .source_group = job_of(t)->source_groups[i]};
+        all[i] = partition_at(t, i);
         const Cairn__Native__RestoreLoss *cut = restore_job_cut(job_of(t), all[i].source_group);
         const struct point_row *row = point_row(t->point, all[i].source_group);
         const struct point_tier *tier = point_tier(t->point, all[i].source_group);
@@ -314,6 +364,7 @@ static void check(struct trial *t)
         all[i].segments_end = cut != NULL && cut->begin == cut->end ? cut->end : 0;
         all[i].index = cut != NULL && all[i].segments_end == 0 ? cut->index : row->index;
         drill_read(&t->drill, job_of(t)->groups[i], &all[i]);
+        all[i].unapplied = unapplied_at(t, i);
         oracle_check_restored(t->drill.source->oracle, &all[i]);
     }
     for (size_t i = 0; i < n; i++) {
@@ -479,6 +530,7 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
 
     oracle_trace(o, "restore: point %" PRIu64, number);
     t->point = p->point;
+    t->known_index = p->known_index;
     fill_bucket(&t->drill, p);
     t->damaged = sim_rng_below(&t->drill.rng, 3) == 0 ? damage_object(&t->drill, p) : NULL;
     t->opens_early = sim_rng_below(&t->drill.rng, 2) == 0;
@@ -487,6 +539,9 @@ static void restore(struct trial *t, const struct drill_point *p, bool finishes)
     sim_bucket_knobs(t->drill.world)->full = reads_origin;
     start(t);
     strike(t, RESTORE_PREPARING);
+    if (t->drill.source->params->erase && t->damaged == NULL && sim_rng_below(&t->drill.rng, 2) == 0) {
+        read_early(t);
+    }
     strike(t, RESTORE_COPYING);
     await_phase(t, RESTORE_READY);
     ORACLE_CHECK(o, job_of(t)->phase == RESTORE_READY, "restore: point %" PRIu64 " fails: %s", number,

@@ -3,7 +3,7 @@
  *
  * Points expire long before the run ends. So a chosen point keeps a copy of the bucket, from which the source's
  * deletions are removed too, for as long as the point is promised. It is restored from what was left in its last
- * moment. */
+ * moment. With --erase, the copy is renewed now and then, so that it has later requests to erase keys. */
 #ifndef CAIRN_SIM_DRILL_H
 #define CAIRN_SIM_DRILL_H
 
@@ -18,6 +18,7 @@
 
 struct drill_point {
     const struct point *point; /* the oracle's; NULL: none */
+    uint64_t known_index;      /* of the metadata, in the newest point among the objects */
     struct sim_bucket_object *objects;
     size_t n_objects;
 };
@@ -27,7 +28,8 @@ struct drill_points {
     struct drill_point chosen[DRILL_POINTS];
     uint64_t newest;            /* the number of the last point that was considered */
     uint64_t seen[DRILL_KINDS]; /* how many were */
-    struct teller *teller;      /* a copy, of which only the group and the transfers are used; NULL: there is no bank */
+    bool follows_erasures;
+    struct teller *teller; /* a copy, of which only the group and the transfers are used; NULL: there is no bank */
 };
 
 /* Call it after each oracle_backup_look(). */

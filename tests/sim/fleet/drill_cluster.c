@@ -255,6 +255,8 @@ const struct partition *drill_replica(const struct fleet_node *n, uint64_t group
     return n->node == NULL ? NULL : partition_find(shard_of(n, group), group);
 }
 
+#define REFUSALS_MAX 120000 /* with a pause of 1 ms after each */
+
 struct reading {
     struct drill *drill;
     uint64_t group;
@@ -330,6 +332,7 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
     drill_await(r->drill, has_leader, r, "a restored partition has a leader");
     const struct partition_fsm *fsm = drill_replica(r->leader, r->group)->fsm;
     int64_t end = partition_fsm_last_stable(fsm);
+    unsigned n_refused = 0;
 
     for (int64_t offset = partition_fsm_log_start(fsm); offset < end;) {
         r->fetch = (struct partition_fetch){
@@ -353,6 +356,14 @@ static void fetch_all(struct reading *r, struct entry_list *batches)
         }
         offset = r->fetch.error == 0 ? r->fetch.position : offset;
         partition_fetch_release(&r->fetch);
+        if (r->fetch.error != 0) { /* a replica refuses at once while it erases keys, so time must pass */
+            n_refused++;
+            if (n_refused > REFUSALS_MAX) {
+                oracle_violation(r->drill->source->oracle, "%s: group %" PRIu64 " stays unreadable: %s", r->drill->name,
+                                 r->group, err_text(r->fetch.error));
+            }
+            sim_world_run_for(r->drill->world, SIM_MS);
+        }
     }
 }
 

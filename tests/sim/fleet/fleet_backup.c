@@ -272,6 +272,7 @@ static void start(struct fleet *c)
     b->fleet = c;
     b->on = true;
     b->dense = dense;
+    b->drill.follows_erasures = c->params->erase;
     b->oracle.oracle = c->oracle;
     sim_rng_init(&b->rng, c->params->seed ^ 0xbac0);
     draw_configs(b);

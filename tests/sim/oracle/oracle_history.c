@@ -140,7 +140,8 @@ static void take_erasure(struct oracle *o, struct history *h, const Cairn__Comma
     }
     e = malloc(sizeof *e);
     assert(e != NULL);
-    *e = (struct history_erasure){.next = h->erasures, .index = h->now.index, .done_index = UINT64_MAX};
+    *e = (struct history_erasure){
+        .next = h->erasures, .request = c->request, .index = h->now.index, .done_index = UINT64_MAX};
     memcpy(e->secret, c->secret.data, sizeof e->secret);
     h->erasures = e;
     for (size_t i = 0; i < c->hashes.len; i += 2 * sizeof(uint64_t)) {

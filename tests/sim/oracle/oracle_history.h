@@ -13,6 +13,7 @@ enum history_fate { HISTORY_OPEN, HISTORY_COMMITTED, HISTORY_ABORTED };
 struct history_erasure {
     struct history_erasure *next;
     uint64_t secret[2];
+    uint64_t request; /* its number */
     uint64_t index;
     uint64_t round;        /* the first one that covers it; 0: none yet */
     uint64_t done_index;   /* of the command which says that no replica has its records; UINT64_MAX: none yet */

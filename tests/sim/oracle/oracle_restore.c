@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "node/fsm/metadata/metadata_fsm.h"
 #include "node/fsm/partition/follow.h"
 #include "node/fsm/partition/partition_tier.h"
 #include "node/fsm/partition/transactions.h"
@@ -116,6 +117,74 @@ static bool is_lost(const struct partition_fsm *fsm, int64_t offset)
     return segment != NULL && segment->lost;
 }
 
+/* ---- erasures ---- */
+
+/* Whether the metadata has accepted all keys of @request by the entry at @end. */
+static bool is_accepted(struct oracle *o, uint64_t request, uint64_t end)
+{
+    const struct seen_group *g = oracle_group(o, METADATA_GROUP);
+    bool found = false;
+
+    for (uint64_t index = end; index > g->skipped && !found; index--) {
+        const struct seen_entry *e = committed_at(g, index)->entry;
+        Cairn__Command__MetadataCommand *c =
+            e->kind == ENTRY_COMMAND ? cairn__command__metadata_command__unpack(NULL, e->length, e->payload) : NULL;
+        if (c != NULL && c->kind_case == CAIRN__COMMAND__METADATA_COMMAND__KIND_CHANGE_ERASURE) {
+            const Cairn__Native__ChangeErasure *change = c->change_erasure;
+            found = change->n_results > 0 && change->results[0]->request == request && !change->results[0]->incomplete;
+        }
+        cairn__command__metadata_command__free_unpacked(c, NULL);
+    }
+    return found;
+}
+
+static bool is_named(const struct restored_partition *p, uint64_t request)
+{
+    for (size_t i = 0; p->unapplied != NULL && i < p->unapplied->n_requests; i++) {
+        if (p->unapplied->requests[i] == request || p->unapplied->requests[i] == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The tombstones of a compacted topic stay until their request is done. */
+static bool is_erasable(const struct restored_partition *p, const struct history_record *r)
+{
+    return r->erasure != NULL && (!r->is_tombstone || !p->compacts || r->erasure->done_index <= p->index);
+}
+
+void oracle_check_restored_erasures(struct oracle *o, const struct restored_partition *p)
+{
+    struct records restored = restored_records(o, p);
+    const struct history *h = oracle_history(o, p->source_group);
+    const struct history_erasure *unknown = NULL; /* spares the search for each of its records */
+
+    for (const struct seen_record *got = restored.items; got < restored.items + restored.n; got++) {
+        const struct history_record *r = &h->records[history_find(h, got->offset)];
+        if (r == h->records + h->n || !is_erasable(p, r) || r->erasure == unknown) {
+            continue;
+        }
+        if (r->erasure->index <= p->index) {
+            oracle_violation(o,
+                             AT_POINT(p, "offset %" PRId64 " was erased at the point, but is readable", got->offset));
+        }
+        if (!is_named(p, r->erasure->request) && is_accepted(o, r->erasure->request, p->known_index)) {
+            oracle_violation(
+                o, AT_POINT(p, "offset %" PRId64 " is readable, and no finding names its later erasure", got->offset));
+        }
+        unknown = r->erasure;
+    }
+    free(restored.items);
+}
+
+/* A restore also applies requests that came after its point. */
+static bool may_lack(const struct restored_partition *p, const struct history_record *r,
+                     const struct history_moment *point)
+{
+    return history_may_lack(r, point) || is_erasable(p, r);
+}
+
 static void compare_records(struct oracle *o, const struct restored_partition *p, const struct records *source)
 {
     struct records restored = restored_records(o, p);
@@ -135,7 +204,7 @@ static void compare_records(struct oracle *o, const struct restored_partition *p
         if (want->aborted) {
             ORACLE_CHECK_WITH(bank, o, !is_there, AT_POINT(p, "offset %" PRId64 " was not committed", want->offset));
         } else if (want->offset >= log_start && !is_lost(p->fsm, want->offset) &&
-                   !history_may_lack(&h->records[history_find(h, want->offset)], &point)) {
+                   !may_lack(p, &h->records[history_find(h, want->offset)], &point)) {
             ORACLE_CHECK(o, is_there, AT_POINT(p, "offset %" PRId64 " is missing", want->offset));
         }
         if (is_there) {
@@ -312,6 +381,7 @@ void oracle_check_restored(struct oracle *o, const struct restored_partition *p)
                      partition_fsm_last_stable(p->fsm) == partition_fsm_high_watermark(p->fsm),
                  AT_POINT(p, "it is not frozen at offset %" PRId64 " with all transactions ended", log_start));
     compare_records(o, p, &source);
+    oracle_check_restored_erasures(o, p);
     if (p->segments_end == 0) {
         check_deleted_records(o, p, row, fsm);
     }

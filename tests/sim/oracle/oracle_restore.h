@@ -4,6 +4,7 @@
 
 #include "node/fsm/partition/partition_fsm.h"
 #include "proto/bucket/point.h"
+#include "proto/native/erased_keys.h"
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/workload/transfers.h"
 
@@ -25,6 +26,9 @@ struct restored_partition {
     struct entry_list ending;        /* the applied entries after the source's */
     bool is_cut;                     /* ... but a snapshot has replaced some, so its state cannot be compared */
     struct entry_list batches;       /* what a consumer with read_committed gets */
+    bool compacts;
+    uint64_t known_index; /* the bucket has the source's metadata up to this entry; 0: it is damaged */
+    const Cairn__Native__UnappliedErasures *unapplied; /* what its topic's finding names; NULL: nothing */
 };
 
 /* True if the producer of one of its decided commits has an open transaction in one of its partitions. */
@@ -36,6 +40,10 @@ bool oracle_point_awaits_offsets(struct oracle *o, const struct point *point);
  * ones at the same offsets, apart from those that retention, compaction or erasure had removed, and those of
  * segments whose loss was accepted. */
 void oracle_check_restored(struct oracle *o, const struct restored_partition *p);
+
+/* Part of that, for @batches that were read at any moment of the restore: they have no record that a request of the
+ * point covers, nor one of a later request that the bucket knows, unless a finding names that. */
+void oracle_check_restored_erasures(struct oracle *o, const struct restored_partition *p);
 
 /* I13, for all partitions of TRANSFERS_TOPIC: no transfer is there in part. With @transfers, @offset (-1: none) is the
  * group's offset, and must be that of the newest restored transfer that has committed one. */
