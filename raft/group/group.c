@@ -289,6 +289,16 @@ static int moved(struct group *g, int rv)
     return rv;
 }
 
+/* Such as a replica that its node has replaced, and that is still a voter until the leader has removed it. */
+static bool is_absent(const struct group *g, const struct group_peer *peer)
+{
+    uint64_t match = 0;
+    bool is_silent = core_match(g->core, peer->replica, &match) == 0 && match == 0;
+
+    return (peer->lost || (is_silent && g->host->now_ms >= g->lead_ms + GROUP_BEHIND_MS)) &&
+           !MUTANT(TRANSFER_TO_ABSENT_VOTER);
+}
+
 int group_transfer(struct group *g, uint32_t node)
 {
     const struct core_config *config;
@@ -307,12 +317,12 @@ int group_transfer(struct group *g, uint32_t node)
     if (node != 0 && replica == 0) {
         return ERR_NOT_FOUND;
     }
+    host_now(g->host);
     for (const struct group_peer *peer = g->peers; peer != NULL; peer = peer->next) {
-        if (peer->replica == replica && peer->copy.on) {
-            return ERR_BUSY; /* it is far behind, and the group would take no entries while it waits */
+        if (peer->replica == replica && (peer->copy.on || is_absent(g, peer))) {
+            return ERR_BUSY; /* while it waits, the group would take no entries and change no members */
         }
     }
-    host_now(g->host);
     rv = core_transfer(g->core, replica);
     if (rv == 0) { /* the successor is elected without waiting for any timeout, and this replica may not hear of it */
         group_unconfirm(g);
