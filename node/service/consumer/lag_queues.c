@@ -248,7 +248,7 @@ void lag_ask_queues(struct service_groups *fetch)
         if ((l->rough || l->retire || l->ctx->who != &service_identity_node) && l->shares++ < QUEUE_GROUPS_MAX) {
             group->missing = !f->known;
             group->queues_hidden = awaits_first_leaders(s);
-            service_describe_all_queues(s, f->group, take_queues, l);
+            service_describe_all_queues(s, f->group, f->share, &group->queues_unreported, take_queues, l);
             return;
         }
         group->queues_hidden = true;

@@ -205,6 +205,7 @@ struct service_lag_group {
     /* used by the service */
     bool missing;       /* the group does not exist, but it may have retries or dead letters */
     bool queues_hidden; /* from the client, or they were not looked up */
+    bool queues_unreported; /* a partition that may have one of its queues had no leader that responded */
     uint32_t n_all;     /* @parts, and after them those that only the account needs */
     uint32_t n_retries; /* the first of the latter. They join @parts unless they are empty */
     uint32_t first_queue, n_queues, n_reported; /* in service_lag.queues */

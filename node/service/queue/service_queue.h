@@ -88,8 +88,11 @@ void service_share(struct service *s, const struct service_context *ctx, struct 
 typedef void (*service_queues_cb)(void *data, int error, Cairn__Native__QueueStatus **queues, size_t n);
 void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
                              service_queues_cb done, void *data);
-/* The same for the group's account: also QUEUE_RETIRED, and the queues in topics that are hidden or restorable. */
-void service_describe_all_queues(struct service *s, const char *group, service_queues_cb done, void *data);
+/* The same for the group's account: also QUEUE_RETIRED, and the queues in topics that are hidden or restorable. A share
+ * group may have queues in any topic, and another group in those for retries and dead letters. *@has_gap: the leader of
+ * such a partition has not reported, so a queue may be missing. */
+void service_describe_all_queues(struct service *s, const char *group, bool is_share_group, bool *has_gap,
+                                 service_queues_cb done, void *data);
 
 /* Looks for a share group that reads @topic in order per key, and prefers one with unfinished records. @group NULL: there
  * is none. Errors: ERR_NOMEM, ERR_SHUTDOWN. */

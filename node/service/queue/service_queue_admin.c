@@ -4,6 +4,7 @@
 
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/service_view.h"
+#include "proto/base/mutant.h"
 #include "proto/native/merge.h"
 
 #define QUEUE_OFFSET_NONE (-1) /* in a reset, as in Kafka: share.auto.offset.reset applies again */
@@ -41,8 +42,11 @@ struct describing {
     service_queues_cb done;
     void *data;
     size_t total; /* of the queues in the responses */
+    bool is_share_group;
+    bool *has_gap; /* NULL: the caller does not ask */
     uint32_t n;
     Cairn__Native__QueueAnswer *responses[METADATA_NODES_MAX];
+    uint32_t nodes[METADATA_NODES_MAX]; /* that have sent them */
 };
 
 /* Of the replicas of a queue, the newest leader comes first. */
@@ -127,8 +131,43 @@ static void status_received(struct task *t, struct peer_response *response)
     } else if (response->error == 0) {
         response->message = NULL;
         d->total += m->n_queues;
+        d->nodes[d->n] = response->node;
         d->responses[d->n++] = task_own(t, m, message_free);
     }
+}
+
+static bool leader_has_reported(const struct describing *d, uint32_t leader, uint64_t raft_group)
+{
+    uint32_t i = 0;
+
+    while (i < d->n && d->nodes[i] != leader) {
+        i++;
+    }
+    for (size_t k = 0; i < d->n && k < d->responses[i]->n_unready_groups; k++) {
+        if (d->responses[i]->unready_groups[k] == raft_group) {
+            return false;
+        }
+    }
+    return i < d->n;
+}
+
+/* Only a partition knows its queues, and only its leader certainly knows all of them. */
+static bool leaders_have_reported(const struct service *s, const struct describing *d)
+{
+    const struct metadata_fsm *m = service_metadata(s);
+
+    list_for_each (pos, metadata_fsm_topics(m)) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (!d->is_share_group && queue_usable_topic(m, t->name) == NULL) {
+            continue;
+        }
+        for (const struct metadata_partition *p = t->partitions; p < t->partitions + t->n_partitions; p++) {
+            if (!leader_has_reported(d, service_leader_of(s, p->group, NULL), p->group)) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 static void describe_done(struct task *t)
@@ -136,6 +175,9 @@ static void describe_done(struct task *t)
     struct describing *d = t->state;
     Cairn__Native__QueueStatus **all = task_alloc(t, d->total + 1, sizeof *all);
 
+    if (all != NULL && d->has_gap != NULL) {
+        *d->has_gap = !leaders_have_reported(t->service, d) && !MUTANT(SILENT_PARTITION_HAS_NO_QUEUE);
+    }
     if (all != NULL) {
         task_finish(t);
         d->done(d->data, 0, all, merge(t->service, d, all));
@@ -149,8 +191,8 @@ static void describe_cancelled(struct task *t)
     d->done(d->data, task_new_error(t->service), NULL, 0);
 }
 
-void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
-                             service_queues_cb done, void *data)
+static void describe(struct service *s, const struct service_context *ctx, const char *group, bool is_share_group,
+                     bool *has_gap, service_queues_cb done, void *data)
 {
     static const struct task_kind kind = {
         .size = sizeof(struct describing), .init = queue_listing_init, .stop = queue_listing_stop, .cancelled = describe_cancelled};
@@ -177,6 +219,8 @@ void service_describe_queues(struct service *s, const struct service_context *ct
     }
     struct describing *d = t->state;
     d->ctx = ctx;
+    d->is_share_group = is_share_group;
+    d->has_gap = has_gap;
     d->done = done;
     d->data = data;
     request.verb = QUEUE_SURVEY;
@@ -186,9 +230,16 @@ void service_describe_queues(struct service *s, const struct service_context *ct
     task_when_idle(t, describe_done);
 }
 
-void service_describe_all_queues(struct service *s, const char *group, service_queues_cb done, void *data)
+void service_describe_queues(struct service *s, const struct service_context *ctx, const char *group,
+                             service_queues_cb done, void *data)
 {
-    service_describe_queues(s, &account_context, group, done, data);
+    describe(s, ctx, group, false, NULL, done, data);
+}
+
+void service_describe_all_queues(struct service *s, const char *group, bool is_share_group, bool *has_gap,
+                                 service_queues_cb done, void *data)
+{
+    describe(s, &account_context, group, is_share_group, has_gap, done, data);
 }
 
 /* ---- reset and remove -------------------------------------------------------------------------------------------- */

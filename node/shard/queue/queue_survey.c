@@ -170,11 +170,23 @@ static int describe(struct partition *p, struct queue *q, struct queue_op *op)
     return queue_op_answer(op, &answer);
 }
 
+static int report_unready(struct partition *p, struct queue_op *op)
+{
+    Cairn__Native__QueueAnswer answer = CAIRN__NATIVE__QUEUE_ANSWER__INIT;
+
+    answer.unready_groups = &(uint64_t){p->replica.id};
+    answer.n_unready_groups = 1;
+    return queue_op_answer(op, &answer);
+}
+
 void queue_survey_run(struct shard *shard, struct shard_op *shard_op)
 {
     struct queue_op *op = container_of(shard_op, struct queue_op, op);
 
     partitions_for_each (p, shard) {
+        if (op->error == 0 && op->group[0] != '\0' && p->replica.leading && !p->replica.ready) {
+            op->error = report_unready(p, op);
+        }
         queues_for_each (q, partition_fsm_queues(p->fsm)) {
             bool wanted = op->group[0] == '\0' ? p->replica.ready : strcmp(op->group, q->group) == 0;
             wanted |= op->group[0] == '\0' && op->topic != NULL && strcmp(op->topic, q->topic) == 0; /* for a trace */

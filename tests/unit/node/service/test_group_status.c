@@ -18,6 +18,7 @@
 #include "node/shard/partition/partition_internal.h"
 #include "proto/record/record_builder.h"
 #include "tests/unit/node/fixture/access_calls.h"
+#include "tests/unit/node/fixture/leader_change.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define LIMIT_MS 60000
@@ -832,7 +833,7 @@ static void account_has_its_retries_right_after_a_restart(void **state)
 }
 
 /* Without members, only the partitions know that the group reads them. */
-static void account_has_its_queues_right_after_a_restart(void **state)
+static void leave_unread_records_to_share_group(void)
 {
     Cairn__Native__ConsumerHeartbeatRequest leave = CAIRN__NATIVE__CONSUMER_HEARTBEAT_REQUEST__INIT;
     static struct member m;
@@ -847,7 +848,47 @@ static void account_has_its_queues_right_after_a_restart(void **state)
     leave.share = true;
     release(ASK(coordinator_of("g"), CONSUMER_HEARTBEAT, &leave, consumer_heartbeat));
     write_records(&topic, 0, 7);
+}
+
+static void account_has_its_queues_right_after_a_restart(void **state)
+{
+    leave_unread_records_to_share_group();
     expect_account_after_restarts(7, 0);
+}
+
+/* ask_lag() needs node 1. */
+static const Cairn__Native__GroupAccount *account_from_any_node(void)
+{
+    Cairn__Native__GroupLagRequest m = CAIRN__NATIVE__GROUP_LAG_REQUEST__INIT;
+    struct node *running = d.nodes[d.nodes[0].node == NULL].node;
+
+    m.groups = &(char *){TEXT("g")};
+    m.n_groups = 1;
+    release(answer);
+    answer = ASK(await_leader(service_internal_group(node_service(running), "g")), GROUP_LAG, &m, group_lag);
+    assert_non_null(answer->groups[0]->account);
+    return answer->groups[0]->account;
+}
+
+static void account_is_incomplete_while_the_only_replica_of_a_queue_is_away(void **state)
+{
+    assert_int_equal(door_purge_topic(&d, "t"), 0);
+    assert_int_equal(door_create_topic(&d, "t", 1, 1, &topic), 0);
+    leave_unread_records_to_share_group();
+    door_run(&d, 35000); /* until then, every node expects elections after its start */
+    assert_true(ask_lag("g", false)->account->complete);
+    unsigned node = door_leader(&d, &topic, 0);
+    door_kill(&d, node);
+    door_run(&d, 5000);
+    const Cairn__Native__GroupAccount *a = account_from_any_node();
+    assert_false(a->complete);
+    door_start(&d, node);
+    for (unsigned i = 0; !a->complete; i++) {
+        assert_in_range(i, 0, 10000);
+        door_run(&d, 1);
+        a = account_from_any_node();
+    }
+    assert_int_equal(a->unread_records, 7);
 }
 
 static void open_before_finalizing(void)
@@ -1132,6 +1173,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(deleted_topics_count_without_any_node_remembering_them, setup, close_all),
         cmocka_unit_test_setup_teardown(account_has_its_retries_right_after_a_restart, setup, close_all),
         cmocka_unit_test_setup_teardown(account_has_its_queues_right_after_a_restart, setup, close_all),
+        cmocka_unit_test_setup_teardown(account_is_incomplete_while_the_only_replica_of_a_queue_is_away, setup,
+                                        close_all),
         cmocka_unit_test_teardown(retries_that_a_deleted_group_may_have_read_are_only_a_note, close_all),
         cmocka_unit_test_setup_teardown(retries_of_a_group_that_has_never_existed_stay_a_warning, open_monitored,
                                         close_all),
