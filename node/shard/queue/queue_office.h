@@ -65,6 +65,8 @@ struct queue_desk {
     } expiries;
     struct queue_resume resume; /* the last one that was answered */
     uint64_t resume_until_ms;   /* before this time, the next one may be under way */
+    int64_t sighted_end; /* the reports before this offset had arrived ... */
+    int64_t sighted_ms;  /* ... at this wall time */
     uint64_t unstored_drops; /* before GROUP_ACCOUNT_VERSION, only the leader counts them */
     struct queue_origin {
         char topic[QUEUE_NAME_SIZE];
@@ -234,6 +236,7 @@ void queue_deliveries_free(struct queue_office *o);
 enum { REPORT_NEW, REPORT_REPEATED };
 int queue_classify_report(struct queue_desk *d, const struct letter *letter, const struct queue_change *admitted,
                           struct queue_item *item) MUST_USE;
+void queue_sight_reports(struct queue_desk *d); /* at each wake, to know when they have arrived */
 int queue_resumed(struct queue_desk *d, const struct queue_op *op) MUST_USE;
 int queue_count(struct queue_office *o, struct queue_op *op) MUST_USE;
 int64_t queue_next_unfinished(const struct queue *q, int64_t at); /* the first offset from @at on that may be */

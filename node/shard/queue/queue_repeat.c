@@ -8,6 +8,7 @@
  * The reports of one failure are items with consecutive keys, because the state machine drops a key that it has. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/shard/queue/queue_office.h"
 #include "proto/base/mutant.h"
@@ -59,6 +60,23 @@ static bool was_committed(const struct queue_resume *known, int64_t offset, int6
            commit_history_passed(&known->history, offset, before_ms - ROUNDING_MS, end_ms);
 }
 
+void queue_sight_reports(struct queue_desk *d)
+{
+    if (d->sighted_end <= d->queue->next) {
+        d->sighted_end = queue_readable_end(d);
+        d->sighted_ms = office_wall_ms(d->office);
+    }
+}
+
+/* The time of entries never goes back. After a leader whose clock was ahead, it is therefore later than the arrival of
+ * a report, and than the commit that follows the report. */
+static int64_t arrival_ms(const struct queue_desk *d, const struct queue_item *item)
+{
+    int64_t seen_ms = item->offset < d->sighted_end ? d->sighted_ms : office_wall_ms(d->office);
+
+    return MUTANT(REPORT_DATED_IN_FUTURE) ? item->last_ms : MIN(item->last_ms, seen_ms);
+}
+
 static bool is_same_topic(const struct queue_desk *d, const struct letter_place *place, int64_t before_ms,
                           int64_t again_ms)
 {
@@ -86,7 +104,7 @@ static int classify_with_hub(struct queue_desk *d, const struct letter_place *pl
         ask_coordinator(d, place);
         return QUEUE_LATER;
     }
-    if (!waits && was_committed(known, place->offset, before_ms, item->last_ms)) {
+    if (!waits && was_committed(known, place->offset, before_ms, arrival_ms(d, item))) {
         return REPORT_NEW;
     }
     return is_same_topic(d, place, before_ms, item->last_ms) ? REPORT_REPEATED : REPORT_NEW;

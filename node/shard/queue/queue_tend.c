@@ -145,6 +145,9 @@ void queue_tend(struct queue_desk *d)
     if (!d->busy[JOB_TRIM] && d->queue->kind == QUEUE_DEAD) {
         queue_verify_letters(d);
     }
+    if (d->queue->kind == QUEUE_FAILED) {
+        queue_sight_reports(d);
+    }
     if (d->queue->kind == QUEUE_FAILED || d->queue->kind == QUEUE_DEAD) {
         queue_find_origins(d);
     }

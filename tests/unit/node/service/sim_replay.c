@@ -26,6 +26,7 @@
 #include "proto/record/record_builder.h"
 #include "tests/sim/world/rng.h"
 #include "tests/unit/node/fixture/access_calls.h"
+#include "tests/unit/node/fixture/leader_change.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 
 #define NODES 3
@@ -418,6 +419,36 @@ static void run_seed(uint64_t seed)
     door_close(&d);
 }
 
+/* The time of the entries of g.failed then stands still, some seconds ahead of the member's next commit. */
+static void a_report_is_not_dated_by_an_earlier_leader_whose_clock_is_ahead(void **state)
+{
+    open_cluster(1, 0);
+    failed_in = "t";
+    is_final = false;
+    require(door_create_topic(&d, "t", 1, NODES, &topic) == 0, "t", "it cannot be created");
+    enable_retries();
+    join();
+    current = 10;
+    report("");
+    door_run(&d, SETTLE_MS);
+    sim_node_set_clock(d.nodes[door_leader(&d, &failed, 0) - 1].machine, 8000, 0);
+    door_run(&d, 500);
+    current = 5;
+    report("");
+    current = 10;
+    door_run(&d, 500);
+    hand_over(leader_partition(&failed)->replica.id);
+    door_run(&d, 200);
+    set_config("group.g.retries.enable", "false"); /* so that the report is compared after the commit */
+    door_run(&d, 1000);
+    report("");
+    commit(&topic, current + 1, MEMBER, 0);
+    set_config("group.g.retries.enable", "true");
+    door_run(&d, 4 * SETTLE_MS);
+    require(end_of(&retry) == 2, "a leader whose clock is ahead", "the repeated report was not dropped");
+    door_close(&d);
+}
+
 /* ---- topics that are replaced or renamed ------------------------------------------------------------------------- */
 
 static struct ledger {
@@ -593,8 +624,10 @@ static void every_record_is_redriven_once(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_failure_gets_one_retry),
-                                       cmocka_unit_test(every_record_is_redriven_once)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_failure_gets_one_retry),
+        cmocka_unit_test(a_report_is_not_dated_by_an_earlier_leader_whose_clock_is_ahead),
+        cmocka_unit_test(every_record_is_redriven_once)};
 
     first_seed = argc > 1 ? strtoull(argv[1], NULL, 10) : first_seed;
     seeds = argc > 2 ? strtoull(argv[2], NULL, 10) : seeds;
