@@ -392,17 +392,22 @@ bool wal_disk_has_room(const struct wal *wal, uint64_t bytes)
     return bytes + wal_budget_usage(wal).queued_bytes + wal->params.reserve_bytes <= writable_bytes(wal);
 }
 
+static bool keeps_room_after(const struct wal *wal, uint64_t more_bytes)
+{
+    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes + more_bytes;
+
+    return accepts(wal, reserve_beyond(wal, WAL_SHARE_EXTRACT), bytes, true) == 0;
+}
+
 bool wal_takes_at_once(const struct wal *wal, uint64_t bytes)
 {
     return bytes <= reserve_beyond(wal, WAL_SHARE_REPLICATED) - reserve_beyond(wal, WAL_SHARE_COMMAND) ||
-           wal_disk_has_room(wal, bytes);
+           (wal_disk_has_room(wal, bytes) && (keeps_room_after(wal, bytes) || MUTANT(MESSAGE_TAKES_KEPT_ROOM)));
 }
 
 bool wal_has_kept_room(const struct wal *wal)
 {
-    uint64_t bytes = MAX(wal->announced_bytes, wal->doubtful_bytes) + wal_budget_usage(wal).queued_bytes;
-
-    return accepts(wal, reserve_beyond(wal, WAL_SHARE_EXTRACT), bytes, true) == 0;
+    return keeps_room_after(wal, 0);
 }
 
 void wal_stats(const struct wal *wal, struct wal_stats *stats)

@@ -102,6 +102,7 @@ cairn_test(sim_replay SOURCES service/sim_replay.c LIBS queue_calls)
 cairn_test(test_evacuation_plan SOURCES service/test_evacuation_plan.c LIBS cairn_test_door)
 cairn_test(test_healing SOURCES service/test_healing.c LIBS queue_calls)
 cairn_test(sim_harm SOURCES service/sim_harm.c LIBS queue_calls)
+cairn_test(test_log_limit SOURCES service/test_log_limit.c LIBS queue_calls)
 cairn_test(test_hand_over SOURCES service/test_hand_over.c LIBS queue_calls)
 cairn_test(sim_worker LIBS queue_calls
     SOURCES service/sim_worker.c fixture/worker_process.c ../../sim/libcairn/real_client_driver.c

@@ -1,0 +1,37 @@
+/* What may take a log close to log.max.bytes, or beyond it. */
+#include "tests/unit/node/fixture/leader_change.h"
+#include "tests/unit/node/fixture/steady_load.h"
+
+static int setup_small(void **state)
+{
+    small_logs(1);
+    d.shards = 1;
+    start_nodes(3);
+    create_loaded_topic(4);
+    return 0;
+}
+
+/* Otherwise the follower could never copy the extract that would free its log. The disk has plenty of room. */
+static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **state)
+{
+    const struct wal *wal = shard_wal(shard_of_node(1, 0));
+    struct wal_space space;
+
+    fill_to(70);
+    wal_space(wal, &space);
+    uint64_t free_bytes = space.limit_bytes - space.used_bytes;
+    assert_true(free_bytes / 2 > d.log_reserve_bytes);
+    assert_true(wal_takes_at_once(wal, free_bytes / 2));
+    assert_true(wal_disk_has_room(wal, free_bytes + d.log_reserve_bytes));
+    assert_false(wal_takes_at_once(wal, free_bytes + d.log_reserve_bytes));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_large_message_leaves_a_follower_the_room_for_an_extract, setup_small,
+                                        teardown_backup),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
