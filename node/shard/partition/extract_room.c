@@ -55,6 +55,21 @@ void extract_room_measure(struct partition *p)
     }
 }
 
+/* Only a start can lower log.max.bytes. If the log passes it later, a large write is under way, and that is no reason
+ * to let the next pass ignore the limit. */
+static void watch_limit(struct shard *shard)
+{
+    struct extract_room *room = room_of(shard);
+    bool is_full = shard->log_space == LOG_SPACE_FULL;
+
+    if (!room->has_started) {
+        room->has_started = true;
+        room->was_over_limit = wal_accepts_in_reserve(shard->wal, WAL_SHARE_METADATA) != 0;
+    } else {
+        room->was_over_limit = is_full && (room->was_over_limit || MUTANT(FULL_EXCEEDS_LIMIT));
+    }
+}
+
 /* log.max.bytes counts the room of all logs, so only the one with the largest extract keeps any. Of the disk's free
  * space, each log counts only its own. */
 uint64_t extract_room_kept_bytes(struct shard *shard)
@@ -63,9 +78,7 @@ uint64_t extract_room_kept_bytes(struct shard *shard)
     _Atomic uint64_t *all = shard->directory->extract_bytes;
     struct wal_space space;
 
-    room->was_over_limit = shard->log_space == LOG_SPACE_FULL &&
-                           (room->was_over_limit || wal_accepts_in_reserve(shard->wal, WAL_SHARE_METADATA) != 0 ||
-                            MUTANT(FULL_EXCEEDS_LIMIT));
+    watch_limit(shard);
     if (room->last != NULL) {
         extract_room_measure(room->last);
     }

@@ -16,7 +16,8 @@ struct extract_room {
     uint64_t dead_bytes;       /* of the directory, at the end of that pass */
     uint64_t freeing_until_ms;
     bool has_turn;       /* log_directory.is_rewriting is this shard's */
-    bool was_over_limit; /* the log has been full ever since it was larger than log.max.bytes */
+    bool has_started;    /* the shard has had its first turn */
+    bool was_over_limit; /* the log was larger than log.max.bytes then, and has been full ever since */
     bool exceeds_limit;  /* the pass of this turn is limited only by the disk */
 };
 

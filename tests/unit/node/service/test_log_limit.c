@@ -11,6 +11,11 @@ static int setup_small(void **state)
     return 0;
 }
 
+static const struct extract_room *room_of_node(unsigned id)
+{
+    return &shard_partitions(shard_of_node(id, 0))->compactor.extract_room;
+}
+
 /* Otherwise the follower could never copy the extract that would free its log. The disk has plenty of room. */
 static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **state)
 {
@@ -26,10 +31,28 @@ static void a_large_message_leaves_a_follower_the_room_for_an_extract(void **sta
     assert_false(wal_takes_at_once(wal, free_bytes + d.log_reserve_bytes));
 }
 
+static void only_a_log_that_starts_above_its_limit_may_exceed_it(void **state)
+{
+    fill_to(70);
+    /* To the log, this looks like a large write that takes it past its limit. */
+    log_space_budget(shard_of_node(1, 0))->max_bytes = LOG_BYTES / 2;
+    door_run(&d, 1000);
+    assert_int_equal(shard_of_node(1, 0)->log_space, LOG_SPACE_FULL);
+    assert_false(room_of_node(1)->was_over_limit);
+
+    door_kill(&d, 1);
+    d.nodes[0].log_max_bytes = LOG_BYTES / 2;
+    door_start(&d, 1);
+    door_run(&d, 1000);
+    assert_true(room_of_node(1)->was_over_limit);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_large_message_leaves_a_follower_the_room_for_an_extract, setup_small,
+                                        teardown_backup),
+        cmocka_unit_test_setup_teardown(only_a_log_that_starts_above_its_limit_may_exceed_it, setup_small,
                                         teardown_backup),
     };
 
