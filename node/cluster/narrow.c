@@ -251,7 +251,7 @@ uint32_t narrow_tick(struct cluster *c, bool commits_late)
         n->pause_ticks--;
     } else if (n->is_narrow) {
         probe_for_recovery(c);
-    } else if (n->step == NARROW_WATCHING && n->served.asker == 0) {
+    } else if (n->step == NARROW_WATCHING && n->served.asker == 0 && !MUTANT(NARROW_UNNOTICED)) {
         watch_delays(c, commits_late);
     }
     return n->is_narrow ? NODE_LINKS_NARROW : 0;

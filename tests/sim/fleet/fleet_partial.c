@@ -493,11 +493,11 @@ static void endure(struct partial *p)
         check_blocked_shard(p);
         if (check_blame(p)) {
             p->loaded_group = 0;
-        } else if (scene->finding != NULL && elapsed_ns >= NAMING_LIMIT_NS && !p->has_struck) {
+        } else if (scene->finding != NULL && elapsed_ns >= p->harmless_ns + NAMING_LIMIT_NS && !p->has_struck) {
             oracle_violation(c->oracle, "%s: no finding %s names node %u", scene->name, scene->finding,
                              p->victim->i + 1);
         }
-        if (scene->ends_leaderships && elapsed_ns >= leads_until_ns) {
+        if (scene->ends_leaderships && elapsed_ns >= p->harmless_ns + leads_until_ns) {
             check_leads_nothing(p);
         }
     }

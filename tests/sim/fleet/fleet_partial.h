@@ -51,6 +51,13 @@ struct partial {
     struct fleet_node *to_stop; /* by the operator; NULL: none */
     bool has_lost_node;         /* a node has stopped */
     uint64_t loaded_group;      /* the victim leads it, and no operator moves it until the fault has shown; 0: none */
+    uint64_t harmless_ns;       /* so much of the scene had passed before there was a fault to find */
+    struct {
+        uint32_t bytes_per_s;
+        uint64_t awaited_index; /* of @loaded_group: it is not committed yet, ... */
+        uint64_t awaited_ns;    /* ... and was there after so much of the scene */
+        bool has_shown;
+    } narrow;
 };
 
 extern const struct client_kind client_partial_kafka;

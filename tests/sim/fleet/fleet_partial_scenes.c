@@ -5,14 +5,18 @@
 
 #include "node/cluster/cluster_internal.h"
 #include "node/fsm/metadata/metadata_state.h"
+#include "node/shard/partition/partition_internal.h"
 #include "raft/transport/internal.h"
 #include "tests/sim/fleet/fleet_partial.h"
+#include "tests/sim/fleet/fleet_topics.h"
 
 #define MTU_BYTES 1400
 #define LOSS_PPM 200000
 #define REDIAL_LIMIT_NS (6 * SIM_S)
 #define FAILOVER_LIMIT_NS (6 * SIM_S)      /* I5 with the longest failure-detection time, and the clients' retries */
 #define CLIENT_FAULT_LIMIT_NS (25 * SIM_S) /* the probes or the cut take 12 s to show, and clients have timeouts */
+#define LATE_COMMIT_NS (1700 * SIM_MS)     /* one such commit begins the test of node/cluster/narrow.c, ... */
+#define NARROW_SHOWS_NS (8 * SIM_S)        /* ... which then has the rest of the 15 s of I5 */
 #define NATIVE_PORT 9092
 #define KAFKA_PORT 9093
 #define RECEIVE_MAX_BYTES (256u << 20) /* as in fleet_node.c */
@@ -116,7 +120,34 @@ static void forgotten(struct partial *p)
 
 static void narrow_links(struct partial *p)
 {
-    set_links(p, fleet_draw(p->fleet, 0, 1) == 0 ? OUT : BOTH, narrow, draw_narrow(p));
+    p->narrow.bytes_per_s = draw_narrow(p);
+    set_links(p, fleet_draw(p->fleet, 0, 1) == 0 ? OUT : BOTH, narrow, p->narrow.bytes_per_s);
+}
+
+/* A link is too narrow only if it delivers less than the load (I5), and producers that wait for their responses may
+ * just fit through it. If the victim's commits show that they do, the link is halved, and the deadlines count from
+ * then. */
+static void narrow_until_late(struct partial *p)
+{
+    const struct partition *loaded = fleet_partition_on(p->fleet, p->victim->i, p->loaded_group);
+
+    if (p->narrow.has_shown || loaded == NULL || !loaded->replica.leading) {
+        p->narrow.has_shown = true;
+        return;
+    }
+    const struct core *core = group_core(loaded->replica.group);
+    if (core_commit(core) >= p->narrow.awaited_index) {
+        p->narrow.awaited_index = core_last(core);
+        p->narrow.awaited_ns = elapsed_ns(p);
+    } else if (elapsed_ns(p) >= p->narrow.awaited_ns + LATE_COMMIT_NS && elapsed_ns(p) <= NARROW_SHOWS_NS) {
+        p->narrow.has_shown = true;
+    }
+    if (!p->narrow.has_shown && elapsed_ns(p) >= p->write_limit_ns) {
+        oracle_trace(p->fleet->oracle, "partial: the links have carried the load, so they are halved");
+        set_links(p, OUT, narrow, p->narrow.bytes_per_s / 2);
+        p->narrow.has_shown = true;
+        p->harmless_ns = elapsed_ns(p);
+    }
 }
 
 static void lossy_links(struct partial *p)
@@ -478,7 +509,7 @@ static const struct scene scenes[] = {
     {"mtu_leader", mtu_to_minority, mtu_out_after_deletion, .finding = "link_slow", .ends_leaderships = true,
      .may_deafen = true},
     {"forgotten", forgotten, .finding = NULL},
-    {"narrow", narrow_links, .finding = "link_slow", .is_heavy = true, .ends_leaderships = true},
+    {"narrow", narrow_links, narrow_until_late, .finding = "link_slow", .is_heavy = true, .ends_leaderships = true},
     {"lossy", lossy_links, .finding = "link_slow"},
     {"cut_off", cut_off, .finding = "node_down", .ends_leaderships = true, .may_deafen = true},
     {"hung_disk", hung_disk, .finding = "disk_hangs", .has_slow_syncs = true, .ends_leaderships = true},
