@@ -110,6 +110,7 @@ else()
     sim_test(full_bucket_and_clock_set_back "" --from 771875613 --seeds 1 "--extra=--seconds 8 --light --tier")
     sim_test(destroyed_disk_is_replaced "" --from 1321459978 --seeds 1 "--extra=--mix --features old,schedule")
     sim_test(narrow_link_carries_the_load "" --from 903304785 --seeds 1 "--extra=--mix --features partial,moves")
+    sim_test(retry_with_fast_clock "" --from 1045703484 --seeds 1 "--extra=--mix --features partial,backup,queues,readers")
     sim_counted(mix_pairs --pairs)
     set_tests_properties(sim_mix_pairs PROPERTIES TIMEOUT 1800 COST 2000)
     add_test(NAME sim_known_failures

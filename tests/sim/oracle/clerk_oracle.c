@@ -47,6 +47,13 @@ uint64_t clerk_due_ns(const struct clerk_books *b, uint32_t attempt, uint64_t ns
     return ns + (ms < b->backoff_max_ms ? ms : b->backoff_max_ms) * SIM_MS - CLOCKS_NS;
 }
 
+/* A leader measures a delay on its own clock (FAULTS.md). So it may be early by what that clock has gained, but only
+ * in the groups that such a node has led. */
+static bool is_due(const struct clerk_books *b, uint64_t group, uint64_t due_ns)
+{
+    return sim_world_now(b->w->world) + oracle_leaders_clock_gain_ns(b->w->oracle, group) >= due_ns;
+}
+
 /* ---- the share group --------------------------------------------------------------------------------------------- */
 
 uint32_t clerk_decide(struct clerk_books *b, unsigned n, uint32_t attempt)
@@ -75,7 +82,8 @@ void clerk_handed_out(struct clerk_books *b, unsigned n, uint32_t attempt, uint6
             "is handed out after it was finished, or after a later one of its key");
     require(b, attempt <= b->attempts && (attempt > job->released || asked_ns < job->released_ns), n,
             "is handed out with a wrong count of attempts");
-    require(b, attempt <= job->released || now_ns >= job->due_ns, n, "comes back before its delay has passed");
+    require(b, attempt <= job->released || is_due(b, b->groups[n / CLERK_OFFSETS], job->due_ns), n,
+            "comes back before its delay has passed");
     /* Their last locks may have run out unseen. Then they must not come again, and must be dead in the end. */
     for (struct clerk_job *earlier = &b->jobs[n - n % CLERK_OFFSETS]; job->key != 0 && earlier < job; earlier++) {
         if (earlier->key == job->key && earlier->finished_ns == 0) {
@@ -139,9 +147,7 @@ void clerk_failure_retried(struct clerk_books *b, const struct record *r)
     require(b, header(r, "attempts") == f->retries + 1 && !dies_now(b, f), n,
             "of the ordinary group is retried too often");
     require(b, f->due_ns != 0, n, "of the ordinary group is retried without a failure");
-    require(b, now_ns >= f->due_ns, n,
-            sim_world_had_fast_clock(b->w->world) ? "of the ordinary group is retried too early, after a clock ran fast"
-                                                  : "of the ordinary group is retried too early");
+    require(b, is_due(b, b->failed_group, f->due_ns), n, "of the ordinary group is retried too early");
     f->reports = ++f->retries;
     f->failing += now_ns < b->w->outage_ns;
     f->due_ns = 0;

@@ -359,6 +359,8 @@ void oracle_node_replaced(struct oracle *o, unsigned i);
 /* While nodes may run the program of cluster version @version, no command may need a newer one. */
 void oracle_older_programs(struct oracle *o, uint32_t version); /* 0: none runs */
 uint64_t oracle_committed(struct oracle *o, uint64_t group); /* the highest index, on any node */
+/* The most that a fast clock has gained so far, of the nodes that have led @group. */
+uint64_t oracle_leaders_clock_gain_ns(struct oracle *o, uint64_t group);
 
 /* The workload is about to ask for the erasure of this key from the partition's topic; such a request has succeeded. */
 void oracle_erase_requested(struct oracle *o, uint64_t group, const void *bytes, size_t size);

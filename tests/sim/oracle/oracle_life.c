@@ -176,6 +176,18 @@ uint64_t oracle_committed(struct oracle *o, uint64_t group)
     return oracle_group(o, group)->n_committed;
 }
 
+uint64_t oracle_leaders_clock_gain_ns(struct oracle *o, uint64_t group)
+{
+    const struct seen_group *g = oracle_group(o, group);
+    uint64_t most_ns = 0;
+
+    for (size_t i = 0; i < g->n_leaders; i++) {
+        uint64_t gain_ns = sim_node_clock_gain_ns(o->machines[g->leaders[i].node]);
+        most_ns = gain_ns > most_ns ? gain_ns : most_ns;
+    }
+    return most_ns;
+}
+
 void oracle_node_leaves(struct oracle *o, unsigned i)
 {
     o->leaving[i] = true;

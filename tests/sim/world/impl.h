@@ -138,6 +138,9 @@ struct sim_node {
     uint64_t mono_offset_ns;
     int32_t mono_drift_ppm; /* since power on */
     uint64_t mono_since_ns;
+    uint64_t gained_ns; /* by rates above 100 %, until ... */
+    uint64_t gain_since_ns;
+    uint32_t gain_percent; /* of the time since then */
     int64_t wall_offset_ms;
     int32_t wall_drift_ppm;
     uint64_t wall_drift_since_ns;

@@ -124,10 +124,18 @@ void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent)
         sim_loop_turn_by(loop, now);
     }
     node->world->had_fast_clock |= percent > 100;
+    node->gained_ns = sim_node_clock_gain_ns(node);
+    node->gain_since_ns = now;
+    node->gain_percent = percent > 100 ? percent - 100 : 0;
     node->mono_offset_ns = latest_ns - now;
     node->mono_since_ns = now;
     node->mono_drift_ppm = ((int32_t)percent - 100) * 10000;
     sim_node_set_clock(node, node->wall_offset_ms + drifting_ms * node->wall_drift_ppm / 1000000, node->mono_drift_ppm);
+}
+
+uint64_t sim_node_clock_gain_ns(const struct sim_node *node)
+{
+    return node->gained_ns + ((node->world->now - node->gain_since_ns) / 100 * node->gain_percent);
 }
 
 bool sim_world_had_fast_clock(const struct sim_world *world)

@@ -432,6 +432,24 @@ static void wall_clock_jumps_and_drifts_the_other_does_not(void **state)
     sim_world_free(world);
 }
 
+/* Oracles allow a timer to be early by this much, so time at the right rate or below it must add nothing. */
+static void only_a_fast_clock_gains(void **state)
+{
+    struct sim_world *world = sim_world_new(1, NULL);
+    struct prog p;
+    struct sim_node *node = boot(world, &p, start_timers);
+    const uint32_t percents[] = {100, 50, 300, 100};
+    const uint64_t gained_ns[] = {0, 0, 2 * SIM_S, 2 * SIM_S};
+
+    sim_world_run_until(world, SIM_S);
+    for (size_t i = 0; i < sizeof percents / sizeof percents[0]; i++) {
+        sim_node_set_clock_rate(node, percents[i]);
+        sim_world_run_for(world, SIM_S);
+        assert_int_equal(sim_node_clock_gain_ns(node), gained_ns[i]);
+    }
+    sim_world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,6 +463,7 @@ int main(void)
         cmocka_unit_test(a_stopped_loop_finishes_its_work),
         cmocka_unit_test(one_seed_is_one_run),
         cmocka_unit_test(wall_clock_jumps_and_drifts_the_other_does_not),
+        cmocka_unit_test(only_a_fast_clock_gains),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -215,6 +215,7 @@ int64_t sim_world_wall_ms(const struct sim_world *world); /* what a right clock 
 void sim_node_set_clock(struct sim_node *node, int64_t offset_ms, int32_t drift_ppm);
 /* Both clocks go on at this rate: the monotonic one until the power fails. */
 void sim_node_set_clock_rate(struct sim_node *node, uint32_t percent);
+uint64_t sim_node_clock_gain_ns(const struct sim_node *node); /* what rates above 100 % have added so far */
 bool sim_world_had_fast_clock(const struct sim_world *world); /* such a rate was above 100 % at some time */
 
 /* ---- disks ----------------------------------------------------------------------------------- */
