@@ -161,6 +161,17 @@ static void relieve(struct shard *shard)
     wal_cache_shrink(shard->wal, stats.cache_bytes - stats.cache_bytes / 8);
 }
 
+int64_t shard_median_time_ms(const struct shard *shard)
+{
+    const struct group_clock *clock = shard->set->clock;
+
+    if (clock == NULL) {
+        return env_wall_ms(shard->env);
+    }
+    int64_t ahead_ms = atomic_load_explicit(&clock->median_ahead_ms, memory_order_relaxed);
+    return ahead_ms == 0 ? 0 : ahead_ms + (int64_t)env_now_ms(shard->env);
+}
+
 static void shard_turn(struct env_hook *hook)
 {
     struct shard *shard = container_of(hook, struct shard, hook);

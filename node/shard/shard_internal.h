@@ -156,4 +156,7 @@ void shard_watch_progress(struct shard *shard);
 /* Tell the hub that this shard's log is full, or has room again. */
 void shard_tell_full(struct shard *shard, bool full);
 
+/* The wall time, never ahead of most nodes' clocks, and without a recent jump (clock_guard.h). 0: not known yet. */
+int64_t shard_median_time_ms(const struct shard *shard);
+
 #endif

@@ -223,6 +223,23 @@ void coordinator_report(Coordinator &c, u8 number)
     Real(c).ask(Real::request(TXN_MARKED, 0, missing, number));
 }
 
+// A transaction that only the leader knows has been open for a second. Like a timeout, this needs a slow client.
+static void coordinator_save_start(const State &now)
+{
+    State s = now;
+    {
+        Real real(s.coordinator);
+        txn t;
+
+        if (s.faults[TIMEOUT] == 0 || real.leader.knows != TXN_UNSAVED ||
+            txn_step_idle(&real.leader, &real.stored, &t) != TXN_DUE_TIMEOUT) {
+            return;
+        }
+        real.ask(Real::request(TXN_SAVE_START, u8(t.epoch), 0, u8(t.number)));
+    }
+    step(s, "coordinator: stores that the transaction has begun");
+}
+
 void coordinator_sweep(const State &now)
 {
     State s = now;
@@ -257,6 +274,7 @@ void coordinator_sweep(const State &now)
     if (what != nullptr) {
         step(s, "coordinator: %s", what);
     }
+    coordinator_save_start(now);
     for (int number = 0; number < NUMBERS; number++) {
         if (now.coordinator.deferred[number].parts != 0 && now.coordinator.leader.writing[number].parts == 0) {
             s = now;

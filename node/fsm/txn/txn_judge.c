@@ -434,6 +434,14 @@ static void judge_expired(const struct txn *now, const struct txn_request *r, st
     v->next.last_epoch = r->version_2 ? now->epoch : -1;
 }
 
+static void judge_save_start(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
+{
+    if (now != NULL && now->state == TXN_ONGOING && now->number == r->number) {
+        go_to(v, now, TXN_ONGOING);
+        (void)copy_parts(v, now, 0);
+    }
+}
+
 void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_verdict *v)
 {
     *v = (struct txn_verdict){0};
@@ -449,6 +457,9 @@ void txn_judge(const struct txn *now, const struct txn_request *r, struct txn_ve
         return;
     case TXN_EXPIRED:
         judge_expired(now, r, v);
+        return;
+    case TXN_SAVE_START:
+        judge_save_start(now, r, v);
         return;
     case TXN_FORGET: /* unless it was used after the sweep */
         v->forget = now != NULL && now->state != TXN_ONGOING && !txn_is_decided(now) && now->n_deferred == 0 &&

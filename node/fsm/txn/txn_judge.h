@@ -18,7 +18,8 @@ enum txn_verb {
     TXN_COMPLETED, /* store this, because no other change has followed */
     TXN_EXPIRED,   /* transaction @number has been open for too long, or an operator aborts it */
     TXN_FORGET,    /* the id has expired, or is evicted */
-    TXN_DESCRIBE
+    TXN_DESCRIBE,
+    TXN_SAVE_START /* store that transaction @number is open, so that its timeout outlasts this leader */
 };
 
 struct txn_request {
@@ -26,7 +27,7 @@ struct txn_request {
     const char *id;
     int64_t producer_id; /* -1: not given (INIT) */
     int32_t epoch;
-    int64_t number; /* MARKED, COMPLETED, EXPIRED */
+    int64_t number; /* MARKED, COMPLETED, EXPIRED, SAVE_START */
     bool version_2; /* VERIFY, END: the client uses it. INIT, EXPIRED: the cluster has it */
     int64_t fresh_id; /* a new producer id, if txn_may_need_id() */
     /* INIT */

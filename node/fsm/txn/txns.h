@@ -67,6 +67,7 @@ struct txn {
     bool marked;        /* never stored; in a copy: it is decided, and all its markers are written */
     int64_t early_ms;   /* never stored; in a copy: it is to be evicted this long before it would expire */
     bool presumed;      /* never stored; in a copy: it is from txn_with_reserved(), and may never have begun */
+    bool saves_start;   /* never stored; in a copy: it is open, and only the leader knows that */
     int64_t start_ms;   /* entry time of the beginning */
     int64_t changed_ms; /* by the age of the state machine */
     uint32_t n_partitions;

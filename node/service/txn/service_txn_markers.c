@@ -255,7 +255,7 @@ static void probe(struct task *parent, struct txn *txn)
 
 /* ---- what is due ------------------------------------------------------------------------------------------------- */
 
-/* A transaction that is marked or was open for too long, or an id that has expired or is evicted. */
+/* A transaction that is marked, must be stored or was open for too long, or an id that has expired or is evicted. */
 struct due {
     struct service_txn txn;
     struct txn *of;
@@ -268,6 +268,17 @@ static void due_done(struct service_txn *t)
     free(due); /* if it failed, the next sweep tries again */
 }
 
+static enum txn_verb due_verb(const struct txn *txn)
+{
+    if (txn->marked) {
+        return TXN_COMPLETED;
+    }
+    if (txn->saves_start) {
+        return TXN_SAVE_START;
+    }
+    return txn->state == TXN_ONGOING ? TXN_EXPIRED : TXN_FORGET;
+}
+
 void service_txn_end_due(struct service *s, struct txn *txn)
 {
     static const struct service_context ctx = {.who = &service_identity_node, .listener = ""};
@@ -278,7 +289,7 @@ void service_txn_end_due(struct service *s, struct txn *txn)
         return;
     }
     due->of = txn;
-    due->txn.op.request.verb = txn->marked ? TXN_COMPLETED : txn->state == TXN_ONGOING ? TXN_EXPIRED : TXN_FORGET;
+    due->txn.op.request.verb = due_verb(txn);
     due->txn.op.request.id = txn->id;
     due->txn.op.request.producer_id = txn->producer_id;
     due->txn.op.request.epoch = txn->epoch;

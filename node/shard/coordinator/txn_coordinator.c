@@ -413,6 +413,8 @@ void txn_coordinator_lead(struct txn_coordinator *c)
 {
     c->age_min = shards_next_age(c->replica->shard->set);
     c->lead_ms = c->scanned_ms = now_ms(c);
+    c->lead_entry_ms = group_entry_time(c->replica->group);
+    c->scans_again = !MUTANT(DEADLINE_RESTARTS_ID_SCAN);
 }
 
 void txn_coordinator_step_down(struct txn_coordinator *c)

@@ -11,7 +11,8 @@
 struct live {
     struct txn_leader leader;
     int64_t seen_number;  /* the open transaction that was seen ... */
-    uint64_t seen_ms;     /* ... since then; its timeout begins here */
+    uint64_t seen_ms;     /* ... since then, ... */
+    int64_t inherited_ms; /* ... and how long it had been open by then; -1: not known yet */
     uint64_t writing_ms;  /* when markers were last given to somebody */
     uint64_t used_ms;     /* when its producer was last heard of */
     uint64_t decided_ms;  /* when this leader last stored a decision */
@@ -25,13 +26,14 @@ struct live {
 struct txn_coordinator {
     struct replica *replica;
     struct live *table;
-    struct list held;    /* struct txn_op: wait for a change of their id */
-    struct list savings; /* struct saving */
-    uint64_t age_min;    /* older connections were made before this leadership */
-    uint64_t lead_ms;    /* when this leadership began */
-    uint64_t scanned_ms; /* when the unused ids were last looked at, ... */
-    bool scans_again;    /* ... and that found more than one sweep takes */
-    bool holds_commits;  /* because the shard is paused */
+    struct list held;      /* struct txn_op: wait for a change of their id */
+    struct list savings;   /* struct saving */
+    uint64_t age_min;      /* older connections were made before this leadership */
+    uint64_t lead_ms;      /* when this leadership began */
+    int64_t lead_entry_ms; /* the same in the time of entries */
+    uint64_t scanned_ms;   /* when the unused ids were last looked at */
+    bool scans_again;      /* that was under another leader, or found more than one sweep takes */
+    bool holds_commits;    /* because the shard is paused */
 };
 
 static inline uint64_t now_ms(const struct txn_coordinator *c)

@@ -8,19 +8,11 @@
 #include "proto/base/mutant.h"
 
 #define MARKERS_AGAIN_MS 30000   /* after this time somebody else may write the markers */
+#define UNSAVED_MAX_MS 1000      /* shorter transactions can do without an entry for their beginning */
 #define SCAN_EVERY_MS 600000     /* for unused ids; more often with a short expiry, ... */
 #define SCAN_CROWDED_MS 5000     /* ... and while ids are evicted */
 #define FORGET_MAX 1000u         /* ids in one sweep */
 #define OFFSETS_LIVE_MS 86400000 /* no request is under way for so long */
-
-static bool has_timed_out(struct txn_coordinator *c, struct live *l, const struct txn *txn)
-{
-    if (l->seen_ms == 0 || l->seen_number != txn->number) {
-        l->seen_number = txn->number;
-        l->seen_ms = now_ms(c);
-    }
-    return now_ms(c) - l->seen_ms > (uint64_t)txn->timeout_ms;
-}
 
 static void add(struct txn_sweep *sweep, const struct txn *txn, bool marked, int64_t early_ms)
 {
@@ -67,6 +59,40 @@ static void add_deferred(struct txn_sweep *sweep, const struct txn *stored)
     free(partitions);
 }
 
+/* For how long the transaction had been open when this leader first saw it. Only this part of the timeout depends on
+ * the wall clock, which is read once. -1: the cluster's time is not known yet. */
+static int64_t inherited_open_ms(const struct txn_coordinator *c, const struct live *l, const struct txn *stored)
+{
+    if (stored->start_ms >= c->lead_entry_ms || MUTANT(DEADLINE_RESTARTS_TRANSACTION)) {
+        return 0;
+    }
+    int64_t wall_ms = shard_median_time_ms(c->replica->shard);
+
+    return wall_ms == 0 ? -1 : MAX(wall_ms - stored->start_ms - (int64_t)(now_ms(c) - l->seen_ms), 0);
+}
+
+static void add_open(struct txn_coordinator *c, struct txn_sweep *sweep, struct live *l, const struct txn *stored,
+                     struct txn *txn)
+{
+    bool is_stored = stored->state == TXN_ONGOING && stored->number == txn->number;
+
+    if (l->seen_ms == 0 || l->seen_number != txn->number) {
+        l->seen_number = txn->number;
+        l->seen_ms = now_ms(c);
+        l->inherited_ms = is_stored ? -1 : 0;
+    }
+    if (l->inherited_ms < 0) {
+        l->inherited_ms = inherited_open_ms(c, l, stored);
+    }
+    int64_t open_ms = (int64_t)(now_ms(c) - l->seen_ms) + MAX(l->inherited_ms, 0);
+    if (open_ms > txn->timeout_ms) {
+        add(sweep, txn, false, 0);
+    } else if (!is_stored && open_ms >= UNSAVED_MAX_MS && !MUTANT(DEADLINE_START_NOT_STORED)) {
+        txn->saves_start = true;
+        add(sweep, txn, false, 0);
+    }
+}
+
 static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const struct txn *stored)
 {
     struct live *l = txn_live_of(c, stored->id);
@@ -79,8 +105,10 @@ static void add_if_due(struct txn_coordinator *c, struct txn_sweep *sweep, const
                                           (l->writing_ms == 0 || now_ms(c) - l->writing_ms >= MARKERS_AGAIN_MS))) {
         l->writing_ms = now_ms(c);
         add(sweep, &txn, false, 0);
-    } else if (due == TXN_DUE_COMPLETION || (due == TXN_DUE_TIMEOUT && has_timed_out(c, l, &txn))) {
-        add(sweep, &txn, due == TXN_DUE_COMPLETION, 0);
+    } else if (due == TXN_DUE_COMPLETION) {
+        add(sweep, &txn, true, 0);
+    } else if (due == TXN_DUE_TIMEOUT) {
+        add_open(c, sweep, l, stored, &txn);
     }
 }
 

@@ -17,13 +17,7 @@ void schedule_wake_at(struct schedule *s, uint64_t ms)
 
 int64_t schedule_time_ms(const struct shard *shard)
 {
-    const struct group_clock *clock = shard->set->clock;
-
-    if (clock == NULL || MUTANT(SCHEDULE_BY_OWN_CLOCK)) {
-        return env_wall_ms(shard->env);
-    }
-    int64_t ahead_ms = atomic_load_explicit(&clock->median_ahead_ms, memory_order_relaxed);
-    return ahead_ms == 0 ? 0 : ahead_ms + (int64_t)env_now_ms(shard->env);
+    return MUTANT(SCHEDULE_BY_OWN_CLOCK) ? env_wall_ms(shard->env) : shard_median_time_ms(shard);
 }
 
 const struct schedule_route *schedule_route(const struct partition *p)
