@@ -190,7 +190,8 @@ static void enter(struct queue *q, uint32_t i, enum queue_state state)
 
 static int add(struct queue *q, int64_t offset, const Cairn__Command__QueueRun *run, int64_t base_ms)
 {
-    struct queue_item item = {.offset = offset, .key = run->key, .lock = run->lock};
+    struct queue_item item = {
+        .offset = offset, .key = run->key, .lock = run->lock, .inherited_s = (uint16_t)run->inherited_s};
     int rv = q->n == q->capacity ? rebuild(q) : 0;
 
     if (rv != 0 || state_of(run) == QUEUE_DONE) {
@@ -226,6 +227,7 @@ static int apply_run(struct queue *q, int64_t begin, const Cairn__Command__Queue
         }
         if (run->lock != 0) {
             q->items[i].lock = run->lock; /* the state is the leader's, which may have proposed the next change */
+            q->items[i].inherited_s = (uint16_t)run->inherited_s;
         } else {
             rv = take_failure(&q->items[i], run, base_ms);
             q->lost += run->state == QUEUE_LOST && !(q->kind == QUEUE_DEAD && MUTANT(LETTER_LOSS_NOT_COUNTED));

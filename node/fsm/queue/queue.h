@@ -54,6 +54,9 @@ struct queue_item {
     char *reason;      /* while it leaves or moves; may be NULL */
     uint64_t lock;     /* the id of its stored lock; 0: it has none. Only an open record that is not behind has one */
     uint32_t crashes;  /* how many members with a stored lock went away with it, since one last released it */
+    /* For how long later leaders have kept that lock without a renewal. No command depends on it, so digests leave it
+     * out. */
+    uint16_t inherited_s;
     /* not replicated */
     bool begun;        /* the holder may be working on it, so the loss of the lock costs an attempt */
     uint32_t follower; /* index of the next record of its key; 0: none */

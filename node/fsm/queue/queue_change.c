@@ -24,7 +24,8 @@ static bool continues(const Cairn__Command__QueueRun *a, const Cairn__Command__Q
 {
     return b->skip == 0 && a->state == b->state && a->key == b->key && a->attempts == b->attempts &&
            a->delay_ms == b->delay_ms && a->last_ms == b->last_ms && a->failing_ms == b->failing_ms &&
-           a->reason.data == b->reason.data && a->lock == b->lock && a->crashes == b->crashes;
+           a->reason.data == b->reason.data && a->lock == b->lock && a->crashes == b->crashes &&
+           a->inherited_s == b->inherited_s;
 }
 
 static bool push(struct queue_change *c, const Cairn__Command__QueueRun *run)
@@ -57,6 +58,7 @@ void queue_change_add(struct queue_change *c, const struct queue_item *item, enu
     run.state = queue_is_open(state) ? QUEUE_READY : state;
     run.key = item->key;
     run.lock = item->lock;
+    run.inherited_s = item->lock != 0 ? item->inherited_s : 0;
     if (item->attempts > 0) {
         m->base_ms = m->base_ms != 0 ? m->base_ms : item->last_ms | 1;
         run.attempts = item->attempts;

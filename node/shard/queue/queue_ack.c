@@ -166,13 +166,12 @@ static int check(const struct queue_desk *d, struct queue_op *op)
 }
 
 /* An inherited lock becomes the session's, also in a group that allows no renewals. */
-static void renew(struct queue_desk *d, uint32_t i, const struct queue_op *op, const struct queue_ack *a)
+static void renew(struct queue_desk *d, uint32_t i, const struct queue_op *op, const struct queue_ack *a,
+                  struct queue_change *change)
 {
     struct queue_item *item = &d->queue->items[i];
 
-    if (d->rules->renews || item->holder == 0) {
-        queue_time(d, i, QUEUE_LOCKED, d->rules->lock_ms);
-    }
+    queue_extend_lock(d, i, change);
     item->holder = op->holder;
     item->begun = item->begun || a->type == ACK_BEGIN || queue_isolation(d, item) == 0;
 }
@@ -204,7 +203,7 @@ static void acknowledge(struct queue_desk *d, uint32_t i, const struct queue_op 
         break;
     case ACK_RENEW:
     case ACK_BEGIN:
-        renew(d, i, op, a);
+        renew(d, i, op, a, change);
         break;
     default:
         queue_change_mark(change, item->offset, QUEUE_DONE);

@@ -67,6 +67,7 @@ struct queue_desk {
     uint64_t resume_until_ms;   /* before this time, the next one may be under way */
     int64_t sighted_end; /* the reports before this offset had arrived ... */
     int64_t sighted_ms;  /* ... at this wall time */
+    uint64_t age_locks_ms; /* when inherited locks are next counted as a second older; 0: there are none */
     uint64_t unstored_drops; /* before GROUP_ACCOUNT_VERSION, only the leader counts them */
     struct queue_origin {
         char topic[QUEUE_NAME_SIZE];
@@ -219,6 +220,7 @@ int queue_take(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_ack(struct queue_desk *d, struct queue_op *op) MUST_USE;
 int queue_let_go(struct queue_desk *d, struct queue_op *op) MUST_USE;
 void queue_expire_lock(struct queue_desk *d, uint32_t i, struct queue_change *change);
+void queue_extend_lock(struct queue_desk *d, uint32_t i, struct queue_change *change); /* as far as the rules allow */
 void queue_inherit_locks(struct queue_desk *d); /* the stored ones, when a leader begins to serve the queue */
 /* On how many records a member may work at once if @item is among them. 0: any number. */
 uint32_t queue_isolation(const struct queue_desk *d, const struct queue_item *item);

@@ -25,6 +25,58 @@ void queue_time(struct queue_desk *d, uint32_t i, enum queue_state state, uint64
     d->sweep_ms = until_ms < d->sweep_ms ? until_ms : d->sweep_ms;
 }
 
+static bool stores_lock_ages(const struct queue_desk *d)
+{
+    return shard_queues(d->office->shard)->book->cluster_version >= DEADLINES_VERSION;
+}
+
+static uint32_t left_of(uint32_t ms, const struct queue_item *item)
+{
+    return ms - MIN(ms, item->inherited_s * 1000u);
+}
+
+static void store_inherited(const struct queue_item *item, uint16_t seconds, struct queue_change *change)
+{
+    const struct queue_item same_lock = {.offset = item->offset, .lock = item->lock, .inherited_s = seconds};
+
+    queue_change_add(change, &same_lock, QUEUE_READY);
+}
+
+void queue_extend_lock(struct queue_desk *d, uint32_t i, struct queue_change *change)
+{
+    const struct queue_item *item = &d->queue->items[i];
+
+    if (d->rules->renews) {
+        queue_time(d, i, QUEUE_LOCKED, d->rules->lock_ms);
+        if (item->lock != 0 && item->inherited_s > 0) {
+            store_inherited(item, 0, change);
+        }
+    } else if (item->holder == 0) {
+        queue_time(d, i, QUEUE_LOCKED, left_of(d->rules->lock_ms, item));
+        if (stores_lock_ages(d)) {
+            store_inherited(item, MAX(item->inherited_s, 1), change);
+        }
+    }
+}
+
+/* Commits each second for which an inherited lock has lasted, so that the next leader continues the count. In a group
+ * that allows no renewals, the count also goes on after the member has claimed the lock. */
+static void age_inherited_locks(struct queue_desk *d)
+{
+    struct queue *q = d->queue;
+    struct queue_change change;
+
+    queue_change_init(&change, q->group, q->kind);
+    queue_for_each (i, q, QUEUE_LOCKED) {
+        const struct queue_item *item = &q->items[i];
+        bool counts = item->holder == 0 || (!d->rules->renews && item->inherited_s > 0);
+        if (item->lock != 0 && counts && stores_lock_ages(d) && !MUTANT(DEADLINE_RESTARTS_LOCK)) {
+            store_inherited(item, item->inherited_s + 1, &change);
+        }
+    }
+    d->age_locks_ms = desk_write(d, &change, JOB_ANY, NULL) != 0 ? d->office->now_ms + 1000 : 0;
+}
+
 /* The member may have died, or may never have got the response. So the lock is short, and its expiry costs nothing. */
 void queue_inherit_locks(struct queue_desk *d)
 {
@@ -34,7 +86,9 @@ void queue_inherit_locks(struct queue_desk *d)
         if (q->items[i].lock != 0 && !MUTANT(LOCKS_NOT_INHERITED)) {
             q->items[i].holder = 0;
             q->items[i].begun = false;
-            queue_time(d, i, QUEUE_LOCKED, MIN(d->rules->lock_ms, INHERITED_LOCK_MS));
+            uint32_t wait_ms = d->rules->renews ? left_of(INHERITED_LOCK_MS, &q->items[i]) : INHERITED_LOCK_MS;
+            queue_time(d, i, QUEUE_LOCKED, MIN(left_of(d->rules->lock_ms, &q->items[i]), wait_ms));
+            d->age_locks_ms = d->office->now_ms + 1000;
         }
     }
 }
@@ -138,6 +192,12 @@ void queue_tend(struct queue_desk *d)
     begin_delays(d);
     if (d->office->now_ms >= d->sweep_ms) {
         sweep(d);
+    }
+    if (d->age_locks_ms != 0 && d->office->now_ms >= d->age_locks_ms) {
+        age_inherited_locks(d);
+    }
+    if (d->age_locks_ms != 0) {
+        office_wake_at(d->office, d->age_locks_ms);
     }
     if (!d->busy[JOB_TRIM]) {
         trim(d, partition_fsm_log_start(d->office->partition->fsm));
