@@ -1,10 +1,13 @@
 /* Tells the other nodes which consumer groups are stalled or failing, so that a warning outlasts a move of its
- * coordinator. Each round of the lag monitor repeats the notice. */
+ * coordinator. It also tells how long the other groups have made no progress, or repeated moves would put off their
+ * warnings for ever. Each round of the lag monitor repeats the notice. */
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/cluster_features.h"
 #include "node/service/consumer/consumer_internal.h"
 #include "node/service/task/peer.h"
+#include "proto/base/mutant.h"
 #include "proto/native/console.pb-c.h"
 
 #define STALLS_MAX 100 /* of one node */
@@ -46,7 +49,9 @@ void consumer_handle_stalls(struct task *t, void *data)
             g->inherited = (struct inherited_stall){.partition = in->partition,
                                                     .offset = in->offset,
                                                     .stalled_ms = in->stalled_ms,
-                                                    .failed_runs = in->failed_runs};
+                                                    .failed_runs = in->failed_runs,
+                                                    .only_waits = in->only_waits,
+                                                    .told_ms = (int64_t)env_now_ms(s->env)};
             memcpy(&g->inherited.topic, in->topic_id.data, in->topic_id.len);
         }
         g->inherited.until_ms = env_now_ms(s->env) + KEPT_MS;
@@ -55,9 +60,36 @@ void consumer_handle_stalls(struct task *t, void *data)
     peer_respond_bytes(t, (const uint8_t *)"", 0);
 }
 
-static void describe(const struct group_status *g, Cairn__Native__GroupStall *out)
+static bool is_stalled(const struct group_status *g)
+{
+    return (g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0;
+}
+
+static int64_t waited_ms(const struct partition_status *p)
+{
+    return lag_waited_ms(&p->history, p->measured_ms);
+}
+
+/* NULL: the group has made progress in all partitions since the last round. */
+static struct partition_status *longest_wait(const struct service *s, const struct group_status *g)
+{
+    struct partition_status *longest = NULL;
+
+    if (metadata_fsm_version(service_metadata(s)) < DEADLINES_VERSION) {
+        return NULL; /* an older program would take the notice for a warning */
+    }
+    for (struct partition_status *p = g->partitions; p < g->partitions + g->n_partitions; p++) {
+        if (waited_ms(p) >= LAG_MONITOR_MS / 2 && (longest == NULL || waited_ms(p) > waited_ms(longest))) {
+            longest = p;
+        }
+    }
+    return MUTANT(DEADLINE_RESTARTS_STALL) ? NULL : longest;
+}
+
+static void describe(const struct service *s, const struct group_status *g, Cairn__Native__GroupStall *out)
 {
     const struct failure_trend *t = &g->account.failing;
+    struct partition_status *p = is_stalled(g) ? &g->partitions[g->stalled] : longest_wait(s, g);
 
     cairn__native__group_stall__init(out);
     out->group = (char *)(uintptr_t)g->name;
@@ -67,14 +99,29 @@ static void describe(const struct group_status *g, Cairn__Native__GroupStall *ou
         out->read_records = t->streak.read;
         out->failed_records = MIN(t->streak.failed, t->streak.unresolved);
     }
-    if ((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0) {
-        struct partition_status *p = &g->partitions[g->stalled];
-
+    if (p != NULL) {
         out->topic_id = (ProtobufCBinaryData){sizeof p->topic.bytes, p->topic.bytes};
         out->partition = p->partition;
         out->offset = p->history.offset;
-        out->stalled_ms = p->verdict.stalled_ms;
+        out->only_waits = !is_stalled(g);
+        out->stalled_ms = out->only_waits ? waited_ms(p) : p->verdict.stalled_ms;
         out->failed_runs = p->history.failed_runs.count;
+    }
+}
+
+static void add_notices(struct service *s, Cairn__Native__GroupStalls *m, Cairn__Native__GroupStall *room,
+                        bool warnings)
+{
+    for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL && m->n_stalls < STALLS_MAX;
+         g = service_next_group_status(s, g)) {
+        bool warns = is_stalled(g) || g->account.failing.failing;
+        bool is_wanted = warnings ? warns : !warns && longest_wait(s, g) != NULL;
+
+        if (is_wanted && strlen(g->name) <= NAME_MAX_BYTES) {
+            describe(s, g, &room[m->n_stalls]);
+            m->stalls[m->n_stalls] = &room[m->n_stalls];
+            m->n_stalls++;
+        }
     }
 }
 
@@ -85,16 +132,9 @@ void lag_announce_stalls(struct service *s)
     Cairn__Native__GroupStall *pointers[STALLS_MAX];
     Cairn__Native__GroupStalls m = CAIRN__NATIVE__GROUP_STALLS__INIT;
 
-    for (const struct group_status *g = service_next_group_status(s, NULL); g != NULL && m.n_stalls < STALLS_MAX;
-         g = service_next_group_status(s, g)) {
-        if (((g->verdict.alarms >> LAG_ALARM_STALLED & 1) != 0 || g->account.failing.failing) &&
-            strlen(g->name) <= NAME_MAX_BYTES) {
-            describe(g, &stalls[m.n_stalls]);
-            pointers[m.n_stalls] = &stalls[m.n_stalls];
-            m.n_stalls++;
-        }
-    }
     m.stalls = pointers;
+    add_notices(s, &m, stalls, true);
+    add_notices(s, &m, stalls, false);
     /* A task of its own, so that a slow node does not hold up the monitor. */
     struct task *t = m.n_stalls > 0 ? task_new(s, &kind) : NULL;
     if (t != NULL) {

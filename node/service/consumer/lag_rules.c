@@ -220,6 +220,16 @@ void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms
     h->mark = (struct lag_mark){.at_ms = now_ms, .offset = offset, .age_ms = stalled_ms};
 }
 
+void lag_inherit_wait(struct lag_history *h, int64_t offset, int64_t waited_ms, int64_t now_ms)
+{
+    int64_t more_ms = waited_ms - lag_waited_ms(h, now_ms);
+
+    if (h->waiting && h->offset == offset && more_ms > 0) {
+        h->waiting_since_ms -= more_ms;
+        h->inherited_ms = MAX(h->inherited_ms - more_ms, 0);
+    }
+}
+
 static void track_rewinds(struct lag_history *h, int64_t offset, bool unread, int64_t now_ms)
 {
     if (!unread || offset > h->peak || now_ms - h->rewinds.last_ms > LAG_RETRY_GAP_MAX_MS) {

@@ -187,6 +187,8 @@ uint32_t lag_uptime_hours(const struct lag_group_history *g); /* to be stored; a
 int64_t lag_waited_ms(const struct lag_history *h, int64_t now_ms);
 /* Before the first lag_judge() of a partition whose @offset the previous coordinator has reported as stalled. */
 void lag_inherit_stall(struct lag_history *h, int64_t offset, int64_t stalled_ms, uint32_t failed_runs, int64_t now_ms);
+/* After a sample: earlier coordinators have seen the group wait at @offset for @waited_ms, without a warning yet. */
+void lag_inherit_wait(struct lag_history *h, int64_t offset, int64_t waited_ms, int64_t now_ms);
 /* Leaves the verdict's losses to lag_add_loss(), which needs no answer of the partition's leader. */
 struct lag_verdict lag_judge(const struct lag_group_history *g, const struct lag_group_sample *gs,
                              struct lag_history *h, const struct lag_sample *s);

@@ -348,10 +348,26 @@ static struct lag_group_sample sample_group(const struct service *s, const struc
     };
 }
 
+static bool is_about(const struct inherited_stall *stall, const struct partition_status *p)
+{
+    return stall->stalled_ms > 0 && stall->partition == p->partition && uuid_equal(&stall->topic, &p->topic);
+}
+
 static void inherit_stall(struct inherited_stall *stall, struct partition_status *p, int64_t now_ms)
 {
-    if (stall->stalled_ms > 0 && stall->partition == p->partition && uuid_equal(&stall->topic, &p->topic)) {
+    if (is_about(stall, p) && !stall->only_waits) {
         lag_inherit_stall(&p->history, stall->offset, stall->stalled_ms, stall->failed_runs, now_ms);
+        *stall = (struct inherited_stall){0};
+    }
+}
+
+/* The time since the notice counts too, but not that of a long outage. */
+static void inherit_wait(struct inherited_stall *stall, struct partition_status *p, int64_t now_ms)
+{
+    if (is_about(stall, p)) {
+        int64_t waited_ms = stall->stalled_ms + MIN(now_ms - stall->told_ms, 2 * LAG_MONITOR_MS);
+
+        lag_inherit_wait(&p->history, stall->offset, waited_ms, now_ms);
         *stall = (struct inherited_stall){0};
     }
 }
@@ -387,6 +403,7 @@ static struct lag_verdict judge(struct group_status *g, const struct lag_group_s
         p->sample = sample;
         p->measured_ms = gs->now_ms;
         v = lag_judge(&g->history, gs, &p->history, &sample);
+        inherit_wait(&g->inherited, p, gs->now_ms);
     }
     p->unknown_end = g->missing && part->role == LAG_ROLE_RETRY && !part->queue.exists ? part->offset : 0;
     lag_add_loss(&g->history, &p->history, &sample, &v);

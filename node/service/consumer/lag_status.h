@@ -56,6 +56,8 @@ struct group_status {
         int64_t offset;
         int64_t stalled_ms; /* 0: there is none */
         uint32_t failed_runs;
+        bool only_waits; /* it has raised no warning yet */
+        int64_t told_ms;
         uint64_t until_ms; /* the group's status is kept for it until then */
     } inherited;
     uint64_t round;         /* of the monitor, when the group was last evaluated */
