@@ -23,10 +23,11 @@ bool members_is_listed(const struct control *c, const struct core_member *m);
 
 struct missing {
     uint64_t founders_until_ms; /* a new cluster waits until then for its last founder; 0: it does not wait */
-    int64_t tick_ms; /* of the last tick; 0: this node did not lead then */
+    int64_t tick_ms; /* of the last tick; 0: there was none */
     struct {
         uint32_t node;
-        uint64_t ms;                /* not committed yet */
+        uint64_t committed_ms;      /* as of the last tick */
+        uint64_t ms;                /* since then */
     } counts[METADATA_MEMBERS_MAX]; /* in the order of the metadata's nodes */
     bool proposing;
     struct cluster_proposal proposal;

@@ -1,7 +1,8 @@
 /* Counts for how long nodes have been missing. The leader of the metadata group does it on its monotonic clock, and
- * commits the count in steps, so that the next leader continues it. Time in which the leader stood still, or in which
- * there was none, does not count. */
-#include <string.h>
+ * commits the count in steps, so that the next leader continues it. The other nodes count towards the next step too,
+ * so that leaders make progress even if none lasts for a whole step. Time in which a node stood still, or in which
+ * there was no leader, does not count. */
+#include <sys/param.h>
 
 #include "node/control/control_internal.h"
 #include "node/fsm/cluster_features.h"
@@ -74,15 +75,18 @@ static void commit(struct control *c, const struct metadata_node *n, uint64_t mi
 static void count(struct control *c, const struct metadata_node *n, uint64_t passed_ms, uint64_t *count_ms)
 {
     uint64_t step_ms = control_node_dead(c, n) ? CONTROL_VOTER_GONE_MS : vote_after_ms(c) / STEPS;
+    bool may_commit = cluster_leads_metadata(c->cluster) && !c->missing.proposing;
 
     if (cluster_node_alive(c->cluster, n->node)) {
         *count_ms = 0;
-        if (n->missing_ms > 0 && !c->missing.proposing) {
+        if (n->missing_ms > 0 && may_commit) {
             commit(c, n, 0);
         }
     } else if (cluster_node_missed(c->cluster, n->node)) {
         *count_ms += passed_ms;
-        if (*count_ms >= step_ms && !c->missing.proposing) {
+        if (!cluster_leads_metadata(c->cluster)) {
+            *count_ms = MUTANT(DEADLINE_RESTARTS_HEALING) ? 0 : MIN(*count_ms, step_ms);
+        } else if (*count_ms >= step_ms && may_commit) {
             commit(c, n, n->missing_ms + *count_ms);
             *count_ms = 0;
         }
@@ -107,6 +111,13 @@ static void await_founders(struct control *c, uint64_t now_ms)
     }
 }
 
+static bool has_leader(const struct control *c)
+{
+    uint32_t leader = cluster_leader_of(c->cluster, METADATA_GROUP, NULL);
+
+    return leader != 0 && cluster_node_alive(c->cluster, leader);
+}
+
 void missing_tick(struct control *c, uint64_t now_ms)
 {
     struct missing *m = &c->missing;
@@ -114,19 +125,18 @@ void missing_tick(struct control *c, uint64_t now_ms)
     int64_t passed_ms = m->tick_ms == 0 || tick_ms < m->tick_ms ? 0 : tick_ms - m->tick_ms;
 
     await_founders(c, now_ms);
-    if (!cluster_leads_metadata(c->cluster) || metadata_fsm_version(c->metadata) < METADATA_NODES_VERSION) {
-        m->tick_ms = 0;
-        memset(m->counts, 0, sizeof m->counts);
+    if (metadata_fsm_version(c->metadata) < METADATA_NODES_VERSION) {
         return;
     }
     m->tick_ms = tick_ms;
-    if (passed_ms > CONTROL_MISSING_TICK_MAX_MS && !MUTANT(MISSING_BY_WALL_CLOCK)) {
-        return;
+    if (!has_leader(c) || (passed_ms > CONTROL_MISSING_TICK_MAX_MS && !MUTANT(MISSING_BY_WALL_CLOCK))) {
+        passed_ms = 0;
     }
     for (uint32_t i = 0; i < metadata_fsm_nodes(c->metadata) && i < METADATA_MEMBERS_MAX; i++) {
         const struct metadata_node *n = metadata_fsm_node_at(c->metadata, i);
-        if (m->counts[i].node != n->node) {
+        if (m->counts[i].node != n->node || m->counts[i].committed_ms != n->missing_ms) {
             m->counts[i].node = n->node;
+            m->counts[i].committed_ms = n->missing_ms;
             m->counts[i].ms = 0;
         }
         count(c, n, (uint64_t)passed_ms, &m->counts[i].ms);

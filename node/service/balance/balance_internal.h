@@ -17,6 +17,7 @@ struct balance_feature {
     uint64_t resume_ms;    /* no round begins before this time */
     uint64_t disturbed_ms; /* when a node was last down or draining, or a partition last moved; 0: never */
     uint64_t leading_ms;   /* when the job last started, because this node leads the metadata group */
+    uint64_t had_room_ms;  /* when every running node last had room */
 };
 
 /* A round of any of the jobs. */

@@ -18,7 +18,6 @@
 #define HEALED_REPLICAS_MIN 3  /* healing needs a majority, so it has never moved a partition with fewer */
 
 struct relief {
-    uint64_t had_room_ms;       /* when every running node last had room */
     uint64_t returned_until_ms; /* see AFTER_RETURN_MS */
     uint64_t began_ms;          /* when the last round began */
     uint64_t pause_ms;          /* between rounds. It doubles with each plan while the cause lasts */
@@ -51,6 +50,14 @@ static struct node_counts count_nodes(struct service *s)
     return counts;
 }
 
+/* Every node watches this, so that the next leader of the metadata group does not begin to wait again. */
+void service_balance_tick(struct service *s)
+{
+    if (!service_is_formed(s) || count_nodes(s).by_room[RANK_ROOM_NONE] == 0) {
+        s->balance->had_room_ms = env_now_ms(s->env);
+    }
+}
+
 /* A single node without room stops no writes, so its operator gets as much time as for a node that is missing. */
 static bool is_due(const struct service *s, const struct relief *relief, const struct node_counts *counts)
 {
@@ -63,7 +70,7 @@ static bool is_due(const struct service *s, const struct relief *relief, const s
     if (counts->dead == 0 && now_ms < relief->returned_until_ms && !MUTANT(RELIEF_IGNORES_RETURN)) {
         return true;
     }
-    return (counts->full > 1 || now_ms >= relief->had_room_ms + wait_ms) && !MUTANT(RELIEF_IGNORES_FULL_LOGS);
+    return (counts->full > 1 || now_ms >= s->balance->had_room_ms + wait_ms) && !MUTANT(RELIEF_IGNORES_FULL_LOGS);
 }
 
 static void tick(struct job *job)
@@ -73,9 +80,6 @@ static void tick(struct job *job)
     struct node_counts counts = count_nodes(s);
     uint64_t now_ms = env_now_ms(s->env);
 
-    if (counts.by_room[RANK_ROOM_NONE] == 0) {
-        relief->had_room_ms = now_ms;
-    }
     if (counts.dead > 0) {
         relief->returned_until_ms = now_ms + AFTER_RETURN_MS;
     }
@@ -92,7 +96,9 @@ static void init(struct task *t)
 {
     struct relief *relief = t->state;
 
-    relief->had_room_ms = env_now_ms(t->service->env);
+    if (MUTANT(DEADLINE_RESTARTS_RELIEF)) {
+        t->service->balance->had_room_ms = env_now_ms(t->service->env);
+    }
     relief->pause_ms = ROUND_EVERY_MS;
     job_schedule(job_of(t), JOB_NEVER);
 }

@@ -170,6 +170,7 @@ int service_init_balance(struct service *s)
         return ERR_NOMEM;
     }
     s->balance->service = s;
+    s->balance->had_room_ms = env_now_ms(s->env);
     s->balance->status.state = "";
     return 0;
 }

@@ -47,12 +47,29 @@ static void only_a_log_that_starts_above_its_limit_may_exceed_it(void **state)
     assert_true(room_of_node(1)->was_over_limit);
 }
 
+/* One node without room gets heal.after.ms, but not again under each leader of the metadata. */
+static void a_full_node_is_relieved_although_the_leader_keeps_changing(void **state)
+{
+    set_config("heal.after.ms", "30000");
+    fill_to(60);
+    (void)add_node(LOG_BYTES);
+    log_space_budget(shard_of_node(1, 0))->max_bytes = LOG_BYTES / 100 * 64;
+    for (unsigned waited_s = 0; replicas_on(d.n) == 0; waited_s += 5) {
+        assert_in_range(waited_s, 0, 60);
+        hand_over(METADATA_GROUP);
+        door_run(&d, 5000);
+        assert_true(waited_s >= 20 || replicas_on(d.n) == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_large_message_leaves_a_follower_the_room_for_an_extract, setup_small,
                                         teardown_backup),
         cmocka_unit_test_setup_teardown(only_a_log_that_starts_above_its_limit_may_exceed_it, setup_small,
+                                        teardown_backup),
+        cmocka_unit_test_setup_teardown(a_full_node_is_relieved_although_the_leader_keeps_changing, setup_small,
                                         teardown_backup),
     };
 
