@@ -236,8 +236,10 @@ void backup_keys_describe(struct task *t, const struct backup_leader *l, struct 
 struct backup_release backup_release_next(const struct backup_leader *l); /* for the next PointTaken */
 const struct object_ref *backup_floor(const struct backup_leader *l);     /* it has a base. Zeroed: none yet */
 uint64_t backup_begin(const struct backup_leader *l);                     /* as committed */
-bool backup_is_resetting(const struct backup_leader *l);         /* the points before that may not be deleted yet */
-void backup_release_clear(struct backup_leader *l);              /* it has a new base */
+bool backup_is_resetting(const struct backup_leader *l); /* the points before that may not be deleted yet */
+void backup_release_clear(struct backup_leader *l);      /* it has a new base */
+/* For how long this node has had @base and the present retention in its metadata (backup_shards.c). */
+uint64_t backup_unchanged_for_ms(const struct service *s, uint64_t base);
 void backup_expire_unwritten(struct backup_leader *l);           /* the bucket had no room for the run's draft */
 void backup_space_estimate(struct backup_leader *l);             /* after the uploads, before backup_tiers_finish() */
 bool backup_space_holds_segments(const struct backup_leader *l); /* for the orders of a run */

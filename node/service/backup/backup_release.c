@@ -6,6 +6,7 @@
 #include "node/fsm/cluster_features.h"
 #include "node/service/backup/backup_internal.h"
 #include "node/service/backup/backup_rules.h"
+#include "proto/base/mutant.h"
 
 #define HELD_RUNS 4 /* enough to upload the backlog, then the full copies, and to use these */
 
@@ -58,6 +59,25 @@ bool backup_is_resetting(const struct backup_leader *l)
 
 /* ---- expiry ---- */
 
+/* The time that this node has seen pass, also under other leaders, is no jump of the clock. It counts for the ages of
+ * the points, and for the delay before they are deleted. */
+static void continue_count(struct backup_leader *l)
+{
+    struct backup_unwritten *u = &l->unwritten;
+    int64_t seen_ms = (int64_t)backup_unchanged_for_ms(l->service, l->base->self.name.point);
+
+    if (MUTANT(DEADLINE_RESTARTS_POINT_EXPIRY)) {
+        seen_ms = 0;
+    }
+    u->age = (struct age){l->base->time_ms, l->base->age_ms};
+    age_advance_at_most(&u->age, l->run->draft->time_ms, AGE_STEP_MAX_MS + seen_ms);
+    int64_t delay_ms = backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS);
+    if (seen_ms >= delay_ms) {
+        u->floor =
+            backup_oldest_kept(l->base, u->age.ms - delay_ms, backup_config(l, CLUSTER_CONFIG_BACKUP_RETENTION_MS));
+    }
+}
+
 void backup_expire_unwritten(struct backup_leader *l)
 {
     struct backup_unwritten *u = &l->unwritten;
@@ -66,7 +86,7 @@ void backup_expire_unwritten(struct backup_leader *l)
         return;
     }
     if (u->age.entry_ms == 0) {
-        u->age = (struct age){l->base->time_ms, l->base->age_ms};
+        continue_count(l);
     }
     age_advance(&u->age, l->run->draft->time_ms);
     if (u->expired != 0 && u->age.ms - u->expired_age_ms < backup_config(l, CLUSTER_CONFIG_BACKUP_DELETE_DELAY_MS)) {

@@ -94,6 +94,21 @@ void backup_handle_request(struct task *t, void *data)
 
 /* ---- the interval, for which replicas keep their entries ---- */
 
+struct backup_watch {
+    uint64_t interval_ms; /* that the shards were last told */
+    uint64_t base;        /* the point that new ones continue */
+    int64_t retention_ms;
+    uint64_t since_ms; /* @base and @retention_ms have not changed since then; 0: not known yet */
+};
+
+uint64_t backup_unchanged_for_ms(const struct service *s, uint64_t base)
+{
+    const struct job *job = job_find(s, &backup_shards_job, 0);
+    const struct backup_watch *w = job != NULL ? job->instance->state : NULL;
+
+    return w != NULL && w->base == base && w->since_ms != 0 ? env_now_ms(s->env) - w->since_ms : 0;
+}
+
 static bool is_on(const struct service *s)
 {
     return backup_location(s).url[0] != '\0';
@@ -102,13 +117,19 @@ static bool is_on(const struct service *s)
 static void tick_shards(struct task *t)
 {
     const struct metadata_fsm *m = service_metadata(t->service);
-    uint64_t *interval_ms = job_state(t);
+    struct backup_watch *w = job_state(t);
     struct backup_tick *ticks = task_alloc(t, service_shards(t->service), sizeof *ticks);
+    int64_t retention_ms = cluster_config_number(m, CLUSTER_CONFIG_BACKUP_RETENTION_MS);
 
-    *interval_ms = is_on(t->service) ? (uint64_t)cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) : 0;
+    if (w->since_ms == 0 || w->base != metadata_fsm_backup(m)->base.number || w->retention_ms != retention_ms) {
+        w->retention_ms = retention_ms;
+        w->base = metadata_fsm_backup(m)->base.number;
+        w->since_ms = env_now_ms(t->service->env);
+    }
+    w->interval_ms = is_on(t->service) ? (uint64_t)cluster_config_number(m, CLUSTER_CONFIG_BACKUP_INTERVAL_MS) : 0;
     for (uint32_t i = 0; ticks != NULL && i < service_shards(t->service); i++) {
-        ticks[i] =
-            (struct backup_tick){{.run = backup_tick_run}, *interval_ms, cluster_config_bucket_key(m).fingerprint != 0};
+        ticks[i] = (struct backup_tick){
+            {.run = backup_tick_run}, w->interval_ms, cluster_config_bucket_key(m).fingerprint != 0};
         task_on_shard_at(t, i, &ticks[i].op, NULL);
     }
 }
@@ -118,7 +139,7 @@ static uint64_t tick_generation(struct service *s, uint64_t key)
 {
     const struct job *job = job_find(s, &backup_shards_job, 0);
 
-    return is_on(s) || (job != NULL && *(const uint64_t *)job->instance->state != 0);
+    return is_on(s) || (job != NULL && ((const struct backup_watch *)job->instance->state)->interval_ms != 0);
 }
 
 const struct job_kind backup_shards_job = {
@@ -126,5 +147,5 @@ const struct job_kind backup_shards_job = {
     .generation = tick_generation,
     .steps = (const struct job_step[]){{"send the interval to the shards", tick_shards}, {0}},
     .pause_ms = SHARD_TICK_MS,
-    .instance = {.size = sizeof(uint64_t)},
+    .instance = {.size = sizeof(struct backup_watch)},
 };
