@@ -55,7 +55,7 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
 
     for (size_t i = 0; i < NUMBERS; i++) {
         snprintf(digits[i], sizeof digits[i], "%u", a->numbers[i]);
-        values[i] = a->numbers[i] != NOT_GIVEN ? digits[i] : on ? NULL : "";
+        values[i] = a->numbers[i] != NOT_GIVEN ? digits[i] : NULL;
     }
     for (size_t i = 0; i < NUMBERS + 2; i++) {
         snprintf(names[i], NAME_SIZE, "group.%s.%s", group, keys[i]);
@@ -248,7 +248,7 @@ const struct command command_group_retries = {
                 "  cairn group retries billing\n",
     .notes = "It works for consumer groups and share groups, even before they exist. The defaults cover a one-hour "
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
-             "30 days. With off, the topics stay. "
+             "30 days. With off, the topics and the settings stay. "
              "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
     .args = args,
     .run = run,

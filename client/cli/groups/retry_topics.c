@@ -3,10 +3,17 @@
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/cli/records/range_reader.h"
 
 #define NAME_SIZE 320
+#define ELECTION_MS 3000U /* so long a topic's partitions may take to get leaders */
+
+struct tally {
+    int64_t records;
+    int32_t offline; /* the first partition that could not be counted; -1: there is none */
+};
 
 static bool keeps_failures(const struct cairn_topic_info *topic)
 {
@@ -33,13 +40,16 @@ static bool check_report(void *data, const struct cairn_record *record, int64_t 
 }
 
 /* False also if the records cannot be read. */
-static bool has_only_reports(const struct cli *cli, const struct cairn_topic_info *topic)
+static bool has_only_reports(const struct cli *cli, const struct cairn_topic_info *topic, const struct tally *tally)
 {
     bool only_reports = true;
 
     for (uint32_t i = 0; i < topic->partition_count && only_reports; i++) {
         struct read_range range = {
             .topic = topic->name, .partition = (int32_t)i, .end = -1, .data = &only_reports, .record = check_report};
+        if (tally->offline >= 0 && topic->partitions[i].high_watermark < 0) {
+            continue;
+        }
         if (range_read_stored(cli, range) != EXIT_OK) {
             return false;
         }
@@ -59,19 +69,24 @@ static bool has_offset(const struct cairn_group_offsets *offsets, const char *to
 
 /* Leaves out the partitions of @read, which may be NULL: the group goes on at its offsets there, as before. */
 static int count_records(const struct cli *cli, const struct cairn_topic_info *topic,
-                         const struct cairn_group_offsets *read, int64_t *count)
+                         const struct cairn_group_offsets *read, struct tally *tally)
 {
     for (int32_t i = 0; i < (int32_t)topic->partition_count; i++) {
+        bool has_leader = topic->partitions[i].high_watermark >= 0;
+        uint32_t timeout_ms = has_leader ? cli->timeout_ms : MIN(cli->timeout_ms, ELECTION_MS);
         struct cairn_offsets offsets;
         struct cairn_error error;
 
-        if (has_offset(read, topic->name, i)) {
+        if (has_offset(read, topic->name, i) || (!has_leader && tally->offline >= 0)) {
             continue;
         }
-        if (cairn_admin_offsets(cli->client, topic->name, i, cli->timeout_ms, &offsets, &error) != 0) {
+        if (cairn_admin_offsets(cli->client, topic->name, i, timeout_ms, &offsets, &error) == 0) {
+            tally->records += offsets.high_watermark - offsets.log_start;
+        } else if (!has_leader && error.code == CAIRN_ERR_TIMEOUT) {
+            tally->offline = i;
+        } else {
             return cli_fail(&error);
         }
-        *count += offsets.high_watermark - offsets.log_start;
     }
     return EXIT_OK;
 }
@@ -81,27 +96,33 @@ static int inspect(const struct cli *cli, const char *group, const struct cairn_
 {
     struct cairn_group_offsets *read = NULL;
     struct cairn_error error;
-    int64_t count = 0;
+    struct tally tally = {.offline = -1};
+    char uncounted[128] = "";
 
     if (!takes_reports && cairn_admin_group_offsets(cli->client, group, cli->timeout_ms, &read, &error) != 0) {
         read = NULL; /* so all records count */
     }
-    int rv = count_records(cli, topic, read, &count);
+    int rv = count_records(cli, topic, read, &tally);
     cairn_group_offsets_free(read);
     if (rv != EXIT_OK) {
         return rv;
     }
-    if (count == 0) {
+    if (tally.offline >= 0) {
+        (void)snprintf(uncounted, sizeof uncounted,
+                       ", including any records in partition %d, which is offline and was not checked", tally.offline);
+    }
+    if (tally.records == 0) {
         (void)snprintf(out->text, sizeof out->text,
-                       "topic \"%s\" exists already. With retries on, the group gets whatever is written to it",
-                       topic->name);
+                       "topic \"%s\" exists already. With retries on, the group gets whatever is written to it%s",
+                       topic->name, uncounted);
         return EXIT_OK;
     }
-    out->needs_consent = !takes_reports || !has_only_reports(cli, topic);
+    out->needs_consent = !takes_reports || !has_only_reports(cli, topic, &tally);
     (void)snprintf(out->text, sizeof out->text,
                    "topic \"%s\" exists already, and has up to %" PRId64 " %s%s. With retries on, the group gets "
-                   "everything in it",
-                   topic->name, count, out->needs_consent ? "record" : "failure report", count == 1 ? "" : "s");
+                   "everything in it%s",
+                   topic->name, tally.records, out->needs_consent ? "record" : "failure report",
+                   tally.records == 1 ? "" : "s", uncounted);
     return EXIT_OK;
 }
 
