@@ -7,6 +7,14 @@
 #include "proto/base/mutant.h"
 
 #define WENT_AWAY "the member went away while it had the record"
+#define CRASHED_ALONE "the member crashed or lost its connection while this record was its only job"
+
+#define CRASHES_UNTIL_ALONE 4U /* after so many, a record runs alone */
+#define CRASHES_ALONE_MAX 3U   /* after so many more, it is a dead letter */
+/* Any five crashes of a record include two pauses, so they take longer than the 10 s in which systemd allows five
+ * starts. */
+#define CRASHES_UNTIL_PAUSE 3U
+#define CRASH_PAUSE_MS 6000U
 
 struct failure {
     const char *reason;
@@ -45,9 +53,9 @@ static bool is_last_attempt(const struct queue_desk *d, const struct queue_item 
 /* One crash says nothing about a record, and must not slow the group down. Each further one narrows the search. */
 uint32_t queue_isolation(const struct queue_desk *d, const struct queue_item *item)
 {
-    static const uint32_t by_crashes[] = {0, 0, 64, 8};
+    static const uint32_t by_crashes[CRASHES_UNTIL_ALONE] = {0, 0, 64, 8};
 
-    if (item->crashes >= sizeof by_crashes / sizeof by_crashes[0] || (item->crashes > 0 && is_last_attempt(d, item))) {
+    if (item->crashes >= CRASHES_UNTIL_ALONE || (item->crashes > 0 && is_last_attempt(d, item))) {
         return 1;
     }
     return by_crashes[item->crashes];
@@ -86,6 +94,29 @@ void queue_expire_lock(struct queue_desk *d, uint32_t i, struct queue_change *ch
     }
 }
 
+/* The group's backoff may be hours, so only a record that ran alone waits for it. Without a dead-letter topic, even
+ * that one keeps its attempts, because it would be dropped. */
+static struct failure crash_of(const struct queue_desk *d, const struct queue_item *item)
+{
+    struct failure f = {.reason = WENT_AWAY, .crashes = item->crashes};
+
+    if (item->lock == 0) {
+        return f; /* Kafka's clients cannot isolate a record */
+    }
+    f.crashes++;
+    if (f.crashes >= CRASHES_UNTIL_PAUSE && !MUTANT(CRASH_WITHOUT_PAUSE)) {
+        f.delay_ms = CRASH_PAUSE_MS;
+    }
+    if (queue_isolation(d, item) == 1) {
+        uint32_t backoff_ms = MUTANT(CRASH_WITHOUT_BACKOFF) ? 0 : queue_backoff_ms(d->rules, item->attempts + 1);
+        f.reason = CRASHED_ALONE;
+        f.delay_ms = MAX(f.delay_ms, backoff_ms);
+        f.final = f.crashes >= CRASHES_UNTIL_ALONE + CRASHES_ALONE_MAX && d->rules->dead.name[0] != '\0' &&
+                  !MUTANT(CRASH_USES_ALL_ATTEMPTS);
+    }
+    return f;
+}
+
 int queue_let_go(struct queue_desk *d, struct queue_op *op)
 {
     bool is_orderly = queue_stores_locks(d, op); /* the member's own request, not the end of its connection */
@@ -100,8 +131,7 @@ int queue_let_go(struct queue_desk *d, struct queue_op *op)
         if (is_orderly || (!item->begun && !MUTANT(CRASH_COSTS_ISOLATED_JOBS))) {
             queue_change_mark(&change, item->offset, QUEUE_READY);
         } else {
-            struct failure f = {.reason = WENT_AWAY, .crashes = item->crashes + (item->lock != 0)};
-            fail_unanswered(d, i, f, &change);
+            fail_unanswered(d, i, crash_of(d, item), &change);
         }
     }
     return desk_write(d, &change, JOB_ANY, op);

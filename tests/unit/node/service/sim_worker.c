@@ -300,6 +300,63 @@ static void last_attempts_survive_a_poison_job(void **state)
     assert_int_equal(poison->calls, ATTEMPTS + 1);
 }
 
+/* Worker 0 restarts after each crash, until the poison job and the others are finished. */
+static const struct payment *run_poison_job(void)
+{
+    struct payment *poison = &ledger.payments[0][3];
+
+    set_config("group.g.share.delivery.count.limit", "10");
+    set_config("group.g.retry.backoff.ms", "1000");
+    set_config("group.g.retry.backoff.max.ms", "20000");
+    create_backlog(1, 3, 2);
+    ledger.attempts_may_be_lost = true;
+    poison->is_poison = true;
+    ledger.expected--;
+    workers[0].restarts = true;
+    finish_within(LIMIT_MS);
+    return poison;
+}
+
+static void a_poison_job_backs_off_and_becomes_a_dead_letter(void **state)
+{
+    Cairn__Native__DeadLettersRequest list = CAIRN__NATIVE__DEAD_LETTERS_REQUEST__INIT;
+    struct uuid letters;
+
+    assert_int_equal(door_create_topic(&d, "dlq.g", 1, 3, &letters), 0);
+    set_topic_config("dlq.g", "errors.deadletterqueue.group.enable", "true");
+    set_config("group.g.errors.deadletterqueue.topic.name", "dlq.g");
+    const struct payment *poison = run_poison_job();
+    assert_int_equal(poison->calls, 7);
+    assert_true(poison->crashes_ns[0] - poison->crashes_ns[1] >= 20000 * SIM_MS);
+    assert_true(poison->crashes_ns[1] - poison->crashes_ns[2] >= 16000 * SIM_MS);
+    assert_true(poison->crashes_ns[2] - poison->crashes_ns[3] < 8000 * SIM_MS); /* it was only one of the suspects */
+    door_run(&d, 2000);
+    list.group = TEXT("g");
+    Cairn__Native__DeadLettersResponse *r =
+        ask_node(1, CALL_DEAD_LETTERS, &list, &cairn__native__dead_letters_response__descriptor);
+    assert_int_equal(r->n_letters, 1);
+    assert_non_null(strstr(r->letters[0]->reason, "crashed"));
+    cairn__native__dead_letters_response__free_unpacked(r, NULL);
+}
+
+static void a_poison_job_is_not_dropped_early(void **state)
+{
+    assert_int_equal(run_poison_job()->calls, 10);
+}
+
+static void a_kafka_member_that_crashes_causes_no_pause(void **state)
+{
+    struct member m;
+
+    create_backlog(1, 3, 1);
+    for (unsigned attempt = 1; attempt <= ATTEMPTS; attempt++) {
+        member_open(&m, "g", 0);
+        assert_true(member_poll(&m) > 0);
+        assert_int_equal(m.held[0], 0);
+        member_close(&m);
+    }
+}
+
 static bool has_uncommitted_lock(void *unused)
 {
     const struct queue *q = leader_queue();
@@ -623,6 +680,9 @@ int main(int argc, char **argv)
         TEST(last_attempts_survive_a_crash),
         TEST(last_attempts_survive_a_power_loss),
         TEST(last_attempts_survive_a_poison_job),
+        TEST(a_poison_job_backs_off_and_becomes_a_dead_letter),
+        TEST(a_poison_job_is_not_dropped_early),
+        TEST(a_kafka_member_that_crashes_causes_no_pause),
         TEST(a_disconnect_before_the_delivery_costs_no_attempts),
         TEST(a_job_that_hangs_runs_out_of_attempts),
         TEST(an_acceptance_counts_after_its_lock_has_ended),
