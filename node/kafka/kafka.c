@@ -147,6 +147,7 @@ void kafka_session_init(struct kafka_session *session, struct service *service, 
     list_init(&session->under_way);
     list_init(&session->fetches);
     share_client_init(&session->shares);
+    share_members_init(&session->members);
     session->txn = (struct txn_client){.ctx = &session->ctx, .outdated = txn_outdated};
     list_init(&session->txn.link);
     list_init(&session->start.link);
@@ -533,6 +534,7 @@ bool kafka_session_close(struct kafka_session *session)
     drop_held(session);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
     share_client_close(&session->shares);
+    share_members_close(&session->members);
     list_for_each_safe (pos, &session->fetches) {
         /* may remove this fetch from the list, but no other */
         service_fetch_cancel(list_entry(pos, struct service_fetch, link));

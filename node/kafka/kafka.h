@@ -11,6 +11,7 @@
 #include "node/service/service_answer.h"
 #include "node/service/service_bulk.h"
 #include "node/service/access/service_login.h"
+#include "node/service/consumer/share_members.h"
 #include "node/service/queue/service_share_client.h"
 #include "node/service/txn/service_txn_client.h"
 
@@ -97,6 +98,7 @@ struct kafka_session {
     bool must_stay;       /* closing it would lose records (acks 0) or release those of a share consumer */
     const char *leaving;  /* not NULL: no request begins, and the connection ends after the last answer, for this reason */
     struct share_client shares;
+    struct share_members members;
     bool asked_versions;   /* it has sent ApiVersions */
     bool names_software;   /* in ApiVersions 3 or later */
     struct txn_client txn; /* see kafka_txn_note() */

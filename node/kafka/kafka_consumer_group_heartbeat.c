@@ -28,6 +28,7 @@ static void beaten(struct service_groups *g)
     struct kafka_consumer_group_heartbeat_response_assignment assignment = {0};
     struct kafka_consumer_group_heartbeat_response response;
 
+    share_members_note_heartbeat(g->service, &r->session->members, beat);
     kafka_consumer_group_heartbeat_response_init(&response);
     if (beat->request.error != 0) {
         response.error_code = kafka_group_error(beat->request.error);

@@ -34,6 +34,7 @@ void native_session_init(struct native_session *session, struct service *service
     list_init(&session->under_way);
     list_init(&session->fetches);
     share_client_init(&session->shares);
+    share_members_init(&session->members);
 }
 
 /* Answers an unknown call or version with an error that lists what this node understands. */
@@ -93,6 +94,7 @@ bool native_session_close(struct native_session *session)
     service_quota_leave(&session->who);
     session->requests++; /* keeps the session busy, because fetches may end inside the calls */
     share_client_close(&session->shares);
+    share_members_close(&session->members);
     native_session_end_waits(session);
     session->requests--;
     return session->requests == 0;

@@ -10,6 +10,7 @@
 
 #include "node/service/service_answer.h"
 #include "node/service/access/service_login.h"
+#include "node/service/consumer/share_members.h"
 #include "node/service/queue/service_share_client.h"
 #include "proto/native/frame.h"
 
@@ -48,6 +49,7 @@ struct native_session {
     struct list under_way; /* struct native_request */
     struct list fetches;   /* struct service_fetch: waiting or under way */
     struct share_client shares;
+    struct share_members members;
 };
 
 void native_session_init(struct native_session *session, struct service *service, const char *listener);

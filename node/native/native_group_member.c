@@ -169,6 +169,7 @@ static void consumer_beaten(struct service_groups *g)
     const struct coordinator_beat *beat = &g->calls[0].op.u.beat;
     Cairn__Native__ConsumerHeartbeatResponse response = CAIRN__NATIVE__CONSUMER_HEARTBEAT_RESPONSE__INIT;
 
+    share_members_note_heartbeat(g->service, &r->request.session->members, beat);
     if (beat->text != NULL) {
         native_fail(&r->request, beat->request.error, beat->text);
     } else if (beat->request.error != 0) {

@@ -165,7 +165,10 @@ enum share_beat {
     SHARE_MEMBER,
     /* An operator wants to change the offsets of a share group; the epoch is -1. Errors: ERR_NON_EMPTY_GROUP. */
     SHARE_CHECK_EMPTY,
-    SHARE_MAKE_EMPTY /* also creates the group */
+    SHARE_MAKE_EMPTY, /* also creates the group */
+    /* The connection of the member's heartbeats has closed; the epoch is -1. The member stays for its session, but the
+     * others divide the partitions as if it had left, until its next heartbeat. */
+    SHARE_DISCONNECTED
 };
 
 /* ConsumerGroupHeartbeat (KIP-848). It makes the group a managed one. Errors: ERR_UNKNOWN_MEMBER and

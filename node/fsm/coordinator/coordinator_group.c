@@ -171,6 +171,8 @@ static int load_group(struct coordinator *c, const struct saved_group *saved, st
         m->sync_awaited = !saved->assigned;
         group_touch(c, m);
         m->inherited = true;
+        /* Only a member without a connection, or without topics, has no partitions in a share group. */
+        m->disconnected = consumer_is_share(saved->managed, saved->protocol_type) && m->info.managed.target == NULL;
         timeout_ms = m->info.rebalance_timeout_ms > timeout_ms ? m->info.rebalance_timeout_ms : timeout_ms;
     }
     rv = streams_group_load(g, saved);

@@ -26,6 +26,7 @@ struct live_member {
     struct deadline session;
     bool fresh;        /* not part of a completed generation yet, so not saved */
     bool inherited;    /* from an earlier coordinator, and it has sent no request to this one */
+    bool disconnected; /* share groups: see SHARE_DISCONNECTED */
     bool sync_awaited; /* has not asked for its assignment in this generation yet */
     struct topic_table topics; /* managed: what its subscription stands for */
     uint64_t due_ms;           /* managed: it is removed unless it has made its step by then; 0: it owes none */

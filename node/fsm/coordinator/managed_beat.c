@@ -4,6 +4,7 @@
 
 #include "node/fsm/coordinator/streams.h"
 #include "node/fsm/coordinator/targets.h"
+#include "proto/base/mutant.h"
 
 /* A request while it is handled. It owns what it points at, except for the group and its member. */
 struct visit {
@@ -262,6 +263,21 @@ static int join(struct coordinator *c, struct coordinator_beat *b, struct visit 
     return 0;
 }
 
+/* The news may be late, and of an earlier connection. The member's next heartbeat corrects that. */
+static void set_disconnected(struct live_member *m, bool disconnected)
+{
+    m->group->replan |= m->disconnected != disconnected;
+    m->disconnected = disconnected;
+}
+
+/* A member that has connected again keeps its partitions while its new target is not computed yet. */
+static bool awaits_target(const struct coordinator_beat *b, const struct live_member *m)
+{
+    const struct managed_member *managed = &m->info.managed;
+
+    return b->share == SHARE_MEMBER && m->group->replan && managed->target == NULL && managed->assigned != NULL;
+}
+
 static int step(struct coordinator *c, struct coordinator_beat *b, struct visit *v)
 {
     const struct managed_member *m = &v->member->info.managed;
@@ -270,8 +286,11 @@ static int step(struct coordinator *c, struct coordinator_beat *b, struct visit 
     int rv;
 
     managed_set_topics(v->member, &v->topics);
+    set_disconnected(v->member, false);
     rv = managed_plan(c, v->group);
-    rv = rv == 0 ? managed_reconcile(v->member, &v->claim) : rv;
+    if (rv == 0 && !awaits_target(b, v->member)) {
+        rv = managed_reconcile(v->member, &v->claim);
+    }
     managed_touch(c, v->member, m->revoking != NULL);
     b->epoch_out = m->epoch;
     b->assignment_given = complete || b->epoch != m->epoch || !blob_equal(before, m->assigned);
@@ -352,9 +371,12 @@ void coordinator_beat(struct coordinator *c, uint64_t now_ms, struct coordinator
     rv = rv == 0 ? coordinator_find(c, b->group, &v.group) : rv;
     rv = rv == 0 ? streams_check_type(c, b, &v.group) : rv;
     rv = rv == 0 ? check_type(c, b, v.group) : rv;
-    rv = rv == 0 && b->share <= SHARE_MEMBER ? find_member(b, &v) : rv;
-    if (rv == 0 && b->share > SHARE_MEMBER) {
+    bool is_from_operator = b->share == SHARE_CHECK_EMPTY || b->share == SHARE_MAKE_EMPTY;
+    rv = rv == 0 && !is_from_operator ? find_member(b, &v) : rv;
+    if (rv == 0 && is_from_operator) {
         rv = make_empty(c, b, &v);
+    } else if (rv == 0 && b->share == SHARE_DISCONNECTED) {
+        set_disconnected(v.member, !MUTANT(DEAD_MEMBERS_KEEP_PARTITIONS));
     } else if (rv == 0 && b->epoch < 0) {
         leave(c, b, v.member);
     } else if (rv == 0) {

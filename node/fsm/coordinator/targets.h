@@ -11,7 +11,8 @@
  * numbers of all of them. Joins of streams need that. */
 #define TARGETS_RANGE "range"
 /* For share groups. Up to TARGETS_SHARERS members get all partitions of a topic, so the others go on at once when one
- * dies. More members divide them, and each partition has about so many. */
+ * dies. More members divide them, and each partition has about so many. A member whose connection has closed is passed
+ * without topics. */
 #define TARGETS_SIMPLE "simple"
 #define TARGETS_SHARERS 8u
 /* For streams groups: streams_targets.c. */

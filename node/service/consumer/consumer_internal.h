@@ -24,6 +24,7 @@ struct consumer_feature {
     uint64_t elections_end_ms;     /* the elections after the node's start are over by then; 0: they are over */
     uint64_t leaderless_group;     /* a partition that they were last found to wait for; 0: none */
     struct topic_table replaced;   /* see service_replaced_topics() */
+    struct list share_members;     /* of all connections; see share_members.h */
 };
 
 /* Give the call the configs of its group. Errors: ERR_VERSION, those of service_authorize() for its topics. */
@@ -32,6 +33,7 @@ int service_managed_prepare(struct service *s, struct service_group_call *call) 
 void service_managed_look_up(struct service *s, struct service_group_call *call);
 /* Set @out to the topics that have taken their names over from others. The caller clears it. Errors: ERR_NOMEM. */
 int service_replaced_topics(struct service *s, struct topic_table *out) MUST_USE;
+void share_members_free(struct service *s);
 void service_group_resume(struct service_group_call *call, int error);
 /* Remove the queues of the share group that @call deletes. service_group_resume() follows. */
 void service_clear_queues(struct service *s, struct service_group_call *call);

@@ -155,6 +155,7 @@ int service_init_groups(struct service *s)
         return ERR_NOMEM;
     }
     s->consumer->service = s;
+    list_init(&s->consumer->share_members);
     service_init_lags(s);
     return 0;
 }
@@ -162,6 +163,7 @@ int service_init_groups(struct service *s)
 void service_free_groups(struct service *s)
 {
     lag_free_writes(s);
+    share_members_free(s);
     topic_table_clear(&s->consumer->replaced);
     while (s->consumer->statuses != NULL) {
         lag_status_forget(s, s->consumer->statuses->name);

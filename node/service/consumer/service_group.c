@@ -354,7 +354,9 @@ static void after(const struct service_groups *g, struct coordinator_op *op)
         (void)snprintf(s->consumer->busy_clients[op->u.request.host % CONSUMER_HOSTS], SERVICE_PEER_SIZE, "%s",
                        g->ctx->address);
     }
-    if ((op->verb == COORDINATOR_HEARTBEAT || op->verb == COORDINATOR_BEAT) && op->u.request.error == 0 && !s->ending) {
+    bool is_heartbeat =
+        op->verb == COORDINATOR_HEARTBEAT || (op->verb == COORDINATOR_BEAT && op->u.beat.share != SHARE_DISCONNECTED);
+    if (is_heartbeat && op->u.request.error == 0 && !s->ending) {
         lag_status_note_member(s, g->ctx, group_named(op), "");
     }
     switch (op->verb) {

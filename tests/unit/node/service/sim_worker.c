@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/fsm/cluster_features.h"
+#include "node/fsm/coordinator/targets.h"
 #include "node/shard/partition/partition_internal.h"
 #include "tests/unit/node/fixture/queue_calls.h"
 #include "tests/unit/node/fixture/worker_process.h"
@@ -357,6 +358,58 @@ static void a_kafka_member_that_crashes_causes_no_pause(void **state)
     }
 }
 
+/* So many that a share group would divide its partitions. */
+static void leave_dead_members(void)
+{
+    assert_int_equal(door_create_topic(&d, "t", PARTITIONS, 3, &topic), 0);
+    (void)coordinator_of("g");
+    for (unsigned i = 0; i < 2 * TARGETS_SHARERS; i++) {
+        worker_start(&workers[0]);
+        door_run(&d, 500);
+        sim_node_kill(workers[0].machine, SIM_END_KILL);
+    }
+}
+
+static void write_one_record_per_key(void)
+{
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        write_records(&topic, i, KEYS);
+    }
+    ledger.offsets = KEYS;
+    ledger.expected = PARTITIONS * KEYS;
+}
+
+static void dead_members_keep_no_partitions(void **state)
+{
+    leave_dead_members();
+    write_one_record_per_key();
+    worker_start(&workers[0]);
+    finish_within(4000);
+}
+
+static void the_next_coordinator_knows_the_dead_members(void **state)
+{
+    leave_dead_members();
+    restart_node(coordinator_of("g"));
+    write_one_record_per_key();
+    worker_start(&workers[0]);
+    finish_within(4000);
+}
+
+static void a_member_that_connects_again_keeps_working(void **state)
+{
+    leave_dead_members();
+    worker_start(&workers[0]);
+    door_run(&d, 1000);
+    sim_net_reset(d.world, workers[0].machine, d.nodes[coordinator_of("g") - 1].machine);
+    worker_start(&workers[1]);
+    door_run(&d, 1000);
+    sim_node_kill(workers[1].machine, SIM_END_KILL);
+    door_run(&d, 6000);
+    write_one_record_per_key();
+    finish_within(4000);
+}
+
 static bool has_uncommitted_lock(void *unused)
 {
     const struct queue *q = leader_queue();
@@ -683,6 +736,9 @@ int main(int argc, char **argv)
         TEST(a_poison_job_backs_off_and_becomes_a_dead_letter),
         TEST(a_poison_job_is_not_dropped_early),
         TEST(a_kafka_member_that_crashes_causes_no_pause),
+        TEST(dead_members_keep_no_partitions),
+        TEST(the_next_coordinator_knows_the_dead_members),
+        TEST(a_member_that_connects_again_keeps_working),
         TEST(a_disconnect_before_the_delivery_costs_no_attempts),
         TEST(a_job_that_hangs_runs_out_of_attempts),
         TEST(an_acceptance_counts_after_its_lock_has_ended),
