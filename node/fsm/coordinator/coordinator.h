@@ -60,6 +60,7 @@ struct coordinator_lookup {
     struct coordinator_subscription {
         struct blob *names; /* see consumer_subscription_each() */
         struct blob *regex; /* NULL: none */
+        uint64_t held_since; /* share groups: a member had it at this revision of the metadata; 0: none is known */
         struct topic_table topics;
     } items[]; /* the first one is the sender's */
 };

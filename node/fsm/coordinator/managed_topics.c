@@ -59,6 +59,17 @@ static void add_item(struct coordinator_lookup *l, struct blob *names, struct bl
     l->items[l->n++] = (struct coordinator_subscription){.names = blob_acquire(names), .regex = blob_acquire(regex)};
 }
 
+/* A member of an earlier coordinator had its subscription when the group was saved. */
+static void note_holder(struct coordinator_lookup *l, const struct live_member *m)
+{
+    const struct coordinator_subscription *found = find_item(l, m);
+    uint64_t since = m->topics.names != NULL ? m->topics.revision : m->group->revision;
+
+    if (found != NULL && (found->held_since == 0 || since < found->held_since)) {
+        l->items[found - l->items].held_since = since;
+    }
+}
+
 /* Ask for the other members too, so that a new topic is shared out in one step. */
 static int ask(const struct live_group *g, struct coordinator_request *request, struct blob *names, struct blob *regex)
 {
@@ -71,6 +82,9 @@ static int ask(const struct live_group *g, struct coordinator_request *request, 
         bool old = m->topics.revision < request->revision && m->info.managed.regex == NULL;
         if ((old || m->topics.names == NULL) && find_item(l, m) == NULL) {
             add_item(l, consumer_member_names(&m->info), m->info.managed.regex);
+        }
+        if (consumer_is_share(g->managed, g->protocol_type)) {
+            note_holder(l, m);
         }
     }
     request->lookup = l;

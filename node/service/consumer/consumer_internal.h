@@ -31,6 +31,10 @@ struct consumer_feature {
 int service_managed_prepare(struct service *s, struct service_group_call *call) MUST_USE;
 /* Answer the coordinator's question for topics. service_group_resume() follows, perhaps inside the call. */
 void service_managed_look_up(struct service *s, struct service_group_call *call);
+/* Before that answer to a share group: start the group at the beginning of the topics that it has waited for. @done
+ * follows, perhaps inside the call. Members must not learn of the topics that were created after its @revision. */
+void service_start_awaited_topics(struct service *s, struct service_group_call *call,
+                                  void (*done)(struct service_group_call *call, uint64_t revision, int error));
 /* Set @out to the topics that have taken their names over from others. The caller clears it. Errors: ERR_NOMEM. */
 int service_replaced_topics(struct service *s, struct topic_table *out) MUST_USE;
 void share_members_free(struct service *s);

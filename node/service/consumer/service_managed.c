@@ -168,6 +168,7 @@ static uint8_t *matches_of(struct service_matching *m, uint32_t item)
 
 struct finding {
     bool share; /* share groups cannot read __consumer_offsets */
+    uint64_t revision; /* they do not get topics that are newer */
     const struct metadata_fsm *metadata;
     struct topic_found *topics;
     uint32_t n;
@@ -186,16 +187,21 @@ static void find_name(void *data, const char *name, size_t size)
 
     memcpy(text, name, size < sizeof text ? size : 0);
     t = f->share ? metadata_fsm_topic_named(f->metadata, text) : metadata_readable_topic_named(f->metadata, text);
-    if (t != NULL) {
+    if (t != NULL && (!f->share || t->created_index <= f->revision)) {
         f->topics[f->n++] = (struct topic_found){.name = t->name, .id = t->id, .n_partitions = t->n_partitions};
     }
+}
+
+static bool is_share(const struct service_group_call *call)
+{
+    return call->op.verb == COORDINATOR_BEAT && call->op.u.beat.share != SHARE_NO;
 }
 
 static int fill_item(struct service_group_call *call, uint32_t index, uint64_t revision)
 {
     struct coordinator_subscription *item = &call->op.u.request.lookup->items[index];
-    struct finding f = {.share = call->op.verb == COORDINATOR_BEAT && call->op.u.beat.share != SHARE_NO,
-                        .metadata = service_metadata(call->request->service)};
+    struct finding f = {
+        .share = is_share(call), .revision = revision, .metadata = service_metadata(call->request->service)};
     struct service_matching *m = item->regex == NULL ? NULL : call->matching;
     const char *name = m == NULL ? NULL : m->names;
     size_t n = m == NULL ? 0 : m->n;
@@ -278,6 +284,10 @@ void service_managed_look_up(struct service *s, struct service_group_call *call)
 
     for (uint32_t i = 0; i < l->n; i++) {
         has_regex = has_regex || l->items[i].regex != NULL;
+    }
+    if (!has_regex && is_share(call)) {
+        service_start_awaited_topics(s, call, finish);
+        return;
     }
     if (!has_regex) {
         finish(call, metadata_fsm_revision(service_metadata(s)), 0);

@@ -273,6 +273,9 @@ static int reshape(struct queue_office *o, struct queue_op *op, enum queue_kind 
     if (old != NULL && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
         open.began_ms = queue_began_ms(old);
     }
+    if (op->verb == QUEUE_AWAITED && shard_queues(o->shard)->book->cluster_version >= QUEUE_BEGAN_VERSION) {
+        open.began_ms = 1; /* before every record of the topic */
+    }
     if (old != NULL && op->verb == QUEUE_RESET && queue_stores_account(o->shard)) {
         open.keeps_counts = true;
         c.command.lost = old->desk->busy[JOB_ADMIT] ? 0 : queue_lost_unadmitted(o->partition, old);
@@ -393,6 +396,8 @@ static int serve(struct queue_office *o, struct queue_op *op)
         return q == NULL ? 0 : queue_acknowledge(q->desk, op);
     case QUEUE_RETIRE:
         return queue_stores_account(o->shard) ? reshape(o, op, QUEUE_RETIRED, op->ask->offset) : ERR_LEADER_NOT_READY;
+    case QUEUE_AWAITED:
+        return q == NULL ? office_open_share(o, op, 0) : 0;
     case QUEUE_OPEN:
         o->lookup_until_ms = 0;
         return q == NULL ? office_open_share(o, op, op->ask->offset) : 0;

@@ -32,6 +32,7 @@ enum queue_verb {
     QUEUE_ACKNOWLEDGE,   /* an operator has seen ask->offset lost and ask->dropped dropped records of the queue ask->kind */
     QUEUE_RETIRE,        /* the group is about to be deleted, and has read its retry topic up to ask->offset */
     QUEUE_MATCH,   /* look for the records of ask->match in the queue ask->kind; answers with match */
+    QUEUE_AWAITED, /* to partition 0: the topic was created while the share group waited for it (queue_start.c) */
     QUEUE_OPEN,    /* the share group begins at ask->offset, unless it has begun */
     QUEUE_RESUMED, /* @resume has its answer */
     QUEUE_TAKE,    /* lock records. Errors: ERR_TOO_MANY_QUEUES */

@@ -2,7 +2,8 @@
  *
  * share.auto.offset.reset is about the records that a topic had when the group began to read it. A partition that was
  * added later has none of those, so the group reads it from its beginning (KAFKA-20742). Partition 0 is as old as the
- * topic, and its queue knows when the group began. */
+ * topic, and its queue knows when the group began. If the group has waited for the topic, it began before all records
+ * (QUEUE_AWAITED). */
 #include <stdlib.h>
 #include <string.h>
 

@@ -410,6 +410,61 @@ static void a_member_that_connects_again_keeps_working(void **state)
     finish_within(4000);
 }
 
+/* ---- a topic that does not exist yet ----------------------------------------------------------------------------- */
+
+static void wait_for_topic(void)
+{
+    set_config("group.g.share.auto.offset.reset", "latest");
+    set_config("group.g.share.heartbeat.interval.ms", "15000");
+    (void)coordinator_of("g");
+    worker_start(&workers[0]);
+    door_run(&d, 1000);
+}
+
+static void an_awaited_topic_is_read_from_its_beginning(void **state)
+{
+    wait_for_topic();
+    create_backlog(PARTITIONS, 3, 1);
+    finish_within(30000);
+}
+
+static void the_next_coordinator_knows_the_awaited_topic(void **state)
+{
+    wait_for_topic();
+    create_backlog(PARTITIONS, 3, 1);
+    restart_node(coordinator_of("g"));
+    finish_within(30000);
+}
+
+static void an_awaited_topic_outlasts_its_first_partition_and_the_member(void **state)
+{
+    wait_for_topic();
+    create_backlog(PARTITIONS, 1, 1);
+    unsigned leader = door_leader(&d, &topic, 0);
+    door_kill(&d, leader);
+    door_run(&d, 20000);
+    sim_node_kill(workers[0].machine, SIM_END_KILL);
+    worker_start(&workers[1]);
+    door_run(&d, 5000);
+    door_start(&d, leader);
+    finish_within(40000);
+}
+
+static void a_topic_that_is_older_than_the_subscription_starts_at_its_end(void **state)
+{
+    struct uuid other;
+
+    create_backlog(PARTITIONS, 3, 1);
+    wait_for_topic();
+    assert_int_equal(door_create_topic(&d, "other", 1, 3, &other), 0);
+    restart_node(coordinator_of("g"));
+    door_run(&d, 20000);
+    assert_int_equal(queue_start(leader_queue()), KEYS);
+    assert_int_equal(ledger.paid, 0);
+}
+
+/* ---- locks ------------------------------------------------------------------------------------------------------- */
+
 static bool has_uncommitted_lock(void *unused)
 {
     const struct queue *q = leader_queue();
@@ -739,6 +794,10 @@ int main(int argc, char **argv)
         TEST(dead_members_keep_no_partitions),
         TEST(the_next_coordinator_knows_the_dead_members),
         TEST(a_member_that_connects_again_keeps_working),
+        TEST(an_awaited_topic_is_read_from_its_beginning),
+        TEST(the_next_coordinator_knows_the_awaited_topic),
+        TEST(an_awaited_topic_outlasts_its_first_partition_and_the_member),
+        TEST(a_topic_that_is_older_than_the_subscription_starts_at_its_end),
         TEST(a_disconnect_before_the_delivery_costs_no_attempts),
         TEST(a_job_that_hangs_runs_out_of_attempts),
         TEST(an_acceptance_counts_after_its_lock_has_ended),
