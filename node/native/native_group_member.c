@@ -1,4 +1,5 @@
 /* Requests of a consumer group's members: join, sync, heartbeat, leave. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/native/native_group.h"
@@ -163,6 +164,21 @@ int native_group_heartbeat(struct native_session *session, struct native_call *c
 
 /* ---- the new protocol (KIP-848) --------------------------------------------------------------------------------- */
 
+/* libcairn adds GROUP.retry to the subscription by itself, so the program could not tell which topic is meant. */
+static void fail_with_forbidden_topic(struct group_request *r, const struct coordinator_beat *beat)
+{
+    char text[ERRMSG_SIZE];
+
+    (void)snprintf(text, sizeof text, "%s", err_text(ERR_TOPIC_FORBIDDEN));
+    for (uint32_t i = 0; i < beat->n_names; i++) {
+        if (!service_sees_topic(r->groups->service, &r->request.ctx, beat->names[i])) {
+            (void)snprintf(text, sizeof text, "%s \"%.200s\"", err_text(ERR_TOPIC_FORBIDDEN), beat->names[i]);
+            break;
+        }
+    }
+    native_fail(&r->request, ERR_TOPIC_FORBIDDEN, text);
+}
+
 static void consumer_beaten(struct service_groups *g)
 {
     struct group_request *r = group_request_of(g);
@@ -172,6 +188,8 @@ static void consumer_beaten(struct service_groups *g)
     share_members_note_heartbeat(g->service, &r->request.session->members, beat);
     if (beat->text != NULL) {
         native_fail(&r->request, beat->request.error, beat->text);
+    } else if (beat->request.error == ERR_TOPIC_FORBIDDEN) {
+        fail_with_forbidden_topic(r, beat);
     } else if (beat->request.error != 0) {
         group_request_fail(r, beat->request.error, beat->group, NULL);
     } else {

@@ -2,7 +2,9 @@
 
 import json
 
+import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
+from locked import Locked
 
 LIMIT_S = 60
 
@@ -33,6 +35,19 @@ def offline_retry_topic(cluster, cairn):
     cairn.run("group retries foreign on --deliver-existing", says="Retries are on")
 
 
+def forbidden_retry_topic_is_named(env):
+    with Locked(env.build_dir) as cluster:
+        cluster.begin()
+        cluster.cairn("acl allow '*' --read pay --read group:g")
+        cluster.cairn("config set authorization=enforce --force")
+        native = wire.Native(cluster.nodes[1])
+        wait_until("there is a coordinator", lambda: not native.ask("find_coordinator", groups="g").errors(), LIMIT_S)
+        values = {"group": "g", "member": "m", "topics": ["pay", "g.retry"], "rebalance_timeout_ms": 0, "share": 1}
+        wait_until(
+            "it is named", lambda: 'topic "g.retry"' in repr(native.ask("consumer_heartbeat", **values)), LIMIT_S
+        )
+
+
 def retries_command(env):
     with Cluster.started(env.build_dir, nodes=3) as cluster:
         cairn = Cairn(cluster)
@@ -40,6 +55,7 @@ def retries_command(env):
             case(cairn)
             say("ok " + case.__name__)
         offline_retry_topic(cluster, cairn)
+    forbidden_retry_topic_is_named(env)
 
 
 TESTS = {"retries_command": retries_command}
