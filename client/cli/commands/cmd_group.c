@@ -296,7 +296,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         if (error.code == CAIRN_ERR_GROUP_NOT_FOUND && !cli->json &&
             admin_describe_queues(cli->client, name, cli_left_ms(cli), &queues, &error) == 0) {
             account_print_leftovers(cli, name);
-            queues_print(cli, queues);
+            queues_print(cli, queues, group_type_of(d));
         }
     } else {
         if (admin_describe_queues(cli->client, name, cli_left_ms(cli) / 2 + 1, &queues, &error) != 0 &&
@@ -308,7 +308,7 @@ static int run_describe(struct cli *cli, const struct command *command, int argc
         } else {
             describe_text(cli, d, lag);
             lag_status_print(lag);
-            queues_print(cli, queues);
+            queues_print(cli, queues, group_type_of(d));
             if (queues != NULL && d->managed && strcmp(d->protocol_type, "share") == 0) {
                 missing_queues_print(d, queues);
             }

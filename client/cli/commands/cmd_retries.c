@@ -173,6 +173,18 @@ static void suggest_objective(struct cli *cli, const char *group)
     cairn_config_list_free(list);
 }
 
+static enum group_type ask_type(struct cli *cli, const char *group)
+{
+    struct cairn_group_description *d = NULL;
+
+    if (cairn_admin_describe_group(cli->client, group, EVALUATION_MS, &d, NULL) != 0) {
+        return GROUP_UNKNOWN;
+    }
+    enum group_type type = group_type_of(d);
+    cairn_group_description_free(d);
+    return type;
+}
+
 /* @wish NULL: only show. */
 static int change(struct cli *cli, const char *group, const char *wish, const struct retries_args *a)
 {
@@ -205,7 +217,7 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
         }
         json_print(message_json(m));
     } else if (rv == 0) {
-        retries_print(m);
+        retries_print(m, m->ordered && !has_share_queue(m) ? ask_type(cli, group) : GROUP_UNKNOWN);
         if (on && cli->terminal_err) {
             suggest_objective(cli, group);
         }

@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define SHARE_QUEUE 0 /* QueueStatus.kind */
-
 const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE])
 {
     const uint8_t *in = bytes;
@@ -18,7 +16,15 @@ const char *printable(const void *bytes, size_t size, char out[PRINTABLE_SIZE])
     return out;
 }
 
-static bool has_share_queue(const Cairn__Native__DescribeQueuesResponse *m)
+enum group_type group_type_of(const struct cairn_group_description *d)
+{
+    if (d == NULL || strcmp(d->state, "Dead") == 0) {
+        return GROUP_UNKNOWN;
+    }
+    return strcmp(d->protocol_type, "share") == 0 ? GROUP_SHARE : GROUP_CONSUMER;
+}
+
+bool has_share_queue(const Cairn__Native__DescribeQueuesResponse *m)
 {
     for (size_t i = 0; i < m->n_queues; i++) {
         if (m->queues[i]->kind == SHARE_QUEUE) {
@@ -28,7 +34,7 @@ static bool has_share_queue(const Cairn__Native__DescribeQueuesResponse *m)
     return false;
 }
 
-void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
+void retries_print(const Cairn__Native__DescribeQueuesResponse *m, enum group_type type)
 {
     printf("Retries are %s: ", m->retries ? "on" : "off");
     if (!m->retries && !has_share_queue(m)) { /* the group may not exist yet */
@@ -40,8 +46,11 @@ void retries_print(const Cairn__Native__DescribeQueuesResponse *m)
         printf("with delays from %g s to %g s, ", first_ms / 1000.0, m->backoff_max_ms / 1000.0);
     }
     printf("then %s%s.", m->dead_topic[0] != '\0' ? "a dead letter in " : "the record is dropped", m->dead_topic);
-    if (m->ordered) {
-        printf(" The records of a %s are in order.", m->ordered_by_partition ? "partition" : "key");
+    if (m->ordered && type == GROUP_CONSUMER) {
+        printf(" " ORDER_HAS_NO_EFFECT ".");
+    } else if (m->ordered) {
+        printf(" The records of a %s are in order%s.", m->ordered_by_partition ? "partition" : "key",
+               type == GROUP_SHARE || has_share_queue(m) ? "" : " if it is a share group");
     }
     printf("\n");
 }
@@ -65,7 +74,7 @@ static void print_notes(const Cairn__Native__QueueStatus *q)
     }
 }
 
-void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m)
+void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResponse *m, enum group_type type)
 {
     static const char *const titles[] = {"QUEUE",   "PARTITION",  "START",   "LAG",  "LOCKED",
                                          "DELAYED", "BEHIND-KEY", "LEAVING", "DEAD", "LOST"};
@@ -74,7 +83,7 @@ void queues_print(const struct cli *cli, const Cairn__Native__DescribeQueuesResp
     if (!document_has_queues(m)) {
         return;
     }
-    retries_print(m);
+    retries_print(m, type);
     t = table_new(titles, "lrrrrrrrrr");
     for (size_t i = 0; i < m->n_queues; i++) {
         const Cairn__Native__QueueStatus *q = m->queues[i];
