@@ -1,6 +1,6 @@
 /* Charges payments at a slow gateway: 64 at a time, and those of one customer (the record's key) in order. Start as many
  * copies as you like.  workers HOST:PORT GROUP TOPIC
- *     cairn group retries GROUP on --order key
+ *     cairn group retries GROUP on --order key --from earliest
  *     cc workers.c $(pkg-config --cflags --libs cairn) -o workers */
 #include <cairn/cairn.h>
 #include <poll.h>

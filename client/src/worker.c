@@ -443,8 +443,8 @@ static int check_order(const struct cairn_worker *w, struct cairn_error *error)
         return 0;
     }
     return error_set(error, ERR_CONFIG,
-                     "open worker: the group does not keep the records of a %s in order: set the option order=none, "
-                     "or run \"cairn group retries %s on --order %s\"",
+                     "open worker: the group has no order per %s: set the option order=none, or run \"cairn group "
+                     "retries %s on --order %s --from earliest\" (or --from latest, or --from-group NAME)",
                      order, w->queue->engine.group, order);
 }
 

@@ -138,8 +138,12 @@ static void share_group_checked(struct service_groups *g)
 {
     struct group_request *r = group_request_of(g);
     const Cairn__Native__CommitOffsetsRequest *m = (const void *)r->request.message;
+    int error = g->calls[0].op.u.beat.request.error;
 
-    if (!begin_share_change(r, m->group, m->n_offsets, g->calls[0].op.u.beat.request.error)) {
+    if (m->starts && error == ERR_NON_EMPTY_GROUP) {
+        error = 0; /* an import changes no partition that a member has read */
+    }
+    if (!begin_share_change(r, m->group, m->n_offsets, error)) {
         return;
     }
     struct coordinator_part *parts = r->memory;
@@ -148,8 +152,12 @@ static void share_group_checked(struct service_groups *g)
         set_topic(&parts[i], &m->offsets[i]->topic_id, m->offsets[i]->partition);
         (void)find_place(g, &parts[i], &places[i]);
         places[i].offset = m->offsets[i]->offset;
+        if (m->starts && places[i].offset < 0 && places[i].error == 0) {
+            places[i].error = ERR_INVALID; /* -1 would remove the queue */
+        }
     }
-    service_change_queues(g->service, m->group, QUEUE_RESET, places, m->n_offsets, share_group_reset, r);
+    enum queue_verb verb = m->starts ? QUEUE_IMPORT : QUEUE_RESET;
+    service_change_queues(g->service, m->group, verb, places, m->n_offsets, share_group_reset, r);
 }
 
 int native_commit_offsets(struct native_session *session, struct native_call *call)
@@ -164,8 +172,8 @@ int native_commit_offsets(struct native_session *session, struct native_call *ca
         return ERR_NOMEM;
     }
     if (m->share) {
-        r->groups->calls[0].op.u.beat =
-            (struct coordinator_beat){.group = m->group, .epoch = -1, .share = SHARE_CHECK_EMPTY};
+        r->groups->calls[0].op.u.beat = (struct coordinator_beat){
+            .group = m->group, .epoch = -1, .share = m->starts ? SHARE_MAKE_EMPTY : SHARE_CHECK_EMPTY};
         group_request_ask(r, share_group_checked);
     } else if (fill_commit(r, m)) {
         r->groups->resets = m->generation < 0;

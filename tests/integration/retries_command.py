@@ -1,6 +1,7 @@
 """The command "cairn group retries": what it keeps, what it claims, and where it starts a share group."""
 
 import json
+import subprocess
 
 import wire
 from cairntest import Cairn, Cluster, check, say, wait_until
@@ -17,6 +18,62 @@ def settings_outlast_off(cairn):
     cairn.run("group retries kept on --attempts 7 --first-delay 3s --longest-delay 9s")
     cairn.run("group retries kept off")
     cairn.run("group retries kept on", says="7 attempts, with delays from 3 s to 9 s")
+
+
+def fill(cairn, topic, *counts):
+    cairn.run(f"topic create {topic} --partitions {len(counts)}")
+    for partition, count in enumerate(counts):
+        cairn.run(f"produce {topic} --partition {partition}", stdin="v\n" * count)
+
+
+def starts(document):
+    return [q["start_offset"] for q in document["queues"] if q["kind"] == 0]
+
+
+def skipped_records_are_counted(cairn):
+    fill(cairn, "pay", 20, 30)
+    fill(cairn, "other", 1)
+    cairn.until("group retries new on", says='50 in "pay"')
+    done = cairn.attempt("group retries new on --topic pay --json")
+    document = json.loads(done.stdout)
+    equal([done.stderr, document["skipped"], len(document["warnings"])], ["", [{"topic": "pay", "records": 50}], 1])
+    for start in "latest", "earliest":
+        equal(cairn.json(f"group retries new on --from {start}")["warnings"], [])
+        cairn.until("config get group.new.share.auto.offset.reset", says=start)
+    equal(cairn.json("group retries new on")["warnings"], [])
+    for words in "on --from yesterday", "off --from latest", "--from-group old", "on --from latest --topic pay":
+        cairn.run("group retries new " + words, 2)
+
+
+def a_share_group_takes_over(cairn):
+    fill(cairn, "orders", 5, 5, 5, 0)
+    cairn.run("group retries next on --from-group nobody", 1, says="nobody")
+    cairn.run("group reset-offsets old --topic orders:0,1 --to-offset 3 --execute -y")
+    cairn.run("group retries old on --from-group old", 1, says="is a consumer group")
+    cairn.run("group retries old on --from earliest", says="no effect on a consumer group")
+    cairn.run("group retries next on --from-group old", 1, says="has no offset in orders/2")
+    cairn.run("group retries next on --from-group old --from latest --topic pay", 1, says="--topic")
+    cairn.run("topic describe next.retry", 1)
+    equal(starts(cairn.json("group retries next on --from-group old --from earliest")), [3, 3, 0, 0])
+    equal(starts(cairn.json("group retries later on --from-group old --from latest")), [3, 3, 5, 0])
+    cairn.run("group retries third on --from-group next", 1, says="is a share group")
+    cairn.run("group reset-offsets next --topic orders:0 --to-offset 4 --execute -y")
+    again = cairn.json("group retries next on --from-group old --from earliest")
+    equal(starts(again), [4, 3, 0, 0])
+    check("already started in 1 partition" in again["warnings"][0], again["warnings"])
+    consumer = cairn.start("consume orders --group old --follow", stdout=subprocess.DEVNULL)
+    cairn.until("group retries third on --from-group old --from latest", 1, says="has members")
+    consumer.terminate()
+
+
+def order_is_claimed_only_for_share_groups(cairn):
+    cairn.run("group retries unborn on --order key", says="in order if it is a share group.")
+    cairn.run("group retries later on --order key", says="The records of a key are in order.")
+    cairn.run("group retries old on --order key")
+    for line in "group retries old", "group describe old":
+        said = cairn.run(line, None, says="overtake")
+        check("in order" not in said, said)
+    equal(len(cairn.json("group retries old on")["warnings"]), 1)
 
 
 def offline_retry_topic(cluster, cairn):
@@ -48,10 +105,18 @@ def forbidden_retry_topic_is_named(env):
         )
 
 
+CASES = [
+    settings_outlast_off,
+    skipped_records_are_counted,
+    a_share_group_takes_over,
+    order_is_claimed_only_for_share_groups,
+]
+
+
 def retries_command(env):
     with Cluster.started(env.build_dir, nodes=3) as cluster:
         cairn = Cairn(cluster)
-        for case in (settings_outlast_off,):
+        for case in CASES:
             case(cairn)
             say("ok " + case.__name__)
         offline_retry_topic(cluster, cairn)

@@ -7,6 +7,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/groups/queue_print.h"
 #include "client/cli/groups/retry_topics.h"
+#include "client/cli/groups/share_start.h"
 #include "client/cli/topics/undelete_warning.h"
 
 #define EVALUATION_MS 3000
@@ -17,6 +18,7 @@
 #define NAME_SIZE 320
 
 enum { ATTEMPTS, FIRST_DELAY, LONGEST_DELAY, NUMBERS };
+#define CONFIGS (NUMBERS + 3)
 #define NOT_GIVEN UINT32_MAX
 
 struct retries_args {
@@ -24,6 +26,7 @@ struct retries_args {
     uint32_t partitions;
     const char *order;
     bool deliver_existing;
+    struct share_start start;
 };
 
 static const struct arg args[] = {
@@ -35,6 +38,12 @@ static const struct arg args[] = {
      "longest delay between attempts (default 5m)"},
     {"order", 0, ARG_TEXT, offsetof(struct retries_args, order), "key|partition|none",
      "share groups: deliver one record per key or partition at a time (default none)"},
+    {"from", 0, ARG_TEXT, offsetof(struct retries_args, start.from), "earliest|latest",
+     "share groups: start at the beginning or at the end of the topics (default latest)"},
+    {"from-group", 0, ARG_TEXT, offsetof(struct retries_args, start.from_group), "GROUP",
+     "share groups: start at the offsets of this stopped consumer group; --from applies where it has none"},
+    {"topic", 't', ARG_LIST, offsetof(struct retries_args, start.topics), "NAME",
+     "take offsets from, or count skipped records in, only this topic; can be given more than once"},
     {"partitions", 0, ARG_U32, offsetof(struct retries_args, partitions), "N",
      "partitions of a new GROUP.retry (default 1)"},
     {"deliver-existing", 0, ARG_FLAG, offsetof(struct retries_args, deliver_existing), NULL,
@@ -46,10 +55,10 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
                        struct cairn_error *error)
 {
     static const char *const keys[] = {"share.delivery.count.limit", "retry.backoff.ms", "retry.backoff.max.ms",
-                                       "share.order", "retries.enable"};
-    const char *values[] = {NULL, NULL, NULL, a->order, on ? "true" : ""};
-    struct cairn_setting changes[NUMBERS + 2];
-    char names[NUMBERS + 2][NAME_SIZE];
+                                       "share.order", "share.auto.offset.reset", "retries.enable"};
+    const char *values[] = {NULL, NULL, NULL, a->order, a->start.from, on ? "true" : ""};
+    struct cairn_setting changes[CONFIGS];
+    char names[CONFIGS][NAME_SIZE];
     char digits[NUMBERS][12];
     size_t n = 0;
 
@@ -57,7 +66,7 @@ static int set_configs(struct cli *cli, const char *group, bool on, const struct
         snprintf(digits[i], sizeof digits[i], "%u", a->numbers[i]);
         values[i] = a->numbers[i] != NOT_GIVEN ? digits[i] : NULL;
     }
-    for (size_t i = 0; i < NUMBERS + 2; i++) {
+    for (size_t i = 0; i < CONFIGS; i++) {
         snprintf(names[i], NAME_SIZE, "group.%s.%s", group, keys[i]);
         changes[n] = (struct cairn_setting){names[i], values[i]};
         n += values[i] != NULL;
@@ -85,7 +94,7 @@ static int make_topic(struct cli *cli, const char *begin, const char *end, uint3
                                         : rv;
 }
 
-static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a)
+static int check_existing_topics(struct cli *cli, const char *group, const struct retries_args *a, json_t *warnings)
 {
     static const char *const suffixes[] = {".failed", ".retry"};
     bool needs_consent = false;
@@ -96,8 +105,10 @@ static int check_existing_topics(struct cli *cli, const char *group, const struc
         if (rv != EXIT_OK) {
             return rv;
         }
-        if (found.text[0] != '\0') {
+        if (found.text[0] != '\0' && (!cli->json || (found.needs_consent && !a->deliver_existing))) {
             cli_warn(found.text);
+        } else if (found.text[0] != '\0') {
+            json_array_append_new(warnings, json_string(found.text));
         }
         needs_consent |= found.needs_consent;
     }
@@ -152,25 +163,22 @@ static void await_failed_queue(struct cli *cli, const char *group, Cairn__Native
     }
 }
 
-/* Silent if the configs cannot be read. */
-static void suggest_objective(struct cli *cli, const char *group)
+/* Returns @if_unknown if the configs cannot be read. */
+static bool is_configured(struct cli *cli, const char *group, const char *name, bool if_unknown)
 {
     struct cairn_config_list *list = NULL;
-    bool has_objective = false;
+    bool found = false;
     char key[NAME_SIZE];
 
-    (void)snprintf(key, sizeof key, "group.%s.lag.objective.seconds", group);
+    (void)snprintf(key, sizeof key, "group.%s.%s", group, name);
     if (cairn_admin_get_configs(cli->client, EVALUATION_MS, &list, NULL) != 0) {
-        return;
+        return if_unknown;
     }
     for (size_t i = 0; i < list->count; i++) {
-        has_objective |= list->configs[i].is_set && fnmatch(list->configs[i].name, key, FNM_NOESCAPE) == 0;
-    }
-    if (!has_objective) {
-        (void)fflush(stdout);
-        (void)fprintf(stderr, "To be alerted when its records are late, run: cairn config alter %s=300\n", key);
+        found |= list->configs[i].is_set && fnmatch(list->configs[i].name, key, FNM_NOESCAPE) == 0;
     }
     cairn_config_list_free(list);
+    return found;
 }
 
 static enum group_type ask_type(struct cli *cli, const char *group)
@@ -185,25 +193,112 @@ static enum group_type ask_type(struct cli *cli, const char *group)
     return type;
 }
 
+static bool chooses_start(const struct retries_args *a)
+{
+    return a->start.from != NULL || a->start.from_group != NULL;
+}
+
+/* All that must be done before the configs are set, because a worker may be waiting for those. */
+static int prepare(struct cli *cli, const char *group, struct retries_args *a, json_t *warnings)
+{
+    struct cairn_error error;
+
+    if (set_configs(cli, group, true, a, CAIRN_CONFIG_DRY_RUN, &error) != 0) {
+        return cli_fail(&error);
+    }
+    bool is_consumer_group = chooses_start(a) && ask_type(cli, group) == GROUP_CONSUMER;
+    if (is_consumer_group && a->start.from_group != NULL) {
+        fprintf(stderr, "cairn: nothing was changed: \"%s\" is a consumer group, so the share group needs another name\n",
+                escaped(group));
+        return EXIT_FAILED;
+    }
+    if (is_consumer_group) {
+        json_array_append_new(warnings, json_string("--from has no effect on a consumer group, which follows its "
+                                                    "offsets and the auto.offset.reset of its members"));
+    }
+    int rv = share_start_plan(cli, &a->start);
+    if (rv == EXIT_OK) {
+        rv = check_existing_topics(cli, group, a, warnings);
+    }
+    if (rv != EXIT_OK) {
+        return rv;
+    }
+    /* With one partition, a repeated report meets the first, also if the record has no key. */
+    if (make_topic(cli, group, ".failed", 1, &error) != 0 || make_topic(cli, group, ".retry", a->partitions, &error) != 0) {
+        return cli_fail(&error);
+    }
+    return share_start_apply(cli, group, &a->start);
+}
+
+/* Returns the rows of share_start_count_skipped(), or NULL. */
+static json_t *warn_of_start(struct cli *cli, const char *group, const struct retries_args *a,
+                             const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings)
+{
+    char text[SKIPPED_TEXT_SIZE];
+
+    if (chooses_start(a)) {
+        share_start_check(&a->start, group, m, warnings);
+        return NULL;
+    }
+    if (is_configured(cli, group, "share.auto.offset.reset", false)) {
+        return NULL;
+    }
+    json_t *skipped = share_start_count_skipped(cli, &a->start, m, text);
+    if (skipped == NULL || ask_type(cli, group) == GROUP_CONSUMER) {
+        json_decref(skipped);
+        return NULL;
+    }
+    json_array_append_new(warnings, json_string(text));
+    return skipped;
+}
+
+static void report(struct cli *cli, const char *group, bool on, const struct retries_args *a,
+                   const Cairn__Native__DescribeQueuesResponse *m, json_t *warnings)
+{
+    enum group_type type = m->ordered && !has_share_queue(m) ? ask_type(cli, group) : GROUP_UNKNOWN;
+    json_t *skipped = on ? warn_of_start(cli, group, a, m, warnings) : NULL;
+
+    if (cli->json) {
+        json_t *document = message_json(m);
+        if (type == GROUP_CONSUMER) {
+            json_array_append_new(warnings, json_string(ORDER_HAS_NO_EFFECT));
+        }
+        json_object_set_new(document, "skipped", skipped != NULL ? skipped : json_array());
+        json_object_set(document, "warnings", warnings);
+        json_print(document);
+        return;
+    }
+    json_decref(skipped);
+    retries_print(m, type);
+    if (a->start.count > 0) {
+        printf("Where the group has not started yet, it starts at the offsets of group %s, which cover %zu "
+               "partition%s.\n",
+               escaped(a->start.from_group), a->start.count, a->start.count == 1 ? "" : "s");
+    }
+    (void)fflush(stdout);
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        cli_warn(json_string_value(json_array_get(warnings, i)));
+    }
+    if (on && cli->terminal_err && !is_configured(cli, group, "lag.objective.seconds", true)) {
+        (void)fprintf(stderr,
+                      "To be alerted when its records are late, run: cairn config alter "
+                      "group.%s.lag.objective.seconds=300\n",
+                      group);
+    }
+}
+
 /* @wish NULL: only show. */
-static int change(struct cli *cli, const char *group, const char *wish, const struct retries_args *a)
+static int change(struct cli *cli, const char *group, const char *wish, struct retries_args *a, json_t *warnings)
 {
     bool on = wish != NULL && strcmp(wish, "on") == 0;
     Cairn__Native__DescribeQueuesResponse *m = NULL;
     struct cairn_error error;
-    int rv = 0;
+    int status = on ? prepare(cli, group, a, warnings) : EXIT_OK;
 
-    if (on) {
-        rv = set_configs(cli, group, on, a, CAIRN_CONFIG_DRY_RUN, &error);
-        int status = rv == 0 ? check_existing_topics(cli, group, a) : EXIT_OK;
-        if (status != EXIT_OK) {
-            return status;
-        }
-        /* With one partition, a repeated report meets the first, also if the record has no key. */
-        rv = rv != 0 ? rv : make_topic(cli, group, ".failed", 1, &error);
-        rv = rv != 0 ? rv : make_topic(cli, group, ".retry", a->partitions, &error);
+    if (status != EXIT_OK) {
+        return status;
     }
-    rv = rv != 0 || wish == NULL ? rv : set_configs(cli, group, on, a, 0, &error);
+    int rv = wish == NULL ? 0 : set_configs(cli, group, on, a, 0, &error);
     rv = rv != 0 ? rv : await_rules(cli, group, wish, &m, &error);
     rv = rv != 0 || !on ? rv : make_topic(cli, m->dead_topic, "", 1, &error);
     if (rv == 0 && wish != NULL && !on) { /* the evaluation stores that the group's topics may be purged now */
@@ -211,16 +306,11 @@ static int change(struct cli *cli, const char *group, const char *wish, const st
         (void)cairn_admin_group_lag(cli->client, group, EVALUATION_MS, &lag, &error);
         cairn_group_lag_free(lag);
     }
-    if (rv == 0 && cli->json) {
-        if (on) {
-            await_failed_queue(cli, group, &m);
-        }
-        json_print(message_json(m));
-    } else if (rv == 0) {
-        retries_print(m, m->ordered && !has_share_queue(m) ? ask_type(cli, group) : GROUP_UNKNOWN);
-        if (on && cli->terminal_err) {
-            suggest_objective(cli, group);
-        }
+    if (rv == 0 && cli->json && on) {
+        await_failed_queue(cli, group, &m);
+    }
+    if (rv == 0) {
+        report(cli, group, on, a, m, warnings);
     }
     cairn__native__describe_queues_response__free_unpacked(m, NULL);
     return rv == 0 ? EXIT_OK : cli_fail(&error);
@@ -244,23 +334,41 @@ static int run(struct cli *cli, const struct command *command, int argc, char **
         (a.order != NULL || (a.numbers[ATTEMPTS] & a.numbers[FIRST_DELAY] & a.numbers[LONGEST_DELAY]) != NOT_GIVEN)) {
         return cli_usage(command, "to change something, add on or off");
     }
+    if ((chooses_start(&a) || a.start.topics.count > 0) && (wish == NULL || strcmp(wish, "on") != 0)) {
+        return cli_usage(command, "--from, --from-group and --topic need on");
+    }
+    if (a.start.from != NULL && strcmp(a.start.from, "earliest") != 0 && strcmp(a.start.from, "latest") != 0) {
+        return cli_usage(command, "--from is earliest or latest");
+    }
+    if (a.start.from != NULL && a.start.from_group == NULL && a.start.topics.count > 0) {
+        return cli_usage(command, "--from applies to all topics of the group, so leave out --topic");
+    }
     if (wish != NULL && strlen(argv[at]) > GROUP_MAX_BYTES) {
         fprintf(stderr, "cairn: the name of a group with retries has at most %d bytes\n", GROUP_MAX_BYTES);
         return EXIT_FAILED;
     }
     rv = cli_open(cli);
-    return rv != EXIT_OK ? rv : change(cli, argv[at], wish, &a);
+    if (rv == EXIT_OK) {
+        json_t *warnings = json_array();
+        rv = change(cli, argv[at], wish, &a, warnings);
+        json_decref(warnings);
+    }
+    share_start_close(&a.start);
+    return rv;
 }
 
 const struct command command_group_retries = {
     .name = "group retries",
     .summary = "Retry a group's failed records with exponential backoff and a dead letter topic",
     .operands = "GROUP [on|off]",
-    .examples = "  cairn group retries billing on\n  cairn group retries shipping on --order key --attempts 10\n"
+    .examples = "  cairn group retries billing on\n  cairn group retries shipping on --order key --from earliest\n"
+                "  cairn group retries charging on --order key --from-group old-charging --attempts 10\n"
                 "  cairn group retries billing\n",
     .notes = "It works for consumer groups and share groups, even before they exist. The defaults cover a one-hour "
              "outage. With on, it creates the topics GROUP.failed, GROUP.retry and dlq.GROUP, which keep records for "
              "30 days. With off, the topics and the settings stay. "
+             "--from and --from-group do not move a group that has already started. Without them, the command counts "
+             "the records that a new share group would skip, in up to 100 topics. "
              "To be alerted when records are late, also set group.GROUP.lag.objective.seconds.",
     .args = args,
     .run = run,

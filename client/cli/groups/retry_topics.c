@@ -15,7 +15,7 @@ struct tally {
     int32_t offline; /* the first partition that could not be counted; -1: there is none */
 };
 
-static bool keeps_failures(const struct cairn_topic_info *topic)
+bool retry_topic_keeps_failures(const struct cairn_topic_info *topic)
 {
     for (size_t i = 0; i < topic->config_count; i++) {
         if (strcmp(topic->configs[i].name, KEEPS_FAILURES) == 0) {
@@ -143,7 +143,7 @@ int retry_topic_inspect(struct cli *cli, const char *group, const char *suffix, 
         }
         return error.code == CAIRN_ERR_UNKNOWN_TOPIC ? EXIT_OK : cli_fail(&error);
     }
-    if (!keeps_failures(topic)) {
+    if (!retry_topic_keeps_failures(topic)) {
         rv = inspect(cli, group, topic, strcmp(suffix, ".failed") == 0, out);
     }
     cairn_topic_info_free(topic);

@@ -99,6 +99,7 @@ static const struct {
     {"group list", 7, " topic "},
     {"topic alter", 7, " once-by partitioner refuse replication-factor window "},
     {"rebalance plan", 7, " topic "},
+    {"group retries", 8, " from from-group topic "},
 };
 
 bool arg_has_alias(const struct arg *arg, const struct arg_alias *alias)

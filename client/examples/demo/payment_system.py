@@ -24,9 +24,7 @@ def allow_retries(stage, group):
     """With short delays, because somebody is watching. A real system would keep the defaults."""
     first_ms = int(stage.env.get("CAIRN_RETRY_MS", 100))
     stage.cairn("group", "retries", group, "on", "--order=key", "--attempts=16", f"--first-delay={first_ms}ms",
-                f"--longest-delay={20 * first_ms}ms")
-    stage.cairn("config", "set", f"group.{group}.share.auto.offset.reset=earliest",
-                f"group.{group}.share.isolation.level=read_committed")
+                f"--longest-delay={20 * first_ms}ms", "--from=earliest")
 
 
 def start_core(stage, gateways, **gateway_options):

@@ -3,6 +3,7 @@
  * The members of a share group take single records, from the same partitions. Each record is locked for its member
  * until that accepts, releases or rejects it. A record can come again after a crash, so the work must bear repetition.
  * <cairn/worker.h> runs the jobs for you, and says what a cluster before release 0.7.0 cannot promise.
+ * A new group skips the waiting records, unless you prepare it with: cairn group retries printers on --from earliest
  *
  *     #include <cairn/cairn.h>
  *     #include <stdio.h>

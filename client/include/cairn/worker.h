@@ -1,5 +1,6 @@
 /* A worker calls one function for each record of its topics: concurrently, in order per key, and with the retries and
- * dead letters of its share group. Prepare the group once with: cairn group retries charging on --order key
+ * dead letters of its share group. Prepare the group once, with "--from latest" to skip the waiting records, or
+ * "--from-group NAME" to take over from a consumer group: cairn group retries charging on --order key --from earliest
  *
  *     #include <cairn/cairn.h>
  *     #include <signal.h>

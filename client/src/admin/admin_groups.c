@@ -401,9 +401,10 @@ static int commit_topic(struct cairn_client *client, const struct cairn_topic_pa
     return rv;
 }
 
-int admin_reset_partitions(struct cairn_client *client, const char *group, bool share,
-                           const struct cairn_topic_partition *offsets, size_t count, int *codes, uint32_t timeout_ms,
-                           struct cairn_error *error)
+/* @share and @starts: see CommitOffsetsRequest. */
+static int set_offsets(struct cairn_client *client, const char *group, bool share, bool starts,
+                       const struct cairn_topic_partition *offsets, size_t count, int *codes, uint32_t timeout_ms,
+                       struct cairn_error *error)
 {
     Cairn__Native__CommitOffsetsRequest m = CAIRN__NATIVE__COMMIT_OFFSETS_REQUEST__INIT;
     ProtobufCMessage *answer = NULL;
@@ -440,6 +441,7 @@ int admin_reset_partitions(struct cairn_client *client, const char *group, bool 
     m.generation = -1;
     m.reset = true;
     m.share = share;
+    m.starts = starts;
     m.offsets = pointers;
     m.n_offsets = count;
     rv = rv == 0 ? group_run(client, &m, timeout_ms, what, &answer, error) : rv;
@@ -460,6 +462,19 @@ int admin_reset_partitions(struct cairn_client *client, const char *group, bool 
     free(pointers);
     free(ids);
     return rv;
+}
+
+int admin_reset_partitions(struct cairn_client *client, const char *group, bool share,
+                           const struct cairn_topic_partition *offsets, size_t count, int *codes, uint32_t timeout_ms,
+                           struct cairn_error *error)
+{
+    return set_offsets(client, group, share, false, offsets, count, codes, timeout_ms, error);
+}
+
+int admin_start_share_group(struct cairn_client *client, const char *group, const struct cairn_topic_partition *offsets,
+                            size_t count, uint32_t timeout_ms, struct cairn_error *error)
+{
+    return set_offsets(client, group, true, true, offsets, count, NULL, timeout_ms, error);
 }
 
 int admin_reset_offsets(struct cairn_client *client, const char *group, bool share,
