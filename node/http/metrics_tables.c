@@ -117,6 +117,7 @@ const struct metrics_row metrics_wal_rows[] = {
     COUNTER(wal_stats, cache_misses, "cache_misses_total", "Reads of log entries that were not in memory."),
     COUNTER(wal_stats, direct_reads, "log_direct_reads_total", "Cache misses that bypassed the page cache."),
     COUNTER(wal_stats, prefetch_hits, "read_ahead_hits_total", "Reads of log entries that read-ahead had prepared."),
+    COUNTER(wal_stats, shared_hits, "shared_read_hits_total", "Reads of old log entries that another consumer had read."),
 };
 ROWS(wal);
 

@@ -53,6 +53,8 @@ void wal_group_unref(struct wal_group *g)
     assert(list_empty(&g->link));
     assert(list_empty(&g->waiting.link));
     wal_index_reset(&g->index, 1);
+    assert(g->consumers.n_extents == 0);
+    free((void *)g->consumers.extents);
     free(g->recent.ring);
     free(g);
 }
@@ -489,7 +491,7 @@ static int open_once(const struct wal_params *params, enum wal_start start, stru
     list_init(&wal->streamed);
     list_init(&wal->queue);
     list_init(&wal->unfounded);
-    list_init(&wal->prefetches);
+    wal_read_cache_init(&wal->read_cache);
     list_init(&wal->job_list);
     list_init(&wal->flush.done);
     list_init(&wal->completing);
@@ -604,7 +606,7 @@ static void own_free_all(struct wal *wal)
 void wal_free(struct wal *wal)
 {
     wal_check_free(wal);
-    wal_prefetch_free_all(wal);
+    wal_read_cache_free(wal);
     own_free_all(wal);
     group_free_all(wal);
     wal_paging_close(wal);

@@ -89,7 +89,7 @@ static void entries_die(struct wal *wal, struct wal_group *g, uint64_t first, ui
 void wal_group_drop_above(struct wal *wal, struct wal_group *g, uint64_t last)
 {
     if (last < g->index.last && !MUTANT(PREFETCH_KEEPS_REPLACED)) {
-        wal_prefetch_forget(wal, g);
+        wal_read_cache_forget(g);
     }
     entries_die(wal, g, last + 1, UINT64_MAX);
     g->recent.evicted_end = MIN(g->recent.evicted_end, last + 1);
@@ -109,8 +109,7 @@ void wal_group_drop_below(struct wal *wal, struct wal_group *g, uint64_t first)
 /* Drop all entries; the next index is @next. */
 void wal_group_drop_all(struct wal *wal, struct wal_group *g, uint64_t next)
 {
-    wal_prefetch_forget(wal, g); /* also those below the first index */
-    g->consumers = (struct wal_consumers){0};
+    wal_read_cache_forget(g); /* also those below the first index */
     wal_group_drop_above(wal, g, g->index.first - 1);
     wal_index_reset(&g->index, next);
     free(g->recent.ring);
@@ -276,11 +275,12 @@ static void evict(struct wal *wal, uint64_t max_bytes)
 void wal_cache_evict(struct wal *wal)
 {
     evict(wal, wal->params.cache_max_bytes);
+    wal_read_cache_evict(wal); /* new entries may have taken the spare memory */
 }
 
 void wal_cache_shrink(struct wal *wal, uint64_t max_bytes)
 {
-    wal_prefetch_expire(wal, 0);
+    wal_read_cache_expire(wal, 0);
     evict(wal, max_bytes < wal->params.cache_max_bytes ? max_bytes : wal->params.cache_max_bytes);
 }
 

@@ -14,6 +14,7 @@
 #include "raft/wal/wal_index.h"
 #include "raft/wal/wal_limits.h"
 #include "raft/wal/wal_pace.h"
+#include "raft/wal/wal_read_cache.h"
 #include "raft/wal/wal_spare.h"
 #include "raft/wal/wal_stats.h"
 
@@ -35,15 +36,6 @@ struct wal_state {
     uint64_t first;
     uint64_t last;
     uint32_t flags; /* enum wal_state_flags */
-};
-
-/* What consumers have read from a group's files lately. */
-struct wal_consumers {
-    uint64_t read_ms;        /* when they last did */
-    uint64_t consumed_end;   /* consumers have read no entry from this index on from the files */
-    uint64_t reread_end;     /* ... and none from this one on twice */
-    uint64_t last_read_end;  /* where their last such read ended */
-    uint64_t shared_bytes;   /* so many more bytes of such entries go through the page cache, for other consumers */
 };
 
 struct wal_span {
@@ -369,9 +361,7 @@ struct wal {
     struct wal_fifo followed; /* entries of followers without readers */
     struct wal_fifo served;   /* all others */
 
-    struct list prefetches;
-    uint32_t n_prefetches;
-    uint64_t prefetch_bytes;
+    struct wal_read_cache read_cache;
     struct wal_rereads rereads;
 
     struct {
@@ -605,24 +595,16 @@ void wal_read_job_start_for(struct wal_read_job *job, struct wal_group *g, const
  * and at those whose page of the index is not in memory. */
 uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_max, uint32_t bytes_max, uint64_t *bytes);
 void wal_read_answer_unfounded(struct wal *wal);
+enum wal_read_mode {
+    WAL_READ_SHARED, /* a consumer's read may use the read cache */
+    WAL_READ_ALONE   /* it gets a job of its own, and so only the errors of its own entries */
+};
+bool wal_read_again(struct wal *wal, struct wal_read *read, enum wal_read_mode mode); /* wal_read(), after a wait */
 
 /* wal_reread.c */
 void wal_reread_plan(struct wal_group *g, struct wal_read_job *job); /* sets @direct and @from_disk for a consumer */
 void wal_reread_note_read(const struct wal_read_job *job);
 void wal_reread_note_flush(struct wal *wal, uint64_t took_ns);
-
-/* wal_prefetch.c */
-enum wal_prefetched {
-    WAL_PREFETCH_MISS, /* the entries were not read ahead */
-    WAL_PREFETCH_WAIT, /* a worker is reading them: wal_read.done runs later */
-    WAL_PREFETCH_HIT   /* the results are filled in */
-};
-enum wal_prefetched wal_prefetch_take(struct wal *wal, struct wal_group *g, struct wal_read *read);
-/* Read ahead from @first on, if @read wants it and there is memory. */
-void wal_prefetch_start(struct wal *wal, struct wal_group *g, uint64_t first, const struct wal_read *read);
-void wal_prefetch_forget(struct wal *wal, const struct wal_group *g); /* its entries are being replaced */
-void wal_prefetch_expire(struct wal *wal, uint64_t age_ms);           /* drop what has waited for this long */
-void wal_prefetch_free_all(struct wal *wal);                          /* when no job runs any more */
 
 /* wal_recover.c */
 bool wal_parse_name(const char *name, const char *kind, uint64_t *sequence); /* the reverse of wal_path() */

@@ -177,6 +177,7 @@ void wal_check(struct wal *wal)
     count_fifo(wal, &wal->followed, &sum);
     count_fifo(wal, &wal->served, &sum);
     check_files(wal, &sum);
+    wal_read_cache_check(wal);
     assert(sum.waiting_bytes == wal->coalescing.bytes);
     assert(sum.cache_bytes == wal->stats.cache_bytes);
     assert(sum.other_refs >= 0 && sum.other_refs <= wal->jobs); /* a job that reads a page holds one */

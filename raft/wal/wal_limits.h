@@ -72,8 +72,8 @@
 #define WAL_CHECK_BYTES_PER_MS 4096u          /* the scrub is never slower than this */
 #define WAL_READ_GAP_MAX (32u << 10)          /* bytes of other groups' records between two entries that one pread may include */
 #define WAL_READ_RUN_MAX (1u << 20)           /* bytes of such a pread, unless a single entry is larger */
-#define WAL_SHARED_READ_FACTOR 4u             /* for each byte that is read again, so many first reads use the page cache, ... */
-#define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes */
+#define WAL_SHARED_READ_FACTOR 4u             /* for each byte that a second consumer asks for, so many are kept for it, ... */
+#define WAL_SHARED_READ_MAX (256u << 20)      /* ... up to so many bytes of the next reads */
 #define WAL_SHARED_READ_FORGET_MS 10000u      /* after such a pause, earlier reads say nothing about other consumers */
 #define WAL_READ_SPANS 3u                     /* ranges of a group's entries that are remembered as read */
 #define WAL_SLOW_SYNC_NS 400000u              /* a disk is slow if no flush was faster, ... */
@@ -83,6 +83,8 @@
 #define WAL_PREFETCHES_MAX 128u               /* reads ahead that are running or waiting for their consumer, ... */
 #define WAL_PREFETCH_BYTES_MAX (32u << 20)    /* ... and their bytes */
 #define WAL_PREFETCH_KEEP_MS 10000u           /* then nobody is expected to come for them */
+#define WAL_KEPT_EXTENTS_MAX 8192u            /* reads that are kept for other consumers, as long ... */
+#define WAL_KEPT_LEAVES_PERCENT 40u           /* ... as so much of the memory for buffers stays free */
 #define WAL_READ_CHUNK (4u << 20)             /* bytes per pread during recovery */
 #define WAL_CHUNK_ITEMS 128u                  /* index items per allocation */
 #define WAL_PAGE_CHUNKS 8u                    /* chunks that go to disk and come back together */

@@ -453,7 +453,7 @@ void wal_tick_fire(struct timer *timer)
     wal_spare_tick(wal);
     wal_coalesce_tick(wal);
     wal->appended_bytes = 0;
-    wal_prefetch_expire(wal, WAL_PREFETCH_KEEP_MS);
+    wal_read_cache_expire(wal, WAL_PREFETCH_KEEP_MS);
     wal_budget_publish(wal, true);
     sample_start(wal);
     (void)wal_witness_write(wal);

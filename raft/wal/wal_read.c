@@ -434,7 +434,7 @@ static void page_loaded(void *data, int status)
     if (status == 0 && wal_group_term(impl->group, read->first) != impl->term) {
         status = ERR_NOT_FOUND;
     }
-    if (status != 0 || wal_read(impl->group->index.wal, read)) {
+    if (status != 0 || wal_read_again(impl->group->index.wal, read, WAL_READ_SHARED)) {
         read->done(read, status);
     }
 }
@@ -463,13 +463,11 @@ uint32_t wal_read_extent(const struct wal_group *g, uint64_t first, uint32_t n_m
     return n;
 }
 
-bool wal_read(struct wal *wal, struct wal_read *read)
+static bool read_group(struct wal *wal, struct wal_group *g, struct wal_read *read, enum wal_read_mode mode)
 {
-    struct wal_group *g = wal_group_find(wal, read->group);
     struct wal_read_job *job;
     uint64_t bytes;
 
-    assert(read->n_max > 0 && read->n_max <= (read->consumer ? WAL_CONSUMER_ENTRIES_MAX : WAL_READ_ENTRIES_MAX));
     read->entries = NULL;
     read->n = 0;
     if (g == NULL || wal_index_at(&g->index, read->first) == NULL) {
@@ -481,9 +479,11 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     if (wal_recent_at(&g->recent, g->index.last, read->first) != NULL) {
         return read_cached(g, read) ? true : answer_later(wal, read, ERR_NOMEM);
     }
-    enum wal_prefetched prefetched = read->consumer ? wal_prefetch_take(wal, g, read) : WAL_PREFETCH_MISS;
-    if (prefetched != WAL_PREFETCH_MISS) {
-        return prefetched == WAL_PREFETCH_HIT;
+    if (read->consumer && mode == WAL_READ_SHARED) {
+        enum wal_lookup found = wal_read_cache_lookup(wal, g, read);
+        if (found != WAL_LOOKUP_MISS) {
+            return found == WAL_LOOKUP_HIT;
+        }
     }
     uint32_t n = wal_read_extent(g, read->first, read->n_max, read->bytes_max, &bytes);
     if (n == 0) {
@@ -495,6 +495,22 @@ bool wal_read(struct wal *wal, struct wal_read *read)
     job->data = read;
     job->done = read_answered;
     wal_read_job_start_for(job, g, read);
-    wal_prefetch_start(wal, g, read->first + n, read);
+    wal_read_ahead(wal, g, read->first + n, read);
     return false;
+}
+
+bool wal_read_again(struct wal *wal, struct wal_read *read, enum wal_read_mode mode)
+{
+    return read_group(wal, wal_group_find(wal, read->group), read, mode);
+}
+
+bool wal_read(struct wal *wal, struct wal_read *read)
+{
+    struct wal_group *g = wal_group_find(wal, read->group);
+
+    assert(read->n_max > 0 && read->n_max <= (read->consumer ? WAL_CONSUMER_ENTRIES_MAX : WAL_READ_ENTRIES_MAX));
+    if (g != NULL && read->consumer && read->first < g->recent.first) {
+        wal_read_cache_note(wal, g, read);
+    }
+    return read_group(wal, g, read, WAL_READ_SHARED);
 }

@@ -16,38 +16,6 @@ static uint64_t payload_bytes(const struct wal_read_job *job)
     return bytes;
 }
 
-/* Filling the page cache and copying from it doubles the CPU time of a read, and is wasted unless another consumer
- * follows. That is likely if consumers take turns, so that a read begins before the end of the last one, or if entries
- * are read a third time. Then the first of the consumers fills the page cache for the others. After a pause, the
- * consumers of before are gone. */
-static bool has_other_consumers(struct wal_group *g, const struct wal_read_job *job)
-{
-    uint64_t now_ms = env_now_ms(job->job.wal->env);
-
-    if (now_ms >= g->consumers.read_ms + WAL_SHARED_READ_FORGET_MS) {
-        g->consumers = (struct wal_consumers){0};
-    }
-    g->consumers.read_ms = now_ms;
-
-    uint64_t shared_end = MAX(g->consumers.last_read_end, g->consumers.reread_end);
-    uint64_t end = job->first + job->n;
-    uint64_t bytes = 0;
-    uint64_t again = 0;
-
-    for (uint32_t i = 0; i < job->n; i++) {
-        bytes += job->items[i].length;
-        again += job->first + i < shared_end ? job->items[i].length : 0;
-    }
-    if (job->first < g->consumers.consumed_end) {
-        g->consumers.reread_end = MAX(g->consumers.reread_end, MIN(end, g->consumers.consumed_end));
-    }
-    g->consumers.consumed_end = MAX(g->consumers.consumed_end, end);
-    g->consumers.last_read_end = end;
-    uint64_t shared = MIN(g->consumers.shared_bytes + again * WAL_SHARED_READ_FACTOR, WAL_SHARED_READ_MAX);
-    g->consumers.shared_bytes = shared - MIN(shared, bytes);
-    return shared > 0;
-}
-
 /* Add @span to what was read. True: most of it was read before. If there is no room, the shortest span is forgotten. */
 static bool note_span(struct wal_span *spans, struct wal_span span)
 {
@@ -94,15 +62,15 @@ static bool admits_first_read(struct wal *wal, uint64_t bytes)
     return r->first_read_bytes <= wal->params.tuning.first_read_bytes;
 }
 
-/* A fast disk delivers a block with less CPU time than the page cache does. A slow one is worth sparing. */
+/* A fast disk delivers a block with less CPU time than the page cache does. A slow one is worth sparing, also for the
+ * consumers that are too far behind for the read cache. */
 void wal_reread_plan(struct wal_group *g, struct wal_read_job *job)
 {
     struct wal *wal = job->job.wal;
-    bool shared = has_other_consumers(g, job);
     bool again = note_span(g->read_spans, (struct wal_span){job->first, job->first + job->n});
-    bool admitted = again || admits_first_read(wal, payload_bytes(job));
+    bool admitted = again || admits_first_read(wal, payload_bytes(job)) || g->consumers.keep_bytes > 0;
 
-    job->direct = wal->params.tuning.direct && !shared && !(admitted && disk_is_slow(&wal->rereads));
+    job->direct = wal->params.tuning.direct && !(admitted && disk_is_slow(&wal->rereads));
     job->from_disk = job->direct || !again;
 }
 

@@ -35,6 +35,7 @@ struct wal_stats {
     uint64_t cache_bytes;
     uint64_t cache_misses;    /* reads that a worker had to do */
     uint64_t prefetch_hits;   /* reads that got entries which were read ahead */
+    uint64_t shared_hits;     /* reads that got entries which were kept from another consumer's read */
     uint64_t direct_reads;    /* those of @cache_misses that bypassed the page cache */
     uint64_t disk_reads;      /* calls that read entries from files, ... */
     uint64_t disk_read_bytes; /* ... and their bytes */

@@ -324,18 +324,24 @@ static void fetch_read_done(struct wal_read *read, int status)
     fetch_finish(fetch, status);
 }
 
-static void fetch_read_later(struct wal_read *read, int status)
+/* The answer waits if consumers of old records have to yield to producers. */
+static void set_pause(struct partition *p, struct partition_fetch *fetch, int status)
 {
-    struct partition_fetch *fetch = container_of(read, struct partition_fetch, read);
-    struct partition *p = partition_find(fetch->op.shard, fetch->group);
     uint32_t bytes = 0;
 
-    for (uint32_t i = 0; status == 0 && i < read->n; i++) {
-        bytes += read->entries[i]->length;
+    for (uint32_t i = 0; status == 0 && i < fetch->read.n; i++) {
+        bytes += fetch->read.entries[i]->length;
     }
     fetch->pause_ms =
         p == NULL ? 0 : replay_pause_ms(p, bytes, (env_now_ns(fetch->op.shard->env) - fetch->read_ns) / 1000);
     fetch->op.shard->stats.replay_pauses += fetch->pause_ms > 0;
+}
+
+static void fetch_read_later(struct wal_read *read, int status)
+{
+    struct partition_fetch *fetch = container_of(read, struct partition_fetch, read);
+
+    set_pause(partition_find(fetch->op.shard, fetch->group), fetch, status);
     assert(shard_partitions(fetch->op.shard)->reading_bytes >= fetch->reading_bytes);
     shard_partitions(fetch->op.shard)->reading_bytes -= fetch->reading_bytes;
     struct shard *shard = fetch->op.shard;
@@ -458,6 +464,9 @@ static void fetch_read_at(struct partition *p, struct partition_fetch *fetch, bo
     shard_partitions(shard)->reading_bytes += fetch->reading_bytes;
     if (group_read(p->replica.group, &fetch->read)) {
         shard_partitions(shard)->reading_bytes -= fetch->reading_bytes;
+        if (on_disk) {
+            set_pause(p, fetch, 0); /* another consumer has read them, but sending them takes time too */
+        }
         fetch_read_done(&fetch->read, 0);
     }
 }

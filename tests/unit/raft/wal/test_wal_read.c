@@ -1,7 +1,9 @@
-/* Reads of old entries: read-ahead, the choice of the page cache, and which entries the cache keeps. */
+/* Reads of old entries: read-ahead, sharing between consumers, the choice of the page cache, and which entries the
+ * cache keeps. */
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "raft/wal/wal_limits.h"
+#include "raft/wal/wal_internal.h"
 #include "tests/unit/raft/wal/fixture.h"
 
 #define BATCH 16000
@@ -116,20 +118,190 @@ static void unused_read_ahead_gives_its_memory_back(void **state)
     assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
 }
 
-static void only_a_lone_consumer_bypasses_the_page_cache(void **state)
+static void use_read_cache_of(struct fx *fx, uint64_t bytes)
+{
+    fx->params.cache_max_bytes = bytes;
+    fx_reopen(fx);
+}
+
+static void a_lone_consumer_keeps_nothing(void **state)
 {
     struct fx *fx = *state;
 
-    consume(fx, 1);
-    consume(fx, 5);
-    assert_int_equal(fx_stats(fx).direct_reads, 2);
-    consume(fx, 1); /* a second consumer */
-    consume(fx, 9); /* the first one now reads for both */
-    assert_int_equal(fx_stats(fx).direct_reads, 2);
-    for (uint64_t first = 13; first <= OLD_ENTRIES; first += READ_ENTRIES) {
+    for (uint64_t first = 1; first <= OLD_ENTRIES; first += READ_ENTRIES) {
         consume(fx, first);
+        assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
     }
-    assert_true(fx_stats(fx).direct_reads > 2);
+}
+
+static void consumers_that_follow_each_other_share_the_reads(void **state)
+{
+    struct fx *fx = *state;
+    const uint64_t reads = OLD_ENTRIES / READ_ENTRIES;
+    const uint64_t distance = 3;
+
+    use_read_cache_of(fx, 8U << 20);
+    fx->read_ahead = true;
+    for (uint64_t step = 0; step < reads + 2 * distance; step++) {
+        for (uint64_t behind = 0; behind <= 2 * distance; behind += distance) {
+            if (step >= behind && step - behind < reads) {
+                consume(fx, 1 + (step - behind) * READ_ENTRIES);
+            }
+        }
+    }
+    /* What the first had read before the second appeared is read twice. */
+    assert_int_equal(fx_stats(fx).cache_misses, reads + distance + 1);
+    assert_int_equal(fx_stats(fx).shared_hits, 2 * reads - distance - 1);
+    sim_world_run_for(fx->world, (WAL_PREFETCH_KEEP_MS + 1000) * SIM_MS);
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
+}
+
+static void a_large_read_gets_what_many_small_ones_have_left(void **state)
+{
+    struct fx *fx = *state;
+    uint32_t n;
+
+    use_read_cache_of(fx, 8U << 20);
+    consume(fx, OLD_ENTRIES / 2);
+    consume(fx, 1);
+    for (uint64_t first = 5; first <= 10; first++) {
+        assert_int_equal(fx_read(fx, 1, first, 1, BATCH, &n), 0);
+    }
+    uint64_t misses = fx_stats(fx).cache_misses;
+    assert_int_equal(fx_read(fx, 1, 3, WAL_READ_ENTRIES_MAX, 7 * BATCH, &n), 0);
+    assert_int_equal(n, 7);
+    assert_int_equal(fx_read(fx, 1, 2, 5, 1U << 20, &n), 0);
+    assert_int_equal(n, 5);
+    assert_int_equal(fx_stats(fx).cache_misses, misses);
+}
+
+enum { CONSUMERS = 5 };
+
+struct together {
+    struct wal_read read;
+    int status;
+};
+
+static void together_done(struct wal_read *read, int status)
+{
+    container_of(read, struct together, read)->status = status;
+}
+
+static void together_call(struct fx *fx, void *arg)
+{
+    for (struct together *t = arg; t < (struct together *)arg + CONSUMERS; t++) {
+        assert_false(wal_read(fx->wal, &t->read));
+    }
+}
+
+/* All consumers ask for the first entries at once. The last one wants only @last_n of them. */
+static void read_together(struct fx *fx, struct together all[CONSUMERS], uint32_t last_n)
+{
+    for (int i = 0; i < CONSUMERS; i++) {
+        all[i].status = -1;
+        all[i].read = (struct wal_read){.group = 1,
+                                        .first = 1,
+                                        .n_max = i == CONSUMERS - 1 ? last_n : READ_ENTRIES,
+                                        .bytes_max = 1U << 20,
+                                        .consumer = true,
+                                        .done = together_done};
+    }
+    assert_true(fx_call(fx, together_call, all));
+    fx_settle(fx);
+}
+
+static void release_together(struct together all[CONSUMERS])
+{
+    for (int i = 0; i < CONSUMERS; i++) {
+        for (uint32_t k = 0; k < all[i].read.n; k++) {
+            assert_true(fx_entry_right(all[i].read.entries[k], 1, 1 + k, 1));
+            entry_release(all[i].read.entries[k]);
+        }
+        free((void *)all[i].read.entries);
+    }
+}
+
+static void consumers_wait_for_one_read_and_get_the_same_buffer(void **state)
+{
+    struct fx *fx = *state;
+    struct together all[CONSUMERS];
+
+    read_together(fx, all, READ_ENTRIES);
+    assert_int_equal(fx_stats(fx).cache_misses, 2); /* the first was still alone */
+    for (int i = 1; i < CONSUMERS; i++) {
+        assert_int_equal(all[i].status, 0);
+        assert_int_equal(all[i].read.n, READ_ENTRIES);
+        assert_ptr_equal(all[i].read.entries[0], all[1].read.entries[0]);
+    }
+    release_together(all);
+}
+
+static void a_corrupt_entry_fails_only_the_consumers_that_want_it(void **state)
+{
+    struct fx *fx = *state;
+    const struct wal_item *item = wal_index_at(&wal_group_find(fx->wal, 1)->index, READ_ENTRIES);
+    struct together all[CONSUMERS];
+    char path[ENV_PATH_MAX];
+
+    wal_path(fx->wal, "wal", fx->wal->slots[item->file]->sequence, path);
+    fx_flip(fx, path, item->position + WAL_ENTRY_OVERHEAD + 5);
+    read_together(fx, all, READ_ENTRIES - 1);
+    for (int i = 0; i < CONSUMERS - 1; i++) {
+        assert_int_equal(all[i].status, ERR_CORRUPT);
+        assert_int_equal(all[i].read.n, 0);
+    }
+    assert_int_equal(all[CONSUMERS - 1].status, 0);
+    assert_int_equal(all[CONSUMERS - 1].read.n, READ_ENTRIES - 1);
+    release_together(all);
+}
+
+static void replaced_entries_are_not_served_to_the_next_consumer(void **state)
+{
+    struct fx *fx = *state;
+
+    consume(fx, 5);
+    consume(fx, 5);
+    assert_true(buf_pool_bytes_out(fx->pool) > 0);
+    fx_append(fx, 1, 7, READ_ENTRIES, 2, BATCH);
+    fx_append(fx, 2, fx_info(fx, 2).last_index + 1, 20, 1, BATCH);
+    consume(fx, 5);
+    assert_int_equal(fx_stats(fx).shared_hits, 0);
+}
+
+/* Two consumers read everything side by side. Returns the most memory that was in use. */
+static uint64_t consume_in_pairs(struct fx *fx)
+{
+    uint64_t most = 0;
+
+    for (uint64_t first = 1; first <= OLD_ENTRIES; first += READ_ENTRIES) {
+        consume(fx, first);
+        consume(fx, first);
+        most = MAX(most, buf_pool_bytes_out(fx->pool));
+    }
+    return most;
+}
+
+static void kept_entries_take_only_spare_memory(void **state)
+{
+    struct fx *fx = *state;
+    const size_t limit = 1U << 20;
+
+    assert_in_range(consume_in_pairs(fx), 1, fx->params.cache_max_bytes);
+    use_read_cache_of(fx, 8U << 20);
+    buf_pool_set_short(fx->pool, limit);
+    assert_in_range(consume_in_pairs(fx), limit / 4, limit / 100 * (101 - WAL_KEPT_LEAVES_PERCENT));
+
+    /* They also give way to what is appended. */
+    fx_append(fx, 2, fx_info(fx, 2).last_index + 1, limit * 3 / 4 / BATCH, 1, BATCH);
+    assert_int_equal(fx->wal->read_cache.kept.n, 0);
+}
+
+static void consumers_bypass_the_page_cache_of_a_fast_disk(void **state)
+{
+    struct fx *fx = *state;
+
+    (void)consume_in_pairs(fx);
+    assert_int_equal(fx_stats(fx).direct_reads, fx_stats(fx).cache_misses);
 
     fx->params.tuning.direct = false;
     fx_reopen(fx);
@@ -148,27 +320,14 @@ static uint64_t consume_all(struct fx *fx)
     return fx_stats(fx).direct_reads - before;
 }
 
-static void of_successive_consumers_the_third_fills_the_page_cache(void **state)
-{
-    uint64_t reads = consume_all(*state);
-
-    assert_true(reads > WAL_SHARED_READ_FACTOR);
-    assert_int_equal(consume_all(*state), reads - WAL_SHARED_READ_FACTOR);
-    assert_int_equal(consume_all(*state), 0);
-}
-
 static void consumers_are_forgotten_after_a_pause(void **state)
 {
     struct fx *fx = *state;
-    uint64_t reads = consume_all(fx);
 
-    (void)consume_all(fx);
-    sim_world_run_for(fx->world, (WAL_SHARED_READ_FORGET_MS - 1000) * SIM_MS);
-    assert_int_equal(consume_all(fx), 0);
-    for (int i = 0; i < 3; i++) {
-        sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
-        assert_int_equal(consume_all(fx), reads);
-    }
+    (void)consume_in_pairs(fx);
+    sim_world_run_for(fx->world, (WAL_SHARED_READ_FORGET_MS + 1000) * SIM_MS);
+    consume(fx, 1);
+    assert_int_equal(buf_pool_bytes_out(fx->pool), 0);
 }
 
 static void use_disk(struct fx *fx, uint64_t sync_ns, uint64_t first_read_bytes)
@@ -204,6 +363,15 @@ static void a_single_replay_fills_only_its_share_of_the_page_cache(void **state)
     assert_int_equal(consume_all(fx), OLD_ENTRIES / READ_ENTRIES - 3);
     sim_world_run_for(fx->world, WAL_SHARED_READ_FORGET_MS * SIM_MS);
     assert_int_equal(consume_all(fx), 0);
+}
+
+static void several_consumers_of_a_slow_disk_always_fill_the_page_cache(void **state)
+{
+    struct fx *fx = *state;
+
+    use_disk(fx, SIM_MS, 0);
+    (void)consume_in_pairs(fx);
+    assert_int_equal(fx_stats(fx).direct_reads, 1); /* the first was still alone */
 }
 
 static void a_fast_disk_stays_fast_while_the_machine_is_busy(void **state)
@@ -312,11 +480,18 @@ int main(void)
         TEST(a_smaller_read_leaves_the_rest_for_the_next),
         TEST(replaced_entries_are_not_served_from_read_ahead),
         TEST(unused_read_ahead_gives_its_memory_back),
-        TEST(only_a_lone_consumer_bypasses_the_page_cache),
-        TEST(of_successive_consumers_the_third_fills_the_page_cache),
+        TEST(a_lone_consumer_keeps_nothing),
+        TEST(consumers_that_follow_each_other_share_the_reads),
+        TEST(a_large_read_gets_what_many_small_ones_have_left),
+        TEST(consumers_wait_for_one_read_and_get_the_same_buffer),
+        TEST(a_corrupt_entry_fails_only_the_consumers_that_want_it),
+        TEST(replaced_entries_are_not_served_to_the_next_consumer),
+        TEST(kept_entries_take_only_spare_memory),
+        TEST(consumers_bypass_the_page_cache_of_a_fast_disk),
         TEST(consumers_are_forgotten_after_a_pause),
         TEST(only_a_slow_disk_has_first_reads_cached),
         TEST(a_single_replay_fills_only_its_share_of_the_page_cache),
+        TEST(several_consumers_of_a_slow_disk_always_fill_the_page_cache),
         TEST(a_fast_disk_stays_fast_while_the_machine_is_busy),
         TEST(a_disk_with_fast_syncs_is_slow_if_its_reads_are),
         TEST(small_entries_do_not_keep_the_gaps_between_them_in_memory),
