@@ -17,6 +17,8 @@ cairn_bench(small_load LIBS cairn_kafka_proto cairn_record)
 cairn_bench(small_floor LIBS pthread)
 add_library(slow_sync MODULE slow_sync.c)
 target_compile_definitions(slow_sync PRIVATE _GNU_SOURCE)
+add_library(slow_events MODULE slow_events.c)
+target_compile_definitions(slow_events PRIVATE _GNU_SOURCE)
 
 # The peer that run.py --kafka measures beside the native client (Debian: librdkafka-dev).
 find_package(PkgConfig REQUIRED)

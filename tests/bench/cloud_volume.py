@@ -11,6 +11,7 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import threading
 
 from cluster import check
 
@@ -21,6 +22,9 @@ MKFS = {
     "ext4": ["mkfs.ext4", "-q", "-b4096", "-Elazy_itable_init=0,lazy_journal_init=0"],
     "xfs": ["mkfs.xfs", "-q"],
 }
+STALL_S = 0.3
+STALL_EVERY_S = 3
+EVENTS = "slow_events.txt"  # beside the volumes
 BLKIO = pathlib.Path("/sys/fs/cgroup/blkio")
 
 
@@ -49,6 +53,27 @@ def split_budget(paths):
         yield
 
 
+@contextlib.contextmanager
+def stalling(path):
+    """Meanwhile, the volume that holds @path stalls for STALL_S every STALL_EVERY_S."""
+    device = os.stat(path).st_dev
+    is_over = threading.Event()
+
+    def stall():
+        while not is_over.wait(STALL_EVERY_S - STALL_S):
+            set_limits(device, 2, 2)  # the lowest that Linux takes
+            is_over.wait(STALL_S)
+            set_limits(device, IOPS, BYTES_PER_SECOND)
+
+    thread = threading.Thread(target=stall)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+
+
 def mount(stack, path, file_system):
     image = path.with_suffix(".img")
     with image.open("wb") as f:
@@ -68,18 +93,20 @@ def mount(stack, path, file_system):
 
 @contextlib.contextmanager
 def volumes(file_system, sync_us, count=3):
-    """Yields a directory in which they are mounted as 0, 1 and so on, and the environment that slows a node's syncs.
-    End the nodes before leaving."""
+    """Yields a directory in which they are mounted as 0, 1 and so on, and the environment that slows a node's syncs
+    and records its slow events. End the nodes before leaving."""
     check(
         os.access(BLKIO / "blkio.throttle.write_iops_device", os.W_OK),
         f"--cloud limits its volumes through {BLKIO}: run it as root, on a machine with cgroups of version 1",
     )
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cairn-volumes-")))
-        library = directory / "slow_sync.so"
-        source = pathlib.Path(__file__).with_name("slow_sync.c")
+        libraries = [directory / "slow_events.so", directory / "slow_sync.so"]
         options = ["-D_GNU_SOURCE", f"-DSYNC_NS={sync_us * 1000}L", "-shared", "-fPIC"]
-        subprocess.run(["cc", *options, "-o", library, source], check=True)
+        for library in libraries:
+            source = pathlib.Path(__file__).with_name(library.stem + ".c")
+            subprocess.run(["cc", *options, "-o", library, source], check=True)
+        (directory / EVENTS).touch()
         for number in range(count):
             mount(stack, directory / str(number), file_system)
-        yield str(directory), {"LD_PRELOAD": str(library)}
+        yield str(directory), {"LD_PRELOAD": ":".join(map(str, libraries)), "SLOW_EVENTS": str(directory / EVENTS)}

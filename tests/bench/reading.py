@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Measures what it costs three nodes to serve old records: CPU time per GB, and the rate of one consumer.
+"""Measures what it costs three nodes to serve old records: CPU time per GB, and the consumers' rate.
 
     reading.py build/release/node/cairnd OTHER/cairnd --batch-size 16384 --partitions 6
 
 The topic is written once. The programs then take turns on the same data: each reads it three times, beginning
-with an empty page cache. List the oldest program last, because it writes the data.
+with an empty page cache, and then with five consumers at once, after a restart. List the oldest program last,
+because it writes the data.
 """
 
 import argparse
 import collections
+import concurrent.futures
 import contextlib
 import glob
 import json
@@ -23,6 +25,7 @@ sys.path.append(os.path.join(HERE, "..", "integration"))
 from cluster import Cluster, check  # noqa: E402
 from meters import FROM_DISK_MIN, disk_read_bytes  # noqa: E402
 
+TOGETHER = 5
 COLUMNS = ("CPU s/GB", "of it, main thread", "bytes from disk per byte", "MB/s")
 
 
@@ -62,14 +65,17 @@ def restart(cluster, cairnd):
     cluster.wait_leaders("old")
 
 
-def consume(args, cluster):
-    """Reads the whole topic, and returns a value for each of COLUMNS."""
+def consume(args, cluster, consumers=1):
+    """Each consumer reads the whole topic. Returns a value for each of COLUMNS."""
+    line = f"bench consume --topic old --seconds 600s {args.consume}"
     before = counters(cluster)
-    result = cairn(args, cluster, f"bench consume --topic old --seconds 600s {args.consume}")
-    check(result["records"] == args.mib * 1024, f"the consumer got {result['records']} records")
-    return [(now - then) / result["bytes"] for now, then in zip(counters(cluster), before, strict=True)] + [
-        result["mb_per_second"]
-    ]
+    with concurrent.futures.ThreadPoolExecutor(consumers) as pool:
+        results = list(pool.map(lambda _: cairn(args, cluster, line), range(consumers)))
+    for result in results:
+        check(result["records"] == args.mib * 1024, f"a consumer got {result['records']} records")
+    served = sum(result["bytes"] for result in results)
+    costs = [(now - then) / served for now, then in zip(counters(cluster), before, strict=True)]
+    return [*costs, consumers * min(result["mb_per_second"] for result in results)]
 
 
 def measure(args, cluster):
@@ -82,6 +88,9 @@ def measure(args, cluster):
                 rows[read, cairnd].append(consume(args, cluster))
             from_disk = rows["first", cairnd][-1][COLUMNS.index("bytes from disk per byte")]
             check(from_disk >= FROM_DISK_MIN, f"only {from_disk:.0%} of the first read came from the disk")
+            restart(cluster, cairnd)
+            drop_page_cache(cluster)
+            rows["together", cairnd].append(consume(args, cluster, TOGETHER))
     return rows
 
 

@@ -16,7 +16,8 @@ import statistics
 import sys
 
 RATES = ("MB/s", "requests/s")  # in the other units, less is better
-UNRATED = ("read", "written", "iops")  # they show what was measured, and are neither better nor worse
+# These show what was measured, and are neither better nor worse.
+UNRATED = ("read", "written", "iops", "tail_disks", "tail_nodes", "tail_other")
 TAILS = ("p99", "p99.9")  # a median would hide the slow rounds
 PUBLISHED_ROUNDS = 5
 

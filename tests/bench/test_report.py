@@ -7,6 +7,7 @@ import unittest
 from xml.etree import ElementTree
 
 import report
+import tail_causes
 import versus
 
 
@@ -74,6 +75,23 @@ class Report(unittest.TestCase):
         shapes = ElementTree.fromstring(report.chart(self.saved())).findall(".//{*}rect")
         cairn, kafka = (float(bar.get("width")) for bar in shapes[::2])
         self.assertAlmostEqual(cairn / kafka, 4, places=1)
+
+
+class TailCauses(unittest.TestCase):
+    def cause(self, **events):
+        found = tail_causes.attribute([(100, 200)], {"sync": [], "turn": [], **events})
+        return max(found, key=found.get)
+
+    def test_one_slow_disk_explains_nothing(self):
+        self.assertEqual(self.cause(sync=[(1, 90, 210), (1, 100, 200)]), "tail_other")
+        self.assertEqual(self.cause(sync=[(1, 90, 150), (2, 150, 210)]), "tail_other")
+
+    def test_two_slow_disks_come_before_a_slow_loop(self):
+        self.assertEqual(self.cause(sync=[(1, 90, 180), (2, 120, 210)], turn=[(1, 90, 210)]), "tail_disks")
+
+    def test_a_slow_loop_counts_only_if_it_overlaps_enough(self):
+        self.assertEqual(self.cause(turn=[(3, 150, 400)]), "tail_nodes")
+        self.assertEqual(self.cause(turn=[(3, 190, 400)]), "tail_other")
 
 
 if __name__ == "__main__":

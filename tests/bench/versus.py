@@ -37,6 +37,7 @@ sys.path += [os.path.join(HERE, "..", "integration"), os.path.join(HERE, "..", "
 import cloud_volume  # noqa: E402
 import report  # noqa: E402
 import small_load  # noqa: E402
+import tail_causes  # noqa: E402
 from clients import CACHE  # noqa: E402
 from cluster import PAGE, Cluster, TestFailure, check, free_ports  # noqa: E402
 from locksmith import Locksmith  # noqa: E402
@@ -67,8 +68,8 @@ FREED_LIMIT_S = 15
 
 # @command is one of kafka/Load.java, or "small" for small_load. @units names figures of its result; the first is the main
 # one. Topics other than HISTORIES are created for each measurement. @disk is what the disk must do.
-Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions splits_budget",
-                              defaults=(5, "fresh", False, None, 6, False))
+Work = collections.namedtuple("Work", "title command units seconds topic tls disk partitions splits_budget stalls",
+                              defaults=(5, "fresh", False, None, 6, False, False))
 RATE = {"mb_per_second": "MB/s", "cpu": "CPU, s/GB"}
 WRITES = {**RATE, "written": "bytes written to disk per byte"}
 READS = {**RATE, "read": "bytes read from disk per byte"}
@@ -76,6 +77,7 @@ SMALL = {"requests/s": "requests/s", small_load.ALL_THREADS: "CPU, µs per reque
 REPLAYS = {**RATE, "read": "bytes read from disk per byte stored"}
 DRAIN = {"mb_per_second": "MB/s", "p99": "produce p99, µs"}
 IOPS = {"iops": "disk writes/s per node"}
+ACKS = {"p99.9": "p99.9, µs", "p99": "p99, µs", "p50": "p50, µs"}
 CODECS = ("lz4", "snappy", "zstd", "gzip")
 WORKS = {
     "produce-1m": Work("Produce, 1 MB batches", ("produce", 1024, 1000000), WRITES, 30, disk="writes"),
@@ -86,10 +88,13 @@ WORKS = {
     "one": Work("Produce one record at a time", ("latency", 100), {"p50": "p50, µs", "p99": "p99, µs"}, 3),
     "paced": Work("End to end at 5,000 records/s", ("paced", 5000),
                   {"p99.9": "p99.9, µs", "p99": "p99, µs", "p50": "p50, µs", "cpu_percent": "CPU, % of a core", **IOPS}, 10),
+    "acks": Work("Produce 500 records/s", ("acks", 500), ACKS, 10),
+    "stall": Work("The same while one node's disk stalls", ("acks", 500), ACKS, 10, stalls=True),
     "transactions": Work("A transaction with offsets", ("transactions",), {"p50": "p50, µs", "p99": "p99, µs"}, 3),
     "commits": Work("Four groups commit offsets", ("commits", 4),
                     {"per_second": "requests/s", "p50": "p50, µs", "cpu_percent": "CPU, % of a core"}, 3),
     "replay": Work("Five groups replay a topic together", ("replay", 5, 5), REPLAYS, 60, "history", disk="reads"),
+    "replay-produce": Work("The same beside 500 records/s", ("replay-beside", 5, 500), DRAIN, 60, "history", disk="reads"),
     "replay-turns": Work("Five groups replay a topic in turn", ("replay", 5, 1), REPLAYS, 60, "history", disk="reads"),
     "singles": Work("Replay one-record batches", ("consume",), READS, 30, "singles", disk="reads"),
     "singles-again": Work("Replay one-record batches again", ("consume",), READS, 30, "singles"),
@@ -112,7 +117,7 @@ WORKS = {
                   DRAIN, topic="history", disk="reads"),
 }
 PUBLISHED = ("produce-1m", "produce-16k", "small", "consume", "consume-again", "one", "paced")
-PUBLISHED_CLOUD = ("produce-1m", "one", "paced", "replay")
+PUBLISHED_CLOUD = ("produce-1m", "one", "paced", "acks", "stall", "replay")
 MEMORY = Work("Memory after startup", None, {"mb": "MB per node"})
 
 # Below @directory are the nodes' files, each node's in one of @data_dirs.
@@ -301,11 +306,16 @@ class Match:
         def counters():
             return time.monotonic(), cpu_seconds(side.pids), disk_read_bytes(side.pids), *disk_writes(side.data_dirs)
         before = counters()
-        with cloud_volume.split_budget(side.data_dirs if work.splits_budget else ()):
+        stalls = cloud_volume.stalling(side.data_dirs[0]) if work.stalls else contextlib.nullcontext()
+        with cloud_volume.split_budget(side.data_dirs if work.splits_budget else ()), stalls:
             found = self.ask(side._replace(servers=side.tls_servers) if work.tls else side, verb, seconds, *words)
         elapsed, cpu, read, writes, written = (now - then for now, then in zip(counters(), before))
         found.update(seconds=elapsed, cpu_percent=100 * cpu / elapsed, read_bytes=read, written_bytes=written,
                      iops=writes / elapsed / len(side.pids))
+        slowest = found.pop("slowest", None)
+        if slowest and self.cloud:
+            events = tail_causes.read_events(os.path.join(side.directory, cloud_volume.EVENTS))
+            found.update(tail_causes.attribute(slowest, events))
         if "bytes" in found:
             found.update(cpu=cpu / found["bytes"] * 1e9, read=read / found.get("stored", found["bytes"]),
                          written=written / found["bytes"])
@@ -340,9 +350,10 @@ class Match:
 
     def record(self, side, name, work, found):
         invalid = why_invalid(work, found)
-        figures = "  ".join("%s %s" % (report.figure(found[key]), unit) for key, unit in work.units.items())
+        units = {**work.units, **{key: unit for key, unit in tail_causes.UNITS.items() if key in found}}
+        figures = "  ".join("%s %s" % (report.figure(found[key]), unit) for key, unit in units.items())
         note("%s: %s: %s%s" % (side.name, work.title, figures, "  INVALID: " + invalid if invalid else ""))
-        self.results.add(name, work.title, work.units, side.name, {**found, "invalid": invalid})
+        self.results.add(name, work.title, units, side.name, {**found, "invalid": invalid})
 
     def one_pass(self, side):
         """Runs every workload without recording it. Returns their mean cost: CPU time, or else the latency."""
@@ -502,8 +513,8 @@ def parse_arguments(words):
     args = parser.parse_args(words)
     if args.system and "kafka-fsync" in args.system and "kafka" not in args.system:
         parser.error("--system kafka-fsync needs --system kafka, whose brokers and topics it uses")
-    if not args.cloud and any(WORKS[name].splits_budget for name in args.work or ()):
-        parser.error("only the volumes of --cloud have limits that can be split")
+    if not args.cloud and any(WORKS[name].splits_budget or WORKS[name].stalls for name in args.work or ()):
+        parser.error("only the volumes of --cloud can stall, or have their limits split")
     return args
 
 

@@ -35,8 +35,10 @@ import org.apache.kafka.common.serialization.*;
  * groups  SERVERS TOPIC SECONDS GROUPS               one producer; ends when each group has read everything
  * drain   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   consume, beside a producer at a fixed rate
  * paced   SERVERS TOPIC SECONDS RECORDS_PER_SECOND   from the time at which a record is due to its arrival at a consumer
+ * acks    SERVERS TOPIC SECONDS RECORDS_PER_SECOND   from the time at which a record is due to its acknowledgement
  * feed    SERVERS TOPIC SECONDS RECORDS_PER_SECOND   records of 1 KiB at a fixed rate, without a consumer
  * replay  SERVERS TOPIC SECONDS READERS AT_ONCE      each of them consumes from the beginning
+ * replay-beside SERVERS TOPIC SECONDS READERS RECORDS_PER_SECOND   all at once, beside a producer at a fixed rate
  * commits SERVERS TOPIC SECONDS GROUPS               each group commits an offset, and waits before the next
  * transactions SERVERS TOPIC SECONDS                 one at a time, each with three records and a group's offset
  * delete  SERVERS TOPIC
@@ -533,10 +535,22 @@ public class Load
 
     static String drain(Properties settings, String topic, double seconds, int perSecond) throws Exception
     {
+        return besideProducer(settings, topic, perSecond, () -> consume(settings, topic, seconds));
+    }
+
+    static String replayBeside(Properties settings, String topic, double seconds, int readers, int perSecond)
+        throws Exception
+    {
+        return besideProducer(settings, topic, perSecond, () -> replay(settings, topic, seconds, readers, readers));
+    }
+
+    static String besideProducer(Properties settings, String topic, int perSecond, Callable<String> reading)
+        throws Exception
+    {
         List<Long> times = new ArrayList<>();
         try (Writer writer = new Writer(settings, topic, 1024)) {
             writer.send().get();
-            Future<String> reader = threads.submit(() -> consume(settings, topic, seconds));
+            Future<String> reader = threads.submit(reading);
             writer.pace(perSecond, () -> !reader.isDone(), times::add);
             return reader.get().replace("}", ", ") + percentiles(times);
         }
@@ -547,9 +561,43 @@ public class Load
         return ManagementFactory.getGarbageCollectorMXBeans().stream().mapToLong(gc -> gc.getCollectionTime()).sum();
     }
 
+    /** The times are those of CLOCK_MONOTONIC, so they can be compared with the nodes'. */
+    record Wait(long beginNs, long endNs)
+    {
+        long ns()
+        {
+            return endNs - beginNs;
+        }
+    }
+
+    /** The percentiles, and when the slowest 1 % have waited. */
+    static String tail(List<Wait> waits)
+    {
+        waits.sort(Comparator.comparingLong(Wait::ns));
+        var slowest = waits.stream().skip(waits.size() * 99L / 100).map(w -> List.of(w.beginNs, w.endNs)).toList();
+        return "\"slowest\": " + slowest + ", " + percentiles(new ArrayList<>(waits.stream().map(Wait::ns).toList()));
+    }
+
+    static String acks(Properties settings, String topic, double seconds, int perSecond) throws Exception
+    {
+        List<Wait> waits = new ArrayList<>();
+        try (Writer writer = new Writer(settings, topic, 1024)) {
+            writer.send().get();
+            System.gc();
+            long beginNs = System.nanoTime() + 1_000_000_000L;
+            writer.pace(perSecond, () -> now() < beginNs / 1e9 + seconds, ns -> {
+                long endNs = System.nanoTime();
+                if (endNs - ns >= beginNs) {
+                    waits.add(new Wait(endNs - ns, endNs));
+                }
+            });
+        }
+        return "{" + tail(waits);
+    }
+
     static String paced(Properties settings, String topic, double seconds, int perSecond) throws Exception
     {
-        List<Long> times = new ArrayList<>();
+        List<Wait> waits = new ArrayList<>();
         AtomicLong total = new AtomicLong(Long.MAX_VALUE);
         long collectedMs;
         try (Writer writer = new Writer(settings, topic, 1024)) {
@@ -561,7 +609,7 @@ public class Load
                 long beginNs = System.nanoTime() + 1_000_000_000L;
                 var reader = follow(consumer, total, due -> {
                     if (due >= beginNs) {
-                        times.add(System.nanoTime() - due);
+                        waits.add(new Wait(due, System.nanoTime()));
                     }
                 });
                 double end = beginNs / 1e9 + seconds;
@@ -570,7 +618,7 @@ public class Load
                 reader.get(10, TimeUnit.MINUTES);
             }
         }
-        return "{\"client_gc_ms\": " + (garbageCollectionMs() - collectedMs) + ", " + percentiles(times);
+        return "{\"client_gc_ms\": " + (garbageCollectionMs() - collectedMs) + ", " + tail(waits);
     }
 
     static String feed(Properties settings, String topic, double seconds, int perSecond) throws Exception
@@ -632,6 +680,9 @@ public class Load
                 case "groups" -> groups(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "drain" -> drain(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "paced" -> paced(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "acks" -> acks(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
+                case "replay-beside" -> replayBeside(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]),
+                                                     Integer.parseInt(w[5]));
                 case "feed" -> feed(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]));
                 case "replay" ->
                     replay(settings, w[2], Double.parseDouble(w[3]), Integer.parseInt(w[4]), Integer.parseInt(w[5]));
