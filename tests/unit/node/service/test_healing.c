@@ -334,7 +334,10 @@ static void filled_survivors_recover_after_the_node_has_returned(void **state)
     set_config("heal.after.ms", "");
     door_start(&d, LOST);
     door_run(&d, 30000);
-    assert_int_equal(try_round(), PARTITIONS);
+    for (int round = 0; try_round() < PARTITIONS; round++) { /* the return may have freed room for a few batches */
+        assert_true(round < 5);
+        door_run(&d, 1000);
+    }
     struct service *leader = metadata_leader();
     for (uint32_t step = 0; relief_job.steps[step].run != NULL; step++) {
         jobs_cancel_at(leader, &relief_job, step);

@@ -220,8 +220,11 @@ static void a_rebuild_goes_on_whoever_dies(void **state)
 static void rebuilds_pass_through_the_files_together(void **state)
 {
     struct scene *s = rebuilding(1, 20, 200); /* ten files */
+    struct sim_disk_knobs *disk = sim_node_disk_knobs(s->machines[3]);
     unsigned near = 0;
 
+    /* The leaders notice the node's return one after another. On a fast disk, the first would be done by then. */
+    disk->sync_min_ns = disk->sync_max_ns = 100 * SIM_MS;
     s->members[2].throttle.spares_repairs = false;
     while (scene_stats(s, 1).copied_bytes < 20 * 100 * ENTRY_BYTES) {
         assert_true(sim_world_now(s->world) < 600 * SIM_S);
