@@ -11,6 +11,7 @@
 #include "node/conn/conn_internal.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/metadata.h"
+#include "tests/sim/world/kill.h"
 #include "tests/unit/node/fixture/kafka_socket.h"
 
 #define CLIENTS 8
@@ -233,7 +234,7 @@ static void a_stop_or_a_crash_closes_nothing(void **state)
     door_start(&d, victim);
     door_run(&d, 30000);
     assert_int_equal(door_leader(&d, &topic, 1), victim);
-    door_kill(&d, victim);
+    sim_node_kill_without_resets(d.nodes[victim - 1].machine); /* resets alone could come from a firewall */
     assert_false(door_until_ended(k->conn, 20000));
 }
 
