@@ -16,6 +16,7 @@
 #include "node/fsm/metadata/cluster_config.h"
 #include "node/fsm/metadata/metadata_changes.h"
 #include "node/fsm/metadata/metadata_restore_job.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/fsm/metadata/producer_ids.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/shard/shard_map.h"
@@ -374,7 +375,7 @@ static bool settings_equal(const struct partition_settings *a, const struct part
            a->follow_goal == b->follow_goal && a->hold.list_id == b->hold.list_id && a->hold.max_bytes == b->hold.max_bytes &&
            a->reversal == b->reversal && memcmp(&a->tier, &b->tier, sizeof a->tier) == 0 &&
            schedule_rules_equal(&a->schedule, &b->schedule) && a->producer_expiry_ms == b->producer_expiry_ms &&
-           a->may_omit_aborted == b->may_omit_aborted &&
+           a->may_omit_aborted == b->may_omit_aborted && a->held == b->held &&
            a->topic_deleted == b->topic_deleted && memcmp(&a->compaction, &b->compaction, sizeof a->compaction) == 0;
 }
 
@@ -498,6 +499,7 @@ static void match_group(struct control *c, uint64_t group)
     }
     if (p->topic != metadata_fsm_coordinators(c->metadata)) {
         settings = settings_of(c, p->topic);
+        settings.held = metadata_is_held(p->topic, p->partition);
     }
     match_partition(c, p, &settings);
     struct local *l = reconcile_find(c, group);

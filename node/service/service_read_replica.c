@@ -6,6 +6,7 @@
 
 #include "node/fsm/cluster_features.h"
 #include "node/fsm/metadata/cluster_config.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/service/service_internal.h"
 #include "proto/base/mutant.h"
 
@@ -161,6 +162,7 @@ void read_replica_choose(struct service *s, const struct service_context *ctx, c
     uint32_t n;
 
     c->from_follower = false;
+    c->held = metadata_is_held(partition->topic, partition->partition);
     memset(c->near_nodes, 0, sizeof c->near_nodes);
     if ((rack != NULL && rack[0] == '\0') || !read_replica_enabled(service_metadata(s))) {
         return;

@@ -18,7 +18,8 @@ bool read_replica_enabled(const struct metadata_fsm *m);
 /* Whether this node is in @rack. "" is no rack. */
 bool read_replica_is_local(const struct service *s, const char *rack);
 
-/* Set the inputs c->from_follower and c->near_nodes for a client in @rack, which fetches c->offset of @partition.
+/* Set the inputs c->held, c->from_follower and c->near_nodes for a client in @rack, which fetches c->offset of
+ * @partition.
  * @rack NULL: the client wants this node's replica. */
 void read_replica_choose(struct service *s, const struct service_context *ctx, const char *rack,
                          const struct metadata_partition *partition, struct fetch_cursor *c);

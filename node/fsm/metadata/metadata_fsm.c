@@ -9,6 +9,7 @@
 #include "node/fsm/metadata/partition_additions.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/producer_ids.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/fsm/metadata/topic_erasures.h"
 #include "proto/base/crc32c.h"
 
@@ -512,6 +513,7 @@ static uint32_t digest_topic(uint32_t crc, const struct metadata_topic *t)
     crc = digest_text(crc, t->name);
     crc = metadata_mirroring_digest(&t->mirroring, crc);
     crc = topic_erasures_digest(t, crc);
+    crc = partition_hold_digest(t, crc);
     crc = uuid_is_nil(&t->origin_id) ? crc : crc32c(crc, &t->origin_id, sizeof t->origin_id);
     crc = t->restored_by == 0 ? crc : crc32c(crc, &t->restored_by, sizeof t->restored_by);
     crc = t->tiering.epoch == 0 ? crc : crc32c(crc, &t->tiering.epoch, sizeof t->tiering.epoch);

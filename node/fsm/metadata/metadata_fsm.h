@@ -173,6 +173,7 @@ struct metadata_topic {
     } tiering;
     struct topic_mirroring mirroring;
     Cairn__Native__ErasedKeys *erased_keys; /* see topic_erasures.h; NULL: none */
+    Cairn__Native__PartitionHold *hold;     /* see partition_hold.h; NULL: none */
     uint64_t restored_by; /* the id of the restore job that created it; 0: none */
     struct uuid origin_id; /* only of a copy, and from ORIGIN_ID_VERSION on: use metadata_topic_origin() */
     uint64_t created_index;

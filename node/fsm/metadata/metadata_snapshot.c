@@ -144,6 +144,7 @@ static int put_topic(const struct metadata_topic *t, bool coordinators, struct s
     topic.was_compacted = t->tiering.was_compacted;
     topic.deleted_ms = t->deleted_ms;
     topic.erased_keys = t->erased_keys;
+    topic.hold = t->hold;
     topic.mirrored = metadata_mirroring_encode(&t->mirroring, &mirrored);
     item.kind_case = CAIRN__STATE__METADATA_ITEM__KIND_TOPIC;
     item.topic = &topic;

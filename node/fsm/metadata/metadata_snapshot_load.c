@@ -121,6 +121,13 @@ static int take_topic(struct metadata_fsm *m, const Cairn__State__MetadataTopic 
     if (t->partitions == NULL || (from->erased_keys != NULL && t->erased_keys == NULL)) {
         return ERR_NOMEM;
     }
+    if (from->hold != NULL && (from->hold->first == 0 || from->hold->first >= from->partitions)) {
+        return ERR_MALFORMED;
+    }
+    t->hold = from->hold != NULL ? message_copy(from->hold) : NULL;
+    if (from->hold != NULL && t->hold == NULL) {
+        return ERR_NOMEM;
+    }
     if (!get_uuid(&from->topic_id, &t->id) ||
         (from->coordinators ? m->coordinators != NULL || from->deleted_ms != 0 : is_listed(m, &t->id, from))) {
         return ERR_MALFORMED;

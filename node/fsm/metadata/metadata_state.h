@@ -151,6 +151,7 @@ void metadata_mark_substitutes(struct metadata_fsm *m); /* after each command th
     X(RECOVER_PARTITION, recover_partition, METADATA_REPAIR_VERSION)                                                   \
     X(CREATE_COORDINATORS, create_coordinators, METADATA_COORDINATORS_VERSION)                                         \
     X(CREATE_PARTITIONS, create_partitions, METADATA_CREATE_PARTITIONS_VERSION)                                        \
+    X(RELEASE_PARTITIONS, release_partitions, PARTITION_HOLD_VERSION)                                                  \
     X(CHANGE_ACCESS, change_access, ACCESS_VERSION)                                                                    \
     X(REGISTER_SCHEMA, register_schema, REGISTRY_VERSION)                                                              \
     X(DELETE_SCHEMA, delete_schema, REGISTRY_VERSION)                                                                  \

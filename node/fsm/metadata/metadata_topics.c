@@ -5,6 +5,7 @@
 
 #include "node/fsm/metadata/metadata_state.h"
 #include "node/fsm/metadata/partition_additions.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/fsm/metadata/name_history.h"
 #include "node/fsm/metadata/metadata_tier.h"
 #include "node/fsm/metadata/offsets_topic.h"
@@ -20,6 +21,7 @@ void metadata_topic_free(struct topic_item *item)
     }
     free(item->topic.partitions);
     message_free(item->topic.erased_keys);
+    message_free(item->topic.hold);
     free(item->likeness);
     free(item);
 }
@@ -531,7 +533,10 @@ static bool partitions_fit(const struct metadata_fsm *m, const struct metadata_t
             return false;
         }
     }
-    return true;
+    if (c->hold != NULL) {
+        reply->error = partition_hold_check(m, t, t->n_partitions + (uint32_t)c->n_partitions, c->hold, reply->text);
+    }
+    return reply->error == 0;
 }
 
 int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Command__MetadataCommand *command,
@@ -546,6 +551,9 @@ int metadata_apply_create_partitions(struct metadata_fsm *m, const Cairn__Comman
         return 0;
     }
     t = &item->topic;
+    if (c->hold != NULL && partition_hold_begin(t, c->hold, index) != 0) {
+        return ERR_NOMEM;
+    }
     partitions = calloc(t->n_partitions + c->n_partitions, sizeof *partitions);
     if (partitions == NULL) {
         return ERR_NOMEM;

@@ -445,6 +445,13 @@ static struct retention_hold retention_hold(const struct metadata_topic *t)
 
 int metadata_check_growth(const struct metadata_topic *t, char *text)
 {
+    if (t->hold != NULL) {
+        snprintf(text, ERRMSG_SIZE,
+                 "the partitions that were last added to topic \"%.100s\" are still held: wait, or release them with "
+                 "\"cairn topic alter --release\"",
+                 t->name);
+        return ERR_INVALID_PARTITIONS;
+    }
     if (t->rules.schedule.enabled) {
         snprintf(text, ERRMSG_SIZE,
                  "topic \"%.100s\" is a schedule topic: with more partitions, cancellations would miss their records. "

@@ -7,6 +7,7 @@
 #include <uthash.h>
 
 #include "node/fsm/consumer/consumer_loss.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/fsm/metadata/queue_rules.h"
 #include "node/fsm/metadata/topic_config.h"
 #include "node/service/consumer/consumer_internal.h"
@@ -108,6 +109,11 @@ static void ends_told(struct cluster_log_ends *ends)
             l->service->ending ? NULL : metadata_fsm_topic(service_metadata(l->service), &l->parts[i].topic);
 
         measure(&l->parts[i], &ends->ends[i], wall_ms);
+        if (t != NULL && metadata_is_held(t, (uint32_t)l->parts[i].partition)) { /* its lag is not the group's fault */
+            l->parts[i].readable = false;
+            l->parts[i].blocked = false;
+            l->parts[i].due_ms = 0;
+        }
         l->parts[i].verdict = LAG_VERDICT_NONE;
         l->parts[i].standby = t != NULL && topic_follows(&t->mirroring);
     }

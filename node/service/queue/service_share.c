@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/service/queue/service_queue_internal.h"
 #include "node/service/queue/share_window.h"
 #include "node/service/service_audit.h"
@@ -287,7 +288,9 @@ static struct share_run *run_new(struct share_session *session)
                                      .allowance = &run->allowance};
         part->refusal = service_find_group(s, &seat->topic_id, seat->partition, &part->op.raft_group);
         if (part->refusal == 0) {
-            strcpy(part->topic, metadata_fsm_topic(service_metadata(s), &seat->topic_id)->name);
+            const struct metadata_topic *t = metadata_fsm_topic(service_metadata(s), &seat->topic_id);
+            strcpy(part->topic, t->name);
+            part->op.held = metadata_is_held(t, seat->partition);
         }
     }
     return run;

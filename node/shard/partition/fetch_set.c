@@ -50,7 +50,8 @@ static bool is_at_end(const struct partition *p, const struct fetch_cursor *c)
         /* A follower may still get there; a leader has to report the offset. */
         return !p->replica.leading && !MUTANT(FOLLOWER_OUT_OF_RANGE);
     }
-    return position == end || (c->set->limits->stable && position >= partition_fsm_last_stable(p->fsm));
+    return position == end || partition_is_held(p) ||
+           (c->set->limits->stable && position >= partition_fsm_last_stable(p->fsm));
 }
 
 /* Whether the replica @p (may be NULL) may serve the cursor now, as the leader or as a follower. */
@@ -215,6 +216,9 @@ static void visit(struct fetch_set *set, struct fetch_cursor *c)
     struct partition *p = partition_find(set->op.shard, c->group);
 
     assert(c->set == set);
+    if (c->held && p != NULL) {
+        partition_assume_held(p);
+    }
     if (!c->visited) {
         c->visited = true;
         c->error = 0;

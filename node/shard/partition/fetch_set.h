@@ -25,6 +25,7 @@ struct fetch_cursor {
     int32_t leader_epoch; /* that the client knows, or -1. In another epoch, nothing is read and the fetch ends */
     bool removed;         /* take it out of the set */
     bool from_follower;   /* this node may serve it as a follower (follower_reads.h) */
+    bool held;            /* in the metadata: see partition_assume_held() */
     uint32_t near_nodes[FETCH_NEAR_MAX]; /* a leader names the first of these that keeps up; 0: no more */
     /* results */
     bool visited;       /* it is in set->visited. The hub clears this */

@@ -493,9 +493,11 @@ void partition_configure_run(struct shard *shard, struct shard_op *op)
     struct partition_configure *configure = container_of(op, struct partition_configure, op);
     struct partition *p = partition_find(shard, configure->group);
     if (p != NULL) {
+        bool is_released = p->settings.held && !configure->settings.held;
+
         p->settings = configure->settings;
         partition_retention_due(p);
-        if (p->settings.topic_deleted) {
+        if (p->settings.topic_deleted || is_released) {
             partition_mark_watchers(p);
         }
     }

@@ -275,6 +275,7 @@ struct partition_settings {
     struct once_rule once;
     struct schedule_rules schedule;
     bool topic_deleted; /* but still restorable */
+    bool held;          /* clients get no records: node/fsm/metadata/partition_hold.h */
     enum follow_goal follow_goal;
     uint64_t reversal; /* see struct topic_mirroring */
     struct producer_id_ranges own_ids; /* issued when the settings were made, or later */

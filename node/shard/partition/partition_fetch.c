@@ -94,6 +94,9 @@ static int64_t end_for(const struct partition *p, const struct partition_fetch *
 {
     bool stable = fetch->stable && (p->replica.leading || !MUTANT(FOLLOWER_PASSES_STABLE));
 
+    if (fetch->in_set && partition_is_held(p)) {
+        return 0;
+    }
     return stable ? partition_fsm_last_stable(p->fsm) : partition_fsm_high_watermark(p->fsm);
 }
 

@@ -12,6 +12,7 @@
 #include "node/shard/partition/sustained.h"
 #include "node/shard/partition/traffic.h"
 #include "node/shard/shard_internal.h"
+#include "proto/base/mutant.h"
 
 /* used until the topic's own limit is known; larger batches must be sent again later */
 #define PARTITION_MESSAGE_MAX_BYTES_DEFAULT 1048588u
@@ -127,6 +128,21 @@ static inline struct shard_partitions *shard_partitions(const struct shard *shar
 static inline void partition_count_served(struct partition *p, uint64_t bytes, uint64_t requests)
 {
     traffic_count(&p->traffic.out, (int64_t)env_now_ms(p->replica.shard->env), bytes, requests);
+}
+
+/* Whether consumers, mirrors and share groups get no records now. The node's own reads go on. */
+static inline bool partition_is_held(const struct partition *p)
+{
+    return p->settings.held && (p->replica.leading || !MUTANT(ORDER_FOLLOWER_SERVES));
+}
+
+/* A client's request may arrive before the settings of a replica that has just been opened. So it brings along whether
+ * the metadata has the partition as held, and that counts until they are there. */
+static inline void partition_assume_held(struct partition *p)
+{
+    if (p->settings.message_max_bytes == 0 && !MUTANT(ORDER_NEW_REPLICA_SERVES)) {
+        p->settings.held = true;
+    }
 }
 
 /* The partitions of a shard, in the order in which they were opened. @p NULL: the first one. */

@@ -568,6 +568,9 @@ void queue_op_run(struct shard *shard, struct shard_op *shard_op)
         finish(p, op, rv != 0 ? rv : ERR_NOMEM);
         return;
     }
+    if (op->held) {
+        partition_assume_held(p);
+    }
     if (op->verb == QUEUE_LET_GO) {
         list_for_each (pos, &office_of(p)->ops) {
             struct queue_op *other = list_entry(pos, struct queue_op, link);

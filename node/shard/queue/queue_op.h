@@ -123,6 +123,7 @@ struct queue_op {
     uint32_t n_acks;
     bool lenient; /* an acknowledgement that does not count leaves the others valid */
     bool stored_locks; /* see QueueFetchRequest */
+    bool held;         /* in the metadata: see partition_assume_held() */
     struct queue_allowance *allowance;
     bool wait; /* for records, until @hurry is submitted */
     /* results; queue_op_release() frees them */

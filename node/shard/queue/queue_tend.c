@@ -223,6 +223,10 @@ static bool wants_committed(const struct queue_desk *d)
 int64_t queue_readable_end(const struct queue_desk *d)
 {
     const struct partition_fsm *fsm = d->office->partition->fsm;
+
+    if (partition_is_held(d->office->partition) && d->queue->kind == QUEUE_SHARE && !MUTANT(ORDER_SHARE_GROUP_READS)) {
+        return 0;
+    }
     return wants_committed(d) ? partition_fsm_last_stable(fsm) : partition_fsm_high_watermark(fsm);
 }
 
