@@ -57,6 +57,7 @@ static void door_open(struct conn *conn, const char *listener)
 {
     struct kafka_session *session = &conn->u.kafka.session;
     kafka_session_init(session, conn->conns->service, &conn->conns->params.kafka, listener);
+    session->ctx.producer = &conn->entry.producer;
     snprintf(session->peer, sizeof session->peer, "%s", stream_peer(&conn->stream));
     attach_session(conn);
 }

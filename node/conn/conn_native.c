@@ -29,6 +29,7 @@ static void door_open(struct conn *conn, const char *listener)
     struct native_session *session = &conn->u.native.session;
     frame_reader_init(&conn->u.native.reader, conn->conns->params.pool, &limits, 0);
     native_session_init(session, conn->conns->service, listener);
+    session->ctx.producer = &conn->entry.producer;
     snprintf(session->peer, sizeof session->peer, "%s", stream_peer(&conn->stream));
     session->pool = conn->conns->params.pool;
     session->send = session_send;

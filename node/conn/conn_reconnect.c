@@ -1,4 +1,6 @@
-/* Makes librdkafka reconnect after another node's outage, so that it asks for metadata and finds the new leaders.
+/* Makes clients reconnect, so that they ask for metadata: librdkafka after another node's outage, to find the new
+ * leaders, and the producers of a topic that has got held partitions, to learn their number
+ * (node/service/hold/README.md).
  *
  * A request that has taken effect must get its response, or a producer without idempotence would write its records
  * again. So the connection first answers every complete request in its buffer. Bytes that arrive later are discarded:
@@ -13,8 +15,25 @@
 #define ROUND_MS 60000 /* an old connection that begins to carry records only after this time stays */
 #define LINGER_MS 200  /* after the last response was written, so that it can arrive */
 
+/* A member of a share group would lose its locks, and its records would be processed twice at the same time. */
+static bool must_stay(const struct conn *conn)
+{
+    if (conn->door == &conn_kafka_door) {
+        return kafka_producer_must_stay(&conn->u.kafka.session);
+    }
+    return conn->u.native.session.shares.n_sessions > 0;
+}
+
+bool conn_must_stay(const struct service_client *entry)
+{
+    return must_stay(container_of((uintptr_t)entry, struct conn, entry));
+}
+
 static bool is_due(const struct conn *conn)
 {
+    if (conn->ctx->producer->must_reconnect && !must_stay(conn)) {
+        return true;
+    }
     return conn->door == &conn_kafka_door && conn->ctx->age < conn->conns->hub->reconnect_age &&
            kafka_session_needs_reconnect(&conn->u.kafka.session);
 }
@@ -30,7 +49,9 @@ static void close_when_answered(struct conn *conn, uint64_t now_ms)
     if (!has_answered_all(conn)) {
         conn->close_at_ms = now_ms + TICK_MS + LINGER_MS;
     } else if (now_ms >= conn->close_at_ms) {
-        conn->conns->counts.failover_closed++;
+        if (!conn->ctx->producer->must_reconnect) {
+            conn->conns->counts.failover_closed++;
+        }
         conn_close(conn, NULL);
     }
 }

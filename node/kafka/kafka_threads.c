@@ -41,6 +41,7 @@ void kafka_session_init_like(struct kafka_session *session, const struct kafka_s
     kafka_session_init(session, from->service, from->settings, from->ctx.listener);
     session->service = service;
     session->ctx.age = from->ctx.age;
+    session->ctx.producer = from->ctx.producer;
     service_identity_copy(&session->who, &from->who);
     session->who.n_counted = 0; /* @from keeps counting as the connection */
     session->asked_versions = from->asked_versions;

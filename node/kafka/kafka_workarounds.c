@@ -11,6 +11,7 @@ enum software {
     NAMED_LIBRDKAFKA = 1 << 2, /* by its software name only; for workarounds that would break another client */
     RSKAFKA = 1 << 3,          /* like LIBRDKAFKA */
     MIRROR = 1 << 4,           /* another Cairn cluster, by its client id, which cannot be configured */
+    UNKNOWN = 1 << 5,          /* UNNAMED, and its client id is not the default of a library that is known here */
 };
 
 static const struct {
@@ -42,7 +43,16 @@ static unsigned recognize(const struct kafka_session *session)
         begins_with(session->who.software, "ClickHouse")) {
         return LIBRDKAFKA | (session->names_software ? NAMED_LIBRDKAFKA : UNNAMED);
     }
-    return (begins_with(session->client, "rskafka") ? RSKAFKA : NONE) | (session->names_software ? NONE : UNNAMED);
+    if (begins_with(session->client, "rskafka")) {
+        return RSKAFKA | (session->names_software ? NONE : UNNAMED);
+    }
+    if (session->names_software) {
+        return NONE;
+    }
+    if (begins_with(session->client, "kafka-python") || begins_with(session->client, "sarama")) {
+        return UNNAMED;
+    }
+    return UNNAMED | UNKNOWN;
 }
 
 bool kafka_needs(const struct kafka_request *r, enum kafka_workaround workaround)
@@ -62,4 +72,9 @@ bool kafka_session_needs_reconnect(const struct kafka_session *session)
     }
     return session->carries_records && !session->must_stay &&
            (recognize(session) & rows[WORKAROUND_RECONNECT_AFTER_OUTAGE].software) != 0;
+}
+
+bool kafka_producer_must_stay(const struct kafka_session *session)
+{
+    return session->must_stay || (recognize(session) & rows[WORKAROUND_KEEP_PRODUCER_CONNECTED].software) != 0;
 }

@@ -22,6 +22,7 @@ void native_session_init(struct native_session *session, struct service *service
     session->ctx.address = session->peer;
     session->ctx.deadline_ms = 0;
     session->ctx.bytes_max = 0;
+    session->ctx.producer = NULL;
     session->ctx.age = 0; /* not needed, because each transaction has an epoch of its own (native.proto) */
     session->peer[0] = '\0';
     session->pool = NULL;

@@ -15,6 +15,7 @@
 
 struct control;
 struct service;
+struct service_producer;
 
 #define SERVICE_PARTS_MAX 2048 /* partitions in one request; the answer for this many fits in a frame's message */
 #define SERVICE_TIMEOUT_MAX_MS 300000u       /* longest time that a request may ask for */
@@ -33,6 +34,7 @@ struct service_context {
     uint64_t age;          /* of the connection: service_next_age(). Only requests of transactions need it */
     uint64_t deadline_ms;  /* the client waits until then: service_deadline_ms(). 0: the verb's default */
     uint32_t bytes_max;    /* record bytes in the answer. 0: the verb's limit */
+    struct service_producer *producer; /* of its connection (service_producer.h); NULL: there is none */
 };
 
 /* Two hashes of a client's address: of its host in the upper half, and with the port, which tells its connections

@@ -5,10 +5,11 @@
 #define CAIRN_SERVICE_CLIENT_H
 
 #include "node/service/service.h"
+#include "node/service/service_producer.h"
 
 #define SERVICE_PORT_ADMIN PORTS /* admin.sock */
 
-/* A connection embeds it, and fills in the first three members. */
+/* A connection embeds it, and fills in the first three members and @must_stay. */
 struct service_client {
     unsigned port; /* node/cluster/ports.h, or SERVICE_PORT_ADMIN */
     const struct service_context *ctx;
@@ -16,6 +17,9 @@ struct service_client {
     const struct service_identity *last_user; /* HTTP, where each request logs in: of the last one. Otherwise NULL */
     const char *certificate; /* its name; empty: the client has shown none */
     uint64_t entered_ms;
+    struct service_producer producer;
+    /* Whether producer.must_reconnect would harm it. Only for a client that has produced through ctx->producer. */
+    bool (*must_stay)(const struct service_client *client);
     struct list link; /* the connection initializes it, and removes it when it ends */
 };
 

@@ -11,6 +11,7 @@
 #include "node/fsm/metadata/topic_config.h"
 #include "node/fsm/schedule/schedule_record.h"
 #include "node/service/service_internal.h"
+#include "node/service/service_producer.h"
 #include "node/service/service_view.h"
 #include "node/shard/once/once.h"
 #include "proto/base/block.h"
@@ -242,6 +243,9 @@ static int find_partition(struct service *s, const struct service_context *ctx, 
         return rv;
     }
     service_quota_use(s, ctx, QUOTA_PRODUCE, part->op.size);
+    if (ctx->producer != NULL) {
+        service_producer_add(ctx->producer, &t->id);
+    }
     part->op.rules = metadata_fsm_rules(service_metadata(s), t);
     part->op.partition = part->partition;
     uint64_t replaced_index = name_history_replaced_index(service_metadata(s), t);

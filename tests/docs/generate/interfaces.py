@@ -20,6 +20,7 @@ KAFKA_REMARKS = {
 }
 SOFTWARE = {
     "UNNAMED": "all without a software name",
+    "UNKNOWN": "all without a software name or a known default client id",
     "LIBRDKAFKA": "librdkafka",
     "NAMED_LIBRDKAFKA": "librdkafka",
     "RSKAFKA": "rskafka",
