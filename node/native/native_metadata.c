@@ -8,6 +8,7 @@
 #include "node/native/native_internal.h"
 #include "node/service/admin/service_topic.h"
 #include "node/service/health/listener_usage.h"
+#include "proto/native/merge.h"
 
 static void set_client(struct native_session *session, const Cairn__Native__HelloRequest *m)
 {
@@ -187,6 +188,7 @@ void native_topic_info_free(Cairn__Native__TopicInfo *info)
     free(info->partitions);
     free(info->configs);
     free(info->effective_configs);
+    message_free(info->hold);
     free(info);
 }
 

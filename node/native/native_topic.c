@@ -7,6 +7,7 @@
 #include "node/native/native_internal.h"
 #include "proto/native/merge.h"
 #include "node/service/admin/service_review.h"
+#include "node/service/hold/held_partitions.h"
 #include "node/service/schedule/service_schedule.h"
 
 struct topic_request {
@@ -381,6 +382,10 @@ static void described(struct cluster_log_ends *ends)
 
     if (sees_configs || may_reverse) {
         ok = add_effective_configs(info, t);
+    }
+    if (ok && t->hold != NULL) {
+        info->hold = service_describe_hold(s, &r->request.ctx, t);
+        ok = info->hold != NULL;
     }
     if (ok && !sees_configs) {
         keep_reversal_configs(&response, info);

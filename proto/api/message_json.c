@@ -49,6 +49,7 @@ static const struct shape shapes[] = {
     {OF(topic_info), "replaced_index", NULL, HIDDEN},
     {OF(topic_info), "is_schedule", NULL, HIDDEN},
     {OF(topic_info), "partitioner", NULL, HIDDEN},
+    {OF(hold_status), "stage", "stage", WORD},
     {OF(describe_schedules_response), "schedules", "schedules", ONLY},
     {OF(schedule_status), "group", NULL, HIDDEN},
     {OF(schedule_status), "wait", NULL, HIDDEN},

@@ -121,6 +121,8 @@ NATIVE = [
     Case("create_topic", CREATE, name="secret-new"),
     Case("create_topic:validate_topic", CREATE, name="secret-none", validate_only=1),
     Case("create_partitions", "alter topic", partitions=2),
+    Case("add_held_partitions", "alter topic", partitions=8, producer_wait_ms=1000, groups=[], validate_only=1),
+    Case("release_partitions", "alter topic"),
     Case("alter_topic", "alter-configs topic", configs={"key": "retention.bytes", "value": "99999999"}),
     Case("delete_topic", "delete topic", **BY_NAME),
     Case("delete_topic", "delete topic", name=None),

@@ -47,6 +47,7 @@ struct service_topic {
      * NULL: the cluster chooses */
     const uint32_t *nodes;
     uint32_t nodes_partitions;
+    const Cairn__Native__PartitionHold *hold; /* more partitions: they are held. Borrowed; NULL: they are not */
     bool validate_only;
     bool automatic;          /* create: a client has only asked for the topic's metadata */
     bool purge;              /* delete: the topic does not stay restorable */

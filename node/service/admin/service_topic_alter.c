@@ -3,9 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/fsm/cluster_features.h"
+#include "node/fsm/metadata/partition_hold.h"
 #include "node/service/admin/admin_internal.h"
 #include "node/service/admin/mirror_ownership.h"
 #include "node/service/queue/service_queue.h"
+#include "proto/native/merge.h"
 
 /* NULL: the topic does not exist, and @t was answered. */
 static const struct metadata_topic *topic_of(struct service_topic *t)
@@ -56,6 +59,18 @@ static void warn_of_key_order(struct service_topic *t, const char *group, int64_
     }
 }
 
+static int add_hold(struct service_topic *t, Cairn__Command__MetadataCommand *command)
+{
+    const struct metadata_fsm *m = service_metadata(t->service);
+
+    command->version = PARTITION_HOLD_VERSION;
+    command->create_partitions->hold = message_copy(t->hold);
+    if (command->create_partitions->hold == NULL) {
+        return ERR_NOMEM;
+    }
+    return partition_hold_check(m, metadata_fsm_topic(m, &t->topic_id), t->partitions, t->hold, t->text);
+}
+
 static void add_partitions(void *data, int error, const char *ordered_group, int64_t unfinished)
 {
     struct service_topic *t = data;
@@ -78,6 +93,9 @@ static void add_partitions(void *data, int error, const char *ordered_group, int
         return;
     }
     rv = service_topic_place(t, command->create_partitions->partitions, command->create_partitions->n_partitions);
+    if (rv == 0 && t->hold != NULL) {
+        rv = add_hold(t, command);
+    }
     if (rv == 0) {
         rv = service_topic_use_quota(t, command->create_partitions->n_partitions);
     }
@@ -101,6 +119,8 @@ static void create_partitions_known(struct cluster_barrier *barrier, int error)
 
     if (error != 0) {
         service_topic_finish(t, error, NULL);
+    } else if (t->hold != NULL) {
+        add_partitions(t, 0, NULL, 0);
     } else {
         service_find_ordered_group(t->service, t->name != NULL ? t->name : "", add_partitions, t);
     }

@@ -17,6 +17,7 @@
 static void (*const local_checks[])(struct check *c) = {
     check_own_condition,
     check_metadata_copy,
+    check_held_partitions,
     check_refusals,
     check_rules,
     check_oidc,

@@ -62,6 +62,8 @@ void check_damage(struct check *c);
 void check_headroom(struct check *c);
 /* check_holds.c */
 void check_holds(struct check *c);
+/* check_held_partitions.c */
+void check_held_partitions(struct check *c);
 /* check_listeners.c */
 void check_listeners(struct check *c, uint32_t node);
 /* check_schedules.c */

@@ -28,6 +28,8 @@ static void offsets_fetched(struct task *t, void *data)
         peer_respond_error(t, f->request.error != 0 ? f->request.error : ERR_UNKNOWN_TOPIC);
         return;
     }
+    m.exists = f->known;
+    m.share = f->share;
     m.committed = task_alloc(t, topic->n_partitions, sizeof *m.committed);
     if (m.committed == NULL) {
         return;

@@ -68,6 +68,7 @@ add_custom_command(OUTPUT hello_job.c DEPENDS ${task_readme} VERBATIM
     COMMAND sed -n -e "/^```$/q" -e "/^#include/,$w hello_job.c" ${task_readme})
 target_sources(test_task PRIVATE hello_job.c)
 cairn_test(test_job_cancel SOURCES service/test_job_cancel.c LIBS promotion_calls TIMEOUT 600)
+cairn_test(test_held_partitions SOURCES service/test_held_partitions.c LIBS queue_calls)
 cairn_test(test_failed_disk SOURCES service/test_failed_disk.c LIBS queue_calls)
 cairn_test(test_convergence SOURCES service/test_convergence.c LIBS queue_calls)
 cairn_test(test_recover_compacted SOURCES service/test_recover_compacted.c LIBS queue_calls)

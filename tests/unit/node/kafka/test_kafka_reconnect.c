@@ -11,6 +11,7 @@
 #include "node/conn/conn_internal.h"
 #include "proto/kafka/messages/api_versions.h"
 #include "proto/kafka/messages/metadata.h"
+#include "proto/native/merge.h"
 #include "tests/sim/world/kill.h"
 #include "tests/unit/node/fixture/kafka_socket.h"
 
@@ -260,6 +261,109 @@ static void a_flapping_node_closes_connections_less_and_less_often(void **state)
     assert_int_equal(stats().failover_closed, 3); /* at once, after a minute, and after two more */
 }
 
+static void produce_to(struct kafka_socket *client, const char *name)
+{
+    kafka_socket_send_record(client, name, 0, 10);
+    assert_int_equal(kafka_socket_produced(client, NULL), 0);
+}
+
+static int32_t led_by_survivor(const struct uuid *id)
+{
+    uint32_t partition = 0;
+
+    while (door_leader(&d, id, partition) != survivor) {
+        partition++;
+        assert_true(partition < 3);
+    }
+    return (int32_t)partition;
+}
+
+/* The caller frees the response. */
+static Cairn__Native__AddHeldPartitionsResponse *add_held_partitions(void)
+{
+    Cairn__Native__AddHeldPartitionsRequest m = CAIRN__NATIVE__ADD_HELD_PARTITIONS_REQUEST__INIT;
+    struct door_conn *c = door_connect(&d, victim);
+
+    m.name = (char[]){"t"};
+    m.partitions = 6;
+    m.producer_wait_ms = 60000;
+    struct door_answer *a = door_wait(c, door_send(c, CALL_ADD_HELD_PARTITIONS, &m.base, NULL, 0), NOTICE_MS);
+    assert_non_null(a);
+    assert_int_equal(a->header.status, 0);
+    void *response = cairn__native__add_held_partitions_response__unpack(NULL, a->header.message_length, a->message);
+    door_answer_free(a);
+    return response;
+}
+
+static void only_producers_that_lose_nothing_are_disconnected(void **state)
+{
+    struct kafka_produce_request_partition p = {0};
+    struct kafka_produce_request_topic t = {.name = kafka_string("t"), .partition_data = &p, .partition_data_count = 1};
+    struct uuid other;
+    uint8_t batch[256];
+
+    open_cluster(false);
+    assert_int_equal(door_create_topic(&d, "other", 3, 3, &other), 0);
+    open_as(&clients[0], "apache-kafka-java", "4.4.0");
+    produce_to(&clients[0], "t");
+    kafka_socket_open(&clients[1], &d, survivor);
+    strcpy(clients[1].client_id, "sarama");
+    assert_true(kafka_socket_delegate(&clients[1])); /* the hub never sees its records */
+    produce_to(&clients[1], "t");
+    open_as(&clients[2], "librdkafka", "2.16.0"); /* it begins to produce during the wait */
+    kafka_socket_open(&clients[3], &d, survivor); /* it may be kafkajs */
+    produce_to(&clients[3], "t");
+    open_as(&clients[4], "librdkafka", "2.0.2");
+    p.records = (struct kafka_bytes){batch, (int32_t)door_batch(batch, sizeof batch, -1, 0, 0, 10, 1)};
+    kafka_socket_send(&clients[4], KAFKA_API_PRODUCE, 9,
+                      &(struct kafka_produce_request){kafka_string(NULL), 0, 1000, &t, 1}); /* acks 0 */
+    open_fetching(&clients[5], "librdkafka", "2.16.0");
+    kafka_socket_open(&clients[6], &d, survivor);
+    strcpy(clients[6].client_id, "kafka-python");
+    kafka_socket_send_record(&clients[6], "other", led_by_survivor(&other), 10);
+    assert_int_equal(kafka_socket_produced(&clients[6], NULL), 0);
+
+    Cairn__Native__AddHeldPartitionsResponse *r = add_held_partitions();
+    assert_int_equal(r->n_producers, 4);
+    for (size_t i = 0; i < r->n_producers; i++) {
+        assert_int_equal(r->producers[i]->stays_connected, i < 2);
+    }
+    assert_string_equal(r->producers[3]->software, "apache-kafka-java");
+    message_free(r);
+    door_run(&d, NOTICE_MS);
+    produce_to(&clients[2], "t");
+    open_as(&clients[7], "librdkafka", "2.16.0"); /* it has reconnected, and no new metadata leader repeats that */
+    produce_to(&clients[7], "t");
+    for (unsigned id = 1; id <= d.n; id++) {
+        if (id != survivor) {
+            sim_node_kill_without_resets(d.nodes[id - 1].machine);
+            door_run(&d, NOTICE_MS);
+            door_start(&d, id);
+            door_run(&d, NOTICE_MS);
+        }
+    }
+    for (int i = 0; i < CLIENTS; i++) {
+        assert_int_equal(clients[i].conn->ended, i < 3);
+    }
+}
+
+/* It ignores the first disconnect if its metadata is less than 5 s old. */
+static void franz_go_is_disconnected_twice(void **state)
+{
+    open_cluster(false);
+    open_as(k, "kgo", "v1.22.4");
+    produce_to(k, "t");
+    message_free(add_held_partitions());
+    assert_true(door_until_ended(k->conn, 3000));
+    open_as(k, "kgo", "v1.22.4");
+    produce_to(k, "t");
+    assert_false(door_until_ended(k->conn, 4000));
+    assert_true(door_until_ended(k->conn, 4000));
+    open_as(k, "kgo", "v1.22.4");
+    produce_to(k, "t");
+    assert_false(door_until_ended(k->conn, 20000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +375,8 @@ int main(void)
         TEST(an_unreachable_node_that_still_leads_stays_listed),
         TEST(a_stop_or_a_crash_closes_nothing),
         TEST(a_flapping_node_closes_connections_less_and_less_often),
+        TEST(only_producers_that_lose_nothing_are_disconnected),
+        TEST(franz_go_is_disconnected_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -257,6 +257,24 @@ static void hold_retention(const struct job_kind *kind)
     AWAIT(partition_fsm_log_start(partition_here("t", 0)) == 1);
 }
 
+static void hold_partitions(const struct job_kind *kind)
+{
+    Cairn__Native__AddHeldPartitionsRequest m = CAIRN__NATIVE__ADD_HELD_PARTITIONS_REQUEST__INIT;
+
+    admin = door_connect(&d, 1);
+    assert_int_equal(door_create_topic(&d, "t", 1, 3, &topic), 0);
+    (void)coordinator_of("g");
+    write_records(&topic, 0, 1);
+    commit_here("g", "t", 0, 1, -1);
+    m.name = TEXT("t");
+    m.partitions = 2;
+    m.producer_wait_ms = 1000;
+    m.groups = &(char *){TEXT("g")};
+    m.n_groups = 1;
+    assert_int_equal(access_call(admin, CALL_ADD_HELD_PARTITIONS, &m.base), 0);
+    AWAIT(metadata_fsm_topic(newest_metadata(), &topic)->hold == NULL);
+}
+
 static void change_bucket(const struct job_kind *kind)
 {
     admin = door_connect(&d, 1);
@@ -310,6 +328,7 @@ static const struct scenario {
     {"mirror_expiry", find_expiring_records},
     {"mirror_", move_from_kafka},
     {"retention_hold", hold_retention},
+    {"partition_hold", hold_partitions},
     {"tier_location", change_bucket},
     {"erasure", erase_by_deadline},
     {"audit_log", write_audit_record},

@@ -1,0 +1,327 @@
+/* Each node's part in a hold. It remembers the progress that the metadata leader sends, so that it can describe it, and
+ * continue from it as the next leader. It also disconnects its producers, and looks up the ends of its partitions. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/service/hold/hold_internal.h"
+#include "node/service/service_client.h"
+#include "node/service/service_rights.h"
+#include "node/service/service_view.h"
+#include "node/service/task/job.h"
+#include "proto/native/merge.h"
+
+#define FRANZ_GO_AGAIN_MS 6000
+
+struct known_hold {
+    struct uuid topic;
+    uint64_t index;
+    Cairn__Native__HoldProgress *progress; /* NULL: none has arrived */
+    bool disconnects;                      /* the producers whose connections began ... */
+    int64_t connected_by_ms;               /* ... by this time */
+};
+
+/* The holds in the metadata at @revision, so that nobody else has to look through all topics. */
+struct hold_feature {
+    uint64_t revision;
+    struct known_hold *holds;
+    uint32_t n;
+};
+
+/* ---- the table ---- */
+
+static struct known_hold *find(const struct service *s, uint64_t index)
+{
+    for (uint32_t i = 0; i < s->holds->n; i++) {
+        if (s->holds->holds[i].index == index) {
+            return &s->holds->holds[i];
+        }
+    }
+    return NULL;
+}
+
+const struct metadata_topic *hold_topic(const struct service *s, uint64_t index)
+{
+    const struct known_hold *h = find(s, index);
+    const struct metadata_topic *t = h != NULL ? metadata_fsm_topic(service_metadata(s), &h->topic) : NULL;
+
+    return t != NULL && t->hold != NULL && t->hold->index == index ? t : NULL;
+}
+
+const struct metadata_topic *service_next_held_topic(const struct service *s, uint32_t *at)
+{
+    const struct metadata_topic *t = NULL;
+
+    while (t == NULL && *at < s->holds->n) {
+        t = hold_topic(s, s->holds->holds[(*at)++].index);
+    }
+    return t;
+}
+
+int service_init_holds(struct service *s)
+{
+    s->holds = calloc(1, sizeof *s->holds);
+    return s->holds != NULL ? 0 : ERR_NOMEM;
+}
+
+void service_holds_tick(struct service *s)
+{
+    struct hold_feature *f = s->holds;
+
+    if (!service_is_formed(s) || f->revision == metadata_fsm_revision(service_metadata(s))) {
+        return;
+    }
+    for (uint32_t i = f->n; i-- > 0;) {
+        if (hold_topic(s, f->holds[i].index) == NULL) {
+            message_free(f->holds[i].progress);
+            f->holds[i] = f->holds[--f->n];
+        }
+    }
+    list_for_each (pos, metadata_fsm_topics(service_metadata(s))) {
+        const struct metadata_topic *t = list_entry(pos, struct metadata_topic, link);
+        if (t->hold == NULL || find(s, t->hold->index) != NULL) {
+            continue;
+        }
+        struct known_hold *grown = realloc(f->holds, (f->n + 1) * sizeof *grown);
+        if (grown == NULL) {
+            return; /* the next tick tries again */
+        }
+        f->holds = grown;
+        f->holds[f->n++] = (struct known_hold){.topic = t->id, .index = t->hold->index};
+        jobs_update_soon(s);
+    }
+    f->revision = metadata_fsm_revision(service_metadata(s));
+}
+
+void service_free_holds(struct service *s)
+{
+    for (uint32_t i = 0; i < s->holds->n; i++) {
+        message_free(s->holds->holds[i].progress);
+    }
+    free(s->holds->holds);
+}
+
+/* ---- progress ---- */
+
+bool hold_set_text(char **field, const char *text)
+{
+    if (*field != protobuf_c_empty_string) {
+        free(*field);
+    }
+    *field = strdup(text);
+    return *field != NULL;
+}
+
+Cairn__Native__HoldProgress *hold_copy_progress(const struct service *s, const struct metadata_topic *t)
+{
+    const struct known_hold *h = find(s, t->hold->index);
+    Cairn__Native__HoldProgress first = CAIRN__NATIVE__HOLD_PROGRESS__INIT;
+    Cairn__Native__HoldStatus status = CAIRN__NATIVE__HOLD_STATUS__INIT;
+
+    if (h != NULL && h->progress != NULL) {
+        return message_copy(h->progress);
+    }
+    status.first_partition = t->hold->first;
+    status.producer_wait_ms = t->hold->producer_wait_ms;
+    status.loss_in_ms = -1;
+    first.index = t->hold->index;
+    first.status = &status;
+    Cairn__Native__HoldProgress *progress = message_copy(&first);
+    for (size_t i = 0; progress != NULL && i < t->hold->n_groups; i++) {
+        Cairn__Native__HoldGroup *group = message_add(progress->status, "groups");
+        if (group == NULL || !hold_set_text(&group->group, t->hold->groups[i])) {
+            message_free(progress);
+            return NULL;
+        }
+        group->lag = -1;
+    }
+    return progress;
+}
+
+const Cairn__Native__HoldGroup *hold_slowest_group(const Cairn__Native__HoldStatus *status)
+{
+    const Cairn__Native__HoldGroup *slowest = NULL;
+
+    for (size_t i = 0; i < status->n_groups; i++) {
+        if (status->groups[i]->lag != 0 && (slowest == NULL || status->groups[i]->idle_ms > slowest->idle_ms)) {
+            slowest = status->groups[i];
+        }
+    }
+    return slowest;
+}
+
+static void explain(const Cairn__Native__HoldStatus *status, char text[ERRMSG_SIZE])
+{
+    const Cairn__Native__HoldGroup *group = hold_slowest_group(status);
+    char name[ERRMSG_SIZE / 2] = "(hidden)";
+    char nodes[32] = "the nodes";
+
+    if (status->node != 0) {
+        (void)snprintf(nodes, sizeof nodes, "node %u", status->node);
+    }
+    if (group != NULL && group->group[0] != '\0') {
+        log_quote(name, sizeof name, group->group);
+    }
+    if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_METADATA) {
+        (void)snprintf(text, ERRMSG_SIZE, "%s to learn of the new partitions", nodes);
+    } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT) {
+        (void)snprintf(text, ERRMSG_SIZE, "%s to disconnect the topic's producers", nodes);
+    } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_PRODUCERS) {
+        (void)snprintf(text, ERRMSG_SIZE, "the producers to switch to the new partition count (%llu of %u s)",
+                       (unsigned long long)status->waited_ms / 1000, status->producer_wait_ms / 1000);
+    } else if (status->stage == CAIRN__NATIVE__HOLD_STAGE__HOLD_LEADERS) {
+        (void)snprintf(text, ERRMSG_SIZE, "all old partitions to have a stable leader");
+    } else if (group == NULL) {
+        (void)snprintf(text, ERRMSG_SIZE, "the metadata group to commit the release");
+    } else if (group->lag < 0) {
+        (void)snprintf(text, ERRMSG_SIZE, "the coordinator of group %s to report its offsets", name);
+    } else {
+        (void)snprintf(text, ERRMSG_SIZE, "group %s to finish %lld record%s in the old partitions", name,
+                       (long long)group->lag, group->lag == 1 ? "" : "s");
+    }
+}
+
+Cairn__Native__HoldStatus *service_describe_hold(const struct service *s, const struct service_context *ctx,
+                                                 const struct metadata_topic *t)
+{
+    Cairn__Native__HoldProgress *progress = hold_copy_progress(s, t);
+    char text[ERRMSG_SIZE];
+
+    if (progress == NULL) {
+        return NULL;
+    }
+    Cairn__Native__HoldStatus *status = progress->status;
+    progress->status = NULL;
+    message_free(progress);
+    for (size_t i = 0; ctx != NULL && i < status->n_groups; i++) {
+        if (!service_may(s, ctx, ACL_DESCRIBE, ACL_GROUP, status->groups[i]->group)) {
+            status->groups[i]->group[0] = '\0';
+        }
+    }
+    explain(status, text);
+    if (!hold_set_text(&status->waits_for, text)) {
+        message_free(status);
+        return NULL;
+    }
+    return status;
+}
+
+/* ---- the metadata leader's call ---- */
+
+/* A connection that began after the others were closed is left alone, so neither a new metadata leader nor the restart
+ * of this node disconnects a producer again. franz-go is the exception: after a disconnect, it keeps metadata that is
+ * less than 5 s old (MetadataMinAge), and would then use the old count for 5 minutes. */
+static bool may_have_old_count(const struct service *s, const struct known_hold *h, const struct service_client *client)
+{
+    int64_t by_ms = h->connected_by_ms;
+
+    if (strcmp(client->who->software, "kgo") == 0 && (int64_t)env_now_ms(s->env) >= by_ms + FRANZ_GO_AGAIN_MS) {
+        by_ms += FRANZ_GO_AGAIN_MS;
+    }
+    return (int64_t)client->entered_ms <= by_ms;
+}
+
+/* Returns how many connections are still to be closed. */
+static uint32_t disconnect_producers(struct service *s, struct known_hold *h)
+{
+    uint32_t open = 0;
+
+    if (!h->disconnects) {
+        h->disconnects = true;
+        h->connected_by_ms = (int64_t)env_now_ms(s->env) - (int64_t)h->progress->status->waited_ms;
+    }
+    list_for_each (pos, &s->clients) {
+        struct service_client *client = list_entry(pos, struct service_client, link);
+        if (service_producer_has(&client->producer, &h->topic) && may_have_old_count(s, h, client) &&
+            !client->must_stay(client)) {
+            client->producer.must_reconnect = true;
+            open++;
+        }
+    }
+    return open;
+}
+
+struct end_lookup {
+    struct partition_list_offsets op;
+    int64_t *end;
+};
+
+static void end_found(struct task *t, void *op)
+{
+    struct end_lookup *lookup = container_of(op, struct end_lookup, op.op);
+
+    if (lookup->op.error == 0) {
+        *lookup->end = lookup->op.offset;
+    }
+}
+
+/* The lookups are linearizable: a deposed leader would report an end that is too low. */
+static void find_ends(struct task *t, const struct metadata_topic *topic, Cairn__Native__HoldProgressResponse *response)
+{
+    response->ends = task_alloc(t, topic->hold->first, sizeof *response->ends);
+    for (uint32_t i = 0; response->ends != NULL && i < topic->hold->first; i++) {
+        uint64_t group = topic->partitions[i].group;
+        bool leads = service_leader_of(t->service, group, NULL) == service_self(t->service);
+        struct end_lookup *lookup = leads ? task_alloc(t, 1, sizeof *lookup) : NULL;
+
+        response->ends[response->n_ends++] = -1;
+        if (lookup != NULL) {
+            lookup->op = (struct partition_list_offsets){
+                .op.run = partition_list_offsets_run, .group = group, .time_ms = TIME_HIGH_WATERMARK};
+            lookup->end = &response->ends[i];
+            task_on_shard(t, group, &lookup->op.op, end_found);
+        }
+    }
+}
+
+static void respond(struct task *t)
+{
+    peer_respond(t, ((struct peer_request *)t->state)->data);
+}
+
+static bool fits(const Cairn__Native__HoldProgress *progress, const Cairn__Native__PartitionHold *hold)
+{
+    const Cairn__Native__HoldStatus *status = progress->status;
+
+    if (status == NULL || status->first_partition != hold->first || status->n_groups != hold->n_groups ||
+        (unsigned)status->stage > CAIRN__NATIVE__HOLD_STAGE__HOLD_GROUPS) {
+        return false;
+    }
+    for (size_t i = 0; i < hold->n_groups; i++) {
+        if (strcmp(status->groups[i]->group, hold->groups[i]) != 0) {
+            return false;
+        }
+    }
+    return status->stage != CAIRN__NATIVE__HOLD_STAGE__HOLD_GROUPS || progress->n_ends == hold->first;
+}
+
+void hold_handle_progress(struct task *t, void *data)
+{
+    const Cairn__Native__HoldProgress *request = data;
+    struct service *s = t->service;
+
+    service_holds_tick(s);
+    const struct metadata_topic *topic = hold_topic(s, request->index);
+    if (topic == NULL || !fits(request, topic->hold)) {
+        peer_respond_error(t, topic == NULL ? ERR_NOT_FOUND : ERR_MALFORMED);
+        return;
+    }
+    Cairn__Native__HoldProgressResponse *response = task_alloc(t, 1, sizeof *response);
+    Cairn__Native__HoldProgress *copy = response != NULL ? message_copy(request) : NULL;
+    if (copy == NULL) {
+        peer_respond_error(t, ERR_NOMEM);
+        return;
+    }
+    struct known_hold *h = find(s, request->index);
+    message_free(h->progress);
+    h->progress = copy;
+    cairn__native__hold_progress_response__init(response);
+    if (request->status->stage >= CAIRN__NATIVE__HOLD_STAGE__HOLD_DISCONNECT) {
+        response->connections = disconnect_producers(s, h);
+    }
+    if (request->find_ends) {
+        find_ends(t, topic, response);
+    }
+    ((struct peer_request *)t->state)->data = response;
+    task_when_idle(t, respond);
+}
