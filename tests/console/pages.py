@@ -271,6 +271,19 @@ class Tour:
         self.confirm("gone", 'Purged "gone"')
         same("what is left", [t for t in s.api("deleted-topics")["topics"] if t["name"] == "gone"], [])
 
+    def held_partitions(self):
+        b, s = self.b, self.s
+        s.run("topic create growing --partitions 1")
+        s.write("growing", [{"value": "old"}])
+        s.run("consume growing --group waiting")
+        s.write("growing", [{"value": "unread"}])
+        s.run("topic alter growing --partitions 2 --keep-order --group waiting --producer-wait 1s")
+        b.visit("topics/growing/partitions")
+        b.shows("The partitions from 1 on are held", 'group "waiting" to finish 1 record', "cairn topic alter growing --release")
+        self.judge("held")
+        s.run("group delete waiting")
+        s.run("topic delete growing --purge")
+
     def settings(self):
         b, s = self.b, self.s
         b.visit("configs?find=moves.concurrency")
@@ -936,7 +949,7 @@ def served_bytes(s, files):
 
 def main():
     steps = """empty fill full loading search hostile_records hostile_page sorting formats schedule create_with_configs schemas lag_between_samples changes
-               commands_in_findings subjects_of_findings navigation field_columns undelete settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
+               commands_in_findings subjects_of_findings navigation field_columns undelete held_partitions settings share_group backup erasure produce resend transactions mirrors forecast reassignments nodes log_dirs dead_letters
                old_decimals clients login access roles read_only one_node_down no_majority""".split()
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build_dir")

@@ -12,6 +12,7 @@
 #include "client/cli/parser/times.h"
 #include "proto/native/native.pb-c.h"
 #include "client/cli/schedules/schedules.h"
+#include "client/cli/topics/keep_order.h"
 #include "client/cli/topics/partitions_warning.h"
 #include "client/cli/topics/tier_print.h"
 #include "client/cli/topics/topic_configs.h"
@@ -283,6 +284,7 @@ static void describe_text(struct cli *cli, const struct cairn_topic_info *info, 
         printf("\n");
         schedule_print(cli, answer->topic->schedule);
     }
+    keep_order_describe(cli, answer->topic->hold);
     tier_print(cli, answer->topic);
     traffic_print(cli, ((const Cairn__Native__DescribeTopicResponse *)admin_answer_of(info))->topic);
 }
@@ -349,6 +351,7 @@ struct alter_args {
     uint32_t replicas;
     struct arg_list configs;
     struct once_args once;
+    struct keep_order_args order;
     size_t n_settings; /* that @configs and @once stand for */
     bool all;
     bool force;
@@ -360,6 +363,14 @@ struct alter_args {
 static const struct arg alter_table[] = {
     {"partitions", 'p', ARG_U32, offsetof(struct alter_args, partitions), "N",
      "increase the partition count to N; this changes the partition of existing keys"},
+    {"keep-order", 0, ARG_FLAG, offsetof(struct alter_args, order.enabled), NULL,
+     "with --partitions: hold the new partitions until the groups have finished the old ones"},
+    {"group", 'g', ARG_LIST, offsetof(struct alter_args, order.groups), "GROUP",
+     "with --keep-order: a group to wait for; can be repeated (all with members that read the topic)"},
+    {"producer-wait", 0, ARG_TEXT, offsetof(struct alter_args, order.producer_wait), "TIME",
+     "with --keep-order: how long producers may take to switch to the new count (6m; with Sarama 11m)"},
+    {"release", 0, ARG_FLAG, offsetof(struct alter_args, order.release), NULL,
+     "end the hold of --keep-order now; moved keys may then be read out of order"},
     {"replicas", 'r', ARG_U32, offsetof(struct alter_args, replicas), "N",
      "set the replication factor to N; the topic stays available"},
     {"replication-factor", 0, ARG_U32, offsetof(struct alter_args, replicas), "N",
@@ -610,6 +621,26 @@ static int alter_all(struct cli *cli, const struct alter_args *a)
     return rv;
 }
 
+/* Returns EXIT_OK, or EXIT_USAGE after it has printed the error. */
+static int check_order_args(const struct command *command, struct alter_args *a)
+{
+    bool changes_more = a->n_settings > 0 || a->replicas > 0 || a->all;
+
+    if (!a->order.enabled && (a->order.groups.count > 0 || a->order.producer_wait != NULL)) {
+        return cli_usage(command, "--group and --producer-wait need --keep-order");
+    }
+    if (a->order.release && (changes_more || a->order.enabled || a->partitions > 0)) {
+        return cli_usage(command, "--release cannot be combined with other changes");
+    }
+    if (a->order.enabled && (changes_more || a->partitions == 0)) {
+        return cli_usage(command, "--keep-order needs --partitions, and cannot be combined with other changes");
+    }
+    a->order.partitions = a->partitions;
+    a->order.dry_run = a->dry_run;
+    a->order.yes = a->yes;
+    return EXIT_OK;
+}
+
 static int run_alter(struct cli *cli, const struct command *command, int argc, char **argv)
 {
     struct alter_args a = {0};
@@ -624,7 +655,8 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
         return rv;
     }
     a.n_settings = a.configs.count;
-    if (once_parse(command, &a.once, settings, &a.n_settings, window) != EXIT_OK) {
+    if (once_parse(command, &a.once, settings, &a.n_settings, window) != EXIT_OK ||
+        check_order_args(command, &a) != EXIT_OK) {
         return EXIT_USAGE;
     }
     if (a.all && (first < argc || a.replicas == 0 || a.n_settings > 0 || a.partitions > 0)) {
@@ -636,7 +668,7 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     if (!a.all && argc - first != 1) {
         return cli_usage(command, first == argc ? "which topic? NAME is missing" : "one topic at a time");
     }
-    if (a.n_settings == 0 && a.partitions == 0 && a.replicas == 0) {
+    if (a.n_settings == 0 && a.partitions == 0 && a.replicas == 0 && !a.order.release) {
         return cli_usage(command, "--config is missing, or --partitions or --replicas: nothing to change");
     }
     rv = cli_open(cli);
@@ -648,6 +680,9 @@ static int run_alter(struct cli *cli, const struct command *command, int argc, c
     }
     cli_answered(cli); /* starts the time limit */
     name = argv[first];
+    if (a.order.enabled || a.order.release) {
+        return keep_order_run(cli, name, &a.order);
+    }
     rv = topic_configs_parse(command, &a.configs, settings, names);
     if (rv != EXIT_OK) {
         return rv;
@@ -687,6 +722,7 @@ const struct command command_topic_alter = {
     .examples = "  cairn topic alter orders --config retention.ms=3600000\n"
                 "  cairn topic alter orders --config retention.ms= --config retention.bytes=1GB\n"
                 "  cairn topic alter orders --partitions 12 --replicas 3\n"
+                "  cairn topic alter orders --partitions 12 --keep-order --dry-run\n"
                 "  cairn topic alter --all --replicas 3\n",
     .notes = "\"cairn partition list --moving\" shows the partitions whose replicas are still changing. "
              CONFIG_LOSS_NOTE,

@@ -88,8 +88,8 @@ static void warn_of_lag(struct cli *cli, const char *topic)
 
 void partitions_warn(struct cli *cli, const char *topic)
 {
-    cli_warn(
-        "adding partitions moves keys to other partitions, so a group with lag can read a key's records out of order");
+    cli_warn("adding partitions moves keys to other partitions, so a group with lag can read a key's records out of "
+             "order; --keep-order prevents that");
     warn_of_compaction(cli, topic);
     warn_of_lag(cli, topic);
 }

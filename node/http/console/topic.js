@@ -50,7 +50,8 @@ const grow = ({id, name}, now) => change({
     facts: [['Partitions', `${now} → ${+partitions}`], ['Bytes moved', 'None'], await readers(id)],
     obstacle: partitions <= now && 'The partition count can only be increased.',
     warning: 'Most keys will map to a different partition, so their new records may be consumed before older ones by a group with lag. ' +
-      'In a compacted topic, their old values also stay in the old partitions.',
+      'In a compacted topic, their old values also stay in the old partitions. ' +
+      'To keep the order of keys, run the command with --keep-order and a multiple of the present count.',
     command: `cairn topic alter ${word(name)} --partitions ${+partitions}`,
     run: () => post(`topics/${id}/partitions`, {partitions}).then(() => `"${name}" has ${partitions} partitions.`),
   }),
@@ -101,13 +102,21 @@ function heavyKey(item) {
 const uploadLag = ({tiered: t}) => t?.upload_overdue_ms ? dot('error', `${bytes(t.upload_lag_bytes)}, overdue`) : bytes(t?.upload_lag_bytes)
 const TIERED = [column('Local', 'n', 'bytes', bytes), ['Remote', 'n', p => bytes(p.tiered?.remote_bytes)], ['Upload lag', 'n', uploadLag]]
 
+function held(name, hold) {
+  if (!hold) return null
+  return html`<div class="apart">${[note(html`The partitions from ${hold.first_partition} on are held, with ${many(hold.held_records, 'record')}. Waiting for ${textOf(hold, 'waits_for')}.
+    ${hold.deleted_records > 0 && `${many(hold.deleted_records, 'held record')} deleted.`}
+    To give up the order of moved keys: <code>cairn topic alter ${word(name)} --release</code>`, 'info'),
+  hold.groups.length > 0 && table('Awaited groups', [['Group', '', g => textOf(g, 'group') || none('hidden')], column('Records to finish', 'n', 'lag', count)], hold.groups)]}</div>`
+}
+
 function partitions({id, name}) {
   const answer = use(`topics/${id}?${paging()}`), nodes = use('status').data?.nodes
   const replica = (p, id) => {
     const state = nodes?.find(n => n.node === id)?.alive === false ? 'down' : p.in_sync?.length && !p.in_sync.includes(id) && 'lagging'
     return state ? html`<span class="down">${id} (${state})</span>` : id
   }
-  return html`<div class="row">${period()}</div>
+  return html`${held(name, answer.data?.hold)}<div class="row">${period()}</div>
     <div class="panel tiles apart">${figure('Bytes in', useHistory('topic=' + id), 'written_bytes_per_s', rate)}</div>
     ${loaded(answer, t => paged('Partitions', [
       ['Partition', '', p => html`<a href="#/topics/${id}?partition=${p.partition}">${name}/${p.partition}</a>`, 'partition'],
