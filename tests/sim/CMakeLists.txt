@@ -66,6 +66,8 @@ foreach(kind "light;--seconds=8;--extra=--light" "once;--extra=--once" "bank_old
 endforeach()
 sim_test(account "" --seeds 10 --extra=--account)
 sim_long(account 100 --extra=--account)
+sim_test(order "" --seeds 10 --extra=--order)
+sim_long(order 100 --extra=--order)
 cairn_label(default sim_light sim_bank_new)
 foreach(kind "backup_bank;--extra=--backup --bank new" "backup_queues;--extra=--backup --queues faults"
              "backup_once;--extra=--backup --once" "backup_light;--seconds=8;--extra=--backup --light"

@@ -111,7 +111,7 @@ const void *caller_try(struct caller *c, const struct caller_request *request)
     c->request = request;
     c->may_be_stale = fleet_has_deposed_leader(f);
     c->status = ERR_LEADER_NOT_READY;
-    c->node = leader_of(f, request->group);
+    c->node = request->node != 0 ? request->node : leader_of(f, request->group);
     c->state = c->node != 0 ? CALLER_SENDING : CALLER_IDLE;
     if (!sim_world_run_until_true(f->world, is_sent, c, CONNECT_NS)) {
         c->state = CALLER_IDLE;

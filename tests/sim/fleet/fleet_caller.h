@@ -25,6 +25,7 @@ struct caller {
 
 struct caller_request {
     uint64_t group; /* the Raft group whose leader gets it */
+    unsigned node;  /* not 0: this node gets it instead */
     const void *message;
     const uint8_t *payload;
     size_t payload_size;
