@@ -1,0 +1,285 @@
+#!/usr/bin/env python3
+"""cairn topic alter --keep-order with real producers. Needs pip, and for some libraries npm, Maven and a JDK, or Go.
+
+Two producers of a library share 100 keys while their topic doubles twice, and a node is killed during the second hold.
+A classic group that lags, a fast group (KIP-848) and a worker must each get every producer's records of a key in order.
+Without the flag, the same steps must reorder keys."""
+
+import contextlib
+import functools
+import importlib
+import itertools
+import os
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "integration")]
+
+import clients
+from cairntest import Cairn, check, say, wait_until
+from exactly_once import FRANZ_GO, LIMIT_S, main
+from offsets_topic import SARAMA
+
+PROGRAMS = Path(__file__).resolve().parent / "programs/keep_order"
+KAFKA_GO = "github.com/segmentio/kafka-go@v0.4.51"
+KAFKA_PYTHON = "3.0.12"
+KEYS = 100
+RECORDS_PER_S = 50  # of each producer
+WAIT = "20s"
+SWITCH_LIMIT_S = 120  # less than the clients' own refresh, so it takes the disconnect
+
+
+class Background(contextlib.AbstractContextManager):
+    """Calls step() in a thread until the end of a `with`."""
+
+    def __enter__(self):
+        self.stopping = threading.Event()
+        self.thread = threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+        return self
+
+    def run(self):
+        while not self.stopping.is_set():
+            self.step()
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        self.thread.join()
+
+
+class Feeder(Background):
+    """Gives two producers the lines "KEY PRODUCER SERIAL"."""
+
+    def __init__(self, producers):
+        self.producers = producers
+        self.sent = 0
+
+    def step(self):
+        for number, producer in enumerate(self.producers):
+            producer.stdin.write(f"key-{self.sent % KEYS} {number} {self.sent}\n")
+            producer.stdin.flush()
+        self.sent += 1
+        time.sleep(1 / RECORDS_PER_S)
+
+
+class Group(Background):
+    """A consumer that leaves the partitions below `paused_below` unread."""
+
+    def __init__(self, cluster, name, protocol):
+        config = {"bootstrap.servers": cluster.kafka_bootstrap(), "group.id": name, "group.protocol": protocol}
+        config |= {"auto.offset.reset": "earliest", "auto.commit.interval.ms": 200, "log_level": 0}
+        config |= {"topic.metadata.refresh.interval.ms": 1000}
+        self.consumer = importlib.import_module("confluent_kafka").Consumer(config)
+        self.consumer.subscribe(["orders"], on_assign=self.assign if protocol == "classic" else lambda *_: None)
+        self.paused_below = self.applied = 0
+        self.lines = []
+        self.partitions = set()  # from which it has got records
+
+    def assign(self, consumer, partitions):
+        consumer.assign(partitions)
+        consumer.pause([p for p in partitions if p.partition < self.applied])
+
+    def step(self):
+        if self.applied != (wanted := self.paused_below):
+            self.consumer.resume(self.consumer.assignment())
+            self.consumer.pause([p for p in self.consumer.assignment() if p.partition < wanted])
+            self.applied = wanted
+        message = self.consumer.poll(0.1)
+        if message is not None and not message.error():
+            self.lines.append(message.value().decode())
+            self.partitions.add(message.partition())
+
+    def __exit__(self, *_):
+        super().__exit__()
+        self.consumer.close()
+
+
+def reordered_keys(lines):
+    """A retry or a rebalance may repeat a record, so only its first delivery counts."""
+    newest, keys = {}, set()
+    for line in dict.fromkeys(lines):
+        key, producer, serial = line.split()
+        if int(serial) < newest.get((key, producer), -1):
+            keys.add(key)
+        newest[key, producer] = max(int(serial), newest.get((key, producer), -1))
+    return keys
+
+
+class Scene:
+    def __init__(self, cluster, stack, folder, command, environment):
+        self.cluster = cluster
+        self.cairn = Cairn(cluster, bootstrap=cluster.bootstrap())
+        self.count = 2
+        self.cairn.run(f"topic create orders --partitions {self.count}")
+        self.cairn.run("config alter group.charging.share.auto.offset.reset=earliest")
+        self.cairn.run("group retries charging on --order key")
+        self.output = Path(folder, "worker.txt")
+        worker = Path(cluster.cairnd).parents[1] / "tests/integration/examples/header_worker"
+        output = stack.enter_context(self.output.open("w"))
+        self.start(stack, [worker], {"CAIRN_EXAMPLE_NODE": cluster.bootstrap()}, stdout=output)
+        self.producers = [self.start(stack, command, environment, stdin=subprocess.PIPE) for _ in range(2)]
+        self.slow = stack.enter_context(Group(cluster, "slow", "classic"))
+        self.fast = stack.enter_context(Group(cluster, "fast", "consumer"))
+        self.feeder = stack.enter_context(Feeder(self.producers))
+
+    @staticmethod
+    def start(stack, command, environment, **pipes):
+        process = stack.enter_context(subprocess.Popen(command, env=os.environ | environment, text=True, **pipes))
+        stack.callback(process.kill)
+        return process
+
+    def received(self):
+        return {"slow": self.slow.lines, "fast": self.fast.lines, "worker": self.output.read_text().split("\n")[:-1]}
+
+    def await_records(self, names, count):
+        def have_arrived():
+            return all(len(set(self.received()[name])) >= 2 * count for name in names)
+
+        wait_until(f"{names} have {count} records of each producer", have_arrived, LIMIT_S, 0.2)
+
+    def hold(self):
+        return self.cairn.json("topic describe orders")["hold"]
+
+    def double(self, flags, kills):
+        self.await_records(["slow", "fast", "worker"], self.feeder.sent + 1)
+        self.slow.paused_below = self.count
+        wait_until("the slow group pauses", lambda: self.slow.applied == self.count, LIMIT_S)
+        self.await_records(["fast"], self.feeder.sent + KEYS)
+        self.count *= 2
+        say(self.cairn.run(f"topic alter orders --partitions {self.count} {flags}"))
+        if kills:
+            node = self.cluster.nodes[self.cairn.json("topic describe orders")["partitions"][0]["leader"]]
+            node.kill()
+        if flags:
+            wait_until("the producers switch", lambda: self.hold()["held_records"] > 0, SWITCH_LIMIT_S, 0.5)
+            self.cairn.until("topic describe orders", says='Waiting for group "slow" to finish', limit_s=LIMIT_S)
+            check(max(self.fast.partitions) < self.count // 2, "a held partition has served records")
+        elif kills:  # that makes the producers refresh their metadata
+            wait_until("it reads a new partition", lambda: max(self.slow.partitions) >= self.count // 2, LIMIT_S)
+        self.slow.paused_below = 0
+        wait_until("the hold ends", lambda: self.hold() is None, LIMIT_S, 0.5)
+        if kills:
+            node.start()
+
+    def finish(self):
+        self.feeder.__exit__()
+        for producer in self.producers:
+            producer.stdin.close()
+            check(producer.wait(LIMIT_S) == 0, "a producer has failed")
+        self.await_records(["slow", "fast", "worker"], self.feeder.sent)
+        return {name: len(reordered_keys(lines)) for name, lines in self.received().items()}
+
+
+def run(prepare, flags, cluster, folder):
+    clients.Confluent2().prepare()
+    sys.path.append(clients.Confluent2.home)
+    with contextlib.ExitStack() as stack:
+        scene = Scene(cluster, stack, folder, *prepare(cluster, folder))
+        scene.double(flags, kills=False)
+        scene.double(flags, kills=True)
+        reordered = scene.finish()
+    say(f"reordered keys: {reordered}")
+    check(any(reordered.values()) != bool(flags), "keys were reordered" if flags else "the test finds no reordering")
+
+
+def commands(cluster, _folder):
+    """What the command refuses, previews and describes. The producer passes for Sarama by its client id."""
+    clients.Confluent2().prepare()
+    sys.path.append(clients.Confluent2.home)
+    cairn = Cairn(cluster, bootstrap=cluster.bootstrap())
+    cairn.run("topic create orders --partitions 2")
+    cairn.run("topic alter orders --keep-order", 2, "needs --partitions")
+    cairn.run("topic alter orders --partitions 4 --group billing", 2, "need --keep-order")
+    cairn.run("topic alter orders --partitions 4 --release", 2, "cannot be combined")
+    cairn.run("topic alter orders --partitions 5 --keep-order", 1, "such as 4 or 6")
+    cairn.run("topic alter orders --partitions 4 --dry-run", says="--keep-order prevents that")
+    add = "topic alter orders --partitions 4 --keep-order"
+    cairn.run(f"{add} --dry-run", says="late for EVERY reader: by 6 min")
+
+    config = {"bootstrap.servers": cluster.kafka_bootstrap(), "client.id": "sarama", "log_level": 0}
+    producer = importlib.import_module("confluent_kafka").Producer(config)
+    producer.produce("orders", "old")
+    check(producer.flush(LIMIT_S) == 0, "the record was not delivered")
+    cairn.run(f"{add} --dry-run --producer-wait 30s", says="use --producer-wait 11m")
+    check(cairn.json(add)["producer_wait_ms"] == 11 * 60 * 1000, "the default wait is too short for Sarama")
+
+    cairn.until("produce orders --partition 3", stdin="new\n")
+    cairn.until("topic describe orders", says="held, with 1 record. Waiting for the producers to switch")
+    cairn.run("topic delete orders")
+    cairn.until("topic undelete orders")
+    cairn.until("topic alter orders --release --dry-run", says="could be released")
+    cairn.until("cluster check", says="are held, waiting for the producers")
+    cairn.run("topic alter orders --release", says="Released")
+    check(cairn.run("consume orders --partition 3") == "new\n", "the held record does not arrive")
+    cairn.run("topic alter orders --release", says="has no held partitions")
+
+
+# ---- the libraries: each returns the producer's command and environment ----
+
+
+def librdkafka(cluster, _folder):
+    command = [sys.executable, PROGRAMS / "producer.py", "librdkafka", cluster.kafka_bootstrap()]
+    return command, clients.Confluent2().environment()
+
+
+def libcairn(cluster, _folder):
+    """cairn produce takes the key out of the line, so it gets it twice."""
+    produce = " ".join(Cairn(cluster, timeout="300s").words("produce orders --key-delimiter :", cluster.bootstrap()))
+    return ["sh", "-c", f"sed -u 's/^[^ ]*/&:&/' | {produce}"], {}
+
+
+def debians_kafka_python(cluster, _folder):
+    return ["/usr/bin/python3", PROGRAMS / "producer.py", "kafka-python", cluster.kafka_bootstrap()], {}
+
+
+def kafka_python(cluster, _folder):
+    home = Path(clients.CACHE, "kafka-python-" + KAFKA_PYTHON)
+    if not (home / "kafka").is_dir():
+        install = [sys.executable, "-m", "pip", "install", "--quiet", "--target", home]
+        subprocess.run([*install, "kafka-python==" + KAFKA_PYTHON], check=True)
+    command = [sys.executable, PROGRAMS / "producer.py", "kafka-python", cluster.kafka_bootstrap()]
+    return command, {"PYTHONPATH": str(home)}
+
+
+def kafkajs(cluster, _folder):
+    clients.KafkaJs().prepare()
+    return ["node", PROGRAMS / "producer.js", cluster.kafka_bootstrap()], clients.KafkaJs().environment()
+
+
+def in_java(cluster, folder):
+    client = clients.Java("4.4.0")
+    client.prepare()
+    path = f"{folder}:{client.home}/lib/*"
+    subprocess.run(["javac", "-cp", path, "-d", folder, PROGRAMS / "Producer.java"], check=True)
+    return ["java", "-Xmx192m", "-XX:TieredStopAtLevel=1", "-cp", path, "Producer", cluster.kafka_bootstrap()], {}
+
+
+def in_go(library, cluster, folder):
+    shutil.copy(PROGRAMS / "producer.go", folder)
+    modules = " ".join("-require=" + module for module in (FRANZ_GO, SARAMA, KAFKA_GO))
+    for step in "mod init producer", f"mod edit {modules}", "build -mod=mod":
+        subprocess.run(["go", *step.split()], cwd=folder, check=True)
+    return [Path(folder, "producer"), library, cluster.kafka_bootstrap()], {}
+
+
+LIBRARIES = {
+    "librdkafka": librdkafka,
+    "libcairn": libcairn,
+    "kafka-python": kafka_python,
+    "kafka-python-debian": debians_kafka_python,
+    "kafkajs": kafkajs,
+    "java": in_java,
+    **{name: functools.partial(in_go, name) for name in ("franz-go", "sarama", "kafka-go")},
+}
+VARIANTS = {"": f"--keep-order --producer-wait {WAIT}", "-without-flag": ""}
+
+if __name__ == "__main__":
+    TESTS = {
+        name + suffix: functools.partial(run, LIBRARIES[name], VARIANTS[suffix])
+        for name, suffix in itertools.product(LIBRARIES, VARIANTS)
+    }
+    sys.exit(main(__doc__, {"commands": commands, **TESTS}))

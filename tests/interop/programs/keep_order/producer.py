@@ -1,0 +1,26 @@
+"""producer.py LIBRARY BOOTSTRAP: writes each line of its input to "orders". The key is the first word."""
+
+import importlib
+import sys
+
+
+def with_librdkafka(bootstrap):
+    library = importlib.import_module("confluent_kafka")
+    producer = library.Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "log_level": 0})
+    for line in sys.stdin.buffer:
+        producer.produce("orders", line.strip(), line.split()[0])
+    producer.flush()
+
+
+def with_kafka_python(bootstrap):
+    """Its retries keep their order only with one request in flight."""
+    library = importlib.import_module("kafka")
+    producer = library.KafkaProducer(
+        bootstrap_servers=bootstrap.split(","), acks="all", retries=1000, max_in_flight_requests_per_connection=1
+    )
+    for line in sys.stdin.buffer:
+        producer.send("orders", value=line.strip(), key=line.split()[0])
+    producer.flush()
+
+
+{"librdkafka": with_librdkafka, "kafka-python": with_kafka_python}[sys.argv[1]](sys.argv[2])
