@@ -33,7 +33,7 @@ def without_traffic(text):
 
 
 def timeless(document):
-    return re.sub(r'"(lag_seconds|loss_in_seconds|uptime_ms|now_ms|log_\w+|scrub_\w+|load|mean|before|after)": [\d.]+', "", without_traffic(json.dumps(document)))
+    return re.sub(r'"(lag_seconds|loss_in_seconds|uptime_ms|now_ms|log_\w+|scrub_\w+|load|load_before|load_after|mean|before|after)": [\d.]+', "", without_traffic(json.dumps(document)))
 
 
 def without_totals(command, document):
@@ -65,7 +65,7 @@ def described_and_like_the_command(s):
             compared += 1
     s.run("quota set --client * --produce none --partitions none")
     s.run("topic delete timers --purge")
-    same("commands that were compared", compared, 21)
+    same("commands that were compared", compared, 22)
     with s.open("topics/orders?skip=4&limit=1") as page:
         same("a page", (page.headers["X-Total-Count"], [p["partition"] for p in json.load(page)["partitions"]]), ("6", [4]))
     lines = s.run("consume --json --topic hostile")

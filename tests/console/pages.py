@@ -630,7 +630,7 @@ class Tour:
         s.cairn("acl allow viewer --describe '*' --describe 'group:*' --describe cluster")
         b.js("sessionStorage.login = JSON.stringify({user: 'viewer', authorization: arguments[0]})", "Basic " + b64(b"viewer:" + PASSWORD.encode()))
         b.refresh()
-        changes = "[...document.querySelectorAll('main button')].filter(b => b.textContent.endsWith('…')).map(b => b.ariaDisabled)"
+        changes = "[...document.querySelectorAll('main button')].filter(b => /(?<!What if)…$/.test(b.textContent)).map(b => b.ariaDisabled)"
         for page in "topics", "groups/billing", "nodes", "nodes/2", "users", "acls", "schemas", "quotas", "topics/orders/settings":
             b.visit(page)
             wait_until("the actions of %s are disabled" % page, lambda: set(b.js(changes)) == {"true"}, 90, 0.2)
